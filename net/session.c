@@ -44,6 +44,8 @@ struct session {
     uv_poll_t *poll;   /* one a socket: libpq may replace it while connecting */
     uv_timer_t *timer; /* the deadline; fires at once after a failure inside session_ask */
     char *sql;
+    const char *frequent; /* see session_prepare; NULL = there is none */
+    bool is_prepared;     /* this connection has run it without an error */
     session_answered *answered;
     void *answered_user;
     PGresult *result;
@@ -103,6 +105,7 @@ void session_drop(struct session *session) {
     unwatch(session);
     PQfinish(session->connection);
     session->connection = NULL;
+    session->is_prepared = false;
     session->state = SESSION_OFF;
 }
 
@@ -163,6 +166,10 @@ static bool is_of_rights(const PGresult *result) {
     return file != NULL && (strncmp(file, "aclchk", 6) == 0 || strncmp(file, "guc", 3) == 0);
 }
 
+static bool asks_frequent(const struct session *session) {
+    return session->frequent != NULL && strcmp(session->sql, session->frequent) == 0;
+}
+
 static void answered(struct session *session) {
     PGresult *result = session->result;
     bool good =
@@ -174,6 +181,8 @@ static void answered(struct session *session) {
     if (state != NULL)
         snprintf(session->refusal, sizeof session->refusal, "%.5s",
                  strcmp(state, NO_RIGHT) == 0 && !is_of_rights(result) ? IO_ERROR : state);
+    if (asks_frequent(session))
+        session->is_prepared = good;
     session->result = NULL;
     forget(session);
     session->state = SESSION_READY;
@@ -212,9 +221,23 @@ static void answer_step(struct session *session, int events) {
     }
 }
 
+/* A prepared statement outlasts an error in its first run, so it is removed before it is prepared again. */
+static bool send_sql(struct session *session) {
+    char *sql;
+    if (!asks_frequent(session))
+        return PQsendQuery(session->connection, session->sql) != 0;
+    if (session->is_prepared)
+        return PQsendQuery(session->connection, "EXECUTE ttorch") != 0;
+    if (asprintf(&sql, "DEALLOCATE ALL; PREPARE ttorch AS %s; EXECUTE ttorch", session->sql) < 0)
+        return false;
+    bool is_sent = PQsendQuery(session->connection, sql) != 0;
+    free(sql);
+    return is_sent;
+}
+
 static void send_question(struct session *session) {
     session->state = SESSION_ASKING;
-    if (PQsendQuery(session->connection, session->sql) == 0) {
+    if (!send_sql(session)) {
         uv_timer_start(session->timer, deadline_passed, 0, 0);
         return;
     }
@@ -438,6 +461,8 @@ void session_ask(struct session *session, const char *sql, unsigned deadline_ms,
         start_connecting(session);
     }
 }
+
+void session_prepare(struct session *session, const char *sql) { session->frequent = sql; }
 
 bool session_asking(const struct session *session) {
     return session->state == SESSION_CONNECTING || session->state == SESSION_ASKING;

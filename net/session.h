@@ -47,6 +47,9 @@ struct session *session_new(uv_loop_t *loop, const struct session_config *config
 /* `answered` comes later from the loop, always, unless the session is dropped or freed. Not while one is under way. */
 void session_ask(struct session *session, const char *sql, unsigned deadline_ms, session_answered *answered,
                  void *user);
+/* Names the one statement that is asked again and again. PostgreSQL then plans it once for each connection, which takes
+ * several times as long as running it. `sql` stays the caller's. */
+void session_prepare(struct session *session, const char *sql);
 bool session_asking(const struct session *session);
 bool session_is_alive(struct session *session);      /* the same, and the server has not ended it meanwhile */
 bool session_is_open(const struct session *session); /* it is logged in, and asks nothing */

@@ -640,6 +640,7 @@ status probe_open(struct pgctl *pgctl, struct error *error) {
     probe->ping = ping_new(pgctl->loop, pgctl->config->postgresql.socket_directory, pgctl->config->postgresql.port);
     if (probe->session == NULL || probe->identify == NULL || probe->durable == NULL || probe->ping == NULL)
         return error_set(error, "out of memory");
+    session_prepare(probe->session, probe_sql);
     return OK;
 }
 

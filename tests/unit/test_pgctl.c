@@ -487,7 +487,7 @@ static bool is_slow(const struct host *host) { return host->facts.answer_pending
 static pid_t probe_session;
 static bool has_probe_session(const struct host *host) {
     probe_session = (pid_t)atoi(sql(host, "SELECT pid FROM pg_stat_activity WHERE application_name = 'ttorchd' AND "
-                                          "query LIKE '%received_tli%' AND pid <> pg_backend_pid()"));
+                                          "query = 'EXECUTE ttorch'"));
     return probe_session > 1;
 }
 
