@@ -175,7 +175,7 @@ static void want_login(struct pgctl *pgctl) {
         return;
     }
     const char *user = pgctl->config->replication.user;
-    char *verifier = PQencryptPasswordConn(connection, password, user, "scram-sha-256");
+    char *verifier = password_verifier(connection, password, pgctl->config);
     char *name = PQescapeIdentifier(connection, user, strlen(user));
     char *literal = PQescapeLiteral(connection, user, strlen(user));
     explicit_bzero(password, sizeof password);
@@ -204,7 +204,7 @@ static void want_login(struct pgctl *pgctl) {
                        name, verifier);
         snprintf(keeper->verifier, sizeof keeper->verifier, "%s", verifier);
     }
-    PQfreemem(verifier);
+    free(verifier);
     PQfreemem(name);
     PQfreemem(literal);
     keeper->login_made = true;

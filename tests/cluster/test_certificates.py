@@ -112,3 +112,5 @@ def test_from_the_key_to_certificates(make_cluster):
         cluster.wait_redundant(30)
     assert cluster.epoch() == epoch, "nobody was replaced"
     cluster.check_ledger(ledger)
+    verifier = "SELECT rolpassword FROM pg_authid WHERE rolname = 'ttorch'"
+    cluster.wait(lambda: cluster.primary().query(verifier).startswith("SCRAM-SHA-256$4096:"), 15, "the password is hashed as usual")

@@ -30,6 +30,17 @@ def test_standbys_stream_over_tls(trio):
     assert len(told) == 2 and all(told.values()), told
 
 
+def iterations(cluster):
+    """Of the SCRAM verifier with which the standbys have logged in."""
+    return cluster.primary().query(r"SELECT substring(rolpassword, '\$(\d+):')::int FROM pg_authid WHERE rolname = 'ttorch'")
+
+
+def test_a_derived_password_is_hashed_once(trio):
+    assert iterations(trio) == 1
+    conninfo = trio.standbys()[0].query("SHOW primary_conninfo")
+    assert "password authentication failed" in identify(f"{conninfo} password=wrong").stderr
+
+
 def test_their_login_is_refused_without_tls(trio):
     primary, standby = trio.primary(), trio.standbys()[0]
     conninfo = standby.query("SHOW primary_conninfo")
