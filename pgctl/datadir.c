@@ -138,6 +138,7 @@ static bool is_unreadable(struct datadir *datadir, const char *path, const char 
     if (errno == 0 || errno == ENOENT)
         return false;
     datadir->state = DATA_REFUSED;
+    datadir->unreadable = true;
     snprintf(datadir->refused, sizeof datadir->refused, "%.100s/%s: %s", path, name, strerror(errno));
     return true;
 }
@@ -200,6 +201,7 @@ void datadir_look(struct datadir *ret_datadir, const char *path, const char *mem
             look.state = DATA_EMPTY;
         else
             refuse(&look, path, strerror(errno));
+        look.unreadable = look.state == DATA_REFUSED;
     } else if (!S_ISDIR(at.st_mode))
         refuse(&look, path, "is not a directory");
     else if (at.st_uid != geteuid())

@@ -30,6 +30,7 @@ struct datadir {
     bool standby_signal;
     bool shut_down;     /* the server has ended cleanly */
     bool label_damaged; /* nobody knows its data id, so the directory is refused */
+    bool unreadable;    /* it is refused because a file could not be read, which may pass */
     char refused[REASON_MAX_LENGTH + 1];
 };
 

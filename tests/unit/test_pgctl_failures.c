@@ -120,6 +120,33 @@ static void b_becomes_its_standby(void) {
     until(is_streaming, &b, "does not stream");
 }
 
+static bool has_usable_data(const struct host *host) { return host->facts.data == DATA_COMPLETE; }
+static bool has_refused_data(const struct host *host) { return host->facts.data == DATA_REFUSED; }
+
+static void unreadable_for_a_moment(struct host *host, const char *file, enum operation_kind kind) {
+    until(has_usable_data, host, "has no usable data directory");
+    shell("chmod 0 %s/%s", host->data, file);
+    must(host, simple(kind));
+    until(has_refused_data, host, "can read it");
+    shell("chmod 600 %s/%s", host->data, file);
+    until(has_usable_data, host, "does not look at its data directory again");
+}
+
+static void a_file_is_unreadable_for_a_moment(void) {
+    unreadable_for_a_moment(&a, "PG_VERSION", OP_CHECKPOINT);
+    unreadable_for_a_moment(&a, "ttorch.label", OP_CHECKPOINT);
+    unreadable_for_a_moment(&b, "ttorch.label", OP_STOP);
+    unreadable_for_a_moment(&b, "global/pg_control", OP_STOP);
+    must(&b, simple(OP_START));
+    must(&b, stream());
+    until(is_streaming, &b, "does not stream");
+}
+
+static bool has_complained_or_lets_c_in(const struct host *host) {
+    return host->notices[0] != '\0' ||
+           strcmp(sql(host, "SELECT count(*) > 0 FROM pg_hba_file_rules WHERE address = '127.0.0.9'"), "t") == 0;
+}
+
 /* The core says every few seconds who belongs to the cluster. */
 static void who_comes_is_let_in(void) {
     struct slots slots = {.count = 2,
@@ -129,7 +156,8 @@ static void who_comes_is_let_in(void) {
     for (unsigned i = 0; i < TRIES_MAX && (i == 0 || a.notices[0] != '\0'); i++) {
         a.notices[0] = '\0';
         pgctl_thread_keep_slots(a.pgctl, &slots);
-        run_loop(50);
+        until(has_complained_or_lets_c_in, &a, "does nothing about c");
+        run_loop(50); /* the reload that follows may fail, too */
         if (a.notices[0] != '\0')
             must_name_the_failure(a.notices);
     }
@@ -204,6 +232,7 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         LIFE(a_becomes_a_primary),
         LIFE(b_becomes_its_standby),
+        LIFE(a_file_is_unreadable_for_a_moment),
         LIFE(who_comes_is_let_in),
         LIFE(a_setting_is_taken_back),
         LIFE(a_is_rewound),
