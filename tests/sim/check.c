@@ -173,6 +173,7 @@ void check_acknowledged(struct world *world, unsigned member, uint32_t content, 
 #define RETRIED_AFTER  msec(500)   /* times the number of epochs that did not open */
 #define IN_PLACE       msec(10000) /* more: for a primary that restarts with fewer connections, as an operator wants */
 #define GIVEN_UP_AFTER msec(12000) /* a primary that is well, and whose standbys do not acknowledge */
+#define OPENS_LATER    msec(10000) /* more: after two epochs in a row that did not open, and again after three */
 
 /* Nothing disturbs everybody. What else may take its time: a last checkpoint; a busy disk; and somebody may be primary
  * only once he has streamed what another one has, who may not (priority 0). */
@@ -295,7 +296,11 @@ static const char *awaited(const struct world *world, nsec *ret_most) {
         return "that the loss of the primary is noticed";
     }
     *ret_most = GIVEN_UP_AFTER;
-    return topology->open ? "for standbys" : "that the primary opens";
+    if (topology->open)
+        return "for standbys";
+    uint32_t attempts = topology->epoch - topology->rules[0].epoch;
+    *ret_most += OPENS_LATER * ((attempts > 2) + (attempts > 3));
+    return "that the primary opens";
 }
 
 /* Its daemon has just started. It asks all members with data whether the cluster was begun anew, and waits for a last
