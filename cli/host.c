@@ -20,6 +20,7 @@
 #include "base/time.h"
 #include "cli/cli.h"
 #include "cli/hint.h"
+#include "cli/neighbours.h"
 #include "cli/text.h"
 #include "cli/unused.h"
 #include "config/config.h"
@@ -159,12 +160,23 @@ status host_write_secret(const char *path, const char *line, struct error *error
     return result;
 }
 
+static status check_settings(const char *file, const char *text, struct error *error) {
+    struct config *config = calloc(1, sizeof *config);
+    if (config == NULL)
+        return error_set(error, "out of memory");
+    status result = config_load_text(config, file, text, cli_print_complaint, NULL) == OK
+                        ? neighbours_check(config, error)
+                        : error_set(error, "the new settings would be invalid; nothing was written");
+    free(config);
+    return result;
+}
+
 status host_write(const char *settings_file, const char *settings, const char *key_file, const char *keys,
                   struct error *error) {
     struct file_options of_key = {.mode = 0600}, of_settings = {.mode = 0644};
     bool has_key = file_exists(key_file);
-    if (config_check(settings_file, settings, cli_print_complaint, NULL) == FAILED)
-        return error_set(error, "the new settings would be invalid; nothing was written");
+    if (check_settings(settings_file, settings, error) == FAILED)
+        return FAILED;
     if (has_key && !has_the_keys(key_file, keys))
         return error_set_hint(error, "Move the file away if no cluster on this host uses it.",
                               "\"%s\" contains another key", key_file);

@@ -245,8 +245,9 @@ bool config_nearest(const char *name, char *ret_words, size_t size);
  * lines of the change, which must be valid also where `file` has a value of its own. */
 status config_try_common(const char *file, const char *common, const char *draft, struct error *error) must_check;
 
-/* Whether that text would be right as the settings file `file`, which need not be there. */
-status config_check(const char *file, const char *text, config_complaint *complain, void *user) must_check;
+/* As config_load_for_client, if `file` had that text. The file need not exist. */
+status config_load_text(struct config *ret_config, const char *file, const char *text, config_complaint *complain,
+                        void *user) must_check;
 
 /* For YAML of another program: the value at `path`, such as "restapi.listen"; "" if that is a section or a list.
  * FAILED: there is nothing, or `text` is no YAML. */

@@ -79,12 +79,9 @@ status config_parse(struct config *ret_config, const char *file, const char *byt
     return loader_end(loader, ret_config, tell, user);
 }
 
-status config_check(const char *file, const char *text, config_complaint *tell, void *user) {
-    struct config *config = calloc(1, sizeof *config);
-    require(config != NULL);
-    status result = config_parse(config, file, text, strlen(text), false, tell, user);
-    free(config);
-    return result;
+status config_load_text(struct config *ret_config, const char *file, const char *text, config_complaint *tell,
+                        void *user) {
+    return config_parse(ret_config, file, text, strlen(text), false, tell, user);
 }
 
 /* A pipe or a device is none of our files, and could block. */
