@@ -48,13 +48,34 @@ static bool is_guarded(pid_t postmaster) {
     return is_guard;
 }
 
+/* ttorchd notes from which file it has its settings, and keeps running without that file. */
+static status check_settings_exist(const char *state_directory, const char *name, struct error *error) {
+    char note[PATH_MAX_LENGTH + 32];
+    status result = OK;
+    snprintf(note, sizeof note, "%s/last_good/of", state_directory);
+    char *file = file_read(note);
+    if (file != NULL && !file_exists(file)) {
+        (void)error_set(error, "ttorchd runs a member on this host, but its settings file \"%s\" is missing", file);
+        result = error_hint(error,
+                            "Restore the file and the key. Or stop ttorchd, run \"ttorch member replace %s\" on "
+                            "another member, and the printed command here.",
+                            name);
+    }
+    free(file);
+    return result;
+}
+
 status former_check(const char *data_directory, const char *state_directory, pid_t postmaster, struct error *error) {
     char label[PATH_MAX_LENGTH + 32], raft[PATH_MAX_LENGTH + 32], name[NAME_MAX_LENGTH + 1];
     snprintf(label, sizeof label, "%s/ttorch.label", data_directory);
-    snprintf(raft, sizeof raft, "%s/raft", state_directory != NULL ? state_directory : "/var/lib/ttorch");
+    if (state_directory == NULL)
+        state_directory = "/var/lib/ttorch";
+    snprintf(raft, sizeof raft, "%s/raft", state_directory);
     read_name(label, name);
     bool is_member = file_exists(label), runs = is_member && is_guarded(postmaster); /* one that was released is not */
     if (runs || is_in_use(raft)) {
+        if (check_settings_exist(state_directory, name, error) == FAILED)
+            return FAILED;
         (void)error_set(error, "ttorchd already runs a member on this host, with %s", runs ? data_directory : raft);
         return error_hint(error,
                           "Run \"ttorch status\" to see it. A second cluster on this host needs --new, and its own "

@@ -219,6 +219,8 @@ static int adopt(const char *name, const char *member, const char *address) {
     struct error error;
     if (running_find(&running, name, RUNNING_USER, &error) == FAILED || check_patroni(&running, &error) == FAILED)
         return cli_failed(&error);
+    if (former_check(running.data_directory, given.state_directory, running.pid, &error) == FAILED)
+        return cli_failed(&error);
     if (running.standby) {
         (void)error_set(&error, "this PostgreSQL is a standby of %s",
                         running.upstream[0] != '\0' ? running.upstream : "another server");
@@ -227,8 +229,6 @@ static int adopt(const char *name, const char *member, const char *address) {
                          "prints the command to run here; this standby is not copied again.");
         return cli_failed(&error);
     }
-    if (former_check(running.data_directory, given.state_directory, running.pid, &error) == FAILED)
-        return cli_failed(&error);
     say_plan(&running, member, address);
     if (given.patroni != NULL && patroni_say_differences(&patroni, &error) == FAILED)
         return cli_failed(&error);

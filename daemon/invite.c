@@ -15,8 +15,8 @@ static const char *refusal(const struct core *core, const Member *member, uint32
     if (member == NULL || member->id != id)
         return "this invitation is no longer valid; create a new one with \"ttorch member add\"";
     if (member->raft_id != 0)
-        return "another host has already joined with this token; create one for another name with \"ttorch member "
-               "add\"";
+        return "another host has already joined with this token; run \"ttorch member add\" for a new name, or \"ttorch "
+               "member replace\" if that host has lost its settings";
     if (core->wall_ms > member->invited_until_ms)
         return "this token has expired; to renew it, run \"ttorch member add\" again with the same name";
     return NULL;
