@@ -31,6 +31,6 @@ void names_fill(const struct daemon *daemon, struct view *view) {
         if (host == NULL)
             continue;
         snprintf(known->address, sizeof known->address, "%s", host->addresses[0]);
-        known->unresolved = host->resolver.why[0] != '\0';
+        known->unresolved = host->is_silent;
     }
 }

@@ -12,6 +12,7 @@
 #include "net/known_addresses.h"
 
 #define ANSWER_AGE_MAX (10 * NSEC_PER_SEC)
+#define ANSWER_LATE    NSEC_PER_SEC /* clients wait 3 s for a connection */
 
 /* Shared by the thread and the asker; whoever lets go last frees it. */
 struct lookup {
@@ -19,6 +20,7 @@ struct lookup {
     atomic_bool done;
     char host[HOST_MAX_LENGTH + 1];
     int result;
+    nsec ended_at;
     struct sockaddr_storage addresses[RESOLVED_MAX];
     unsigned count;
 };
@@ -32,6 +34,7 @@ static void *lookup_run(void *data) {
     struct lookup *lookup = data;
     struct addrinfo hints = {.ai_socktype = SOCK_STREAM, .ai_flags = AI_ADDRCONFIG}, *answer = NULL;
     lookup->result = getaddrinfo(lookup->host, NULL, &hints, &answer);
+    lookup->ended_at = time_now();
     if (lookup->result == 0) {
         for (const struct addrinfo *at = answer; at != NULL && lookup->count < RESOLVED_MAX; at = at->ai_next)
             memcpy(&lookup->addresses[lookup->count++], at->ai_addr, at->ai_addrlen);
@@ -77,6 +80,7 @@ static void lookup_finish(struct resolver *resolver) {
     } else {
         snprintf(resolver->why, sizeof resolver->why, "%s", gai_strerror(lookup->result));
     }
+    resolver->was_late = lookup->ended_at > resolver->began_at + ANSWER_LATE;
     resolver->asked_at = time_now();
     resolver->lookup = NULL;
     lookup_release(lookup);
@@ -113,7 +117,8 @@ enum resolved resolve(struct resolver *resolver, const char *host, uint16_t port
 }
 
 bool resolver_is_silent(const struct resolver *resolver) {
-    return resolver->why[0] != '\0' || (resolver->lookup != NULL && time_now() > resolver->began_at + NSEC_PER_SEC);
+    bool waits = resolver->lookup != NULL && !atomic_load(&resolver->lookup->done);
+    return resolver->why[0] != '\0' || resolver->was_late || (waits && time_now() > resolver->began_at + ANSWER_LATE);
 }
 
 void resolver_close(struct resolver *resolver) {

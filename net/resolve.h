@@ -19,6 +19,7 @@ struct resolver {
     bool known;
     nsec asked_at; /* of the newest answer or failure */
     nsec began_at; /* the newest lookup */
+    bool was_late; /* the last lookup took longer than clients should wait */
     char why[128]; /* the last lookup failed; "" = it did not */
 };
 
@@ -26,7 +27,7 @@ enum resolved { RESOLVED, RESOLVING, UNRESOLVED };
 
 /* RESOLVED: `ret_address` is set, perhaps with an old answer while a newer one is sought. UNRESOLVED: see `why`. */
 enum resolved resolve(struct resolver *resolver, const char *host, uint16_t port, struct sockaddr_storage *ret_address);
-/* The name server does not answer, or knows no such name: whoever asks it has to wait, or fails. */
+/* The name server answers late or never, or knows no such name: a client that asks it has to wait, or fails. */
 bool resolver_is_silent(const struct resolver *resolver);
 /* A lookup under way is left to end by itself. */
 void resolver_close(struct resolver *resolver);

@@ -7,7 +7,7 @@
 #include "base/names.h"
 
 #define SOON_MS  100
-#define LATER_MS 10000
+#define LATER_MS 10100 /* by then the resolver takes its answer for old, and asks again */
 
 const struct named_host *hosts_find(const struct hosts *hosts, const char *name) {
     for (unsigned i = 0; hosts != NULL && i < hosts->count; i++)
@@ -42,9 +42,12 @@ static void look(uv_timer_t *timer) {
     bool changed = false, waits = false;
     for (unsigned i = 0; i < hosts->count; i++) {
         struct sockaddr_storage first;
-        enum resolved resolved = resolve(&hosts->list[i].resolver, hosts->list[i].name, 0, &first);
-        waits |= resolved == RESOLVING;
-        changed |= resolved == RESOLVED && take_answer(&hosts->list[i]);
+        struct named_host *host = &hosts->list[i];
+        enum resolved resolved = resolve(&host->resolver, host->name, 0, &first);
+        bool is_silent = resolver_is_silent(&host->resolver);
+        waits |= resolved == RESOLVING || (host->resolver.lookup != NULL && !is_silent);
+        changed |= (resolved == RESOLVED && take_answer(host)) || is_silent != host->is_silent;
+        host->is_silent = is_silent;
     }
     if (hosts->count > 0)
         uv_timer_start(&hosts->timer, look, waits ? SOON_MS : LATER_MS, 0);

@@ -9,6 +9,7 @@
 struct named_host {
     char name[HOST_MAX_LENGTH + 1];
     struct resolver resolver;
+    bool is_silent; /* its name server: see resolver_is_silent */
     unsigned count;
     char addresses[RESOLVED_MAX][INET6_ADDRSTRLEN]; /* in order: name servers turn their answers round */
 };
@@ -21,7 +22,8 @@ struct hosts {
     struct named_host list[DATA_MEMBERS_MAX];
 };
 
-/* Calls `changed` when a name has other addresses than before. */
+/* Calls `changed` when a name has other addresses than before, and when its name server falls silent or answers again.
+ */
 void hosts_open(struct hosts *hosts, uv_loop_t *loop, void (*changed)(void *user), void *user);
 void hosts_close(struct hosts *hosts);
 /* Says whose addresses to look for. Those of the last time stand in `hba`, the text of pg_hba.conf, until the name
