@@ -5,6 +5,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/file.h"
 #include "base/log.h"
 #include "base/panic.h"
 #include "daemon/backup_server.h"
@@ -385,22 +386,29 @@ static void on_rejoin(struct daemon *daemon, const struct api_request *request, 
                                     .text = "the Raft log of this member is not damaged; nothing was changed"});
 }
 
+/* `ttorch backup restore` has put data beside the data directory, which will replace it. */
+static bool has_restored_data(const struct config *config) {
+    char path[PATH_MAX_LENGTH + sizeof RESTORED_SUFFIX];
+    snprintf(path, sizeof path, "%s" RESTORED_SUFFIX, config->postgresql.data_directory);
+    return file_exists(path);
+}
+
 static void on_recover(struct daemon *daemon, const struct api_request *request, api_answer_callback *answer,
                        void *context) {
     struct consensus_status consensus;
     consensus_status(daemon->consensus, &consensus);
     const Member *ahead = membership_ahead(&daemon->core);
     struct api_answer refused = {.http_status = 409};
-    if (!consensus.stranded)
+    if (view_cannot_start(&daemon->core) && !has_restored_data(daemon->config))
+        snprintf(refused.text, sizeof refused.text,
+                 "PostgreSQL does not start on this host; start the other members, or run \"ttorch recover\" on one of "
+                 "them");
+    else if (!consensus.stranded)
         snprintf(refused.text, sizeof refused.text,
                  "a majority of the voters answers, or did so in the last seconds; nothing was changed");
     else if (daemon->core.facts.data != DATA_COMPLETE || daemon->core.facts.data_id == 0)
         snprintf(refused.text, sizeof refused.text,
                  "this member has no data of the cluster; run \"ttorch recover\" on a member that has it");
-    else if (reconcile_cannot_start(&daemon->core))
-        snprintf(refused.text, sizeof refused.text,
-                 "PostgreSQL does not start on this host; start the other members, or run \"ttorch recover\" on one of "
-                 "them");
     else if (ahead != NULL)
         snprintf(refused.text, sizeof refused.text, "%s has more WAL; run \"ttorch recover\" there", ahead->name);
     daemon->recover_asked |= refused.text[0] == '\0';

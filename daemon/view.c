@@ -18,11 +18,31 @@ static const char *waiting_outside(const struct daemon *daemon) {
                : "waiting for the cluster to accept this member";
 }
 
+static const Problem *find_start_problem(const struct core *core) {
+    for (unsigned i = 0; i < core->facts.problems.count; i++)
+        if (strcmp(core->facts.problems.list[i].kind, "start") == 0)
+            return &core->facts.problems.list[i];
+    return NULL;
+}
+
+bool view_cannot_start(const struct core *core) {
+    return find_start_problem(core) != NULL || reconcile_cannot_start(core);
+}
+
+/* The status has no rows, and so no problems, until this member has heard a majority. */
+static void add_start_problem(const struct core *core, struct consensus_status *consensus) {
+    const Problem *problem = find_start_problem(core);
+    size_t length = strlen(consensus->waiting);
+    if (problem != NULL && core->self == 0)
+        snprintf(consensus->waiting + length, sizeof consensus->waiting - length, "%s%s", length > 0 ? "; " : "",
+                 problem->text);
+}
+
 /* `ttorch recover` gives up what only the others have. It is no way out where PostgreSQL cannot start, or while
  * somebody with more WAL is heard. */
 static void advise_recovery(struct core *core, struct consensus_status *consensus) {
     size_t length = strlen(consensus->waiting);
-    if (consensus->stranded && !reconcile_cannot_start(core) && membership_ahead(core) == NULL)
+    if (consensus->stranded && !view_cannot_start(core) && membership_ahead(core) == NULL)
         snprintf(consensus->waiting + length, sizeof consensus->waiting - length,
                  "; if they are lost for good, run \"ttorch recover\" to continue without them");
 }
@@ -33,6 +53,7 @@ void view_fill(void *user, struct view *ret_view) {
     static struct consensus_status consensus; /* the texts in the view point into it */
     consensus_status(daemon->consensus, &consensus);
     advise_recovery(core, &consensus);
+    add_start_problem(core, &consensus);
     nsec now = time_now();
     core_show(core, now, ret_view);
     ret_view->wall_ms = time_wall_ms();

@@ -5,5 +5,8 @@
 /* `user` is the daemon. The texts in the view are valid until the next call. */
 void view_fill(void *user, struct view *ret_view);
 
+/* This member's PostgreSQL has failed to start, or its files show that it would. */
+bool view_cannot_start(const struct core *core);
+
 /* One line for `systemctl status`: "epoch 2, primary m1". */
 void view_status_line(const struct daemon *daemon, char *buffer, size_t size);

@@ -174,7 +174,8 @@ status files_prepare_start(struct pgctl *pgctl, struct error *error) {
     const char *data_directory = pgctl->config->postgresql.data_directory;
     bool changed;
     files_remove_spare_socket(pgctl);
-    if (mend_directory(pgctl, error) == FAILED || datadir_make_standby(data_directory, error) == FAILED ||
+    /* standby.signal comes first: by it a primary knows that its epoch is over, even if the start fails. */
+    if (datadir_make_standby(data_directory, error) == FAILED || mend_directory(pgctl, error) == FAILED ||
         unlogged_put_back(data_directory, error) == FAILED || write_conf(pgctl, error) == FAILED ||
         pgconf_clean_auto(data_directory, error) == FAILED || write_hba(pgctl, &changed, error) == FAILED ||
         files_write_pgpass(pgctl, error) == FAILED || placeholders_remove_trailing(data_directory, error) == FAILED)

@@ -134,6 +134,9 @@ static status need_wal(const char *data_directory, struct error *error) {
     if (lstat(wal, &at) == 0 && S_ISLNK(at.st_mode))
         return error_set(error, "%.100s has no WAL: mount the disk of pg_wal",
                          realpath(wal, real) != NULL ? real : wal);
+    snprintf(real, sizeof real, "%s/backup_label", data_directory);
+    if (file_exists(real))
+        return error_set(error, "its data directory is a restored backup without WAL: move it away, and it is cloned");
     return error_set(error, "%.100s has no WAL: put back what was there", wal);
 }
 
@@ -171,8 +174,12 @@ static status need_tablespaces(const struct pgctl *pgctl, struct error *error) {
     return result;
 }
 
+status mend_need_files(const struct pgctl *pgctl, struct error *error) {
+    return need_wal(pgctl->config->postgresql.data_directory, error) == OK ? need_tablespaces(pgctl, error) : FAILED;
+}
+
 status mend_directory(struct pgctl *pgctl, struct error *error) {
-    if (need_wal(pgctl->config->postgresql.data_directory, error) == FAILED || need_tablespaces(pgctl, error) == FAILED)
+    if (mend_need_files(pgctl, error) == FAILED)
         return FAILED;
     if (fallback_restore_hba(pgctl))
         tell(pgctl, "pg_hba.conf was empty: the one of the last start is back");

@@ -10,6 +10,7 @@
 #include "pgctl/files.h"
 #include "pgctl/internal.h"
 #include "pgctl/main_conf.h"
+#include "pgctl/rehearse_start.h"
 
 /* How long to wait before the next look */
 #define LOOK_IDLE_MS     190 /* members tell each other what they see every 200 ms */
@@ -483,6 +484,7 @@ static void look(struct pgctl *pgctl) {
         return;
     if (!pgctl_server_running(pgctl)) {
         look_whether_gone(pgctl);
+        rehearse_start(pgctl);
         pgctl_tell_facts(pgctl);
         look_later(pgctl);
         return;

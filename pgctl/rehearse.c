@@ -5,6 +5,7 @@
 
 #include "pgctl/internal.h"
 #include "pgctl/rehearse_checks.h"
+#include "pgctl/rehearse_start.h"
 
 #define ROUND_MS   60000
 #define TROUBLE_MS 10000 /* while there are problems: somebody may be solving them */
@@ -94,6 +95,7 @@ void rehearse_server_changed(struct pgctl *pgctl) {
     rehearsal->check = -1;
     rehearsal->rounds = 0;
     rehearsal->watches = rehearsal->again = rehearsal->settings_kept = false;
+    rehearsal->start_due = time_now() + msec(REHEARSE_START_MS);
     memset(&pgctl->rehearsal.problems, 0, sizeof pgctl->rehearsal.problems);
 }
 
