@@ -16,6 +16,7 @@
 #include "pgctl/readable.h"
 #include "pgctl/rehearse_reach.h"
 #include "pgctl/replaced.h"
+#include "pgctl/text.h"
 #include "pgctl/unblock.h"
 
 #define LOGIN_MS    3000 /* for an answer to a new session */
@@ -73,6 +74,23 @@ static struct session *new_session(struct pgctl *pgctl, bool replication) {
 static void keep_session(struct pgctl *pgctl, enum reserve_kind kind) {
     reserve_keep(pgctl, kind, pgctl->rehearsal.session);
     pgctl->rehearsal.session = NULL;
+}
+
+/* ---- the user's postgresql.conf ---- */
+
+/* PostgreSQL starts without the file, and then ttorch writes one with only its own lines. */
+static void check_user_settings(struct pgctl *pgctl) {
+    char path[PATH_MAX], remedy[160];
+    snprintf(path, sizeof path, "%s/postgresql.conf", pgctl->config->postgresql.data_directory);
+    char *text = text_read(path), *theirs = text != NULL ? text_without(text, NULL, NULL, MANAGED_LINE) : NULL;
+    if (theirs != NULL && theirs[strspn(theirs, " \t\r\n")] == '\0') {
+        snprintf(remedy, sizeof remedy, "restore %.100s, or copy it from another member", path);
+        problem_add(found(pgctl), "empty_settings", PROBLEM_WARNING, remedy,
+                    "postgresql.conf is missing or empty, so PostgreSQL starts without your settings");
+    }
+    free(theirs);
+    free(text);
+    next(pgctl);
 }
 
 /* ---- a new session of ttorch, and whether a reload would take ttorch's settings ---- */
@@ -463,10 +481,30 @@ static void check_peer(struct pgctl *pgctl) {
         next(pgctl);
 }
 
+/* ---- the primary's settings ---- */
+
+/* A primary that cannot be reached would only delay the end of this round, and so the report of that. */
+static void check_differences(struct pgctl *pgctl) {
+    const struct upstream_address *upstream = &pgctl->facts.upstream;
+    bool is_unreached = false;
+    for (unsigned i = 0; i < pgctl->slots.wanted.count; i++) {
+        const struct slot *peer = &pgctl->slots.wanted.list[i];
+        if (peer->port == upstream->port && strcmp(peer->host, upstream->host) == 0)
+            is_unreached = reach_has_failed(pgctl, peer);
+    }
+    if (!is_unreached) {
+        differences_check(pgctl);
+        return;
+    }
+    problems_join(found(pgctl), &pgctl->rehearsal.differences);
+    next(pgctl);
+}
+
 /* ---- the table ---- */
 
 const struct check rehearse_checks[] = {
     {"files of the data directory", readable_check},
+    {"the user's postgresql.conf", check_user_settings},
     {"a new session, and the settings files", check_login},
     {"the questions of a failover", check_questions},
     {"the settings of the last start", fallback_check},
@@ -475,6 +513,6 @@ const struct check rehearse_checks[] = {
     {"disks", check_disks},
     {"the way to the other members", check_reach},
     {"the standbys' login at another member", check_peer},
-    {"the primary's settings", differences_check},
+    {"the primary's settings", check_differences},
     {NULL, NULL},
 };
