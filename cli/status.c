@@ -161,7 +161,8 @@ const struct program verb_status = {
     .summary = "Show the state of the cluster and its members.",
     .details = "The first line shows the cluster, its epoch, its primary, and which standbys confirm commits: with ANY "
                "1 (m2, m3), a commit returns when m2 or m3 has it on disk too. Lag is the WAL that a member has not "
-               "received yet. Sync shows whether a member confirms commits.",
+               "received yet. Sync shows whether a member confirms commits. The exit code is 0 even without a primary: "
+               "in scripts, use --wait or \"ttorch check\".",
     .options = options,
     ASKS_DAEMON,
     .run = run,

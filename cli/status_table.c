@@ -36,7 +36,8 @@ static void print_headline(FILE *out, const json_t *status, bool colours) {
     const char *separator = text_separator();
     const char *cluster = text_of(status, "cluster");
     if (*cluster == '\0') {
-        fputs("the cluster has not been created yet\n", out);
+        bool has_log = number_of(status, "term") > 0; /* a member applies it only when it has heard a majority */
+        fputs(has_log ? "the state of the cluster is not known yet\n" : "the cluster has not been created yet\n", out);
         return;
     }
     text_coloured(out, colours, BOLD, cluster);
