@@ -63,6 +63,8 @@ static void judge_primacy(struct core *core, struct actions *actions) {
     else if (facts->server == SERVER_STARTING && facts->standby_signal && core->op.running &&
              core->op.operation.kind == OP_START)
         relinquish(core, actions, "PostgreSQL is restarting, and can only become a standby");
+    else if (is_down && core->op.failed_kind == OP_START)
+        relinquish(core, actions, "PostgreSQL does not start");
     else if (is_down && facts->data != DATA_COMPLETE && facts->data != DATA_UNKNOWN)
         relinquish(core, actions, "its data directory is gone");
     else if (is_standby && facts->unfenced[0] != '\0')

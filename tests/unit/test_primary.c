@@ -642,6 +642,18 @@ static void test_a_start_without_end_gives_the_epoch_up(void **state) {
     assert_int_equal(tells()->relinquished_epoch, 3);
 }
 
+/* A full disk, for example, keeps pgctl from writing standby.signal. */
+static void test_a_failed_start_gives_the_epoch_up(void **state) {
+    (void)state;
+    member_starts(1);
+    facts.standby_signal = false;
+    facts.server = SERVER_DOWN;
+    pgctl_looks();
+    assert_int_equal(operation(), OP_START);
+    operation_ends((struct operation_result){.outcome = OUTCOME_FAILED});
+    assert_int_equal(tells()->relinquished_epoch, 3);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_serving),
@@ -650,6 +662,7 @@ int main(void) {
         cmocka_unit_test(test_a_primary_without_its_last_wal_adds_nothing),
         cmocka_unit_test(test_a_hanging_archive_holds_up_nobody),
         cmocka_unit_test(test_a_start_without_end_gives_the_epoch_up),
+        cmocka_unit_test(test_a_failed_start_gives_the_epoch_up),
         cmocka_unit_test(test_slow_is_not_dead),
         cmocka_unit_test(test_switchover),
         cmocka_unit_test(test_whom_a_stop_waits_for),
