@@ -4,6 +4,7 @@
  */
 #include "orchestrator/candidate.h"
 
+#include <limits.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -12,6 +13,7 @@
 #include "model/restore.h"
 #include "model/successor.h"
 #include "orchestrator/claim.h"
+#include "orchestrator/reach.h"
 #include "orchestrator/rule.h"
 #include "orchestrator/votes.h"
 
@@ -54,15 +56,30 @@ static bool reports_data(const struct core *core, DataId data_id) {
            (core_observation(core, data_id.member)->data_id == data_id.data_id || planted(COPY));
 }
 
-/* A member that answers has WAL of a later epoch than the rule's. That epoch began with everything that the rule
- * covers. */
+/* The WAL reaches the base of an epoch after `epoch`. This lets a standby take the place of a member whose promotion
+ * failed, if both had the same WAL before. */
+static bool has_later_base(const Topology *topology, Position position, uint32_t epoch) {
+    for (unsigned i = 0; i < topology->epochs_count; i++) {
+        const Epoch *later = &topology->epochs[i];
+        if (later->epoch > epoch && later->base.timeline == position.timeline && later->base.lsn <= position.lsn)
+            return true;
+    }
+    return false;
+}
+
+/* A member that answers has WAL of a later epoch than the rule's, or all WAL with which such an epoch began. That epoch
+ * began with everything that the rule covers. */
 static bool later_epoch_reports(const struct core *core, uint32_t epoch) {
     if (planted(DOMIN))
         return false;
     for (unsigned i = 0; i < core->topology.members_count; i++) {
         uint32_t id = core->topology.members[i].id;
-        if (candidate_reports(core, id) &&
-            core_observation(core, id)->position.timeline > core->topology.timeline_offset + epoch)
+        if (!candidate_reports(core, id))
+            continue;
+        Position position = core_observation(core, id)->position;
+        if (position.timeline > core->topology.timeline_offset + epoch)
+            return true;
+        if (core->coordinator.passed_over != 0 && has_later_base(&core->topology, position, epoch))
             return true;
     }
     return false;
@@ -280,17 +297,6 @@ static bool asked_reporter(const struct core *core, uint32_t to, struct choice *
     return true;
 }
 
-/* How many of the others that are there cannot connect to its PostgreSQL. */
-static unsigned cut_off_from(const struct core *core, uint32_t member) {
-    unsigned count = 0;
-    for (unsigned i = 0; i < core->topology.members_count; i++) {
-        uint32_t id = core->topology.members[i].id;
-        count += id != member && core_has_heard(core, id, HEARD_AGE) &&
-                 successor_is_unreached(core_observation(core, id), member);
-    }
-    return count;
-}
-
 /* As it counts in the comparison. */
 static uint64_t replay_left(struct core *core, uint32_t member) {
     uint64_t left = core_observation(core, member)->replay_left;
@@ -311,7 +317,7 @@ static bool best_reporter(struct core *core, struct choice *choice) {
             continue;
         struct successor candidate = successor_of(member, core_observation(core, member->id));
         candidate.position = core_observation(core, member->id)->position;
-        candidate.cut_off_from = cut_off_from(core, member->id);
+        candidate.cut_off_from = reach_cut_off_from(core, member->id);
         candidate.asked_for = topology->intent.kind == INTENT_SWITCHOVER && topology->intent.to == member->id;
         candidate.failed_last = !opened && topology->primary.member == member->id;
         candidate.replay_left = replay_left(core, member->id);
@@ -467,35 +473,63 @@ static void choose(struct core *core, struct choice *ret_choice) {
     ret_choice->found = true;
 }
 
-/* The member whose epoch has just ended without being opened, if others may be tried before it: 0 = there is none. By a
- * rule that asks no standby, it alone may have commits. */
+/* The member whose epoch has just ended without being opened; 0 = there is none. */
 static uint32_t failed_member(const struct core *core) {
     const Topology *topology = &core->topology;
-    uint32_t failed = topology->primary.member;
-    if (rule_last_epoch_opened(topology) || topology->epoch == 0 ||
-        topology->settings.durability != DURABILITY_QUORUM || accepted_failover(core) != NULL)
-        return 0;
-    for (unsigned i = 0; i < topology->rules_count; i++)
-        if (topology->rules[i].needed == 0 && topology->rules[i].primary.member == failed)
-            return 0;
-    return failed;
+    bool has_failed = topology->epoch != 0 && !rule_last_epoch_opened(topology) && !planted(RETRY);
+    return has_failed && topology->settings.durability == DURABILITY_QUORUM ? topology->primary.member : 0;
 }
 
-/* Whatever kept a member from opening its epoch may keep it from the next one, too. So another one is tried first, as
- * if the failed one were dead: if the others have every acknowledged commit without it. */
-void candidate_choose(struct core *core, struct choice *ret_choice) {
-    core->coordinator.passed_over = planted(RETRY) ? 0 : failed_member(core);
+/* Of the members that answer, the one that most others cannot connect to; 0 = all are alike in that. */
+static uint32_t cut_off_member(const struct core *core) {
+    uint32_t worst = 0;
+    unsigned most = 0, least = UINT_MAX;
+    for (unsigned i = 0; i < core->topology.members_count; i++) {
+        const Member *member = &core->topology.members[i];
+        if (!member_may_succeed(member) || !core_has_heard(core, member->id, HEARD_AGE))
+            continue;
+        unsigned count = reach_cut_off_from(core, member->id);
+        least = count < least ? count : least;
+        if (count > most && candidate_reports(core, member->id)) {
+            most = count;
+            worst = member->id;
+        }
+    }
+    return most > least ? worst : 0;
+}
+
+/* By a rule that asks no standby, its primary alone may have commits. */
+static bool may_pass_over(const struct core *core, uint32_t member) {
+    const Topology *topology = &core->topology;
+    for (unsigned i = 0; i < topology->rules_count; i++)
+        if (topology->rules[i].needed == 0 && topology->rules[i].primary.member == member)
+            return false;
+    return member != 0 && topology->settings.durability != DURABILITY_ASYNC && accepted_failover(core) == NULL;
+}
+
+/* Chooses as if `member` were dead: if the others have every acknowledged commit without it. False: they do not, or
+ * have not said so in time. */
+static bool pass_over(struct core *core, uint32_t member, const char *why, struct choice *ret_choice) {
+    if (!may_pass_over(core, member))
+        return false;
+    core->coordinator.passed_over = member;
     choose(core, ret_choice);
-    uint32_t failed = core->coordinator.passed_over;
     core->coordinator.passed_over = 0;
-    if (failed == 0 || ret_choice->found)
-        return;
+    if (ret_choice->found)
+        return true;
     if (all_reachable_report(core) || core_due(core, core->coordinator.sealed_at + OTHERS_WAIT))
+        return false;
+    snprintf(ret_choice->why, sizeof ret_choice->why, "%s %s; waiting up to 1 s for another standby to answer",
+             core_member_name(core, member), why);
+    return true;
+}
+
+/* No member could follow one that it cannot connect to. And whatever kept a member from opening its epoch may keep it
+ * from the next one, too. So others are tried first, even if they have less WAL. */
+void candidate_choose(struct core *core, struct choice *ret_choice) {
+    if (!pass_over(core, failed_member(core), "has just failed as primary", ret_choice) &&
+        !pass_over(core, cut_off_member(core), "accepts no connections of other members", ret_choice))
         choose(core, ret_choice);
-    else
-        snprintf(ret_choice->why, sizeof ret_choice->why,
-                 "promotion of %s failed; waiting up to 1 s for another standby to answer",
-                 core_member_name(core, failed));
 }
 
 const Member *candidate_standby(const struct core *core, bool with_room, char *ret_why, size_t size) {
@@ -509,7 +543,7 @@ const Member *candidate_standby(const struct core *core, bool with_room, char *r
             (with_room && seen->room != ROOM_ENOUGH))
             continue;
         struct successor successor = successor_of(member, seen);
-        successor.cut_off_from = cut_off_from(core, member->id);
+        successor.cut_off_from = reach_cut_off_from(core, member->id);
         if (successor.hindered)
             snprintf(ret_why, size, "%s: %.150s", member->name, successor_hindrance(seen));
         else if (best.member == 0 || successor_compare(&successor, &best) < 0)

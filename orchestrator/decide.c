@@ -13,6 +13,7 @@
 #include "orchestrator/handover.h"
 #include "orchestrator/jobs.h"
 #include "orchestrator/pause.h"
+#include "orchestrator/reach.h"
 #include "orchestrator/rule.h"
 #include "orchestrator/trace.h"
 #include "orchestrator/votes.h"
@@ -457,6 +458,7 @@ static void wanted_rule(struct core *core, const Rule *newest, Rule *ret_rule) {
             ret_rule->standbys[ret_rule->standbys_count++] = data_id;
     }
     ret_rule->needed = rule_needed(topology, ret_rule->standbys_count);
+    reach_narrow_rule(core, ret_rule);
 }
 
 static bool asks_the_same(const Rule *a, const Rule *b) {

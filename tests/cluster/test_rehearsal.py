@@ -214,9 +214,10 @@ def test_a_standby_that_nobody_can_follow(make_cluster):
     over."""
     cluster = make_cluster(3)
     cluster["m2"].write_config(postgresql={"listen_addresses": "127.0.0.9"})
-    cluster.bootstrap()
+    cluster.start()
+    cluster.wait(lambda: (cluster.row(cluster["m2"]) or {}).get("not_reached_by") == ["m1", "m3"], 90, "both have tried")
+    cluster.wait(lambda: cluster.status()["rules"] == ["ANY 1 (m3)"], 30, "m3 has every commit")
     first = cluster.primary()
-    cluster.wait(lambda: (cluster.row(cluster["m2"]) or {}).get("not_reached_by") == ["m1", "m3"], 60, "both have tried")
     remedy = f"on m2: let this host reach TCP port {cluster['m2'].port}"
     cluster.wait(lambda: problems(cluster, first).get("unreachable") == remedy, 30, "it is told")
     assert cluster.status()["takeover"]["by"] == "m3"

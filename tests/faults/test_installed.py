@@ -144,6 +144,40 @@ def test_a_firewall_drops_new_connections_to_the_primary(three):
     rehearse(standby)
 
 
+def heir_and_other(cluster):
+    heir = cluster[cluster.wait(lambda: cluster.status()["takeover"]["by"], 15, "a standby would take over")]
+    return heir, next(host for host in cluster.standbys() if host is not heir)
+
+
+def test_a_standby_behind_a_firewall_is_passed_over(three):
+    """Only the primary has noticed it. From then on the other standby has every commit, and takes over at once."""
+    old, epoch = three.primary(), three.epoch()
+    heir, other = heir_and_other(three)
+    with heir.firewall(5432):
+        rehearse(old)
+        three.wait(lambda: three.status()["rules"] == [f"ANY 1 ({other})"], 25, f"commits wait for {other}")
+        assert three.status()["takeover"]["by"] == other.name
+        old.kill_everything()
+        assert three.wait_new_primary(old, 30) is other
+        assert three.epoch() == epoch + 1
+    old.start()
+    rehearse(other)
+
+
+def test_nobody_has_noticed_the_firewall_of_a_standby(three):
+    """Both standbys have all WAL. The first one cannot open its epoch, so the other one is tried."""
+    old = three.primary()
+    heir, other = heir_and_other(three)
+    with heir.firewall(5432):
+        old.signal(signal.SIGSTOP)
+        os.kill(old.postmaster(), signal.SIGINT)
+        three.wait(lambda: not old.postmaster(), 15, "the primary has sent all WAL, and has stopped")
+        old.kill_everything()
+        assert three.wait_new_primary(old, 40) is other
+    old.start()
+    rehearse(other)
+
+
 # ---- disks and programs ----
 
 def test_no_inodes_are_left(three):

@@ -183,8 +183,8 @@ static bool is_calm(const struct world *world) {
     for (unsigned i = 0; i < sizeof world->held; i++)
         troubles += world->held[i];
     for (unsigned i = 0; i < world->members_count; i++)
-        troubles +=
-            world->members[i].late_proposals + world->members[i].promotions_fail + (world->plan.priorities[i] == 0);
+        troubles += world->members[i].late_proposals + world->members[i].promotions_fail + world->members[i].firewalls +
+                    (world->plan.priorities[i] == 0);
     return troubles == 0 && !primary->closed && primary->disk_busy == 0;
 }
 

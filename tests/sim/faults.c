@@ -41,6 +41,7 @@ const struct fault_usual fault_usual[FAULT_KINDS] = {
     [FAULT_DISK_BUSY] = {"disk is busy", 5, 12000},
     [FAULT_LACKS] = {"the standbys lack a parameter", 3, 0},
     [FAULT_DISK_FULL] = {"disk is full", 4, 8000},
+    [FAULT_FIREWALL] = {"a firewall lets nobody in", 4, 15000},
     [FAULT_OVERRIDDEN] = {"the rule is overridden", 5, 0},
     [FAULT_REMOVED] = {"removed by an operator", 8, 6000},
     [FAULT_ADDRESS] = {"the host moves to another address", 5, 4000},
@@ -165,6 +166,10 @@ void fault_begin(struct world *world, const struct fault *fault) {
         break;
     case FAULT_DISK_FULL:
         self->postgres.disk_full++;
+        break;
+    case FAULT_FIREWALL:
+        self->firewalls++;
+        self->unreached_by = (uint8_t)draw(world, 1u << WORLD_MEMBERS);
         break;
     case FAULT_UNHEARD:
         world->unheard[member][other]++;
@@ -339,6 +344,9 @@ void fault_end(struct world *world, enum fault_kind kind, unsigned member, unsig
         break;
     case FAULT_DISK_FULL:
         self->postgres.disk_full--;
+        break;
+    case FAULT_FIREWALL:
+        self->firewalls--;
         break;
     case FAULT_DISK_BUSY:
         self->postgres.disk_busy--;

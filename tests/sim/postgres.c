@@ -441,7 +441,8 @@ void postgres_receive(struct world *world, unsigned member) {
     bool reached = connected(world, member, (unsigned)postgres->source) &&
                    world->members[postgres->source].port == postgres->source_port;
     if (!postgres->attached) { /* PostgreSQL asks for more only once it has replayed what it has */
-        if (reached && postgres_serves(source) && postgres->unreplayed == 0)
+        if (reached && postgres_serves(source) && postgres->unreplayed == 0 &&
+            world->members[postgres->source].firewalls == 0)
             attach(world, member);
         else
             world->timers[member][TIMER_RECEIVER] = again;
@@ -699,6 +700,13 @@ static void fill_outside(struct world *world, unsigned member, struct facts *fac
     facts->senders_count = 0;
 }
 
+static void fill_reach(const struct world *world, unsigned member, struct reach *reach) {
+    reach->unreached_count = 0;
+    for (unsigned i = 0; i < world->members_count; i++)
+        if (i != member && world->members[i].firewalls > 0 && (world->members[i].unreached_by >> member & 1) != 0)
+            reach->unreached[reach->unreached_count++] = id_of(world, i);
+}
+
 void pgctl_tell(struct world *world, unsigned member) {
     struct modelled_member *self = &world->members[member];
     const struct modelled_postgres *postgres = &self->postgres;
@@ -732,6 +740,7 @@ void pgctl_tell(struct world *world, unsigned member) {
         facts->seen_at = local_time(world, member);
     }
     facts->is_reached = postgres_serves(postgres) && self->config.postgres_port == self->port;
+    fill_reach(world, member, &facts->reach);
     check_read(world, member);
     facts->durable_pending =
         postgres->durable_since == 0 ? 0 : local_time(world, member) - (world->now - postgres->durable_since);
@@ -771,7 +780,7 @@ static unsigned common_length(const struct modelled_postgres *a, const struct mo
 /* A standby can be cloned, too; pg_rewind wants a primary. */
 static struct modelled_postgres *source_of(struct world *world, unsigned member, const struct operation *operation) {
     int source = member_named(world, operation->upstream.name);
-    if (source < 0 || !connected(world, member, (unsigned)source) ||
+    if (source < 0 || !connected(world, member, (unsigned)source) || world->members[source].firewalls > 0 ||
         world->members[source].port != operation->upstream.port)
         return NULL;
     struct modelled_postgres *from = postgres_of(world, (unsigned)source);

@@ -77,6 +77,7 @@ enum fault_kind {
     FAULT_JOB,         /* an operator restarts, maintains or clones a member, or all */
     FAULT_PAUSE,       /* an operator pauses the cluster, and later resumes */
     FAULT_SETTINGS,    /* an operator changes durability and lease */
+    FAULT_FIREWALL,    /* its PostgreSQL accepts no new connections of other hosts, which may notice that */
     FAULT_BEGUN_ANEW,  /* `ttorch recover` on the one that is left of two; in scenes only */
     FAULT_FORGOTTEN,   /* the host loses ttorchd's own directory, and begins as one that was never a member */
     FAULT_REPAIRED,    /* all faults of the member, or of everybody, end now; in scenes only */
@@ -287,6 +288,8 @@ struct modelled_member {
         uint32_t number;
     } proposals[2];
     unsigned slow_apply, operations_fail, promotions_fail, slow_reload, late_proposals, slow_replay;
+    unsigned firewalls;
+    uint8_t unreached_by; /* bits of the members that have noticed its firewall */
     bool operating;
     struct operation operation;
     nsec operation_began;

@@ -40,6 +40,7 @@ unit_tests = {
   'test_founding': [core_world_dep],
   'test_failover': [core_world_dep],
   'test_coordinator': [core_world_dep],
+  'test_reach': [core_world_dep],
   'test_lease': [core_world_dep],
   'test_observe': [core_world_dep],
   'test_backup': [core_world_dep],
