@@ -116,16 +116,34 @@ static void complain_twice(struct loader *loader, struct place at, const struct 
     complain_with_hint(loader, at, "Remove one of them.", "%s: %s is set twice", setting->path, name);
 }
 
-static void complain_of_count(struct loader *loader, struct place at, const struct setting *setting, int most) {
-    complain(loader, at, "%s: more than %d entries", setting->path, most);
+/* The list is full, and has no room for the entry at this place. */
+static void note_surplus(struct loader *loader, struct place at) {
+    if (loader->surplus++ == 0)
+        loader->first_surplus = at;
 }
+
+/* Complains once, at the end of a list. Of its `count` entries only ENTRIES_MAX were read; 0 = it is a text,
+ * and all its lines were read. `hint` is the way out. */
+static void complain_of_surplus(struct loader *loader, const struct setting *setting, const yaml_node_t *node,
+                                size_t count, int most, const char *hint) {
+    size_t unread = count > ENTRIES_MAX ? count - ENTRIES_MAX : 0;
+    if (loader->surplus + unread > 0)
+        complain_with_hint(loader, loader->surplus > 0 ? loader->first_surplus : place_of_mark(node->start_mark), hint,
+                           "%s: more than %d entries, found %zu", setting->path, most,
+                           count > 0 ? count : (size_t)most + loader->surplus);
+    loader->surplus = 0;
+}
+
+#define REMOVE_SOME     "Remove some of them."
+#define MORE_PARAMETERS "Set the others with \"ttorch config set\", or in postgresql.conf."
+#define MORE_LINES      "Add the others with \"ttorch config apply\", or to pg_hba.conf after ttorch's lines."
 
 /* Takes one pair of a mapping into the list at `into`. */
 typedef void read_entry(struct loader *loader, const struct setting *setting, void *into, const yaml_node_t *key,
                         const yaml_node_t *node);
 
 static void read_entries(struct loader *loader, const struct setting *setting, const yaml_node_t *node, int most,
-                         read_entry *read) {
+                         const char *hint, read_entry *read) {
     if (node_is_empty(node))
         return;
     if (node->type != YAML_MAPPING_NODE) {
@@ -141,8 +159,7 @@ static void read_entries(struct loader *loader, const struct setting *setting, c
         if (!node_is_merge(key, value))
             read(loader, setting, (char *)loader->config + setting->offset, key, value);
     }
-    if (count > ENTRIES_MAX)
-        complain_of_count(loader, place_of_mark(node->start_mark), setting, most);
+    complain_of_surplus(loader, setting, node, count, most, hint);
 }
 
 /* A list, as for shared_preload_libraries, becomes "a, b". */
@@ -186,7 +203,7 @@ static void read_parameter(struct loader *loader, const struct setting *setting,
         complain(loader, value_at, "%s: %s must be one line of at most %zu bytes", setting->path, name,
                  sizeof parameter->value - 1);
     else if (list->count == CONFIG_LIST_MAX)
-        complain_of_count(loader, at, setting, CONFIG_LIST_MAX);
+        note_surplus(loader, at);
     else {
         snprintf(parameter->name, sizeof parameter->name, "%s", name);
         snprintf(parameter->value, sizeof parameter->value, "%s", value);
@@ -204,7 +221,7 @@ static int compare_parameters(const void *a, const void *b) {
 /* Kept in the order of their names, so that moving one in the file changes nothing. */
 void read_parameters(struct loader *loader, const struct setting *setting, const yaml_node_t *node) {
     struct config_parameters *list = (void *)((char *)loader->config + setting->offset);
-    read_entries(loader, setting, node, CONFIG_LIST_MAX, read_parameter);
+    read_entries(loader, setting, node, CONFIG_LIST_MAX, MORE_PARAMETERS, read_parameter);
     qsort(list->list, list->count, sizeof list->list[0], compare_parameters);
 }
 
@@ -257,7 +274,7 @@ static void take_line(struct loader *loader, const struct setting *setting, stru
                  "found %s",
                  setting->path, quoted(line, found));
     else if (lines->count == CONFIG_LIST_MAX)
-        complain_of_count(loader, at, setting, CONFIG_LIST_MAX);
+        note_surplus(loader, at);
     else
         snprintf(lines->list[lines->count++], sizeof lines->list[0], "%s", line);
 }
@@ -278,6 +295,7 @@ static void split_lines(struct loader *loader, const struct setting *setting, co
             take_line(loader, setting, place_of_mark(node->start_mark), line);
     }
     free(text);
+    complain_of_surplus(loader, setting, node, 0, CONFIG_LIST_MAX, MORE_LINES);
 }
 
 void read_lines(struct loader *loader, const struct setting *setting, const yaml_node_t *node) {
@@ -295,8 +313,7 @@ void read_lines(struct loader *loader, const struct setting *setting, const yaml
     size_t count = (size_t)(node->data.sequence.items.top - node->data.sequence.items.start);
     for (size_t i = 0; i < count && i < ENTRIES_MAX; i++)
         read_line(loader, setting, yaml_document_get_node(&loader->document, node->data.sequence.items.start[i]));
-    if (count > ENTRIES_MAX)
-        complain_of_count(loader, place_of_mark(node->start_mark), setting, CONFIG_LIST_MAX);
+    complain_of_surplus(loader, setting, node, count, CONFIG_LIST_MAX, MORE_LINES);
 }
 
 static bool is_path(const char *path) { return path[0] == '/' && strlen(path) <= PATH_MAX_LENGTH && is_one_line(path); }
@@ -326,7 +343,7 @@ static void read_template(struct loader *loader, const struct setting *setting, 
     else if (already_made(list, target))
         complain_twice(loader, at, setting, quoted(target, found));
     else if (list->count == CONFIG_TEMPLATE_MAX)
-        complain_of_count(loader, at, setting, CONFIG_TEMPLATE_MAX);
+        note_surplus(loader, at);
     else {
         struct config_template *entry = &list->list[list->count++];
         snprintf(entry->target, sizeof entry->target, "%s", target);
@@ -335,7 +352,7 @@ static void read_template(struct loader *loader, const struct setting *setting, 
 }
 
 void read_templates(struct loader *loader, const struct setting *setting, const yaml_node_t *node) {
-    read_entries(loader, setting, node, CONFIG_TEMPLATE_MAX, read_template);
+    read_entries(loader, setting, node, CONFIG_TEMPLATE_MAX, REMOVE_SOME, read_template);
 }
 
 /* "0640", "0640 postgres" or "0640 postgres:pgbouncer". */
@@ -378,7 +395,7 @@ static void read_access(struct loader *loader, const struct setting *setting, vo
     else if (already_given(list, path))
         complain_twice(loader, at, setting, quoted(path, found));
     else if (list->count == CONFIG_ACCESS_MAX)
-        complain_of_count(loader, at, setting, CONFIG_ACCESS_MAX);
+        note_surplus(loader, at);
     else {
         snprintf(entry.path, sizeof entry.path, "%s", path);
         list->list[list->count++] = entry;
@@ -386,7 +403,7 @@ static void read_access(struct loader *loader, const struct setting *setting, vo
 }
 
 void read_accesses(struct loader *loader, const struct setting *setting, const yaml_node_t *node) {
-    read_entries(loader, setting, node, CONFIG_ACCESS_MAX, read_access);
+    read_entries(loader, setting, node, CONFIG_ACCESS_MAX, REMOVE_SOME, read_access);
 }
 
 static bool already_named(const struct config_poolers *list, const char *name) {
@@ -418,13 +435,13 @@ static void read_pooler(struct loader *loader, const struct setting *setting, vo
     else if (already_named(list, name))
         complain_twice(loader, at, setting, name);
     else if (list->count == CONFIG_POOLER_MAX)
-        complain_of_count(loader, at, setting, CONFIG_POOLER_MAX);
+        note_surplus(loader, at);
     else
         list->list[list->count++] = entry;
 }
 
 void read_poolers(struct loader *loader, const struct setting *setting, const yaml_node_t *node) {
-    read_entries(loader, setting, node, CONFIG_POOLER_MAX, read_pooler);
+    read_entries(loader, setting, node, CONFIG_POOLER_MAX, REMOVE_SOME, read_pooler);
 }
 
 /* Each is read by itself, so that a complaint tells which one. */

@@ -44,6 +44,8 @@ struct loader {
     struct place section[MEMBERS_MAX];  /* of each member; none if it is no section */
     struct place minimums[PARAMETER_LISTS][PARAMETER_MINIMUMS];
     bool has_members; /* the list is there and has a member, good or bad */
+    unsigned surplus; /* entries for which the list that is being read has no room */
+    struct place first_surplus;
     unsigned complaints_count;
     bool complaints_left_out;
     struct complaint complaints[COMPLAINTS_MAX];

@@ -451,9 +451,13 @@ static void test_list_limits(void **state) {
         unsigned good;
     } rows[] = {
         {BASE "postgresql: {data_directory: /pg, parameters: {", "a%u: 1,\n", "}}\n",
-         "F:68:1: postgresql.parameters: more than 64 entries", CONFIG_LIST_MAX},
+         "F:68:1: postgresql.parameters: more than 64 entries, found 65 + Set the others with \"ttorch config set\", "
+         "or in postgresql.conf.",
+         CONFIG_LIST_MAX},
         {BASE "postgresql: {data_directory: /pg, hba: [", "local a%u a peer,\n", "]}\n",
-         "F:68:1: postgresql.hba: more than 64 entries", CONFIG_LIST_MAX},
+         "F:68:1: postgresql.hba: more than 64 entries, found 65 + Add the others with \"ttorch config apply\", or to "
+         "pg_hba.conf after ttorch's lines.",
+         CONFIG_LIST_MAX},
     };
     for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
         struct config *config = config_new();
