@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "base/file.h"
+#include "base/silence.h"
 #include "cli/conf_files.h"
 #include "cli/host.h"
 #include "cli/run.h"
@@ -244,6 +245,8 @@ static status keep_streaming(const struct running *running, const struct config 
     for (const PQconninfoOption *option = options; out != NULL && option != NULL && option->keyword != NULL; option++) {
         const char *value = strcmp(option->keyword, "passfile") == 0 ? password : option->val;
         if (value == NULL || value[0] == '\0' || strcmp(option->keyword, "hostaddr") == 0) /* the name may move */
+            continue;
+        if (strcmp(value, STANDBY_OPTIONS) == 0) /* from now on the primary's own timeout counts */
             continue;
         fprintf(out, "%s='", strcmp(option->keyword, "passfile") == 0 ? "password" : option->keyword);
         for (; *value != '\0'; value++)

@@ -360,7 +360,7 @@ static void clone_backup(struct pgctl *pgctl) {
     slot_name(slot, pgctl->config->member);
     pgconf_conninfo(conninfo, sizeof conninfo, pgctl->config, pgctl->pgpass_path, &pgctl->op.operation.upstream, NULL,
                     NULL);
-    /* ttorch's own wal_sender_timeout is for standbys, and shorter than a disk may stall. */
+    /* The upstream's wal_sender_timeout may be shorter than a disk stalls. */
     size_t length = strlen(conninfo);
     snprintf(conninfo + length, sizeof conninfo - length, " options='-c wal_sender_timeout=10min'");
     if (tablespaces_map(&mappings, pgctl->op.tablespaces, pgctl->config->member, pgctl->op.operation.data_id, &error) ==

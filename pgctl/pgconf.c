@@ -13,6 +13,7 @@
 
 #include "base/file.h"
 #include "base/secret.h"
+#include "base/silence.h"
 #include "net/session.h"
 #include "pgctl/archiving.h"
 #include "pgctl/cluster_settings.h"
@@ -33,7 +34,6 @@ static const struct parameter defaults[] = {
      "20ms"}, /* else a standby may wait 5 s before it sees that it is promoted, or a primary */
     {"wal_receiver_timeout", "5s"},
     {"wal_receiver_status_interval", "1s"},
-    {"wal_sender_timeout", "5s"},
     {"superuser_reserved_connections", "8"}, /* for ttorch: four that stay, and those of an operation */
     {"hot_standby_feedback", "off"},
     {"recovery_init_sync_method", "syncfs"}, /* else recovery after a crash takes seconds for a thousand files */
@@ -234,12 +234,24 @@ static void subscribers_parameters(FILE *out, const struct pgconf *pgconf) {
         pgconf_print(out, "sync_replication_slots", "on");
 }
 
+/* A silent standby is given up soon. Backups and subscribers keep the server's own timeout, as their disks may stall.
+ */
+#define SHORT_TIMEOUT " options='" STANDBY_OPTIONS "'"
+
+static bool has_users_timeout(const struct config *config) {
+    char value[8];
+    return cluster_settings_are_overridden(config, "wal_sender_timeout") ||
+           cluster_settings_value(config, "wal_sender_timeout", true, value, sizeof value);
+}
+
 /* PostgreSQL copies slots over a connection to a database. */
-static void upstream_parameter(FILE *out, const struct pgconf *pgconf) {
-    char conninfo[sizeof pgconf->primary_conninfo + 24];
-    bool lacks_database = pgconf->copies == COPY_BY_POSTGRESQL && pgconf->primary_conninfo[0] != '\0' &&
-                          strstr(pgconf->primary_conninfo, "dbname=") == NULL;
-    snprintf(conninfo, sizeof conninfo, "%s%s", pgconf->primary_conninfo, lacks_database ? " dbname='postgres'" : "");
+static void upstream_parameter(FILE *out, const struct pgconf *pgconf, const struct config *config) {
+    char conninfo[sizeof pgconf->primary_conninfo + 24 + sizeof SHORT_TIMEOUT];
+    bool follows = pgconf->primary_conninfo[0] != '\0';
+    bool lacks_database =
+        follows && pgconf->copies == COPY_BY_POSTGRESQL && strstr(pgconf->primary_conninfo, "dbname=") == NULL;
+    snprintf(conninfo, sizeof conninfo, "%s%s%s", pgconf->primary_conninfo, lacks_database ? " dbname='postgres'" : "",
+             follows && !has_users_timeout(config) ? SHORT_TIMEOUT : "");
     pgconf_print(out, "primary_conninfo", conninfo);
 }
 
@@ -282,7 +294,7 @@ static void forced_parameters(FILE *out, const struct pgconf *pgconf, const stru
     socket_directories(out, config);
     snprintf(number, sizeof number, "%lluMB", (unsigned long long)(config->postgresql.slot_keep_bytes >> 20));
     pgconf_print(out, "max_slot_wal_keep_size", config->postgresql.slot_keep_bytes > 0 ? number : "-1");
-    upstream_parameter(out, pgconf);
+    upstream_parameter(out, pgconf, config);
     pgconf_print(out, "primary_slot_name", pgconf->primary_slot_name);
     pgconf_print(out, "synchronous_standby_names", pgconf->synchronous_standby_names);
     if (config->replication.tls)
@@ -450,6 +462,9 @@ bool pgconf_read(struct pgconf *ret_pgconf, const char *path) {
                     setting_read(read.primary_slot_name, sizeof read.primary_slot_name, text, "primary_slot_name") &&
                     setting_read(read.synchronous_standby_names, sizeof read.synchronous_standby_names, text,
                                  "synchronous_standby_names");
+    char *timeout = strstr(read.primary_conninfo, SHORT_TIMEOUT); /* each write decides about it again */
+    if (timeout != NULL)
+        *timeout = '\0';
     read.primary = strstr(text, " As a primary.\n") != NULL;
     read.replay_first = strstr(text, " As a standby" REPLAY_FIRST ".\n") != NULL;
     read.copies = strstr(text, BY_TTORCH) != NULL ? COPY_BY_TTORCH
