@@ -72,13 +72,15 @@ status dsn_text(const json_t *json, const struct dsn *dsn, char **ret_text, stru
 }
 
 static struct {
-    bool read, any;
+    bool read, any, primary;
     struct dsn dsn;
 } given;
 
 static const struct option options[] = {
     {"--read", OPTION_FLAG, NULL, "for reads: a standby if there is one", &given.read, .excludes = 1},
     {"--any", OPTION_FLAG, NULL, "the first member that answers", &given.any, .excludes = 1},
+    {"--primary", OPTION_FLAG, NULL, "also for roles that are read-only by default (libpq 14 or later)", &given.primary,
+     .excludes = 1},
     {"--database", OPTION_TEXT, "NAME", "database to connect to", &given.dsn.database, .likely = true},
     {"--user", OPTION_TEXT, "NAME", "role to connect as", &given.dsn.user},
     {0}};
@@ -126,13 +128,26 @@ static void order_for_readers(json_t *cluster) {
     json_decref(answer);
 }
 
+/* After a crash the primary rejects all clients for a while, and libpq tries no host after such a refusal. */
+static void put_primary_last(json_t *cluster) {
+    json_t *members = json_object_get(cluster, "members"), *member;
+    size_t i;
+    json_array_foreach(members, i, member) if (strcmp(text_of(member, "duty"), "primary") == 0) {
+        if (json_array_append(members, member) == 0)
+            json_array_remove(members, i);
+        return;
+    }
+}
+
 static int run(void) {
     struct error error;
     json_t *cluster = cli_status();
     if (cluster == NULL)
         return EXIT_FAILED;
     char *text;
-    given.dsn.session = given.read ? "prefer-standby" : given.any ? "any" : "read-write";
+    given.dsn.session = given.read ? "prefer-standby" : given.any ? "any" : given.primary ? "primary" : "read-write";
+    if (given.any)
+        put_primary_last(cluster);
     if (given.read) {
         given.dsn.name = READER_NAME;
         order_for_readers(cluster);
