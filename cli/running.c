@@ -401,6 +401,9 @@ static status look(struct running *running, const char *user, struct error *erro
     if (check_owner(running, &at, error) == FAILED || lock_file_read(running, error) == FAILED ||
         check_place(running, &at, error) == FAILED)
         return FAILED;
+    if (running->socket_directory[0] == '\0')
+        return error_set_hint(error, "Set unix_socket_directories, restart PostgreSQL, and repeat this command.",
+                              "this PostgreSQL has no unix socket, which ttorch needs");
     if (ask(running, user, question, &result, error) == FAILED)
         return error_set(
             error, "%.300s. ttorch needs this line, the first one in pg_hba.conf, and a reload: local all %s peer",
