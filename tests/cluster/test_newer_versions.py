@@ -1,0 +1,91 @@
+"""What PostgreSQL 17 and 18 have added. Run these with `./dev test cluster --postgres 18`."""
+import subprocess
+
+import pytest
+
+import byhand
+from cluster import postgres_programs
+from test_strangers import ctl
+from test_takeover import follows, hand_made_standby, join, release, take_over
+
+pytestmark = pytest.mark.limit(150)
+
+MAJOR = int(subprocess.run([postgres_programs() / "postgres", "--version"], capture_output=True, text=True,
+                           check=True).stdout.split()[2].split(".")[0])
+
+
+def since(major):
+    return pytest.mark.skipif(MAJOR < major, reason=f"needs PostgreSQL {major}")
+
+
+@since(17)
+def test_a_failover_slot_that_ttorch_does_not_know(make_cluster):
+    """Set up as PostgreSQL's manual describes it, without `ttorch slot add`."""
+    cluster = make_cluster(3, postgresql={"parameters": {
+        "wal_level": "logical", "sync_replication_slots": "on", "hot_standby_feedback": "on"}}).bootstrap()
+    old = cluster.primary()
+    old.query("SELECT pg_create_logical_replication_slot('orders', 'test_decoding', failover => true)")
+    changes = "SELECT string_agg(data, ' ') FROM pg_logical_slot_get_changes('orders', NULL, NULL)"
+
+    def is_copied():
+        old.query("SELECT pg_log_standby_snapshot()")
+        old.query(changes)
+        return all(standby.query("SELECT synced AND NOT temporary FROM pg_replication_slots WHERE slot_name = 'orders'")
+                   for standby in cluster.standbys())
+    cluster.wait(is_copied, 20, "both standbys have the slot")
+    old.query("CREATE TABLE orders AS SELECT 4711 AS number")
+    old.kill_everything()
+    assert "number[integer]:4711" in cluster.wait_new_primary(old).query(changes)
+
+
+@since(17)
+def test_a_login_trigger_that_writes(make_cluster):
+    """It fails on every standby, and so does each login that runs it."""
+    cluster = make_cluster(3).bootstrap()
+    old = cluster.primary()
+    old.query("""SET synchronous_commit = remote_apply; CREATE TABLE logins (name text);
+        CREATE FUNCTION audit() RETURNS event_trigger LANGUAGE plpgsql
+            AS $$BEGIN INSERT INTO public.logins VALUES (session_user); END$$;
+        CREATE EVENT TRIGGER audit ON login EXECUTE FUNCTION audit()""")
+    old.kill_everything()
+    assert cluster.wait_new_primary(old).query("SELECT count(*) FROM logins") > 0
+    old.start()
+    cluster.wait_redundant()
+
+
+@since(17)
+def test_release_without_alter_system(make_cluster):
+    """The standby gets its own primary_conninfo back all the same."""
+    cluster = make_cluster(1)
+    primary = cluster["m1"]
+    byhand.initdb(primary)
+    with (primary.pgdata / "postgresql.conf").open("a", encoding="utf-8") as settings:
+        settings.write("allow_alter_system = off\n")
+    byhand.run(primary, *ctl(primary, primary.pgdata), "start")
+    standby = hand_made_standby(primary, "m2")
+    take_over(primary)
+    cluster.wait(lambda: cluster.primary() is primary, 30, "its epoch is open")
+    join(standby)
+    cluster.wait_redundant(60)
+    release(primary)
+    release(standby)
+    byhand.run(standby, *ctl(standby, standby.pgdata), "-m", "fast", "restart")
+    cluster.wait(lambda: follows(primary) == 1, 30, "the standby streams after a restart")
+
+
+@since(18)
+def test_the_slot_of_an_absent_member_does_not_expire(make_cluster):
+    """A user's slot that has been idle for less time shows when PostgreSQL would have given it up."""
+    cluster = make_cluster(3, postgresql={"parameters": {"idle_replication_slot_timeout": "15s"}}).bootstrap()
+    primary, away = cluster.primary(), cluster.standbys()[0]
+    away.stop()
+    primary.query("SELECT pg_create_physical_replication_slot('forgotten', true)")
+    reason = "SELECT coalesce(invalidation_reason, 'valid') FROM pg_replication_slots WHERE slot_name = %s"
+
+    def has_expired():
+        primary.query("CHECKPOINT")
+        return primary.query(reason, "forgotten") == "idle_timeout"
+    cluster.wait(has_expired, 30, "the user's slot expires")
+    assert primary.query(reason, f"ttorch_{away}") == "valid"
+    server_log = (primary.directory / "ttorch/postgresql/postgresql.log").read_text(encoding="utf-8")
+    assert f'invalidating obsolete replication slot "ttorch_{away}"' not in server_log
