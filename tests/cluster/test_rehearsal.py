@@ -129,14 +129,16 @@ def test_many_wal_senders_and_a_locked_catalog(trio):
     others = []
     passfile = primary.directory / "ttorch/postgresql/pgpass"
     login = f"host={primary.address} port={primary.port} user=ttorch passfile={passfile}"
+    standby.stop()  # else it would get its former place among the senders again
     try:
         for _ in range(40):
             others.append(psycopg2.connect(login, connection_factory=PhysicalReplicationConnection))
             others[-1].cursor().start_replication()
-        standby.kill_postgres()
-        trio.wait(lambda: trio.row(standby)["state"] != "streaming", 20, f"{standby} is missed")
+        standby.start()
         trio.wait_redundant(60)
         assert trio.epoch() == epoch
+        assert primary.query("SELECT max(ordinality) FROM pg_stat_get_wal_senders() WITH ORDINALITY "
+                             "WHERE sync_priority > 0") > 32
         wait_way_in(trio)
         locker = primary.connect()
         locker.autocommit = False

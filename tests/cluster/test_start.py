@@ -271,9 +271,8 @@ def test_a_logical_subscriber_stays_when_the_rule_changes(make_cluster):
     sender = "SELECT active_pid FROM pg_replication_slots WHERE slot_name = 'subscriber'"
     cluster.wait(lambda: primary.query(sender), 30, "the subscriber is connected")
     before = primary.query(sender)
-    rules = cluster.status()["rules"]
     standby.stop()
-    cluster.wait(lambda: len(cluster.status()["rules"]) == 1 and cluster.status()["rules"] != rules, 60,
+    cluster.wait(lambda: not any(standby.name in rule for rule in primary.status()["rules"]), 60,
                  f"{standby} has left the rule")
     assert primary.query(sender) == before
     subscriber.close()
