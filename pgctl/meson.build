@@ -4,7 +4,7 @@ pgctl_sources = files(
   'mend.c', 'op_recover.c', 'server_log.c', 'op_rewind.c', 'op_run.c', 'op_start.c', 'override.c', 'own_files.c', 'parameters.c', 'pause.c', 'pgconf.c', 'main_conf.c', 'hba.c', 'password.c', 'text.c', 'pgctl.c', 'ping.c',
   'probe.c', 'readable.c', 'refusals.c', 'rehearse.c', 'rehearse_checks.c', 'rehearse_reach.c', 'replaced.c', 'reserve.c', 'room.c', 'slots.c', 'statements.c', 'stranger.c', 'subscribers.c', 'tablespaces.c',
   'thread.c', 'trial.c', 'transactions.c', 'unblock.c', 'version.c',
-  'altered.c', 'trial_server.c', 'trial_words.c', 'mounts.c', 'unlogged.c', 'waldir.c',
+  'altered.c', 'trial_server.c', 'trial_words.c', 'mounts.c', 'unlogged.c', 'waldir.c', 'exclusive.c',
 ) + guard_client_sources
 pgctl_lib = static_library('pgctl', pgctl_sources, dependencies: [base_dep, model_dep, net_dep, config_dep])
 pgctl_dep = declare_dependency(link_with: pgctl_lib, dependencies: [base_dep, model_dep, net_dep, config_dep])

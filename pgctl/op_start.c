@@ -17,6 +17,7 @@
 #include <string.h>
 
 #include "guard/process.h"
+#include "pgctl/exclusive.h"
 #include "pgctl/files.h"
 #include "pgctl/internal.h"
 #include "pgctl/main_conf.h"
@@ -36,6 +37,7 @@ enum { START_PREPARE, START_CONTROL, START_WANTED, START_WAIT, START_FALLBACK, S
 #define IDLE_MS         700 /* the process that replays was seen to sleep at each look for so long: it waits */
 
 static void start_prepare(struct pgctl *pgctl) {
+    struct error error;
     pgctl->op.may_recover = false;
     pgctl->op.consistent = false;
     pgctl->op.idle_since = 0;
@@ -51,6 +53,8 @@ static void start_prepare(struct pgctl *pgctl) {
     if (pgctl->data.state != DATA_COMPLETE)
         op_refuse(pgctl, "the data directory is %s%s%s", data_state_name(pgctl->data.state),
                   pgctl->data.refused[0] != '\0' ? ": " : "", pgctl->data.refused);
+    else if (exclusive_cancel(pgctl, &error) == FAILED)
+        op_failed(pgctl, &error);
     else {
         pgctl->op.may_recover = pgctl->op.operation.may_recover && recover_wrote_newest_timeline(pgctl);
         op_enter(pgctl, START_CONTROL);

@@ -22,6 +22,7 @@
 
 #include "base/file.h"
 #include "pgctl/altered.h"
+#include "pgctl/exclusive.h"
 #include "pgctl/files.h"
 #include "pgctl/intact.h"
 #include "pgctl/internal.h"
@@ -369,6 +370,8 @@ static void on_file_changed(uv_fs_event_t *watch, const char *name, int events, 
     } else if (strcmp(name, CONF) == 0 || strcmp(name, "pg_hba.conf") == 0 || strcmp(name, "pg_ident.conf") == 0) {
         uv_timer_start(&pgctl->overrides.settle, settled, SETTLE_MS, 0);
         pgctl_look_soon(pgctl); /* a reload may follow at once */
+    } else if (strcmp(name, BACKUP_LABEL) == 0) {
+        exclusive_look(pgctl);
     }
 }
 
@@ -382,6 +385,7 @@ void overrides_watch(struct pgctl *pgctl) {
         pgctl_notice(pgctl, "%s cannot be watched, so ttorch notices an overridden setting only after a reload: %s",
                      pgctl->config->postgresql.data_directory, uv_strerror(failed));
     auto_conf_changed(pgctl); /* somebody may have changed it before */
+    exclusive_look(pgctl);
 }
 
 /* ---- opening ---- */
