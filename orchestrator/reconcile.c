@@ -70,6 +70,8 @@ static struct next_op op_as_standby(struct core *core) {
         return next_op(OP_STOP, "its data directory is not registered yet");
     if (core_data_is_foreign(core))
         return next_op(OP_STOP, "its data directory belongs to another database system");
+    if (core->facts.hidden && standby_is_cut_off(core))
+        return next_op(OP_STOP, "it has no contact with a majority, and would keep clients from the other members");
     if (topology->sealed)
         return standby_op_when_sealed(core);
     return core_is_primary(core) ? primary_op_when_assigned(core) : standby_op_as_follower(core);

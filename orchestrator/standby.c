@@ -8,6 +8,7 @@
 #include "orchestrator/candidate.h"
 #include "orchestrator/jobs.h"
 #include "orchestrator/rule.h"
+#include "orchestrator/votes.h"
 
 #define NOT_STREAMING     msec(300000) /* a standby that is to stream and does not is cloned after this */
 #define IN_PLACE_WAIT     msec(5000)   /* for the seal, when a primary restarts in its place */
@@ -208,12 +209,41 @@ struct next_op standby_op_when_sealed(struct core *core) {
     return no_op();
 }
 
+/* ---- while it is cut off ---- */
+
+static bool is_heard(const struct core *core, const Member *member) {
+    return core_has_heard(core, member->id, HEARD_AGE);
+}
+
+/* Members without a majority compare their WAL, so that an operator runs `ttorch recover` on the right one. */
+static bool hears_member_with_data(const struct core *core) {
+    for (unsigned i = 0; i < core->topology.members_count; i++) {
+        const Member *member = &core->topology.members[i];
+        if (member->id != core->self && member_is_full(member) && !member->witness && is_heard(core, member))
+            return true;
+    }
+    return false;
+}
+
+/* A hidden server rejects clients, and libpq tries no other host after that. The majority may have a new primary, so
+ * such a server stays down while no other member needs its position. If most voters exist no more, only its answer ends
+ * the epoch. */
+bool standby_is_cut_off(const struct core *core) {
+    unsigned heard, voters;
+    if (core->now < core->started_at + HEARD_AGE)
+        return false; /* a majority has just told this daemon the replicated state */
+    return core->topology.epoch > 0 && !core_is_observer(core) && !hears_member_with_data(core) &&
+           !topology_needs_new_voters(&core->topology) && !votes_majority(core, is_heard, &heard, &voters);
+}
+
 /* ---- while it is down ---- */
 
 /* PostgreSQL may have to recover alone first. Meanwhile another member may have become the primary: then it streams
  * what it lacks from there. */
 static struct next_op op_to_start_now(struct core *core, const char *why) {
     Position unused;
+    if (standby_starts_hidden(core) && standby_is_cut_off(core))
+        return no_op();
     if (!core->standby.must_recover || !alone_may_recover(core, &unused))
         return next_op(OP_START, why);
     return alone_is_certain(core) ? next_op(OP_RECOVER, "it cannot start as a standby before that") : no_op();

@@ -6,8 +6,6 @@ import signal
 import psycopg2
 import pytest
 
-from test_readers import answer
-
 
 def port_reached(dsn):
     with contextlib.closing(psycopg2.connect(dsn)) as connection:
@@ -19,13 +17,13 @@ def test_readers_get_past_a_hidden_primary(make_cluster):
     """The primary crashes while the other daemons hang. Their servers still answer."""
     cluster = make_cluster(3).bootstrap()
     old, standbys = cluster.primary(), cluster.standbys()
-
-    def printed():
-        return [old.ttorch("dsn", kind, "--user", "postgres", "--database", "postgres") for kind in ("--read", "--any")]
-    before = printed()
+    dsn = (f"host=127.0.0.1,127.0.0.1,127.0.0.1 port={','.join(str(member.port) for member in (old, *standbys))} "
+           "user=postgres dbname=postgres")
     for standby in standbys:
         standby.signal(signal.SIGSTOP)
     old.kill_postgres()
-    cluster.wait(lambda: "pg_hba.conf rejects connection" in answer(old), 40, f"{old} runs, and lets nobody in")
-    for dsn in before + printed():
-        assert port_reached(dsn) in {standby.port for standby in standbys}, dsn
+    cluster.wait(lambda: old.status()["stranded"], 40, f"{old} has long missed the others")
+    assert port_reached(dsn) in {standby.port for standby in standbys}
+    for standby in standbys:
+        standby.signal(signal.SIGCONT)
+    cluster.wait_redundant()
