@@ -305,8 +305,10 @@ static bool others_cover_all(const struct core *core) {
 static bool leaves_machine_to_successor(struct core *core) {
     const Topology *topology = &core->topology;
     uint32_t relinquished = core->primary.relinquished_epoch;
+    const Intent *intent = &topology->intent;
     /* It is its own successor, and may recover alone only once its epoch is sealed. */
-    if (topology->intent.kind == INTENT_SWITCHOVER && topology->intent.to == core->self)
+    if (intent->kind == INTENT_SWITCHOVER && intent->from == core->self && intent->to == core->self &&
+        intent->epoch == topology->epoch)
         return !topology->sealed && !core_due(core, core->server.down_since + IN_PLACE_WAIT);
     bool is_needed = !others_cover_all(core) || topology_is_weakened(topology);
     bool just_fell = core->server.came_up && !is_needed && relinquished != 0 && relinquished + 1 >= topology->epoch;

@@ -654,6 +654,19 @@ static void test_a_failed_start_gives_the_epoch_up(void **state) {
     assert_int_equal(tells()->relinquished_epoch, 3);
 }
 
+/* Only a primary that restarts in its place waits for the seal before it starts. */
+static void test_the_target_of_a_switchover_starts_at_once(void **state) {
+    (void)state;
+    member_starts(2);
+    replicated.topology.intent = (Intent){.kind = INTENT_SWITCHOVER, .from = 1, .to = 2, .epoch = 3, .number = 40};
+    snapshot_comes();
+    epoch_is_sealed();
+    epoch_is_assigned(2);
+    facts.standby_signal = false; /* it crashed during its promotion */
+    server_is_down();
+    assert_int_equal(operation(), OP_START);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_serving),
@@ -663,6 +676,7 @@ int main(void) {
         cmocka_unit_test(test_a_hanging_archive_holds_up_nobody),
         cmocka_unit_test(test_a_start_without_end_gives_the_epoch_up),
         cmocka_unit_test(test_a_failed_start_gives_the_epoch_up),
+        cmocka_unit_test(test_the_target_of_a_switchover_starts_at_once),
         cmocka_unit_test(test_slow_is_not_dead),
         cmocka_unit_test(test_switchover),
         cmocka_unit_test(test_whom_a_stop_waits_for),
