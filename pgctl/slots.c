@@ -300,9 +300,10 @@ static void restart_wanted(void *user, const PGresult *result, const struct erro
             strcat(strcat(names, names[0] != '\0' ? ", " : ""), name);
     }
     if (result != NULL) {
-        pgctl->slots.check_restart = false;
         pgctl->facts.pending_restart = wanted;
         pgctl->facts.restart_lowers = lowers;
+    } else {
+        pgctl->slots.check_restart = true;
     }
     round_end(pgctl, pgctl->slots.failed);
 }
@@ -324,6 +325,7 @@ static void ask_restart(struct pgctl *pgctl) {
         minimum_name(0), minimum_name(1), minimum_name(2), minimum_name(3), minimum_name(4),
         literal != NULL ? literal : "''");
     PQfreemem(literal);
+    pgctl->slots.check_restart = false; /* a reload before the answer sets it again */
     session_ask(pgctl->slots.session, sql, STATEMENT_MS, restart_wanted, pgctl);
 }
 
@@ -332,8 +334,14 @@ static void ask_restart(struct pgctl *pgctl) {
 static void checkpointed(void *user, const PGresult *result, const struct error *error) {
     struct pgctl *pgctl = user;
     (void)error;
-    pgctl->slots.checkpointed = result != NULL;
+    if (result == NULL)
+        pgctl->slots.checkpointed = false;
     round_end(pgctl, result == NULL);
+}
+
+static void ask_checkpoint(struct pgctl *pgctl) {
+    pgctl->slots.checkpointed = true; /* whoever needs a later checkpoint clears this before the answer */
+    session_ask(pgctl->slots.session, "CHECKPOINT", CHECKPOINT_MS, checkpointed, pgctl);
 }
 
 static void statements_ended(struct pgctl *pgctl) {
@@ -341,7 +349,7 @@ static void statements_ended(struct pgctl *pgctl) {
     if (keeper->check_restart)
         ask_restart(pgctl);
     else if (is_primary(pgctl) && !keeper->checkpointed && !keeper->failed)
-        session_ask(keeper->session, "CHECKPOINT", CHECKPOINT_MS, checkpointed, pgctl);
+        ask_checkpoint(pgctl);
     else
         round_end(pgctl, keeper->failed);
 }

@@ -60,10 +60,10 @@ def run_rolling(options):
             report.add(round=number, longest=pause, steps=step)
         report.notes.append(f"longest pause {max(pauses)} ms, median {statistics.median(pauses):.0f} ms; no transaction failed; "
                             f"load average {os.getloadavg()[0]:.1f}")
-        if options.keep_logs:
-            cluster.keep_logs(options.keep_logs)
         return report
     finally:
+        if options.keep_logs:
+            cluster.keep_logs(options.keep_logs)
         if bench:
             bench.close()
         cluster.close()

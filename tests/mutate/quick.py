@@ -18,7 +18,7 @@ NEAREST = {
     "model": ("test_model", "test_view", "test_document", "test_backup", *CORE, "test_publish"),
     "raft": ("test_consensus_again", "test_consensus", "test_consensus_disk", "test_consensus_strangers", "test_durable",
              "test_raft_failures", "test_feed"),
-    "pgctl": ("test_next_operation", "test_long_watch", "test_durable", "test_pgctl_files", "test_pgconf",
+    "pgctl": ("test_next_operation", "test_long_watch", "test_late_answers", "test_durable", "test_pgctl_files", "test_pgconf",
               "test_operations", "test_pgctl", "test_pgctl_failures"),
     "guard": ("test_guard_again", "test_guard", "test_guard_postgres", "test_watchdog"),
     "api": ("test_clients_again", "test_measurements", "test_alerts", "test_publish", "test_api_http", "test_api_tls", "test_rights"),

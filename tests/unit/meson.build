@@ -74,6 +74,7 @@ unit_tests = {
   'test_pgctl_failures': [pgctl_failures_dep],
   'test_next_operation': [pgctl_script_dep],
   'test_long_watch': [pgctl_script_dep],
+  'test_late_answers': [pgctl_script_dep],
   'test_programs': [pgctl_dep],
   'test_durable': [pgctl_dep, ttorch_raft_dep, publish_dep, durable_dep],
   'test_settings_again': [orchestrator_dep, ttorch_raft_dep, pgctl_dep, config_dep, api_dep, scripted_session_dep,

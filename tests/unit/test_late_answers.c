@@ -1,0 +1,60 @@
+/* Something changes while pgctl waits for an answer of PostgreSQL. That answer is about the time before, so pgctl asks
+ * again. */
+#include "tests/unit/pgctl_script.h"
+
+static void round_begins(ServerState server) {
+    pgctl->facts.server = server;
+    pgctl->probe.answered = pgctl->slots.known = true;
+    pgctl->slots.login_made = true;
+    slots_look_soon(pgctl);
+}
+
+/* The questions with which every round begins. Nothing has to be repaired. */
+static void all_is_well(void) {
+    answer("slot_type = 'physical'", "");
+    answer("hashtextextended", "1|f");
+    if (pgctl->facts.server != SERVER_PRIMARY)
+        return;
+    answer("rolreplication", "t");
+    answer("pg_replication_slots", "");
+    answer("pg_db_role_setting", "~");
+}
+
+/* Otherwise `ttorch restart --pending` would leave this member out. */
+static void test_a_reload_during_the_question_for_a_restart(void **state) {
+    (void)state;
+    round_begins(SERVER_STANDBY);
+    slots_check_restart(pgctl);
+    all_is_well();
+    until(is_asked("WHERE pending_restart"));
+    slots_check_restart(pgctl);
+    answer("WHERE pending_restart", "");
+    slots_look_soon(pgctl);
+    all_is_well();
+    answer("WHERE pending_restart", "max_connections|f");
+    assert_true(pgctl->facts.pending_restart);
+}
+
+/* Only a checkpoint that begins after full_page_writes is on again makes the data safe. */
+static void test_a_setting_is_taken_back_during_a_checkpoint(void **state) {
+    (void)state;
+    round_begins(SERVER_PRIMARY);
+    all_is_well();
+    until(is_asked("=CHECKPOINT"));
+    PGresult *found = make_result("full_page_writes|off|postgresql.auto.conf|3");
+    overrides_found(pgctl, found);
+    PQclear(found);
+    end_program("sync", 0, "");
+    answer("=CHECKPOINT", "");
+    slots_look_soon(pgctl);
+    all_is_well();
+    until(is_asked("=CHECKPOINT"));
+}
+
+int main(void) {
+    const struct CMUnitTest tests[] = {
+        scripted_test(test_a_reload_during_the_question_for_a_restart),
+        scripted_test(test_a_setting_is_taken_back_during_a_checkpoint),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
