@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "base/file.h"
+#include "tests/unit/descriptors.h"
 #include "tests/unit/port.h"
 
 struct pgctl *pgctl;
@@ -268,6 +269,7 @@ int script_end(void **state) {
     pgctl_close(pgctl, true, took_close, &closed);
     until(closed);
     scripted_loop_end();
+    assert_nothing_is_open_in(top);
     snprintf(command, sizeof command, "rm -rf %s", top);
     return system(command);
 }

@@ -16,6 +16,7 @@
 #include "raft/hard_state.h"
 #include "raft/identity.h"
 #include "raft/segments.h"
+#include "tests/unit/descriptors.h"
 
 /* ---- segments ---- */
 
@@ -116,6 +117,7 @@ static int set_up(void **state) {
 static int tear_down(void **state) {
     char command[96];
     (void)state;
+    assert_nothing_is_open_in(directory);
     snprintf(command, sizeof command, "rm -r '%s'", directory);
     return system(command);
 }

@@ -18,10 +18,13 @@
 
 #include "base/file.h"
 #include "pgctl/datadir.h"
+#include "pgctl/internal.h"
 #include "pgctl/unlogged.h"
 #include "publish/writer.h"
 #include "raft/hard_state.h"
 #include "raft/identity.h"
+#include "raft/segments.h"
+#include "tests/unit/descriptors.h"
 
 static char top[32] = "/tmp/ttorch-durable.XXXXXX";
 
@@ -131,6 +134,26 @@ static status write_label(struct error *error) {
     return label_write(in_top("data"), "m1", &label, error);
 }
 
+static status install_slot(struct error *error) {
+    static struct config config;
+    static struct pgctl pgctl = {.config = &config};
+    snprintf(config.postgresql.data_directory, sizeof config.postgresql.data_directory, "%s/data", top);
+    pgctl.slots.wanted = (struct slots){.subscribers_count = 1, .subscribers = {{.name = "shop", .logical = true}}};
+    pgctl.subscribers.list[0] = (struct subscriber){.name = "shop", .state = "00ff", .copied_at = time_now()};
+    snprintf(pgctl.facts.slot_waits, sizeof pgctl.facts.slot_waits, "shop");
+    subscribers_install(&pgctl);
+    return file_exists(in_top("data/pg_replslot/shop/state")) ? OK : error_set(error, "the slot was not installed");
+}
+
+/* A crash has left a part of a segment beside the whole one. */
+#define SEGMENT_PART  "log/0000000000000001-0000000000000004"
+#define SEGMENT_WHOLE "log/0000000000000001-0000000000000009"
+static status settle_segments(struct error *error) {
+    if (segments_settle(in_top("log"), 4, error) == FAILED)
+        return FAILED;
+    return file_exists(in_top(SEGMENT_PART)) ? error_set(error, "the part was not removed") : OK;
+}
+
 static status write_identity(struct error *error) {
     const struct identity identity = {.raft_id = 5};
     return identity_write(&identity, top, error);
@@ -173,7 +196,9 @@ static void test_what_is_said_to_be_on_disk_is_there(void **state) {
                 {"placeholders_remove_trailing", remove_placeholders},
                 {"unlogged_set_aside", set_unlogged_aside},
                 {"unlogged_put_back", put_unlogged_back},
+                {"subscribers_install", install_slot},
                 {"datadir_swap", swap},
+                {"segments_settle", settle_segments},
                 {"hard_state_write", write_vote},
                 {"identity_write", write_identity},
                 {"the writer of published files", publish_files}};
@@ -187,6 +212,7 @@ static void test_what_is_said_to_be_on_disk_is_there(void **state) {
         for (unsigned j = 0; j < sizeof dirty / sizeof *dirty; j++)
             if (dirty[j][0] != '\0')
                 fail_msg("%s: a loss of power undoes what was done to %s", rows[i].what, dirty[j]);
+        assert_nothing_is_open_in(top);
     }
 }
 
@@ -194,11 +220,12 @@ static int make_files(void **state) {
     char command[400];
     (void)state;
     assert_non_null(mkdtemp(top));
-    snprintf(
-        command, sizeof command,
-        "cd %s && mkdir -p data/global data/pg_wal data/base/5 data.new && truncate -s 8192 data/global/pg_control && "
-        "touch data/base/5/16384 data/base/5/16384_init && echo x >data/pg_wal/00000001.history",
-        top);
+    snprintf(command, sizeof command,
+             "cd %s && mkdir -p data/global data/pg_wal data/base/5 data/pg_replslot data.new log && "
+             "truncate -s 8192 data/global/pg_control && "
+             "touch data/base/5/16384 data/base/5/16384_init " SEGMENT_PART " " SEGMENT_WHOLE " && "
+             "echo x >data/pg_wal/00000001.history",
+             top);
     return system(command);
 }
 
