@@ -59,6 +59,51 @@ static void test_no_guard_leaves_a_descriptor(void **unused) {
     client_end(&client);
 }
 
+/* One guard outlives many daemons. */
+static void test_no_daemon_leaves_a_descriptor(void **unused) {
+    struct client client;
+    (void)unused;
+    client_open(&client, "daemons");
+    pid_t guard = client.state.guard_pid;
+    unsigned first = descriptors_of(guard);
+    for (unsigned i = 1; i <= TIMES; i++) {
+        disconnect(&client, true);
+        connect_guard(&client);
+        await(&client, client.state.connected);
+        assert_int_equal(client.state.guard_pid, guard);
+    }
+    await(&client, descriptors_of(guard) <= first);
+    client_end(&client);
+}
+
+/* ---- processes that stay behind ---- */
+
+/* No new server starts while a process of the old one is left, such as an archive_command that hangs. */
+static void test_what_outlives_its_postmaster_is_killed(void **unused) {
+    struct client client;
+    struct error error;
+    (void)unused;
+    client_open(&client, "behind");
+    struct family family = start_script(&client, "trap 'exit 0' INT; sleep 300 & wait", 2);
+    assert_int_equal(guard_signal(client.guard, SIGINT, &error), OK);
+    await(&client, client.state.server == GUARD_DOWN);
+    assert_int_equal(client.state.exit_status, 0);
+    assert_int_equal(survivors(&family), 0);
+    client_end(&client);
+}
+
+/* The guard inherits one generation of processes at a time, so it must look for them more than once. */
+static void test_a_crash_takes_every_generation(void **unused) {
+    struct client client;
+    (void)unused;
+    client_open(&client, "generations");
+    struct family family = start_script(&client, "( ( (sleep 300 & wait) & wait) & wait) & wait", 5);
+    kill(client.state.postmaster_pid, SIGKILL);
+    await(&client, client.state.server == GUARD_DOWN);
+    assert_int_equal(survivors(&family), 0);
+    client_end(&client);
+}
+
 /* ---- the sign that a postmaster lives ---- */
 
 static bool holds(pid_t guard, const char *path) {
@@ -130,10 +175,29 @@ struct answerer {
 static void answerer_open(struct answerer *answerer, const char *path) {
     struct sockaddr_un address = {.sun_family = AF_UNIX};
     snprintf(address.sun_path, sizeof address.sun_path, "%.100s", path);
-    answerer->listener = socket(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0);
+    answerer->listener = socket(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
     assert_int_equal(bind(answerer->listener, (struct sockaddr *)&address, sizeof address), 0);
     assert_int_equal(listen(answerer->listener, 1), 0);
     answerer->report = (struct guard_report){.protocol = GUARD_PROTOCOL, .told = {.deadline = NSEC_NEVER}};
+}
+
+/* Opens a client that starts no guard, and finds the answerer instead. */
+static void answerer_connect(struct answerer *answerer, struct client *client, const char *name) {
+    struct error error;
+    *client = (struct client){.data = data_directory};
+    snprintf(client->socket_path, PATH_SIZE, "%.80s/%s.guard", directory, name);
+    answerer_open(answerer, client->socket_path);
+    uv_loop_init(&client->loop);
+    uv_timer_init(&client->loop, &client->tick);
+    uv_timer_init(&client->loop, &client->limit);
+    client->limit.data = client;
+    const struct guard_config config = {
+        .socket_path = client->socket_path, .data_directory = data_directory, .log_file = "/dev/null"};
+    assert_int_equal(guard_open(&client->guard, &client->loop, &config, on_changed, client, &error), OK);
+}
+
+static void answerer_accept(struct answerer *answerer, struct client *client) {
+    await(client, (answerer->fd = accept4(answerer->listener, NULL, NULL, SOCK_CLOEXEC)) >= 0);
 }
 
 static void answer(struct answerer *answerer, const struct guard_request *request) {
@@ -152,20 +216,11 @@ static struct guard_request hear(const struct answerer *answerer) {
 
 /* The daemon acts as primary of the second epoch only with a lease of the second epoch. */
 static void test_an_old_answer_is_not_the_newest(void **unused) {
-    struct client client = {.data = data_directory};
+    struct client client;
     struct answerer answerer;
-    struct error error;
     (void)unused;
-    snprintf(client.socket_path, PATH_SIZE, "%.90s/late.guard", directory);
-    answerer_open(&answerer, client.socket_path);
-    uv_loop_init(&client.loop);
-    uv_timer_init(&client.loop, &client.tick);
-    uv_timer_init(&client.loop, &client.limit);
-    client.limit.data = &client;
-    const struct guard_config config = {
-        .socket_path = client.socket_path, .data_directory = data_directory, .log_file = "/dev/null"};
-    assert_int_equal(guard_open(&client.guard, &client.loop, &config, on_changed, &client, &error), OK);
-    answerer.fd = accept4(answerer.listener, NULL, NULL, SOCK_CLOEXEC);
+    answerer_connect(&answerer, &client, "late");
+    answerer_accept(&answerer, &client);
     struct guard_request attach = hear(&answerer);
     answer(&answerer, &attach);
     await(&client, client.state.connected);
@@ -182,6 +237,48 @@ static void test_an_old_answer_is_not_the_newest(void **unused) {
     assert_int_equal(state->epoch, 2);
     disconnect(&client, true);
     close(answerer.fd);
+    close(answerer.listener);
+    loop_close(&client);
+}
+
+/* An order of an old epoch must not take the deadline from the primary of the new one. */
+static void test_an_old_epoch_lowers_no_deadline(void **unused) {
+    struct client client;
+    (void)unused;
+    client_open(&client, "lower");
+    start_script(&client, "exec sleep 300", 1);
+    const struct guard_state *state = guard_state(client.guard);
+    nsec far = time_now() + msec(200000), nearer = far - msec(5000);
+    arm(&client, 5, far);
+    guard_lower(client.guard, 4, nearer);
+    await(&client, state->connected && !state->arming);
+    assert_non_null(strstr(state->refusal, "epoch 4 is over"));
+    assert_true(state->deadline == far);
+    guard_lower(client.guard, 5, nearer);
+    await(&client, state->connected && !state->arming);
+    assert_true(state->deadline == nearer);
+    client_end(&client);
+}
+
+/* Guards that end before their first report, at the beginning and after one that worked. Without a guard the member
+ * can never run PostgreSQL again. */
+static void test_it_never_stops_looking_for_a_guard(void **unused) {
+    static const bool reports[] = {false, false, true, false, false, true};
+    struct client client;
+    struct answerer answerer;
+    (void)unused;
+    answerer_connect(&answerer, &client, "mute");
+    for (unsigned i = 0; i < sizeof reports / sizeof *reports; i++) {
+        answerer_accept(&answerer, &client);
+        struct guard_request attach = hear(&answerer);
+        assert_false(guard_state(client.guard)->connected);
+        if (reports[i]) {
+            answer(&answerer, &attach);
+            await(&client, guard_state(client.guard)->connected);
+        }
+        close(answerer.fd);
+    }
+    disconnect(&client, true);
     close(answerer.listener);
     loop_close(&client);
 }
@@ -206,9 +303,14 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_no_server_leaves_a_descriptor),
         cmocka_unit_test(test_no_guard_leaves_a_descriptor),
+        cmocka_unit_test(test_no_daemon_leaves_a_descriptor),
+        cmocka_unit_test(test_what_outlives_its_postmaster_is_killed),
+        cmocka_unit_test(test_a_crash_takes_every_generation),
         cmocka_unit_test(test_each_server_has_its_sign_of_life),
         cmocka_unit_test(test_each_line_is_logged_once),
         cmocka_unit_test(test_an_old_answer_is_not_the_newest),
+        cmocka_unit_test(test_an_old_epoch_lowers_no_deadline),
+        cmocka_unit_test(test_it_never_stops_looking_for_a_guard),
         cmocka_unit_test(test_the_next_daemon_finds_it_again),
         cmocka_unit_test(guards_were_sound),
     };
