@@ -68,7 +68,9 @@ static void judge_subscribers(const char *rows) {
     PQclear(found);
 }
 
-#define NO_SLOT "~|~|~|~|~|~|~|~|~|~|~|~|logical"
+#define NO_SLOT    "~|~|~|~|~|~|~|~|~|~|~|~|logical"
+#define SLOT(name) name "|t|pgoutput|shop|~|100|100|7|f|0|false|false|logical"
+
 static void test_each_logical_slot_is_made(void **state) {
     (void)state;
     pgctl->facts.server = SERVER_PRIMARY;
@@ -76,7 +78,7 @@ static void test_each_logical_slot_is_made(void **state) {
     want_subscriber("second");
     judge_subscribers(NO_SLOT);
     answer("pg_create_logical_replication_slot('first'", "first");
-    judge_subscribers("first|t|pgoutput|shop|~|100|100|7|f|0|false|false|logical");
+    judge_subscribers(SLOT("first"));
     assert_true(is_asked("pg_create_logical_replication_slot('second'"));
 }
 
@@ -97,6 +99,21 @@ static void test_a_copied_slot_is_installed_once(void **state) {
     snprintf(pgctl->facts.slot_waits, sizeof pgctl->facts.slot_waits, "copied");
     subscribers_install(pgctl);
     assert_false(has_file("pg_replslot/copied"));
+}
+
+/* A failover would lose it, so the warning stays until the operator has added the slot. */
+static void test_a_slot_that_is_not_kept_is_reported_until_it_is(void **state) {
+    const struct problems *problems = &pgctl->subscribers.problems;
+    (void)state;
+    pgctl->facts.server = SERVER_PRIMARY;
+    for (unsigned round = 0; round < 3; round++) {
+        judge_subscribers(SLOT("orders"));
+        assert_int_equal(problems->count, 1);
+        assert_non_null(strstr(problems->list[0].text, "orders"));
+    }
+    want_subscriber("orders");
+    judge_subscribers(SLOT("orders"));
+    assert_int_equal(problems->count, 0);
 }
 
 /* ---- programs that are replaced while the server runs ---- */
@@ -207,6 +224,46 @@ static void test_a_standby_that_restarts_is_asked_for_its_timeline(void **state)
     assert_int_equal(pgctl->facts.position.timeline, 2);
 }
 
+/* ---- a primary ---- */
+
+#define PRIMARY "f|5000|00000001|~|~|1|1|~|700|100|f|f|f|f|~|~|1|f|f|f|~|f"
+
+static void primary_starts(void) {
+    pgctl->op.started = true;
+    server_changes(GUARD_RUNNING);
+    answer("pg_last_wal_replay_lsn() ELSE pg_current_wal_flush_lsn()", PRIMARY);
+    assert_int_equal(pgctl->facts.server, SERVER_PRIMARY);
+}
+
+/* A crash may have cost it WAL, so nobody must be told that it still has what it had. */
+static void test_a_server_that_has_ended_has_no_position(void **state) {
+    const struct facts *facts = &pgctl->facts;
+    (void)state;
+    server_changes(GUARD_DOWN);
+    for (unsigned i = 0; i < 3; i++) {
+        primary_starts();
+        assert_int_equal(facts->position.lsn, 5000);
+        server_changes(GUARD_DOWN);
+        assert_true(facts->position.timeline == 0 && facts->position.lsn == 0);
+        assert_true(facts->durable_pending == 0 && facts->transactions == 0 && facts->sessions_max == 0);
+    }
+}
+
+/* A write that seems to be under way for ever is taken for a disk that hangs, and begins a failover. */
+static void test_a_write_that_has_ended_is_not_pending(void **state) {
+    static const char *const answers[] = {"5100|~|~|701", "5200|~|~|702", NULL, NULL};
+    (void)state;
+    server_changes(GUARD_DOWN);
+    primary_starts();
+    for (unsigned i = 0; i < sizeof answers / sizeof *answers; i++) {
+        until(is_asked("COMMIT; SELECT pg_current_wal_flush_lsn()"));
+        assert_true(pgctl->facts.durable_pending != 0);
+        answer("COMMIT; SELECT pg_current_wal_flush_lsn()", answers[i]);
+        assert_true(pgctl->facts.durable_pending == 0);
+    }
+    assert_int_equal(pgctl->facts.durable_lsn, 5200);
+}
+
 /* ---- disks, names and archives ---- */
 
 static void test_a_disk_that_has_written_once_may_hang(void **state) {
@@ -278,10 +335,13 @@ int main(void) {
         scripted_test(test_a_setting_is_taken_back_once_the_guard_answers),
         scripted_test(test_each_logical_slot_is_made),
         scripted_test(test_a_copied_slot_is_installed_once),
+        scripted_test(test_a_slot_that_is_not_kept_is_reported_until_it_is),
         scripted_test(test_wrong_programs_are_reported_until_they_are_replaced),
         scripted_test(test_a_refused_login_counts_for_a_minute),
         scripted_test(test_each_pause_is_explained),
         scripted_test(test_a_standby_that_restarts_is_asked_for_its_timeline),
+        scripted_test(test_a_server_that_has_ended_has_no_position),
+        scripted_test(test_a_write_that_has_ended_is_not_pending),
         scripted_test(test_a_disk_that_has_written_once_may_hang),
         scripted_test(test_a_member_with_a_new_address_is_let_in),
         scripted_test(test_an_archive_that_works_is_no_problem),

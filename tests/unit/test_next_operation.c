@@ -71,6 +71,26 @@ static void test_a_promotion_that_failed_leaves_no_timelines(void **state) {
     assert_false(has_file("pg_wal/00000003.history"));
 }
 
+/* ---- CHECKPOINT, whose session the next operation takes over ---- */
+
+/* The session may have been lost in between. An error in the new one is the operation's own. */
+static void test_a_kept_session_is_replaced_once(void **state) {
+    (void)state;
+    for (unsigned lagging = 0; lagging < 3; lagging++) {
+        operate((struct operation){.kind = OP_CHECKPOINT});
+        answer("CHECKPOINT", "");
+        for (unsigned look = 0; look <= lagging; look++)
+            answer("flush_lsn < redo_lsn", look < lagging ? "f" : "t");
+        must_end(OUTCOME_DONE);
+        operate((struct operation){.kind = OP_CHECKPOINT});
+        answer("CHECKPOINT", NULL);
+        assert_int_equal(results_count, 0);
+        answer("CHECKPOINT", NULL);
+        assert_false(is_asked("CHECKPOINT"));
+        must_end(OUTCOME_FAILED);
+    }
+}
+
 /* ---- KILL ---- */
 
 static unsigned cancelled(void) {
@@ -186,6 +206,38 @@ static void test_each_start_that_fails_gets_the_former_settings(void **state) {
     }
 }
 
+/* ---- a PostgreSQL that ttorch did not start ---- */
+
+static bool stranger_runs(void) {
+    struct stranger stranger;
+    stranger_in_directory(&stranger, data, pgctl->config->postgresql.bin_directory, true);
+    return stranger.pid != 0;
+}
+
+/* An operator has started it since pgctl last looked. A shell stands in for it, and ends with its input. */
+static void test_each_operation_looks_for_a_stranger(void **state) {
+    static const enum operation_kind kinds[] = {OP_ADOPT, OP_CLONE, OP_REWIND, OP_START, OP_RECOVER, OP_RESTORE};
+    char command[200];
+    (void)state;
+    snprintf(command, sizeof command, "cp /bin/sh %s/bin/postgres && cp -r %s %s" RESTORED_SUFFIX, top, data, data);
+    assert_int_equal(system(command), 0);
+    snprintf(command, sizeof command, "cd %s && ../bin/postgres; exit", data);
+    pgctl->guard_state.server = GUARD_DOWN;
+    for (unsigned i = 0; i < sizeof kinds / sizeof *kinds; i++) {
+        pgctl_look_at_data(pgctl);
+        assert_int_equal(pgctl->data.state, DATA_COMPLETE);
+        FILE *stranger = popen(command, "we");
+        assert_non_null(stranger);
+        until(stranger_runs());
+        operate((struct operation){.kind = kinds[i], .data_id = 2});
+        until(results_count > 0 || programs > 0);
+        pclose(stranger);
+        if (programs > 0 || results[0].outcome != OUTCOME_REFUSED || pgctl->data.state != DATA_REFUSED)
+            fail_msg("%s did not refuse", operation_kind_name(kinds[i]));
+        must_end(OUTCOME_REFUSED);
+    }
+}
+
 /* ---- diverged WAL ---- */
 
 /* A rewind that failed is followed by another one, from another primary. */
@@ -208,9 +260,11 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         scripted_test(test_each_rule_waits_for_the_senders_of_its_time),
         scripted_test(test_a_promotion_that_failed_leaves_no_timelines),
+        scripted_test(test_a_kept_session_is_replaced_once),
         scripted_test(test_a_cancelled_operation_is_told_once),
         scripted_test(test_the_second_stop_is_as_patient_as_the_first),
         scripted_test(test_each_start_that_fails_gets_the_former_settings),
+        scripted_test(test_each_operation_looks_for_a_stranger),
         scripted_test(test_only_the_newest_diverged_wal_is_listed),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

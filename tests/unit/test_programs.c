@@ -6,11 +6,13 @@
 
 #include <cmocka.h>
 
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/prctl.h>
 #include <sys/stat.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
 #include "guard/process.h"
@@ -85,6 +87,37 @@ static void test_why_a_program_failed(void **state) {
     }
     run("echo 'error: none'", 0);
     assert_int_equal(ended_as, OK);
+}
+
+/* Lets the stopped program end while the loop is between reading output and reaping children. */
+static void let_it_end(uv_signal_t *watcher, int number) {
+    siginfo_t *program = watcher->data;
+    (void)number;
+    assert_int_equal(kill(program->si_pid, SIGCONT), 0);
+    assert_int_equal(waitid(P_PID, (id_t)program->si_pid, program, WEXITED | WNOWAIT), 0);
+    uv_close((uv_handle_t *)watcher, NULL);
+}
+
+/* When another child ends, the loop reaps all that have ended by then, whether it has read their output or not. */
+static void test_the_last_words_of_a_program_are_read(void **state) {
+    const char *const argv[] = {"/bin/sh", "-c", "kill -STOP $$; echo 'no room'; exit 1", NULL};
+    struct child_config config = {.argv = argv, .ended = on_ended};
+    struct child *child = NULL;
+    struct error error;
+    siginfo_t program;
+    (void)state;
+    for (unsigned i = 0; i < 2; i++) {
+        uv_signal_t watcher;
+        assert_int_equal(child_spawn(&child, uv_default_loop(), &config, &error), OK);
+        assert_int_equal(waitid(P_ALL, 0, &program, WSTOPPED), 0);
+        uv_signal_init(uv_default_loop(), &watcher);
+        watcher.data = &program;
+        uv_signal_start(&watcher, let_it_end, SIGUSR1);
+        raise(SIGUSR1);
+        raise(SIGCHLD);
+        uv_run(uv_default_loop(), UV_RUN_DEFAULT);
+        assert_string_equal(ended_with.text, "no room");
+    }
 }
 
 /* With all that it has started. */
@@ -231,6 +264,7 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_versions),
         cmocka_unit_test(test_why_a_program_failed),
+        cmocka_unit_test(test_the_last_words_of_a_program_are_read),
         cmocka_unit_test(test_a_program_that_hangs_is_ended),
         cmocka_unit_test(test_a_cancelled_program_is_forgotten),
         cmocka_unit_test(test_what_a_program_inherits),
