@@ -144,6 +144,32 @@ static void test_leadership_goes_to_and_fro(void **state) {
         hand_over_to(turn % 2);
 }
 
+static bool is_leader(void *user) {
+    unsigned heir = *(unsigned *)user;
+    return nodes[heir].role == CONSENSUS_LEADER || leads_again(heir);
+}
+
+static bool somebody_sleeps(void *ret_node) {
+    for (unsigned i = 0; i < NODES; i++)
+        if (uv_timer_get_due_in(&nodes[i].consensus->timer) > HEARTBEAT_MS + HEARTBEAT_MS / 2) {
+            *(unsigned *)ret_node = i;
+            return true;
+        }
+    return false;
+}
+
+/* A follower sleeps until its leader is overdue. A leader that slept so long would lose its followers. */
+static void test_a_new_leader_wakes_for_its_first_heartbeat(void **state) {
+    (void)state;
+    cluster_start();
+    for (unsigned turn = 0; turn < 2; turn++) {
+        unsigned heir = 0;
+        run_until(somebody_sleeps, &heir);
+        run_until(is_leader, &heir);
+        assert_in_range(uv_timer_get_due_in(&nodes[heir].consensus->timer), 0, HEARTBEAT_MS);
+    }
+}
+
 /* A command is under way, and nothing is committed for some seconds, as on a disk that hangs. False if the leader was
  * lost just then, as on a busy machine. */
 static bool hands_over_when_stuck(struct consensus *consensus, struct outcome *ret_outcome) {
@@ -172,6 +198,56 @@ static void test_a_disk_that_hangs_twice(void **state) {
             run_until(is_done, &outcome);
             engine_tick(nodes[0].consensus, time_now());
         }
+    }
+}
+
+/* ---- terms and votes ---- */
+
+/* After a crash a member that has forgotten its vote could vote twice in one term. */
+static void test_each_vote_is_on_disk(void **state) {
+    struct hard_state stored;
+    struct error error;
+    (void)state;
+    cluster_start();
+    for (unsigned heir = 0; heir < NODES; heir++) {
+        hand_over_to(heir);
+        for (unsigned i = 0; i < NODES; i++) {
+            const struct raft *raft = &nodes[i].consensus->engine.raft;
+            assert_int_equal(hard_state_read(&stored, nodes[i].directory, &error), OK);
+            assert_int_equal(stored.term, raft->current_term);
+            assert_int_equal(stored.vote, raft->voted_for);
+        }
+    }
+}
+
+static int refuse_number(struct raft_io *io, unsigned long long number) {
+    (void)io, (void)number;
+    return RAFT_NOSPACE;
+}
+
+static bool fails_to_take_over(void *user) {
+    unsigned heir = *(unsigned *)user;
+    if (nodes[heir].fatal[0] != '\0')
+        return true;
+    (void)leads_again(heir);
+    return false;
+}
+
+/* It could take part in no election any more, and nobody would be told why. */
+static void test_a_term_or_vote_that_is_not_written_is_fatal(void **state) {
+    static const char *const reasons[] = {"could not write the term", "could not write the vote"};
+    (void)state;
+    cluster_start();
+    for (unsigned i = 0; i < 2; i++) {
+        unsigned heir = (settle(0) + 1) % NODES;
+        struct raft_io *disk = &nodes[heir].consensus->storage.uv;
+        *(i == 0 ? &disk->set_term : &disk->set_vote) = refuse_number;
+        run_until(fails_to_take_over, &heir);
+        if (strstr(nodes[heir].fatal, reasons[i]) == NULL)
+            fail_msg("%s", nodes[heir].fatal);
+        nodes[heir].fatal[0] = '\0';
+        node_stop(heir);
+        node_start(heir);
     }
 }
 
@@ -233,6 +309,38 @@ static void test_a_slow_observer_misses_nothing(void **state) {
     states_equal();
 }
 
+/* Each voter was slow once, and no connection was lost. So the first one still knows the observer's old session. */
+static void test_an_observer_returns_to_a_voter(void **state) {
+    (void)state;
+    unsigned observer = NODES;
+    observer_starts(observer);
+    struct consensus *consensus = nodes[observer].consensus;
+    for (unsigned turn = 0; turn < 2 * NODES; turn++) {
+        consensus->feed.answered_at = 1; /* long ago */
+        feed_tick(consensus, time_now());
+        unsigned leader = settle(0);
+        commit(leader, "the next one");
+        uint64_t count = nodes[leader].count;
+        run_until(is_all_applied, &count);
+    }
+    states_equal();
+}
+
+static bool is_answered_again(void *user) {
+    const struct feed *feed = &nodes[NODES].consensus->feed;
+    return feed->asked_at > *(nsec *)user && feed->answered_at > feed->asked_at;
+}
+
+/* Otherwise it would leave a voter that works, and each change of voters may cost a snapshot. */
+static void test_each_answer_renews_the_patience_of_an_observer(void **state) {
+    (void)state;
+    observer_starts(NODES);
+    for (unsigned i = 0; i < 2; i++) {
+        nsec since = time_now();
+        run_until(is_answered_again, &since);
+    }
+}
+
 static void deliver(struct consensus *consensus, unsigned from, uint32_t session, uint64_t index) {
     uint8_t payload[PART_HEADER_BYTES + 4] = "";
     struct error error = {""};
@@ -262,9 +370,14 @@ int main(void) {
         consensus_test(test_a_change_that_failed_is_tried_again),
         consensus_test(test_an_old_refusal_is_forgotten),
         consensus_test(test_leadership_goes_to_and_fro),
+        consensus_test(test_a_new_leader_wakes_for_its_first_heartbeat),
         consensus_test(test_a_disk_that_hangs_twice),
+        consensus_test(test_each_vote_is_on_disk),
+        consensus_test(test_a_term_or_vote_that_is_not_written_is_fatal),
         consensus_test(test_a_command_that_came_too_early_is_repeated),
         consensus_test(test_a_slow_observer_misses_nothing),
+        consensus_test(test_an_observer_returns_to_a_voter),
+        consensus_test(test_each_answer_renews_the_patience_of_an_observer),
         consensus_test(test_an_observer_takes_nothing_late),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
