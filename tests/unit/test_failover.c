@@ -442,6 +442,28 @@ static void test_accepted_loss(void **state) {
     TELL(stories);
 }
 
+/* `ttorch history` tells for ever what each failover has cost. */
+static void test_the_loss_is_recorded(void **state) {
+    static const struct {
+        void (*happens)(void);
+        uint64_t lost_bytes;
+        bool unknown;
+    } rows[] = {{it_is_accepted, .lost_bytes = 1000},
+                {an_unknown_loss_is_accepted, .unknown = true},
+                {both_answer, .lost_bytes = 0}};
+    (void)state;
+    for (unsigned i = 0; i < sizeof rows / sizeof *rows; i++) {
+        witness_coordinates();
+        epoch_is_sealed();
+        rows[i].happens();
+        all_are_heard();
+        assert_int_equal(chosen(), 2);
+        const Assign *assign = &proposed(Command_assign_tag)->body.assign;
+        assert_int_equal(assign->lost_bytes, rows[i].lost_bytes);
+        assert_int_equal(assign->loss_unknown, rows[i].unknown);
+    }
+}
+
 /* ---- why nobody is chosen ---- */
 
 static void only_m1_answers_which_may_not(void) {
@@ -785,6 +807,7 @@ int main(void) {
         cmocka_unit_test(test_a_restored_directory_was_rewound_before),
         cmocka_unit_test(test_the_time_is_told),
         cmocka_unit_test(test_accepted_loss),
+        cmocka_unit_test(test_the_loss_is_recorded),
         cmocka_unit_test(test_a_rewound_directory_has_less),
         cmocka_unit_test(test_restored_data_covers_nothing),
         cmocka_unit_test(test_the_rule_names_who_can_follow),

@@ -151,6 +151,10 @@ static void test_its_vote_is_needed(void **state) {
     operation_ends((struct operation_result){0});
     server_is_down();
     epoch_is_sealed();
+    for (unsigned i = 0; i < 3; i++) {
+        assert_null(did(ACTION_EXIT));
+        timer_fires();
+    }
     assert_null(did(ACTION_EXIT));
     members_vote_in_raft(3);
     assert_non_null(did(ACTION_EXIT));

@@ -179,6 +179,7 @@ static void test_how_often_it_asks(void **state) {
         nothing_happens_for(5);
         timer_fires();
         assert_non_null(sent(Message_renew_tag));
+        assert_int_equal(sent(Message_renew_tag)->send.audience, SEND_FULL);
     }
     grant_comes(2, 3, core.lease.renewed_at);
     nothing_happens_for(150);

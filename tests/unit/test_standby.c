@@ -417,6 +417,12 @@ static void then_the_epoch_is_sealed(void) {
     epoch_is_sealed();
     server_is_down();
 }
+static void m1_still_writes_in_an_older_epoch(void) { /* it has not learned that it was chosen again */
+    primary_is_heard();
+    says[1].running_epoch = 2;
+    member_is_heard(1);
+    standby_detaches((Position){3, 5000});
+}
 static void pledge_is_damaged(void) {
     snprintf(facts.damaged, sizeof facts.damaged, "postgresql/pledge is damaged");
     facts.pledged_epoch = UINT32_MAX;
@@ -463,6 +469,7 @@ static void test_following(void **state) {
         {"it is on the primary's timeline", it_is_on_the_timeline_of_m1, OP_FOLLOW},
         {"it is exactly where the epoch began", it_is_where_the_epoch_began, OP_FOLLOW},
         {"m1 does not write yet", m1_does_not_write_yet, OP_NONE},
+        {"m1 still writes in an older epoch", m1_still_writes_in_an_older_epoch, OP_NONE},
         {"it is one byte past the fork", it_is_one_byte_further, OP_STOP},
         {"so it is, and the epoch opens without it", further_and_not_needed_to_open, OP_NONE},
         {"so it is, and opening needs it", further_and_needed_to_open, OP_STOP},
