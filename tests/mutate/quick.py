@@ -17,9 +17,9 @@ NEAREST = {
     "orchestrator": CORE,
     "model": ("test_model", "test_view", "test_document", "test_backup", *CORE, "test_publish"),
     "raft": ("test_consensus_again", "test_consensus", "test_consensus_disk", "test_consensus_strangers", "test_durable",
-             "test_raft_failures", "test_feed"),
+             "test_disk", "test_hello", "test_frame", "test_raft_failures", "test_feed"),
     "pgctl": ("test_next_operation", "test_long_watch", "test_late_answers", "test_durable", "test_pgctl_files", "test_pgconf",
-              "test_operations", "test_pgctl", "test_pgctl_failures"),
+              "test_programs", "test_operations", "test_pgctl", "test_pgctl_failures"),
     "guard": ("test_guard_again", "test_guard", "test_guard_postgres", "test_watchdog"),
     "api": ("test_clients_again", "test_measurements", "test_alerts", "test_publish", "test_api_http", "test_api_tls", "test_rights"),
     "base": ("test_durable", "test_disk", "test_config_files", "test_consensus_disk", "test_pgctl_files", "test_publish_files"),
@@ -30,7 +30,8 @@ NEAREST = {
 }
 # These end with memory that nobody has freed, if there is any: LeakSanitizer tells that without another build.
 RELEASE = ("test_document", "test_consensus_strangers", "test_feed", "test_pgctl_files", "test_config_files", "test_publish",
-           "test_publish_files", "test_notify", "test_channel", "test_frame", "test_hello", "test_dns", "test_certificate")
+           "test_publish_files", "test_notify", "test_channel", "test_frame", "test_hello", "test_dns", "test_certificate",
+           "test_next_operation")
 AT_ONCE = 4  # of the nearest first: mostly they suffice
 # In the place of the first empty line, so that no other line moves.
 IS_PLANTED = ('extern char *getenv(const char *); extern int atoi(const char *), strncmp(const char *, const char *, unsigned long); '
