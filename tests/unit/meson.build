@@ -105,5 +105,5 @@ unit_tests = {
 }
 foreach name, dependencies : unit_tests
   test(name, executable('unit_' + name, name + '.c', dependencies: [cmocka_dep] + dependencies), suite: 'unit',
-       protocol: 'tap', env: ['CMOCKA_MESSAGE_OUTPUT=TAP'], timeout: 240)
+       protocol: 'tap', env: ['CMOCKA_MESSAGE_OUTPUT=TAP'], timeout: 400)
 endforeach

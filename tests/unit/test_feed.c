@@ -67,6 +67,8 @@ static void test_observers_share_the_voters(void **state) {
 static bool is_waiting(void *user) { return status_of(*(unsigned *)user).waiting[0] != '\0'; }
 
 /* Whoever comes first, the voters found. */
+static bool has_all_voters(void *user) { return status_of(0).voters >= *(const unsigned *)user; }
+
 static void test_observer_comes_first(void **state) {
     (void)state;
     unsigned observer = FIRST_OBSERVER, voters = NODES;
@@ -82,6 +84,7 @@ static void test_observer_comes_first(void **state) {
     node_start(FIRST_OBSERVER + 1);
     run_until(is_all_applied, &count);
     states_equal();
+    run_until(has_all_voters, &voters); /* the last one may get its vote after the first command */
     assert_int_equal(status_of(0).voters, voters);
 }
 
