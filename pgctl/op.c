@@ -18,7 +18,6 @@
 #define LONG_QUESTION_MS 86400000 /* the operation's own deadline comes first */
 #define LOGIN_MS         1500     /* for a new session, if there is one that is kept */
 #define LOCKED_OUT_MS    5000     /* then a new session is tried again */
-#define HURRY_MS         300      /* from one step of a change of primary until the next one, or its end */
 
 static const struct step *current(const struct pgctl *pgctl) { return &pgctl->op.steps->steps[pgctl->op.state]; }
 
@@ -60,10 +59,6 @@ static void tell_cancelled(struct pgctl *pgctl) {
         pgctl->callbacks.done(pgctl->user, &result);
 }
 
-static bool changes_primary(enum operation_kind kind) {
-    return kind == OP_CHECKPOINT || kind == OP_DETACH || kind == OP_PROMOTE || kind == OP_FOLLOW;
-}
-
 static void end(struct pgctl *pgctl, enum operation_outcome outcome, const struct error *error) {
     struct operation_result result = pgctl->op.result;
     result.outcome = outcome;
@@ -76,8 +71,6 @@ static void end(struct pgctl *pgctl, enum operation_outcome outcome, const struc
     pgctl->op.operation.kind = OP_NONE;
     pgctl_look_at_data(pgctl);
     result.ended_at = time_now();
-    if (outcome == OUTCOME_DONE && changes_primary(result.kind))
-        pgctl->op.hurries_until = result.ended_at + msec(HURRY_MS);
     if (!pgctl->closing) {
         tell_cancelled(pgctl); /* a KILL may end before it has begun */
         pgctl->callbacks.done(pgctl->user, &result);

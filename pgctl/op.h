@@ -52,7 +52,6 @@ struct op {
     char *question;              /* of this step, while it is asked in a session that may not get in */
     enum reserve_kind question_kind;
     bool question_anew;    /* it needs a new session */
-    nsec hurries_until;    /* see pgctl_is_in_a_hurry */
     nsec locked_out_until; /* no new session got in lately: those that are kept are asked */
     struct child *child;
     uv_timer_t again;

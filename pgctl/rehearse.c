@@ -67,7 +67,7 @@ static void tick(uv_timer_t *timer) {
         begin_in(pgctl, CHANGE_MS);
         return;
     }
-    if (pgctl_is_in_a_hurry(pgctl)) {
+    if (pgctl_is_busy(pgctl)) {
         begin_in(pgctl, BUSY_MS);
         return;
     }
