@@ -12,9 +12,10 @@ def problems(cluster, member):
 
 
 def wait_way_in(cluster):
-    """Each standby has rehearsed since its PostgreSQL has started: sessions of ttorchd are kept on it."""
+    """Each standby has rehearsed since its PostgreSQL has started: sessions of ttorchd are kept on it. Those of an operation end
+    within a second."""
     cluster.wait(lambda: all(int(member.query("SELECT count(*) FROM pg_stat_activity WHERE backend_type = 'walsender' "
-                                              "AND application_name = 'ttorchd'")) > 0
+                                              "AND application_name = 'ttorchd' AND backend_start < now() - interval '1 s'")) > 0
                              for member in cluster.standbys()), 30, "each standby keeps a way in")
 
 

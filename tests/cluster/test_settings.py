@@ -44,6 +44,7 @@ def test_a_disk_without_room(trio):
         obstacle.rmdir()
         trio.wait(lambda: file.exists() and "13MB" in file.read_text(), 30, f"{file} has it")
     trio.wait(lambda: shown(trio, "work_mem") == {"13MB"}, 30, "all have it")
+    trio.members[0].ttorch("config", "unset", "work_mem", "--yes")
 
 
 @pytest.mark.limit(120)
