@@ -774,7 +774,8 @@ static void test_the_primary_releases_for_lost_voters(void **state) {
     static const struct {
         bool voters_are_lost, primary_answers;
         uint32_t chosen;
-    } rows[] = {{false, true, 0}, {true, false, 0}, {true, true, 1}};
+        bool unwritten; /* the epoch has no rule of its own any more */
+    } rows[] = {{false, true, 0}, {true, false, 0}, {true, true, 1}, {true, true, 1, .unwritten = true}};
     (void)state;
     for (unsigned i = 0; i < sizeof rows / sizeof *rows; i++) {
         witness_coordinates();
@@ -782,6 +783,7 @@ static void test_the_primary_releases_for_lost_voters(void **state) {
         for (unsigned j = 0; rows[i].voters_are_lost && j < then()->rules_count; j++)
             for (unsigned k = 0; k < then()->rules[j].voters_count; k++)
                 then()->rules[j].voters[k] = 900 + k;
+        then()->rules[0].epoch -= rows[i].unwritten;
         snapshot_comes();
         both_answer();
         if (rows[i].primary_answers)
