@@ -166,20 +166,6 @@ static void end_without_data(struct pgctl *pgctl) {
         pgctl_notice(pgctl, "%s", error.text);
 }
 
-/* A disk may fail for a moment, and an operator may correct a file. Other directories that were refused are left alone,
- * because somebody may be filling them. */
-static void look_whether_readable(struct pgctl *pgctl) {
-    bool runs = pgctl_server_running(pgctl);
-    if (pgctl->data.state != DATA_REFUSED || pgctl_is_busy(pgctl) ||
-        !(runs || pgctl->data.unreadable || pgctl->data.label_damaged))
-        return;
-    pgctl_look_at_data(pgctl);
-    if (!runs || pgctl->data.state != DATA_COMPLETE || pgctl_server_is_untouched(pgctl))
-        return;
-    pgctl->files_due = true; /* nothing was written into it meanwhile */
-    slots_look_soon(pgctl);
-}
-
 void pgctl_tell_facts(struct pgctl *pgctl) {
     struct facts *facts = &pgctl->facts;
     bool inside = facts->server == SERVER_STANDBY || facts->server == SERVER_PRIMARY;
@@ -201,7 +187,6 @@ void pgctl_tell_facts(struct pgctl *pgctl) {
     if (time_now() >= pgctl->room_looked_at + msec(ROOM_EVERY_MS)) {
         pgctl->room_looked_at = time_now();
         facts->room = room_look(pgctl->config->postgresql.data_directory);
-        look_whether_readable(pgctl);
         end_without_data(pgctl);
     }
     facts->guard = pgctl->guard_state.connected;

@@ -466,6 +466,20 @@ static void look_whether_gone(struct pgctl *pgctl) {
         pgctl_look_at_data(pgctl);
 }
 
+/* A disk may fail for a moment, and an operator may correct a file. Other directories that were refused are left alone,
+ * because somebody may be filling them. */
+static void look_whether_readable(struct pgctl *pgctl) {
+    bool runs = pgctl_server_running(pgctl);
+    if (pgctl->data.state != DATA_REFUSED || pgctl_is_busy(pgctl) ||
+        !(runs || pgctl->data.unreadable || pgctl->data.label_damaged))
+        return;
+    pgctl_look_at_data(pgctl);
+    if (!runs || pgctl->data.state != DATA_COMPLETE || pgctl_server_is_untouched(pgctl))
+        return;
+    pgctl->files_due = true; /* nothing was written into it meanwhile */
+    slots_look_soon(pgctl);
+}
+
 /* The server has been silent since its last answer, but not for longer than it has been asked. */
 static void on_slow_answer(uv_timer_t *timer) {
     struct pgctl *pgctl = timer->data;
@@ -482,6 +496,7 @@ static void look(struct pgctl *pgctl) {
     uv_timer_stop(&probe->tick);
     if (is_looking(probe))
         return;
+    look_whether_readable(pgctl);
     if (!pgctl_server_running(pgctl)) {
         look_whether_gone(pgctl);
         rehearse_start(pgctl);
