@@ -188,6 +188,8 @@ static void answered(struct session *session) {
     session->state = SESSION_READY;
     uv_poll_stop(session->poll);
     leave_template(session);
+    if (PQtransactionStatus(session->connection) == PQTRANS_INERROR)
+        session_drop(session); /* each later question would fail, too */
     answer(session, good ? result : NULL);
     PQclear(result);
 }

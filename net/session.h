@@ -38,8 +38,8 @@ struct session_config {
     bool tls;                  /* over TLS only, and the server proves that it knows the password */
 };
 
-/* `result` is that of the last statement, NULL after an error; it is freed on return. After a lost connection or a
- * passed deadline the next question connects anew. */
+/* `result` is that of the last statement, NULL after an error; it is freed on return. After a lost connection, a
+ * passed deadline or an error within BEGIN the next question connects anew. */
 typedef void session_answered(void *user, const PGresult *result, const struct error *error);
 
 /* NULL when out of memory. All strings are copied. */
