@@ -40,6 +40,14 @@ static bool server_is_heard(const struct core *core, uint64_t raft_id) {
     return member != NULL && (member->id == core->self || core_has_caught_up(core, member));
 }
 
+/* A report can arrive long after its member was lost. One that has applied the newest rule was sent after that rule. */
+static bool server_knows_the_rule(const struct core *core, uint64_t raft_id) {
+    const Member *member = member_of(core, raft_id);
+    return server_is_heard(core, raft_id) &&
+           (member->id == core->self ||
+            core_observation(core, member->id)->applied_index >= core->coordinator.voters.index);
+}
+
 /* Whether Raft's leader still hears a majority once `changed` votes, or does not. */
 static bool majority_remains(const struct core *core, uint64_t changed, bool votes) {
     unsigned voters = 0, heard = 0;
@@ -49,7 +57,7 @@ static bool majority_remains(const struct core *core, uint64_t changed, bool vot
         const struct raft_member *server = &core->raft.list[i];
         bool counts = server->raft_id == changed ? votes : server->votes;
         voters += counts;
-        heard += counts && server_is_heard(core, server->raft_id);
+        heard += counts && (votes ? server_is_heard : server_knows_the_rule)(core, server->raft_id);
     }
     return heard > voters / 2;
 }
@@ -156,11 +164,20 @@ static bool knows_who_is_there(const struct core *core) {
     return true;
 }
 
+static void note_rule(struct core *core) {
+    struct coordinator *coordinator = &core->coordinator;
+    if (coordinator->voters.generation != core->topology.generation) {
+        coordinator->voters.generation = core->topology.generation;
+        coordinator->voters.index = core->topology.index;
+    }
+}
+
 /* First whoever is heard gets its vote, then the silent lose theirs, then the rest: otherwise the voters that are left
  * might be no majority while the change is under way. */
 void configuration_step(struct core *core, struct actions *actions) {
     const Topology *topology = &core->topology;
     Rule wanted = {0};
+    note_rule(core);
     if (core->raft.count == 0 || !core_due(core, core->coordinator.change_again_at) || remove_former(core, actions) ||
         add_server(core, actions) || topology->rules_count > 1)
         return;

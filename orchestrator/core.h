@@ -177,6 +177,10 @@ struct coordinator {
     nsec changing_since;            /* a change of the rule is under way; 0 = none is */
     nsec stuck_since;               /* the newest rule cannot be met, and no other one can begin; 0 = not so */
     nsec absent_since[MEMBERS_MAX]; /* a member of the rule does not respond; 0 = it does */
+    struct {
+        uint32_t generation;
+        uint64_t index;
+    } voters; /* the newest rule, and the index of the replicated state when this coordinator first saw it */
     struct trace trace;
     char why[REASON_MAX_LENGTH + 1]; /* what it waits for, or why it does nothing */
 };

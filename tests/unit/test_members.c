@@ -228,9 +228,18 @@ static void test_who_is_ahead(void **state) {
 
 /* ---- votes ---- */
 
+static void members_have_applied_all(void) {
+    for (uint32_t id = 1; id <= WORLD_MEMBERS; id++) {
+        says[id].applied_index = replicated.topology.index;
+        if (id != core.self && core_has_heard(&core, id, HEARD_AGE))
+            member_is_heard(id);
+    }
+}
+
 /* Who takes part in Raft, as libraft tells m4, its leader; a minus says that it has no vote. */
 static const struct action *change_of(const int servers[6]) {
     struct raft_members raft = {0};
+    members_have_applied_all();
     for (unsigned i = 0; servers[i] != 0; i++)
         raft.list[raft.count++] = (struct raft_member){.raft_id = (uint64_t)abs(servers[i]), .votes = servers[i] > 0};
     raft_tells(&raft);
@@ -317,6 +326,7 @@ static void test_who_was_heard_last_loses_its_vote_last(void **state) {
     rule->voters[1] = 104;
     rule->voters_count = 2;
     snapshot_comes();
+    members_have_applied_all();
     member_falls_silent(3);
     time_passes(300);
     members_vote_in_raft(4);
@@ -326,11 +336,33 @@ static void test_who_was_heard_last_loses_its_vote_last(void **state) {
     assert_int_equal(change->raft.raft_id, 103);
 }
 
+/* m2 and m3 shall vote no more. m2 was lost before that was decided, and its last report arrives late. */
+static void test_a_late_report_proves_no_voter_alive(void **state) {
+    (void)state;
+    member_starts(1);
+    member_becomes_coordinator();
+    says[2].applied_index = replicated.topology.index;
+    replicated.topology.index++;
+    replicated.topology.rules[0].voters_count = 1;
+    replicated.topology.rules[0].generation = ++replicated.topology.generation;
+    snapshot_comes();
+    says[3].applied_index = replicated.topology.index;
+    member_is_heard(3);
+    member_falls_silent(3);
+    time_passes(100);
+    member_is_heard(2);
+    members_vote_in_raft(3);
+    const struct action *change = did(ACTION_CHANGE_RAFT);
+    assert_non_null(change);
+    assert_int_equal(change->raft.raft_id, 102);
+}
+
 /* m2 was heard last, and is lost. A new leader finds out before it takes anybody's vote. */
 static void test_a_new_leader_listens_first(void **state) {
     (void)state;
     for (unsigned listens = 0; listens < 2; listens++) {
         member_starts(1);
+        members_have_applied_all();
         replicated.topology.rules[0].voters_count = 1;
         snapshot_comes();
         member_is_heard(3);
@@ -363,6 +395,7 @@ int main(void) {
         cmocka_unit_test(test_votes),
         cmocka_unit_test(test_the_leader_goes),
         cmocka_unit_test(test_who_was_heard_last_loses_its_vote_last),
+        cmocka_unit_test(test_a_late_report_proves_no_voter_alive),
         cmocka_unit_test(test_a_new_leader_listens_first),
     };
     return run_twice(tests);
