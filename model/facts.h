@@ -95,6 +95,7 @@ struct facts {
     Position position;               /* standby: end of replay. primary: end of flushed WAL */
     uint32_t response_ms;            /* how long it took to answer last */
     uint64_t receive_lsn;            /* standby: end of what the receiver flushed; 0 if none */
+    bool rehearsing;                 /* something has changed lately, and the rehearsal after that has not ended */
     uint64_t started_ms;             /* when the postmaster started, by this host's wall clock */
     uint64_t replayed_ms;            /* standby: when the last commit that it replayed was made; 0 = it replayed none */
     uint64_t transactions;           /* primary: the number of the next transaction that writes */

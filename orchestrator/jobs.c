@@ -168,6 +168,20 @@ static bool others_stream(struct core *core, uint32_t except) {
     return true;
 }
 
+/* After a standby has restarted, each member checks whether a change of primary still works. The switchover waits for
+ * the result, which also keeps these checks out of the time in which clients wait. It takes a few seconds at most. */
+static bool all_have_rehearsed(struct core *core) {
+    for (unsigned i = 0; i < core->topology.members_count; i++) {
+        const Member *member = &core->topology.members[i];
+        if (!member_is_full(member) || !core_has_heard(core, member->id, HEARD_AGE) ||
+            !core_observation(core, member->id)->rehearsing)
+            continue;
+        wait_for(core, "waiting for %s to check that a switchover would work", member->name);
+        return false;
+    }
+    return true;
+}
+
 static bool begin_turn(struct core *core, struct actions *actions, Job *job, const Member *member) {
     const Observation *seen = core_observation(core, member->id);
     if (!core_has_heard(core, member->id, HEARD_AGE_SELDOM) || seen->started_ms == 0) {
@@ -179,7 +193,7 @@ static bool begin_turn(struct core *core, struct actions *actions, Job *job, con
     job->mark = seen->started_ms;
     if (member->id == core->topology.primary.member) {
         job->in_place = primary_goes_first(core);
-        return hand_over(core, actions, job, job->in_place ? member->id : 0);
+        return all_have_rehearsed(core) && hand_over(core, actions, job, job->in_place ? member->id : 0);
     }
     job->now = member->id;
     Command *command = change_job(core, actions, job);

@@ -110,6 +110,7 @@ static void observe_server(struct core *core, Observation *own) {
     own->coming = !core->server.came_up && !core->handover.stopping && facts->data == DATA_COMPLETE;
     own->data_id = core->claim.holds_data ? facts->data_id : 0;
     own->started_ms = facts->started_ms;
+    own->rehearsing = facts->rehearsing;
     own->tried = facts->tried;
     own->tried_restarts = facts->tried_restarts;
     own->tried_lowers = facts->tried_lowers && facts->server == SERVER_PRIMARY;

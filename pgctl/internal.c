@@ -179,6 +179,7 @@ void pgctl_tell_facts(struct pgctl *pgctl) {
     facts->system_identifier = pgctl->data.system_identifier;
     facts->standby_signal = pgctl->data.standby_signal;
     facts->hidden = pgctl->hidden;
+    facts->rehearsing = time_now() < pgctl->rehearsal.awaited_until;
     facts->server_version = pgctl->server_version;
     facts->pledged_epoch = pgctl->pledged;
     memcpy(facts->refused, pgctl->data.refused, sizeof facts->refused);

@@ -12,6 +12,7 @@
 #define FIRST_MS   200   /* after a start: from then on there is a way in, whatever happens */
 #define CHANGE_MS  1000  /* by then an editor has written the whole file */
 #define BUSY_MS    100   /* an operation is under way */
+#define AWAITED_MS 5000  /* a rolling restart waits no longer for a round: a file may change all the time */
 
 static void tick(uv_timer_t *timer);
 
@@ -28,6 +29,8 @@ static void round_end(struct pgctl *pgctl) {
     rehearsal->again = false;
     pgctl->rehearsal.problems = rehearsal->found;
     rehearsal->rounds++;
+    if (!again)
+        rehearsal->awaited_until = 0;
     pgctl_tell_facts(pgctl);
     begin_in(pgctl, again ? CHANGE_MS : rehearsal->found.count > 0 ? TROUBLE_MS : ROUND_MS);
 }
@@ -82,6 +85,8 @@ static void on_changed(uv_async_t *changed) {
     if (pgctl->closing)
         return;
     pgctl->rehearsal.rounds = 0;
+    if (pgctl->rehearsal.awaited_until == 0)
+        pgctl->rehearsal.awaited_until = time_now() + msec(AWAITED_MS);
     if (pgctl->rehearsal.check >= 0)
         pgctl->rehearsal.again = true;
     else
@@ -94,6 +99,7 @@ void rehearse_server_changed(struct pgctl *pgctl) {
     uv_timer_stop(&rehearsal->tick);
     rehearsal->check = -1;
     rehearsal->rounds = 0;
+    rehearsal->awaited_until = 0;
     rehearsal->watches = rehearsal->again = rehearsal->settings_kept = false;
     rehearsal->start_due = time_now() + msec(REHEARSE_START_MS);
     memset(&pgctl->rehearsal.problems, 0, sizeof pgctl->rehearsal.problems);

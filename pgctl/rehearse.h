@@ -28,6 +28,7 @@ struct rehearsal {
     bool again;                   /* something has changed since this round began */
     struct problems found;        /* by this round */
     struct problems problems;     /* by the last one: these last */
+    nsec awaited_until;           /* not 0: a change has asked for a round, which has not ended */
     nsec start_due;               /* see rehearse_start.h */
     /* ---- of the check under way, see rehearse_checks.c ---- */
     uv_timer_t pause;

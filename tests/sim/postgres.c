@@ -517,6 +517,7 @@ static void start_standby(struct world *world, unsigned member) {
     struct modelled_postgres *postgres = postgres_of(world, member);
     postgres->server = SERVER_STANDBY;
     postgres->starts++;
+    postgres->rehearses_until = world->now + msec(1200);
     postgres->flushed = postgres->length; /* it begins by syncing its directory */
     postgres->guard_deadline = NSEC_NEVER;
     postgres->attached = postgres->streaming = false;
@@ -660,6 +661,7 @@ static void fill_inside(struct world *world, unsigned member, struct facts *fact
     facts->seen_at = local_time(world, member);
     facts->server = postgres->server;
     facts->started_ms = postgres->starts;
+    facts->rehearsing = world->now < postgres->rehearses_until;
     facts->position = replayed_position(postgres);
     facts->receive_lsn = LSN_OF(postgres->length);
     if (postgres->server == SERVER_PRIMARY)
@@ -691,6 +693,7 @@ static void fill_outside(struct world *world, unsigned member, struct facts *fac
     facts->server = postgres->server;
     facts->position = (Position){0};
     facts->started_ms = 0;
+    facts->rehearsing = false;
     facts->receive_lsn = 0;
     facts->replay_paused = false;
     facts->lacks[0] = '\0';

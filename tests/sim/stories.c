@@ -214,7 +214,7 @@ static const struct story {
                  {1100, true, {.request = {.kind = REQUEST_KIND_RELEASE}}, .on = 2},
                  {1200, true, {.request = {.kind = REQUEST_KIND_RELEASE}}, .on = 3}}},
     {"all-restarted", "An operator restarts all members.",
-     .moments = {ASKS(1, REQUEST_KIND_JOB, .by = "anna", .job = {.kind = JOB_RESTART}), {100}, {700}}, .modern = true},
+     .moments = {ASKS(1, REQUEST_KIND_JOB, .by = "anna", .job = {.kind = JOB_RESTART}), {700}, {1300}}, .modern = true},
     {"paused",
      "An operator pauses the cluster. The primary's PostgreSQL is killed, and taken care of when the pause ends.",
      {{FAULT_POSTGRES_KILL, 1000, 0, VICTIM_PRIMARY}},

@@ -191,6 +191,7 @@ struct modelled_postgres {
     unsigned read; /* records before this were seen while it stood in the rule */
     ServerState server;
     uint32_t starts;
+    nsec rehearses_until; /* true time */
     bool standby_signal;
     unsigned length;     /* records of WAL written */
     unsigned flushed;    /* of them on this disk, power cut or not */

@@ -247,6 +247,27 @@ static void test_nobody_restarts_while_the_primary_does(void **state) {
     assert_int_equal(proposed(Command_change_job_tag)->body.change_job.job.now, 2);
 }
 
+/* Both standbys have restarted, and m3 still checks whether it could take over. */
+static void test_a_restart_hands_over_after_the_rehearsals(void **state) {
+    (void)state;
+    all_is_well();
+    says[1].started_ms = 500;
+    says[2].started_ms = says[3].started_ms = 600;
+    says[3].rehearsing = true;
+    for (uint32_t id = 1; id <= 3; id++)
+        member_is_heard(id);
+    replicated.topology.protocol = 2;
+    replicated.topology.jobs_count = 1;
+    replicated.topology.jobs[0] = (Job){.kind = JOB_RESTART, .number = 5, .step = 1, .member = 1};
+    snapshot_comes();
+    time_passes(300);
+    assert_null(proposed(Command_change_job_tag));
+    assert_string_equal(core.coordinator.why, "waiting for m3 to check that a switchover would work");
+    says[3].rehearsing = false;
+    member_is_heard(3);
+    assert_int_equal(proposed(Command_change_job_tag)->body.change_job.intent.kind, INTENT_SWITCHOVER);
+}
+
 /* m2 does not start with the new settings. Then m3 would not, either, and nobody takes over from the primary. */
 static void test_a_restart_ends_with_settings_that_do_not_work(void **state) {
     (void)state;
@@ -599,6 +620,7 @@ int main(void) {
         cmocka_unit_test(test_a_rule_outlives_ignorance),
         cmocka_unit_test(test_a_cloned_standby_joins_a_strict_rule),
         cmocka_unit_test(test_nobody_restarts_while_the_primary_does),
+        cmocka_unit_test(test_a_restart_hands_over_after_the_rehearsals),
         cmocka_unit_test(test_a_restart_ends_with_settings_that_do_not_work),
         cmocka_unit_test(test_a_standby_that_hangs_is_not_waited_for),
         cmocka_unit_test(test_a_switchover_is_given_up),
