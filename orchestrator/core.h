@@ -92,6 +92,7 @@ struct standby {
     } detached;
     uint32_t attached_epoch; /* it follows the primary of this epoch */
     nsec followed_at;        /* since when */
+    nsec replaced_since;     /* it was the primary and is down, and its successor has opened; 0 = not so */
     nsec streaming_lost_at;  /* 0 = it streams */
     bool was_adopted;        /* and does not follow yet: what its receiver's name says is from an earlier time */
     nsec fetched_at;         /* FETCH begun */

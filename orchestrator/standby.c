@@ -13,6 +13,7 @@
 #define NOT_STREAMING     msec(300000) /* a standby that is to stream and does not is cloned after this */
 #define IN_PLACE_WAIT     msec(5000)   /* for the seal, when a primary restarts in its place */
 #define OWN_RESTART_WAIT  msec(1000)   /* a fallen primary leaves the machine to its successor's promotion first */
+#define POOLERS_CONNECT   msec(100)    /* and then to the poolers, whose clients resume */
 #define FETCH_PATIENCE    msec(1000)   /* from the beginning of a fetch until it streams */
 #define FETCH_AGAIN       msec(3000)   /* between two fetches: meanwhile our answer to the seal stands */
 #define REPLAY_LOOK_AGAIN msec(5000)   /* during a long replay: readers may be in its way again */
@@ -300,6 +301,14 @@ static bool others_cover_all(const struct core *core) {
     return true;
 }
 
+/* When the successor has opened, a pooler on this host still has to connect each of its clients again. */
+static bool clients_are_back(struct core *core, uint32_t relinquished) {
+    bool is_replaced = core->topology.open && core->topology.epoch > relinquished;
+    core_since(core, &core->standby.replaced_since, is_replaced);
+    return is_replaced &&
+           (!core->config.poolers || core_has_lasted(core, core->standby.replaced_since, POOLERS_CONNECT));
+}
+
 /* A primary that has just fallen waits for a moment before it starts again, so that its successor's promotion has the
  * machine for itself. It does not wait if commits that it acknowledged may be nowhere else. */
 static bool leaves_machine_to_successor(struct core *core) {
@@ -312,7 +321,7 @@ static bool leaves_machine_to_successor(struct core *core) {
         return !topology->sealed && !core_due(core, core->server.down_since + IN_PLACE_WAIT);
     bool is_needed = !others_cover_all(core) || topology_is_weakened(topology);
     bool just_fell = core->server.came_up && !is_needed && relinquished != 0 && relinquished + 1 >= topology->epoch;
-    return just_fell && !(topology->open && topology->epoch > relinquished) &&
+    return just_fell && !clients_are_back(core, relinquished) &&
            !core_due(core, core->server.down_since + OWN_RESTART_WAIT);
 }
 

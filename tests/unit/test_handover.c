@@ -177,6 +177,25 @@ static void test_a_released_server_goes_on(void **state) {
     assert_int_equal(operation(), OP_NONE);
 }
 
+/* The start of PostgreSQL would take processor time from a pooler on this host, whose clients have waited. */
+static void test_it_starts_again_when_the_clients_are_back(void **state) {
+    (void)state;
+    for (unsigned poolers = 0; poolers < 2; poolers++) {
+        settings.poolers = poolers;
+        member_starts(1);
+        all_stream();
+        server_is_down();
+        assert_int_equal(operation(), OP_NONE);
+        replicated.topology.epoch++;
+        replicated.topology.primary.member = 2;
+        snapshot_comes();
+        assert_int_equal(operation(), poolers ? OP_NONE : OP_COMPARE);
+        time_passes(100);
+        assert_int_equal(operation(), OP_COMPARE);
+    }
+    settings.poolers = false;
+}
+
 /* Once, and not while an operation is under way: nobody would know what that did. */
 static void test_it_ends_when_nothing_is_left_to_do(void **state) {
     (void)state;
@@ -209,6 +228,7 @@ int main(void) {
         cmocka_unit_test(test_it_hands_over_and_ends),
         cmocka_unit_test(test_its_vote_is_needed),
         cmocka_unit_test(test_a_released_server_goes_on),
+        cmocka_unit_test(test_it_starts_again_when_the_clients_are_back),
         cmocka_unit_test(test_it_ends_when_nothing_is_left_to_do),
         cmocka_unit_test(test_it_is_told_to_stop_before_it_knows_the_cluster),
     };
