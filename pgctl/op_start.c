@@ -294,7 +294,7 @@ static void start_end_seen(struct pgctl *pgctl) {
     else if (pgctl->op.locked_out)
         op_fail(pgctl, LOCKED_OUT);
     else if (pgctl->op.consistent)
-        op_fail(pgctl, "it " WAITS_FOR ", and no primary tells it");
+        op_fail(pgctl, "PostgreSQL is " WAITS_FOR ", and there is no primary to send it");
     else
         op_fail(pgctl, LACKS_WAL);
 }
