@@ -23,7 +23,8 @@ struct link {
     uv_poll_t poll;
     struct guard *guard;
     int fd;
-    bool heard; /* the guard has sent a report */
+    bool heard;             /* the guard has sent a report */
+    uint64_t signal_serial; /* of the last signal, until the guard answers it; then 0 */
 };
 
 struct guard {
@@ -116,6 +117,8 @@ static void report_take(struct guard *guard, const struct guard_report *report) 
     state.arming = guard->state.arming;
     memcpy(state.refusal, guard->state.refusal, sizeof state.refusal);
     bool of_arm = (report->serial & ARM_SERIAL) != 0;
+    if (guard->link != NULL && report->serial == guard->link->signal_serial)
+        guard->link->signal_serial = 0;
     if (of_arm)
         arm_answered(guard, report, &state);
     bool refused = report->refusal[0] != '\0' && !of_arm;
@@ -401,8 +404,13 @@ status guard_start(struct guard *guard, const char *const argv[], struct error *
 
 status guard_signal(struct guard *guard, int signal, struct error *error) {
     struct guard_request request = {.command = GUARD_COMMAND_SIGNAL, .signal = signal};
-    return command_send(guard, &request, sizeof request, error);
+    if (command_send(guard, &request, sizeof request, error) == FAILED)
+        return FAILED;
+    guard->link->signal_serial = request.serial;
+    return OK;
 }
+
+bool guard_has_signalled(const struct guard *guard) { return guard->link == NULL || guard->link->signal_serial == 0; }
 
 status guard_kill(struct guard *guard, struct error *error) {
     struct guard_request request = {.command = GUARD_COMMAND_KILL};

@@ -46,6 +46,10 @@ bool pgctl_server_is_untouched(const struct pgctl *pgctl) {
 
 bool pgctl_is_busy(const struct pgctl *pgctl) { return pgctl->op.operation.kind != OP_NONE; }
 
+bool pgctl_is_in_a_hurry(const struct pgctl *pgctl) {
+    return pgctl_is_busy(pgctl) || time_now() < pgctl->op.hurries_until;
+}
+
 /* ---- the data directory ---- */
 
 /* A PostgreSQL that the guard did not start is left alone, and so is the data directory. */

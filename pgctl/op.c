@@ -18,6 +18,7 @@
 #define LONG_QUESTION_MS 86400000 /* the operation's own deadline comes first */
 #define LOGIN_MS         1500     /* for a new session, if there is one that is kept */
 #define LOCKED_OUT_MS    5000     /* then a new session is tried again */
+#define HURRY_MS         300      /* from one step of a change of primary until the next one, or its end */
 
 static const struct step *current(const struct pgctl *pgctl) { return &pgctl->op.steps->steps[pgctl->op.state]; }
 
@@ -29,10 +30,16 @@ static void drop_session(struct session **session) {
 }
 
 static void question_answered(void *user, const PGresult *result, const struct error *error);
+static void on_reserve_tried(void *user, const PGresult *result, const struct error *error);
+
+static void cancel_reserve(struct pgctl *pgctl) {
+    reserve_cancel(pgctl, question_answered);
+    reserve_cancel(pgctl, on_reserve_tried);
+}
 
 static void drop_work(struct pgctl *pgctl) {
     struct op *op = &pgctl->op;
-    reserve_cancel(pgctl, question_answered);
+    cancel_reserve(pgctl);
     free(op->question);
     op->question = NULL;
     uv_timer_stop(&op->again);
@@ -59,6 +66,10 @@ static void tell_cancelled(struct pgctl *pgctl) {
         pgctl->callbacks.done(pgctl->user, &result);
 }
 
+static bool changes_primary(enum operation_kind kind) {
+    return kind == OP_CHECKPOINT || kind == OP_DETACH || kind == OP_PROMOTE || kind == OP_FOLLOW;
+}
+
 static void end(struct pgctl *pgctl, enum operation_outcome outcome, const struct error *error) {
     struct operation_result result = pgctl->op.result;
     result.outcome = outcome;
@@ -71,6 +82,8 @@ static void end(struct pgctl *pgctl, enum operation_outcome outcome, const struc
     pgctl->op.operation.kind = OP_NONE;
     pgctl_look_at_data(pgctl);
     result.ended_at = time_now();
+    if (outcome == OUTCOME_DONE && changes_primary(result.kind))
+        pgctl->op.hurries_until = result.ended_at + msec(HURRY_MS);
     if (!pgctl->closing) {
         tell_cancelled(pgctl); /* a KILL may end before it has begun */
         pgctl->callbacks.done(pgctl->user, &result);
@@ -178,7 +191,7 @@ void op_enter(struct pgctl *pgctl, int state) {
     uv_timer_stop(&pgctl->op.again);
     if (pgctl->op.session != NULL && session_asking(pgctl->op.session))
         session_drop(pgctl->op.session);
-    reserve_cancel(pgctl, question_answered);
+    cancel_reserve(pgctl);
     pgctl->op.state = state;
     pgctl->op.looks = 0;
     pgctl->op.copying_since = 0;
@@ -224,8 +237,23 @@ static void on_login_tried(void *user, const PGresult *result, const struct erro
     free(question);
 }
 
+/* After any doubt the step begins again with a new session. */
+static void on_reserve_tried(void *user, const PGresult *result, const struct error *error) {
+    struct pgctl *pgctl = user;
+    if (result != NULL && (!pgctl->op.question_anew || ping_was_accepted(pgctl->reserve.ping))) {
+        question_answered(pgctl, result, error);
+        return;
+    }
+    pgctl->op.reserve_first = false;
+    current(pgctl)->enter(pgctl);
+}
+
 static void ask_reserve_or(struct pgctl *pgctl, struct session *session, enum reserve_kind kind, const char *sql) {
     struct op *op = &pgctl->op;
+    if (op->reserve_first) {
+        reserve_ask(pgctl, kind, op->question_anew, sql, QUESTION_MS, on_reserve_tried, pgctl);
+        return;
+    }
     if (time_now() < op->locked_out_until) {
         reserve_ask(pgctl, kind, op->question_anew, sql, QUESTION_MS, question_answered, pgctl);
         return;
@@ -259,6 +287,10 @@ void op_ask_long(struct pgctl *pgctl, const char *sql) {
 }
 
 void op_ask_anew(struct pgctl *pgctl, const char *sql) {
+    if (!guard_has_signalled(pgctl->guard)) {
+        op_again(pgctl, 1); /* see reserve_ask */
+        return;
+    }
     if (pgctl->op.session != NULL)
         session_drop(pgctl->op.session);
     pgctl->op.question_anew = true;
@@ -283,6 +315,8 @@ static void early_answered(void *user, const PGresult *result, const struct erro
 
 void op_identify_early(struct pgctl *pgctl) {
     pgctl->op.identify = false;
+    if (pgctl->op.reserve_first && reserve_has(pgctl, RESERVE_REPLICATION))
+        return;
     if (pgctl->op.replication == NULL)
         pgctl->op.replication = pgctl_session(pgctl, true);
     if (pgctl->op.replication != NULL && !session_asking(pgctl->op.replication))
@@ -342,6 +376,7 @@ void op_begin(struct pgctl *pgctl, const struct operation *operation, const stru
     op->steps = steps;
     op->state = op->steps->first;
     op->result = (struct operation_result){.serial = operation->serial, .kind = operation->kind};
+    op->reserve_first = operation->kind == OP_DETACH || operation->kind == OP_PROMOTE;
     op->restarted = op->senders_known = op->spare_database = false;
     uv_timer_start(&op->deadline, deadline_passed,
                    operation->deadline_ms > 0 ? operation->deadline_ms : op->steps->deadline_ms, 0);

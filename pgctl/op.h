@@ -51,7 +51,9 @@ struct op {
     struct session *trial;       /* RULE: a commit that must wait */
     char *question;              /* of this step, while it is asked in a session that may not get in */
     enum reserve_kind question_kind;
+    bool reserve_first;    /* this operation asks the sessions that are kept, until that fails */
     bool question_anew;    /* it needs a new session */
+    nsec hurries_until;    /* see pgctl_is_in_a_hurry */
     nsec locked_out_until; /* no new session got in lately: those that are kept are asked */
     struct child *child;
     uv_timer_t again;

@@ -21,6 +21,7 @@ struct ping {
     char path[108];
     struct attempt *attempt; /* NULL while we wait to begin another one */
     uv_timer_t *again;
+    bool accepted;
     ping_answered *answered; /* NULL when no ping is under way */
     void *user;
 };
@@ -60,8 +61,10 @@ static void give_buffer(uv_handle_t *handle, size_t size, uv_buf_t *ret_buffer) 
 static void on_read(uv_stream_t *stream, ssize_t size, const uv_buf_t *buffer) {
     struct attempt *attempt = stream->data;
     (void)buffer;
-    if (size != 0 && attempt->ping != NULL)
-        end(attempt->ping, size);
+    if (size == 0 || attempt->ping == NULL)
+        return;
+    attempt->ping->accepted = size > 0;
+    end(attempt->ping, size);
 }
 
 static void on_written(uv_write_t *write, int code) {
@@ -116,10 +119,13 @@ struct ping *ping_new(uv_loop_t *loop, const char *socket_directory, uint16_t po
 void ping_start(struct ping *ping, ping_answered *answered, void *user) {
     ping->answered = answered;
     ping->user = user;
+    ping->accepted = false;
     begin(ping);
 }
 
 bool ping_is_under_way(const struct ping *ping) { return ping->answered != NULL; }
+
+bool ping_was_accepted(const struct ping *ping) { return ping->accepted; }
 
 void ping_cancel(struct ping *ping) {
     forget(ping);

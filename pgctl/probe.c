@@ -158,11 +158,11 @@ static void on_files_compared(void *user, const PGresult *result, const struct e
 }
 
 /* Asks, once after each reload, whether PostgreSQL has read a setting of ttorch from somebody else's line. Not while an
- * operation is under way, which may be loading new settings. */
+ * operation is under way, which may be loading new settings. Only on a primary is it urgent. */
 static bool compare_files(struct pgctl *pgctl) {
     struct probe *probe = &pgctl->probe;
-    if (!probe->answered || probe->load_us == probe->compared_us || pgctl_is_busy(pgctl) ||
-        pgctl_server_is_untouched(pgctl))
+    bool must_wait = pgctl->facts.server == SERVER_PRIMARY ? pgctl_is_busy(pgctl) : pgctl_is_in_a_hurry(pgctl);
+    if (!probe->answered || probe->load_us == probe->compared_us || must_wait || pgctl_server_is_untouched(pgctl))
         return false;
     probe->compared_us = probe->load_us;
     slots_check_restart(pgctl);
@@ -180,8 +180,8 @@ static void on_clients_seen(void *user, const PGresult *result, const struct err
 /* Asks now and then what clients meet, in the same wake-up. */
 static bool look_at_clients(struct pgctl *pgctl) {
     struct probe *probe = &pgctl->probe;
-    bool may_ask =
-        probe->answered && probe->unanswered_since == 0 && !pgctl_is_busy(pgctl) && !pgctl_server_is_untouched(pgctl);
+    bool may_ask = probe->answered && probe->unanswered_since == 0 && !pgctl_is_in_a_hurry(pgctl) &&
+                   !pgctl_server_is_untouched(pgctl);
     const char *sql = may_ask ? clients_sql(pgctl) : NULL;
     if (sql != NULL)
         session_ask(probe->session, sql, ANSWER_MAX_MS, on_clients_seen, pgctl);
@@ -593,6 +593,8 @@ static void on_durable_written(void *user, const PGresult *result, const struct 
     if (result != NULL && pgctl->facts.durable_pending != 0)
         pgctl->facts.write_us = (uint32_t)((time_now() - pgctl->facts.durable_pending) / 1000);
     pgctl->facts.durable_pending = 0;
+    if (result != NULL && !pgctl->facts.durable_seen)
+        pgctl_look_soon(pgctl); /* the epoch opens when a look shows that the standbys have this write */
     if (result != NULL) {
         pgctl->facts.durable_seen = true;
         pgctl->facts.durable_lsn = result_number(result, 0);

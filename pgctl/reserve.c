@@ -1,5 +1,8 @@
 #include "pgctl/reserve.h"
 
+#include <string.h>
+
+#include "base/panic.h"
 #include "pgctl/internal.h"
 
 /* ---- asking ---- */
@@ -13,25 +16,12 @@ static void end(struct pgctl *pgctl, const PGresult *result, const struct error 
 
 static void on_answered(void *user, const PGresult *result, const struct error *error) { end(user, result, error); }
 
-static void on_ping_answered(void *user) {
-    struct pgctl *pgctl = user;
-    PGresult *result = pgctl->reserve.result;
-    struct error none = {""};
-    pgctl->reserve.result = NULL;
-    end(pgctl, result, &none);
-    PQclear(result);
-}
-
 /* An old session loads new settings when the postmaster tells it to, which tells its processes one after the other. It
  * answers a ping only after it has told them all. */
-static void on_answered_anew(void *user, const PGresult *result, const struct error *error) {
+static void on_ping_answered(void *user) {
     struct pgctl *pgctl = user;
     struct reserve *reserve = &pgctl->reserve;
-    reserve->result = result != NULL ? PQcopyResult(result, PG_COPYRES_ATTRS | PG_COPYRES_TUPLES) : NULL;
-    if (reserve->result == NULL)
-        end(pgctl, NULL, error);
-    else
-        ping_start(reserve->ping, on_ping_answered, pgctl);
+    session_ask(reserve->sessions[reserve->kind], reserve->sql, reserve->deadline_ms, on_answered, pgctl);
 }
 
 void reserve_ask(struct pgctl *pgctl, enum reserve_kind kind, bool anew, const char *sql, unsigned deadline_ms,
@@ -39,7 +29,15 @@ void reserve_ask(struct pgctl *pgctl, enum reserve_kind kind, bool anew, const c
     struct reserve *reserve = &pgctl->reserve;
     reserve->answered = answered;
     reserve->user = user;
-    session_ask(reserve->sessions[kind], sql, deadline_ms, anew ? on_answered_anew : on_answered, pgctl);
+    if (!anew) {
+        session_ask(reserve->sessions[kind], sql, deadline_ms, on_answered, pgctl);
+        return;
+    }
+    reserve->kind = kind;
+    reserve->deadline_ms = deadline_ms;
+    require(strlen(sql) < sizeof reserve->sql);
+    strcpy(reserve->sql, sql);
+    ping_start(reserve->ping, on_ping_answered, pgctl);
 }
 
 void reserve_cancel(struct pgctl *pgctl, session_answered *answered) {
@@ -51,8 +49,6 @@ void reserve_cancel(struct pgctl *pgctl, session_answered *answered) {
         if (reserve->sessions[i] != NULL && session_asking(reserve->sessions[i]))
             session_drop(reserve->sessions[i]);
     ping_cancel(reserve->ping);
-    PQclear(reserve->result);
-    reserve->result = NULL;
 }
 
 /* ---- keeping ---- */

@@ -18,7 +18,8 @@ pgctl_failures_dep = declare_dependency(sources: 'pgctl_failures.c', dependencie
                                         link_args: '-Wl,--wrap=' + ',--wrap='.join(failing_parts))
 # A test answers in the place of these.
 scripted_session = ['session_ask', 'session_asking', 'session_drop', 'session_free', 'time_now']
-scripted = ['guard_signal', 'guard_kill', 'guard_start', 'child_spawn', 'child_cancel', 'resolve', 'kill']
+scripted = ['guard_signal', 'guard_has_signalled', 'guard_kill', 'guard_start', 'child_spawn', 'child_cancel', 'resolve', 'kill',
+            'session_is_alive']
 scripted_session_dep = declare_dependency(sources: 'scripted_session.c', dependencies: [net_dep, cmocka_dep], include_directories: root,
                                           link_args: '-Wl,--wrap=' + ',--wrap='.join(scripted_session))
 pgctl_script_dep = declare_dependency(sources: ['pgctl_script.c', 'port.c'], dependencies: [pgctl_dep, scripted_session_dep],
@@ -74,6 +75,7 @@ unit_tests = {
   'test_pgctl_failures': [pgctl_failures_dep],
   'test_next_operation': [pgctl_script_dep],
   'test_long_watch': [pgctl_script_dep],
+  'test_kept_sessions': [pgctl_script_dep],
   'test_late_answers': [pgctl_script_dep],
   'test_programs': [pgctl_dep],
   'test_durable': [pgctl_dep, ttorch_raft_dep, publish_dep, durable_dep],

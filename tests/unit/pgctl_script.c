@@ -67,10 +67,14 @@ void end_program(const char *word, int exit_status, const char *output) {
     config.ended(config.user, &result);
 }
 
+/* A session that a test has given to reserve_keep. */
+bool __wrap_session_is_alive(struct session *session);
+bool __wrap_session_is_alive(struct session *session) { return session != NULL; }
+
 /* ---- the guard, signals and names ---- */
 
 unsigned reloads, kills;
-bool guard_fails;
+bool guard_fails, guard_is_late;
 
 status __wrap_guard_signal(struct guard *guard, int signal, struct error *error);
 status __wrap_guard_signal(struct guard *guard, int signal, struct error *error) {
@@ -79,6 +83,12 @@ status __wrap_guard_signal(struct guard *guard, int signal, struct error *error)
         return error_set(error, "no ttorch-guard answers");
     reloads += signal == SIGHUP;
     return OK;
+}
+
+bool __wrap_guard_has_signalled(const struct guard *guard);
+bool __wrap_guard_has_signalled(const struct guard *guard) {
+    (void)guard;
+    return !guard_is_late;
 }
 
 status __wrap_guard_kill(struct guard *guard, struct error *error);
@@ -234,7 +244,7 @@ int script_begin(void **state) {
     snprintf(data, sizeof data, "%s/data", top);
     scripted_loop_begin();
     reloads = kills = programs = results_count = 0;
-    guard_fails = false;
+    guard_fails = guard_is_late = false;
     pgctl = calloc(1, sizeof *pgctl);
     pgctl->loop = &loop;
     pgctl->config = make_config();

@@ -13,7 +13,7 @@ extern unsigned results_count;
 
 /* What the guard was told. */
 extern unsigned reloads, kills;
-extern bool guard_fails;
+extern bool guard_fails, guard_is_late; /* late: it has not passed the last signal on yet */
 
 int script_begin(void **state);
 int script_end(void **state); /* also sees that nothing is left open */
