@@ -13,6 +13,12 @@ status job_read_time(const char *text, uint64_t *ret_ms, struct error *error) {
     return times_read(text, time_wall_ms(), ret_ms, error);
 }
 
+status job_check_not_paused(const json_t *cluster, struct error *error) {
+    if (!json_is_object(json_object_get(cluster, "paused")))
+        return OK;
+    return error_set(error, "the cluster is paused; to end the pause, run \"ttorch resume\"");
+}
+
 /* ---- how it ended ---- */
 
 static const json_t *find_job(const json_t *cluster, int64_t number) {

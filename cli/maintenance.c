@@ -69,6 +69,9 @@ static int begin_maintenance(const struct client *client, const json_t *cluster,
     bool confirms = is_primary ? strcmp(text_of(cluster, "durability"), "async") != 0
                                : strcmp(text_of(member, "sync"), "sync") == 0;
     bool is_last = confirms && !others_confirm(cluster, is_primary ? next : "");
+    struct error error;
+    if (job_check_not_paused(cluster, &error) == FAILED)
+        return cli_failed(&error);
     if (is_primary && *next == '\0')
         return cli_failed(&(struct error){"no standby can take over from the primary now: ttorch status says why"});
     if (is_primary)
@@ -118,6 +121,20 @@ static const struct option reclone_options[] = {
     {"--timeout", OPTION_SECONDS, "SECONDS", "how long to wait for the end", &reclone_timeout},
     {0}};
 
+/* Refuses before the question what the daemon would refuse after it. */
+static status check_reclone(const json_t *cluster, const json_t *member, struct error *error) {
+    const json_t *source;
+    if (strcmp(text_of(member, "duty"), "primary") == 0)
+        return error_set(error, "%s is the primary; run \"ttorch switchover\" first", given.member);
+    if (given.from != NULL && strcmp(given.from, given.member) == 0) {
+        (void)error_set(error, "the data of %s cannot be copied to %s", given.from, given.member);
+        return error_hint(error, "Name another member with --from, or omit it.");
+    }
+    if (given.from != NULL && cli_find_member(cluster, given.from, &source, error) == FAILED)
+        return FAILED;
+    return job_check_not_paused(cluster, error);
+}
+
 static int run_reclone(void) {
     struct client client;
     const json_t *member;
@@ -125,16 +142,16 @@ static int run_reclone(void) {
     if (cluster == NULL)
         return given.member == NULL ? EXIT_USAGE : EXIT_FAILED;
     struct error error;
-    bool is_known = given.from == NULL || cli_find_member(cluster, given.from, &member, &error) == OK;
-    bool is_wanted = is_known && given.yes;
-    if (is_known && !given.yes) {
+    bool is_possible = check_reclone(cluster, member, &error) == OK;
+    bool is_wanted = is_possible && given.yes;
+    if (is_possible && !given.yes) {
         printf("The data directory of %s is replaced by a copy of %s. ", given.member,
                given.from != NULL ? given.from : "another member's");
         text_print_long_work(cluster, given.member, "\n", "\n");
         is_wanted = cli_confirmed();
     }
     json_decref(cluster);
-    if (!is_known)
+    if (!is_possible)
         return cli_failed(&error);
     if (!is_wanted)
         return EXIT_FAILED;

@@ -96,6 +96,8 @@ static int run_on(const struct client *client, const json_t *cluster) {
         return cli_failed(&error);
     if (given.at != NULL && job_read_time(given.at, &at_ms, &error) != OK)
         return cli_failed(&error);
+    if (!given.dry_run && job_check_not_paused(cluster, &error) == FAILED)
+        return cli_failed(&error);
     if (restart_print_plan(cluster, given.member, given.pending) == 0) {
         printf(given.pending ? "No member waits for a restart.\n" : "There is no PostgreSQL to restart.\n");
         return given.pending ? EXIT_DONE : EXIT_FAILED;

@@ -69,6 +69,10 @@ def test_nothing_happens_in_a_pause(trio, ledger):
     trio.check_ledger(ledger)
     assert "Paused" in standby.ttorch("pause", "2h")
     assert "PAUSED until" in old.ttorch("status")
+    for words, why in ((["restart"], "is paused"), (["maintenance", old.name], "is paused"), (["reclone", standby.name], "is paused"),
+                       (["reclone", old.name], "is the primary"), (["reclone", standby.name, "--from", standby.name], "cannot be copied")):
+        refused = old.ttorch(*words, check=False)
+        assert (refused.returncode, refused.stdout) == (1, "") and why in refused.stderr, words  # before any question
     for member in trio.members:
         member.stop()
     stopped = time.monotonic()
