@@ -46,9 +46,10 @@ static json_t *trials(const struct view *view) {
             continue;
         bool has_tried = view->document->trial != 0 && seen->tried == view->document->trial;
         json_array_append_new(list,
-                              json_pack("{s:o, s:b, s:o, s:b, s:b}", "member", json_text(member->name), "done",
+                              json_pack("{s:o, s:b, s:o, s:b, s:b, s:o}", "member", json_text(member->name), "done",
                                         has_tried, "fault", json_text(has_tried ? seen->tried_fault : ""), "restarts",
-                                        has_tried && seen->tried_restarts, "lowers", has_tried && seen->tried_lowers));
+                                        has_tried && seen->tried_restarts, "lowers", has_tried && seen->tried_lowers,
+                                        "overridden", json_text(has_tried ? seen->tried_overridden : "")));
     }
     return list;
 }

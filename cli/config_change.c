@@ -170,6 +170,23 @@ static unsigned mark_restarts(json_t *cluster, const json_t *trials) {
     return restarts;
 }
 
+/* Prints which members keep a value of their own file. Returns whether there are any. */
+static bool print_overridden(const json_t *trials) {
+    bool any = false;
+    size_t i;
+    const json_t *trial;
+    json_array_foreach(trials, i, trial) {
+        if (*text_of(trial, "overridden") == '\0')
+            continue;
+        printf("This has no effect on %s, whose own settings file sets %s.\n", text_of(trial, "member"),
+               text_of(trial, "overridden"));
+        any = true;
+    }
+    if (any)
+        printf("To use the cluster's values there, remove those lines, or run \"ttorch config import\" there first.\n");
+    return any;
+}
+
 /* Prints what changes, and who restarts in which order. `trials` is NULL if no member had to try anything. Returns how
  * many members have to restart. */
 static unsigned print_plan(const struct client *client, const struct config_change *change, const json_t *trials) {
@@ -178,6 +195,7 @@ static unsigned print_plan(const struct client *client, const struct config_chan
     config_lines_print(stdout, change->text, change->config, LINES_SHOWN);
     if (client_get(client, "/v1/status", &cluster, &error) != OK)
         return 0;
+    bool is_overridden = print_overridden(trials);
     unsigned restarts = mark_restarts(cluster, trials);
     if (restarts > 0 && strstr(change->text, "+all ") != NULL)
         mark_observers(cluster);
@@ -185,7 +203,7 @@ static unsigned print_plan(const struct client *client, const struct config_chan
         printf("PostgreSQL reads some of this only when it starts:\n");
         (void)restart_print_plan(cluster, NULL, true);
     } else
-        printf("All members apply this at once, without a restart.\n");
+        printf(is_overridden ? "No member has to restart.\n" : "All members apply this at once, without a restart.\n");
     json_decref(cluster);
     return restarts;
 }

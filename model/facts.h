@@ -66,10 +66,11 @@ struct facts {
     struct slot_facts slots[SLOTS_SHOWN]; /* up to the first without a name */
     struct problems problems;             /* that pgctl found, and an operator has to solve */
 
-    uint64_t tried;        /* the last draft of the cluster's settings that PostgreSQL's program has read; 0 = none */
-    bool tried_restarts;   /* they take effect only at the next start, */
-    bool tried_lowers;     /* which has fewer connections or the like */
-    char tried_fault[160]; /* why it did not take them; "" = it did */
+    uint64_t tried;      /* the last draft of the cluster's settings that PostgreSQL's program has read; 0 = none */
+    bool tried_restarts; /* they take effect only at the next start, */
+    bool tried_lowers;   /* which has fewer connections or the like */
+    char tried_overridden[100]; /* names of those for which this host's own file has another value: "a, b" */
+    char tried_fault[160];      /* why it did not take them; "" = it did */
 
 #define ALTERED_END ";;" /* a line end would not survive the way to other members */
     char altered[300];   /* what ALTER SYSTEM has set: "NAME VALUE;;NAME VALUE;;", as far as there is room */

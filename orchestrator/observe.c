@@ -114,6 +114,7 @@ static void observe_server(struct core *core, Observation *own) {
     own->tried = facts->tried;
     own->tried_restarts = facts->tried_restarts;
     own->tried_lowers = facts->tried_lowers && facts->server == SERVER_PRIMARY;
+    memcpy(own->tried_overridden, facts->tried_overridden, sizeof own->tried_overridden);
     memcpy(own->tried_fault, facts->tried_fault, sizeof own->tried_fault);
     memcpy(own->altered, facts->altered, sizeof own->altered);
     memcpy(own->overrides, facts->overrides, sizeof own->overrides);

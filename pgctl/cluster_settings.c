@@ -111,3 +111,25 @@ void cluster_settings_overrides(const struct config *config, char *ret_text, siz
     free(text);
     free(file);
 }
+
+void cluster_settings_overridden_names(const struct config *config, const char *draft, char *ret_text, size_t size) {
+    static const char more[] = ", ...";
+    struct document_line line;
+    char value[200], *file = file_read(config->file);
+    size_t used = 0;
+    memset(ret_text, 0, size);
+    for (const char *at = draft; *at != '\0'; at = strchrnul(at, '\n'), at += *at == '\n') {
+        if (at[0] != '+' || document_next(at + 1, &line) == NULL || document_is_list(line.name) ||
+            (line.scope[0] == '@' && strcmp(line.scope + 1, config->member) != 0))
+            continue;
+        if (!own_value(config, file != NULL ? file : "", line.name, value, sizeof value) ||
+            (strlen(value) == line.length && strncmp(value, line.value, line.length) == 0))
+            continue;
+        if (used + strlen(", ") + strlen(line.name) + sizeof more > size) {
+            snprintf(ret_text + used, size - used, "%s", more);
+            break;
+        }
+        used += (size_t)snprintf(ret_text + used, size - used, "%s%s", used > 0 ? ", " : "", line.name);
+    }
+    free(file);
+}

@@ -20,3 +20,6 @@ bool cluster_settings_are_overridden(const struct config *config, const char *na
 
 /* What this host's own file sets instead of the cluster, in the form of `altered` in model/facts.h. */
 void cluster_settings_overrides(const struct config *config, char *ret_text, size_t size);
+/* The names that a draft sets, and for which this host's own file has another value: "a, b", or "a, b, ..." if there is
+ * no room for more. */
+void cluster_settings_overridden_names(const struct config *config, const char *draft, char *ret_text, size_t size);

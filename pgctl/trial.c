@@ -34,6 +34,7 @@ static void tell(struct pgctl *pgctl, const char *fault) {
     pgctl->facts.tried = pgctl->trial.index;
     pgctl->facts.tried_restarts = pgctl->trial.restarts;
     pgctl->facts.tried_lowers = pgctl->trial.lowers;
+    memcpy(pgctl->facts.tried_overridden, pgctl->trial.overridden, sizeof pgctl->facts.tried_overridden);
     snprintf(pgctl->facts.tried_fault, sizeof pgctl->facts.tried_fault, "%.150s", fault);
     forget(&pgctl->trial);
     pgctl_tell_facts(pgctl);
@@ -273,6 +274,7 @@ void trial_begin(struct pgctl *pgctl, uint64_t index, const char *draft) {
     struct error error;
     trial_close(pgctl);
     pgctl->trial.index = index;
+    cluster_settings_overridden_names(pgctl->config, draft, pgctl->trial.overridden, sizeof pgctl->trial.overridden);
     if (!collect_all(pgctl, draft, fault, sizeof fault) || fault[0] != '\0') {
         tell(pgctl, fault[0] != '\0' ? fault : "out of memory");
         return;

@@ -22,6 +22,7 @@ struct trial {
     char *known;              /* all names that PostgreSQL's program tells, one a line */
     char *values;             /* rows for the server */
     char *lines[TRIAL_FILES]; /* "" = none */
+    char overridden[100];     /* see tried_overridden of the facts */
     bool restarts;            /* a parameter takes effect only at the next start */
     bool lowers;              /* then it has fewer connections, or less of what standbys need as much of */
 };

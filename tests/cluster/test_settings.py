@@ -100,6 +100,11 @@ def test_what_a_hosts_own_file_has(trio):
     trio.wait(lambda: member.query("SHOW work_mem") == "21MB" and other.query("SHOW work_mem") == "11MB", 30, "both count")
     trio.wait(lambda: f"21MB on {member} (its own file)" in other.ttorch("config", "show", "--why"), 30, "it is shown")
     assert f"own on {member} (its own file)" in other.ttorch("config", "show", "--why")
+    plan = other.ttorch("config", "set", "work_mem=12MB", "publish.database=store", "lock_timeout=1h", "--dry-run")
+    assert f"This has no effect on {member}, whose own settings file sets work_mem, publish.database.\n" in plan, plan
+    assert "All members" not in plan and "ttorch config import" in plan and f"on {other}" not in plan, plan
+    assert "no effect" not in other.ttorch("config", "set", "work_mem=21MB", "--dry-run")
+    assert "no effect" not in other.ttorch("config", "set", "--member", other.name, "work_mem=12MB", "--dry-run")
     member.write_config()
     member.signal(signal.SIGHUP)
     trio.wait(lambda: "own file" not in other.ttorch("config", "show", "--why"), 30, "it is gone")
