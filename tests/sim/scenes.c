@@ -221,14 +221,20 @@ static const struct scene_fault scenes[PLANTED_COUNT][SCENE_FAULTS_MAX] = {
          {.kind = FAULT_BUSY, .jitter_ms = 5, .lasts_ms = 400, .cue = CUE_THEN},
          {.kind = FAULT_HOST_KILL, .at_ms = 350, .jitter_ms = 50, .lasts_ms = 30000, .pick = 1, .cue = CUE_THEN},
          {.kind = FAULT_REPAIRED, .jitter_ms = 5, .pick = 1, .cue = CUE_RECORDED, .what = Command_assign_tag},
-         {.kind = FAULT_POSTGRES_KILL, .jitter_ms = 5, .pick = 3, .cue = CUE_RECORDED, .what = Command_rule_done_tag},
+         {.kind = FAULT_HOST_KILL,
+          .jitter_ms = 5,
+          .lasts_ms = 30000,
+          .pick = 3,
+          .cue = CUE_RECORDED,
+          .what = Command_rule_done_tag},
          {.kind = FAULT_HOST_KILL,
           .jitter_ms = 40,
           .lasts_ms = 10000,
           .pick = 1,
           .cue = CUE_RECORDED,
           .what = Command_open_tag},
-         {.kind = FAULT_REPAIRED, .jitter_ms = 5, .pick = 2, .cue = CUE_THEN}},
+         {.kind = FAULT_REPAIRED, .jitter_ms = 5, .pick = 2, .cue = CUE_THEN},
+         {.kind = FAULT_REPAIRED, .jitter_ms = 5, .pick = 3, .cue = CUE_THEN}},
     /* Voter m2's promise runs out and is given anew, which m3, the coordinator, does not hear; then m3's own runs out.
      * It seals and releases, restarts, and promises m1 by what it knew, which m2, now the coordinator, does not hear.
      */
