@@ -170,7 +170,7 @@ static unsigned mark_restarts(json_t *cluster, const json_t *trials) {
     return restarts;
 }
 
-/* Prints which members keep a value of their own file. Returns whether there are any. */
+/* Prints the members whose own settings file overrides the change. Returns whether there are any. */
 static bool print_overridden(const json_t *trials) {
     bool any = false;
     size_t i;

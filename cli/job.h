@@ -9,5 +9,6 @@ int job_run(const struct client *client, json_t *body, double timeout);
 /* As times_read (cli/times.h) says. */
 status job_read_time(const char *text, uint64_t *ret_ms, struct error *error) must_check;
 
-/* A paused cluster takes no job. `cluster` is its status: so a verb can refuse before it asks for confirmation. */
+/* Fails if the status `cluster` shows a pause, in which the daemon rejects every job. Commands call this before they
+ * ask for confirmation. */
 status job_check_not_paused(const json_t *cluster, struct error *error) must_check;

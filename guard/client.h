@@ -56,7 +56,7 @@ const struct guard_state *guard_state(const struct guard *guard);
 status guard_start(struct guard *guard, const char *const argv[], struct error *error) must_check;
 /* Sends `signal` to the postmaster (SIGINT = fast stop, SIGHUP = reload, SIGUSR1 = look for the promote file). */
 status guard_signal(struct guard *guard, int signal, struct error *error) must_check;
-/* The guard has answered the last guard_signal: the postmaster has that signal. */
+/* False until the guard has answered the last guard_signal, which it does after it has signalled the postmaster. */
 bool guard_has_signalled(const struct guard *guard);
 /* SIGKILL to the postmaster and every descendant, until none is left; then `changed` with GUARD_DOWN. */
 status guard_kill(struct guard *guard, struct error *error) must_check;

@@ -116,7 +116,8 @@ bool pgctl_server_running(const struct pgctl *pgctl);
 /* An operator gave it to ttorch while it ran, and it does not belong to the cluster yet: nothing of it is changed. */
 bool pgctl_server_is_untouched(const struct pgctl *pgctl);
 bool pgctl_is_busy(const struct pgctl *pgctl); /* with an operation */
-/* It is busy, or has just done a step of a change of primary: clients may be waiting, so routine checks come later. */
+/* True during an operation, and shortly after each step of a change of primary. Clients may be waiting then, so the
+ * probe postpones its routine queries. */
 bool pgctl_is_in_a_hurry(const struct pgctl *pgctl);
 
 /* Looks at the data directory from outside: it may have changed. */

@@ -237,7 +237,7 @@ static void on_login_tried(void *user, const PGresult *result, const struct erro
     free(question);
 }
 
-/* After any doubt the step begins again with a new session. */
+/* Repeats the step with a new session if the kept session failed, or if PostgreSQL did not reply to the ping. */
 static void on_reserve_tried(void *user, const PGresult *result, const struct error *error) {
     struct pgctl *pgctl = user;
     if (result != NULL && (!pgctl->op.question_anew || ping_was_accepted(pgctl->reserve.ping))) {
@@ -288,7 +288,7 @@ void op_ask_long(struct pgctl *pgctl, const char *sql) {
 
 void op_ask_anew(struct pgctl *pgctl, const char *sql) {
     if (!guard_has_signalled(pgctl->guard)) {
-        op_again(pgctl, 1); /* see reserve_ask */
+        op_again(pgctl, 1); /* until then a kept session could load the settings before the postmaster */
         return;
     }
     if (pgctl->op.session != NULL)

@@ -19,7 +19,7 @@ struct ping *ping_new(uv_loop_t *loop, const char *socket_directory, uint16_t po
  * an answer, too. Must not be called while a ping is under way. */
 void ping_start(struct ping *ping, ping_answered *answered, void *user);
 bool ping_is_under_way(const struct ping *ping);
-/* The postmaster has taken the connection of the last ping. */
+/* True if PostgreSQL replied to the last ping. A ping also ends when no server listens on the socket. */
 bool ping_was_accepted(const struct ping *ping);
 /* `answered` will not be called for the ping that is under way. */
 void ping_cancel(struct ping *ping);

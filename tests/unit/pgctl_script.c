@@ -67,7 +67,7 @@ void end_program(const char *word, int exit_status, const char *output) {
     config.ended(config.user, &result);
 }
 
-/* A session that a test has given to reserve_keep. */
+/* Scripted sessions have no connection, so every session that a test passes to reserve_keep counts as alive. */
 bool __wrap_session_is_alive(struct session *session);
 bool __wrap_session_is_alive(struct session *session) { return session != NULL; }
 
