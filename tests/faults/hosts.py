@@ -275,8 +275,10 @@ class Hosts(Cluster):
         self.closing = threading.Event()
         self._watchers = []
         self.people = []  # threads: who types something, and waits for what it does
+        # Shared memory is where PostgreSQL has it by default. With mmap, any query can wait for a slow disk.
+        parameters = {"max_wal_size": "96MB", "dynamic_shared_memory_type": "posix"}
         super().__init__(data, witness, readers, observers, **merge({"postgresql": {
-            "slot_keep": "128MB", "diverged_keep": "64MB", "parameters": {"max_wal_size": "96MB"}}}, options))
+            "slot_keep": "128MB", "diverged_keep": "64MB", "parameters": parameters}}, options))
         for member in self.members:
             self.network.add(member)
 
