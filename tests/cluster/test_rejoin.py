@@ -334,9 +334,9 @@ def test_old_directory(trio, ledger):
 def test_daemon_is_killed_during_a_clone(trio, ledger):
     """pg_basebackup receives WAL in a process of its own, which goes on and keeps the slot until it needs the next WAL file."""
     member = trio.standbys()[0]
-    trio.primary().query("CREATE TABLE big AS SELECT md5(number::text) FROM generate_series(1, 500000) number")
     member.stop()
     shutil.rmtree(member.pgdata)
+    member.write_config(replication={"clone_rate": "100kB"})  # this clone would take minutes
     member.start()
 
     def copiers():
@@ -346,6 +346,7 @@ def test_daemon_is_killed_during_a_clone(trio, ledger):
     sources = [other for other in trio.data_members if other is not member]
     trio.wait(lambda: any(other.query(receives) for other in sources), 30, "WAL is received while the files are copied")
     begun = set(copiers())
+    member.write_config()
     member.kill_daemon()
     trio.wait(lambda: not begun & set(copiers()), 5, "what the killed daemon had begun has ended")
     trio.wait_redundant(30)
