@@ -38,6 +38,7 @@ static void round_end(struct pgctl *pgctl) {
 static void check_next(struct pgctl *pgctl) {
     const struct check *check = &rehearse_checks[++pgctl->rehearsal.check];
     pgctl->rehearsal.tries = 0;
+    memset(pgctl->rehearsal.missed, 0, sizeof pgctl->rehearsal.missed);
     if (check->name != NULL)
         check->begin(pgctl);
     else

@@ -407,8 +407,12 @@ static void on_peer(void *user, const PGresult *result, const struct error *erro
     const struct slots *slots = &pgctl->slots.wanted;
     const char *refusal = session_refusal(rehearsal->session);
     bool starts = strcmp(refusal, "57P03") == 0;
-    if (result == NULL && !starts && tries_again(pgctl, PEER_MS))
+    if (result == NULL && !starts && rehearsal->peer < slots->count &&
+        reach_is_first_miss(pgctl, slots->list[rehearsal->peer].id)) {
+        rehearsal->tries++;
+        again_in(pgctl, PEER_MS);
         return;
+    }
     rehearsal->peer_refused = result == NULL && !starts;
     if (rehearsal->peer_refused && rehearsal->peer < slots->count)
         refuse_peer(pgctl, &slots->list[rehearsal->peer], error->text, refusal[0] != '\0');

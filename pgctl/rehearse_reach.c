@@ -49,11 +49,19 @@ static unsigned count_open(struct rehearsal *rehearsal) {
     return open;
 }
 
-static bool all_are_reached(const struct rehearsal *rehearsal) {
+bool reach_is_first_miss(struct pgctl *pgctl, uint32_t member) {
+    bool *missed = &pgctl->rehearsal.missed[member_place(member)], is_first = !*missed;
+    *missed = true;
+    return is_first;
+}
+
+static bool needs_another_try(struct pgctl *pgctl) {
+    const struct rehearsal *rehearsal = &pgctl->rehearsal;
+    bool needs = false;
     for (unsigned i = 0; i < rehearsal->attempts_count; i++)
-        if (rehearsal->attempts[i].error != 0)
-            return false;
-    return true;
+        if (rehearsal->attempts[i].error != 0 && reach_is_first_miss(pgctl, rehearsal->attempts[i].member))
+            needs = true;
+    return needs;
 }
 
 static void tell(struct pgctl *pgctl, const struct slot *peer, int error) {
@@ -79,7 +87,8 @@ static void look(uv_timer_t *timer) {
         uv_timer_start(timer, look, LOOK_MS, 0);
         return;
     }
-    if (!all_are_reached(rehearsal) && rehearsal->tries++ == 0) {
+    if (needs_another_try(pgctl)) {
+        rehearsal->tries++;
         close_all(rehearsal);
         uv_timer_start(timer, begin_again, AGAIN_MS, 0);
         return;
