@@ -2,6 +2,7 @@
 
 Nothing here sleeps for an effect: `wait` polls what the members say about themselves.
 """
+import collections
 import http.client
 import os
 import pathlib
@@ -59,13 +60,18 @@ def give(path):
     os.chown(path, user().pw_uid, user().pw_gid)
 
 
+_given_ports = collections.deque(maxlen=1000)  # their servers may not have started yet
+
+
 def free_ports(count):
     """Below the ephemeral range, so that no outgoing connection takes them before they are used."""
     ports, held = [], []
     while len(ports) < count:
+        port = random.randrange(15000, 32000)
+        if port in _given_ports:
+            continue
         probe = socket.socket()
         try:
-            port = random.randrange(15000, 32000)
             probe.bind(("127.0.0.1", port))
         except OSError:
             probe.close()
@@ -74,6 +80,7 @@ def free_ports(count):
         ports.append(port)
     for probe in held:
         probe.close()
+    _given_ports.extend(ports)
     return ports
 
 
