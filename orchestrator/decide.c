@@ -384,6 +384,7 @@ static bool decide_assign(struct core *core, struct actions *actions) {
         return true;
     assign(core, command, &choice);
     Assign *body = &command->body.assign;
+    core->coordinator.awaited_epoch = body->epoch;
     if (core->topology.settings.durability != DURABILITY_ASYNC) {
         rule_of_reporters(core, body);
         if (core->topology.settings.durability == DURABILITY_STRICT && body->rule.standbys_count == 0 &&
@@ -663,12 +664,15 @@ void decide_sealed(struct core *core) {
     core->coordinator.chosen_at = 0;
 }
 
+/* The rules do not always show that an epoch has failed: a rule of the same primary can replace the one before it. */
 static void count_unopened(struct core *core) {
-    if (core->topology.open)
+    if (core->topology.open) {
         core->coordinator.unopened = 0;
-    else if (core->topology.sealed && core->coordinator.counted_seal != core->topology.seal_index) {
+        core->coordinator.awaited_epoch = 0;
+    } else if (core->topology.sealed && core->coordinator.counted_seal != core->topology.seal_index) {
         core->coordinator.counted_seal = core->topology.seal_index;
-        bool opened = rule_last_epoch_opened(&core->topology);
+        bool opened =
+            rule_last_epoch_opened(&core->topology) && core->coordinator.awaited_epoch != core->topology.epoch;
         core->coordinator.unopened = opened ? 0 : core->coordinator.unopened + 1;
     }
 }
