@@ -1,4 +1,4 @@
-"""The first process of a User-Mode Linux guest (machine.py): one member, alone, on the guest's own disk.
+"""The first process of a User-Mode Linux guest (machine.py): one member with PostgreSQL, on the guest's own disk.
 
 It tells over the console what happens. What it is to do, and where the programs are, the kernel's command line says.
 """
@@ -18,14 +18,18 @@ import psycopg2
 DISK = pathlib.Path("/mnt")
 SYSTEM_CALL_FINIT_MODULE = 313  # x86-64
 POSTGRES = max(pathlib.Path("/usr/lib/postgresql").glob("*/bin/postgres"), key=lambda path: int(path.parts[4])).parent
-SETTINGS = f"""
+MEMBERS = {"m1": '{peer: "127.0.0.1:7400", postgres: "127.0.0.1:5432"}',
+           "m2": '{peer: "127.0.0.1:7401", witness: true}',
+           "m3": '{peer: "127.0.0.1:7402", witness: true}'}
+COMMON = f"""
 cluster: guest
-member: m1
 lease: 10s
-members: {{m1: {{peer: "127.0.0.1:7400", postgres: "127.0.0.1:5432"}}}}
+replication: {{user: ttorch, password_file: {DISK}/password}}
+"""
+OF_M1 = f"""
+member: m1
 data_directory: {DISK}/ttorch
 runtime_directory: /run/ttorch
-replication: {{user: ttorch, password_file: {DISK}/password}}
 postgresql:
   bin_directory: {POSTGRES}
   data_directory: {DISK}/data
@@ -33,6 +37,10 @@ postgresql:
   parameters: {{shared_buffers: 16MB, max_connections: "20"}}
   hba: ["host all all 127.0.0.1/32 trust"]
 """
+
+
+def of_witness(name):
+    return f"member: {name}\ndata_directory: {DISK}/{name}\nruntime_directory: {DISK}/{name}\n"
 
 
 def say(*words):
@@ -59,7 +67,8 @@ def boot():
     subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
 
 
-def start(build, more=""):
+def start(build, **settings):
+    """Starts a daemon for each member that is named, with these lines in its file."""
     user = pwd.getpwnam("postgres")
     programs = pathlib.Path("/run/programs")
     programs.mkdir()
@@ -67,12 +76,14 @@ def start(build, more=""):
         shutil.copy2(pathlib.Path(build) / program, programs)
     (DISK / "password").write_text("only for this test\n", encoding="utf-8")
     (DISK / "password").chmod(0o600)
-    (DISK / "m1.yaml").write_text(SETTINGS + more, encoding="utf-8")
     os.makedirs("/run/ttorch", mode=0o700)
     for path in (DISK, DISK / "password", "/run/ttorch"):
         os.chown(path, user.pw_uid, user.pw_gid)
-    subprocess.Popen(["setpriv", "--reuid=postgres", "--regid=postgres", "--clear-groups", programs / "ttorchd",
-                      "--config", DISK / "m1.yaml"], cwd=DISK)
+    members = "members:\n" + "".join(f"  {name}: {MEMBERS[name]}\n" for name in settings)
+    for name, own in settings.items():
+        (DISK / f"{name}.yaml").write_text(COMMON + members + own, encoding="utf-8")
+        subprocess.Popen(["setpriv", "--reuid=postgres", "--regid=postgres", "--clear-groups", programs / "ttorchd",
+                          "--config", DISK / f"{name}.yaml"], cwd=DISK)
 
 
 def connect():
@@ -88,7 +99,7 @@ def connect():
 
 def write(build):
     """Until the power is cut."""
-    start(build)
+    start(build, m1=OF_M1)
     cursor = connect()
     cursor.execute("CREATE TABLE ledger (number bigint)")
     number = 0
@@ -99,11 +110,15 @@ def write(build):
 
 
 def read(build):
-    start(build)
+    start(build, m1=OF_M1)
     cursor = connect()
     cursor.execute("SELECT count(DISTINCT number), max(number) FROM ledger")
     say("there", *cursor.fetchone())
     signal.pause()
+
+
+def is_open(device):
+    return any(os.path.realpath(descriptor) == str(device) for descriptor in pathlib.Path("/proc").glob("[0-9]*/fd/*"))
 
 
 def hang(build):
@@ -112,8 +127,11 @@ def hang(build):
     # The kernel has one of its own already, which takes the first number.
     device = sorted(pathlib.Path("/dev").glob("watchdog[0-9]*"))[-1]
     os.chown(device, pwd.getpwnam("postgres").pw_uid, -1)
-    start(build, f"watchdog: required\nwatchdog_device: {device}\n")
+    # With fewer than three voters nobody can take over, so the primary has no lease and no watchdog.
+    start(build, m1=OF_M1 + f"watchdog: required\nwatchdog_device: {device}\n", m2=of_witness("m2"), m3=of_witness("m3"))
     connect()
+    while not is_open(device):  # the witnesses may get their votes later
+        time.sleep(0.1)
     for directory in pathlib.Path("/proc").glob("[0-9]*"):
         with contextlib.suppress(FileNotFoundError, ProcessLookupError):  # it has ended
             if (directory / "comm").read_text(encoding="utf-8").startswith("ttorch-guard"):

@@ -12,6 +12,7 @@ import subprocess
 import sys
 import tempfile
 import threading
+import time
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "cluster"))
 
@@ -55,9 +56,10 @@ class Machine:
 
     def wait(self, pattern, count=1):
         """For a line on its console, or the last of so many; returns the match."""
+        deadline = time.monotonic() + PATIENCE
         while True:
             try:
-                line = self.lines.get(timeout=PATIENCE)
+                line = self.lines.get(timeout=max(0, deadline - time.monotonic()))
             except queue.Empty:
                 line = None
             if line is None and any(NO_PROGRAMS in said for said in self.said):
