@@ -429,12 +429,15 @@ def host_replaced(host):
                 shutil.rmtree(path) if path.is_dir() else path.unlink()
     host.config.unlink()
 
+    def reaches(other):
+        reach = ["nsenter", f"--net={host.namespace}", "bash", "-c", f"exec 3<>/dev/tcp/{other.address}/{other.peer_port}"]
+        return subprocess.run(reach, stderr=subprocess.DEVNULL, check=False).returncode == 0
+
     def heal():
         host.cluster.wait(lambda: (host.cluster.row(host) or {}).get("state") == "unreachable", 30, f"{host} is missed")
         host.cluster.network.plug(host)
-        asked = next(other for other in circle(host)[1:] if other.is_on)
-        reach = ["nsenter", f"--net={host.namespace}", "bash", "-c", f"exec 3<>/dev/tcp/{asked.address}/{asked.peer_port}"]
-        host.cluster.wait(lambda: subprocess.run(reach, stderr=subprocess.DEVNULL, check=False).returncode == 0, 30,
+        # The invitation can name any of them.
+        host.cluster.wait(lambda: all(reaches(other) for other in circle(host)[1:] if other.is_on), 30,
                           f"{host} reaches the others")
         host.cluster.let_in(host, action="replace")
         host.start()
