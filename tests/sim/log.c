@@ -591,5 +591,8 @@ void log_transfer(struct world *world, unsigned from, unsigned to) {
         !connected(world, from, to))
         return;
     depose(world);
-    lead(world, to);
+    if (majority_reached(world, to))
+        lead(world, to);
+    else /* it loses its election, and another one follows */
+        log_disturbed(world);
 }
