@@ -170,7 +170,7 @@ struct coordinator {
     unsigned unopened;    /* epochs in a row that did not open */
     uint32_t passed_over; /* within candidate_choose: this member counts as if it did not answer */
     uint64_t counted_seal;
-    uint64_t awaited_epoch; /* we have assigned it, and have not seen it open; 0 = none */
+    uint64_t awaited_epoch; /* this coordinator assigned it and has not seen it open; 0 = none */
     uint64_t intent_number; /* the standing intent, and since when we know it */
     nsec intent_since;
     nsec transfer_again_at;

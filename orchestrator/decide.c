@@ -664,7 +664,8 @@ void decide_sealed(struct core *core) {
     core->coordinator.chosen_at = 0;
 }
 
-/* The rules do not always show that an epoch has failed: a rule of the same primary can replace the one before it. */
+/* Counts the epochs in a row that ended before they opened. Such an epoch usually leaves an older rule in the list.
+ * A primary without standbys may leave none, so the coordinator also remembers the epoch that it has assigned. */
 static void count_unopened(struct core *core) {
     if (core->topology.open) {
         core->coordinator.unopened = 0;

@@ -37,7 +37,7 @@ struct rehearsal {
     struct child *child;
     struct reach_attempt attempts[DATA_MEMBERS_MAX]; /* to connect: see rehearse_reach.c */
     unsigned attempts_count, looks;
-    bool missed[MEMBERS_MAX]; /* by place: a try at this member has failed */
+    bool missed[MEMBERS_MAX]; /* by member_place: this check has failed to reach that member */
     /* ---- what checks remember ---- */
     struct problems differences;       /* to the primary's settings */
     char *theirs;                      /* the primary's settings, while they are compared */
