@@ -286,7 +286,7 @@ static const char *awaited(const struct world *world, nsec *ret_most) {
     unsigned primary = host_of(world, topology->primary.member);
     nsec lease = msec(world->topology.longest_lease_ms);
     if (topology->sealed) {
-        *ret_most = lease + CHOSEN_AFTER + RETRIED_AFTER * (topology->epoch - topology->rules[0].epoch);
+        *ret_most = lease + CHOSEN_AFTER + RETRIED_AFTER * world->failed_epochs;
         if (topology->intent.kind == INTENT_SWITCHOVER && topology->intent.to == topology->intent.from)
             *ret_most += IN_PLACE;
         return "that a primary is chosen";
@@ -298,8 +298,7 @@ static const char *awaited(const struct world *world, nsec *ret_most) {
     *ret_most = GIVEN_UP_AFTER;
     if (topology->open)
         return "for standbys";
-    uint32_t attempts = topology->epoch - topology->rules[0].epoch;
-    *ret_most += OPENS_LATER * ((attempts > 2) + (attempts > 3));
+    *ret_most += OPENS_LATER * ((world->failed_epochs >= 2) + (world->failed_epochs >= 3));
     return "that the primary opens";
 }
 

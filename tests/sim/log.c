@@ -48,7 +48,12 @@ static void commit(struct world *world, const uint8_t *bytes, size_t length) {
     struct error why = {""};
     if (command_decode(&world->command, bytes, length, &why) != OK)
         panic("a command cannot be decoded", __FILE__, __LINE__);
+    bool is_opening = world->topology.epoch > 0 && !world->topology.open && !world->topology.sealed;
     enum applied applied = topology_apply(&world->topology, &world->history, world->log_length, &world->command, &why);
+    if (world->topology.open)
+        world->failed_epochs = 0;
+    else if (is_opening && world->topology.sealed)
+        world->failed_epochs++;
     world->log_hash[world->log_length] = topology_hash(&world->topology);
     check_committed(world, &world->command, applied, why.text);
     if (applied == APPLIED)

@@ -402,6 +402,7 @@ struct world {
     nsec idle_since[1 << WORLD_MEMBERS], looked_at;
     const char *awaited;
     uint32_t awaited_epoch;
+    uint32_t failed_epochs; /* in a row, that ended before they opened */
     int awaited_leader;
     nsec changing_since;               /* two rules stand, and nothing is in the way of the new one */
     uint32_t changing;                 /* its generation */

@@ -116,6 +116,40 @@ static void test_after_failed_epochs_the_next_one_has_more_time(void **state) {
     assert_int_equal(proposes(), Command_seal_tag);
 }
 
+/* All members with data answer the seal, and the coordinator assigns the next epoch no sooner than after `pause_ms`. */
+static void next_attempt_comes_after(unsigned pause_ms) {
+    epoch_is_sealed();
+    Position end = {core.topology.timeline_offset + core.topology.epoch, 9000};
+    for (uint32_t id = 1; id <= 3; id++)
+        member_answers(id, end);
+    if (pause_ms > 0) {
+        time_passes(pause_ms - 100);
+        assert_int_equal(proposes(), 0);
+        time_passes(100);
+    }
+    assert_int_equal(proposes(), Command_assign_tag);
+    proposals_are_applied();
+}
+
+static void test_the_pause_grows_with_each_failed_promotion(void **state) {
+    (void)state;
+    witness_coordinates();
+    next_attempt_comes_after(0);
+    next_attempt_comes_after(500);
+    next_attempt_comes_after(1000);
+}
+
+/* The rule of a primary without standbys replaces the one before it, so the rules do not show that its epoch failed. */
+static void test_a_lone_member_pauses_between_attempts(void **state) {
+    (void)state;
+    witness_coordinates();
+    next_attempt_comes_after(0);
+    replicated.topology.rules[0] = replicated.topology.rules[replicated.topology.rules_count - 1];
+    replicated.topology.rules_count = 1;
+    snapshot_comes();
+    next_attempt_comes_after(500);
+}
+
 /* Only the first acknowledgement is missing: another promotion would take longer. */
 static void test_an_epoch_that_is_about_to_open_has_more_time(void **state) {
     (void)state;
@@ -615,6 +649,8 @@ int main(void) {
         cmocka_unit_test(test_reasons_name_the_members),
         cmocka_unit_test(test_an_unopened_epoch_waits_for_a_clone),
         cmocka_unit_test(test_after_failed_epochs_the_next_one_has_more_time),
+        cmocka_unit_test(test_the_pause_grows_with_each_failed_promotion),
+        cmocka_unit_test(test_a_lone_member_pauses_between_attempts),
         cmocka_unit_test(test_an_epoch_that_is_about_to_open_has_more_time),
         cmocka_unit_test(test_stuck_rules_end_the_epoch),
         cmocka_unit_test(test_a_rule_outlives_ignorance),
