@@ -49,17 +49,11 @@ static unsigned count_open(struct rehearsal *rehearsal) {
     return open;
 }
 
-bool reach_is_first_miss(struct pgctl *pgctl, uint32_t member) {
-    bool *missed = &pgctl->rehearsal.missed[member_place(member)], is_first = !*missed;
-    *missed = true;
-    return is_first;
-}
-
 static bool needs_another_try(struct pgctl *pgctl) {
     const struct rehearsal *rehearsal = &pgctl->rehearsal;
     bool needs = false;
     for (unsigned i = 0; i < rehearsal->attempts_count; i++)
-        if (rehearsal->attempts[i].error != 0 && reach_is_first_miss(pgctl, rehearsal->attempts[i].member))
+        if (rehearsal->attempts[i].error != 0 && rehearse_take_second_try(pgctl, rehearsal->attempts[i].member))
             needs = true;
     return needs;
 }

@@ -67,6 +67,22 @@ static void test_a_member_that_refuses_twice_is_named(void **state) {
     close(third);
 }
 
+static void test_the_next_round_tries_twice_again(void **state) {
+    (void)state;
+    void (*begin_next_check)(struct pgctl *) = pgctl->rehearsal.next;
+    int second = add_server(2), place = 0;
+    begin_check();
+    until(has_ended);
+    while (rehearse_checks[place].begin != check_reach)
+        place++;
+    has_ended = false;
+    pgctl->rehearsal.check = place - 1;
+    begin_next_check(pgctl);
+    until(has_ended || pgctl->rehearsal.tries == 1);
+    assert_false(has_ended);
+    close(second);
+}
+
 static void begin_login_check(void) {
     const struct check *check = rehearse_checks;
     while (strstr(check->name, "login at another member") == NULL)
@@ -104,9 +120,8 @@ static void test_a_login_that_fails_twice_is_named(void **state) {
 
 int main(void) {
     const struct CMUnitTest tests[] = {
-        scripted_test(test_two_members_restart_in_turn),
-        scripted_test(test_a_member_that_refuses_twice_is_named),
-        scripted_test(test_logins_fail_at_two_members_in_turn),
+        scripted_test(test_two_members_restart_in_turn),       scripted_test(test_a_member_that_refuses_twice_is_named),
+        scripted_test(test_the_next_round_tries_twice_again),  scripted_test(test_logins_fail_at_two_members_in_turn),
         scripted_test(test_a_login_that_fails_twice_is_named),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
