@@ -66,7 +66,8 @@ class Reader(Worker):
 
     def work(self, cursor):
         oldest = self.writer.newest_before(time.monotonic() - MAX_LAG)
-        cursor.execute("SELECT coalesce(max(number), 0), pg_is_in_recovery(), current_setting('cluster_name') FROM note")
+        cursor.execute("SELECT coalesce(max(number), 0), pg_is_in_recovery(), current_setting('cluster_name') FROM note "
+                       "WHERE number > 0")  # the negative numbers are the author's
         number, on_replica, member = cursor.fetchone()
         assert number >= oldest, f"{member} shows {number}, and {oldest} was acknowledged {MAX_LAG} s before the question"
         self.on_replicas += on_replica
@@ -91,6 +92,14 @@ class Author(Worker):
             assert reader.fetchone() == (1,), f"{self.number} is missing"
         connection.close()
         self.read += 1
+
+
+def wait_while_they_work(cluster, workers, predicate, what):
+    """A worker that has seen a wrong answer stops. Then the test fails with that answer, and waits no longer."""
+    cluster.wait(lambda: any(worker.trouble for worker in workers) or predicate(), 60, what)
+    for worker in workers:
+        if worker.trouble:
+            raise worker.trouble
 
 
 def lists_both_replicas(cluster):
@@ -119,8 +128,10 @@ def test_no_read_is_too_old(make_cluster, monkeypatch):
     writer = Writer(lambda: "service=rw")
     readers = [Reader(lambda: "service=ro", writer) for _ in range(4)]
     author = Author(lambda: "service=rw", lambda: "service=ro")
+    workers = (writer, author, *readers)
     paused, frozen = cluster.standbys()
-    cluster.wait(lambda: all(reader.on_replicas > 10 for reader in readers) and author.read > 10, 60, "all read on replicas")
+    wait_while_they_work(cluster, workers, lambda: all(reader.on_replicas > 10 for reader in readers) and author.read > 10,
+                         "all read on replicas")
     paused.query("SELECT pg_wal_replay_pause()")
     stopped = frozen.postmaster()
     processes.send(frozen.postgres_processes(), signal.SIGSTOP)
@@ -132,6 +143,7 @@ def test_no_read_is_too_old(make_cluster, monkeypatch):
     cluster.primary().kill_postgres()
     cluster.wait_new_epoch(epoch)
     before = [reader.on_replicas for reader in readers]
-    cluster.wait(lambda: sum(reader.on_replicas for reader in readers) > sum(before) + 10, 60, "they read on replicas again")
-    for worker in (writer, author, *readers):
+    wait_while_they_work(cluster, workers, lambda: sum(reader.on_replicas for reader in readers) > sum(before) + 10,
+                         "they read on replicas again")
+    for worker in workers:
         worker.finish()
