@@ -325,7 +325,8 @@ static void ask_restart(struct pgctl *pgctl) {
         minimum_name(0), minimum_name(1), minimum_name(2), minimum_name(3), minimum_name(4),
         literal != NULL ? literal : "''");
     PQfreemem(literal);
-    pgctl->slots.check_restart = false; /* a reload before the answer sets it again */
+    pgctl->slots.check_restart = pgctl->slots.recheck_restart; /* a reload before the answer sets it, too */
+    pgctl->slots.recheck_restart = false;
     session_ask(pgctl->slots.session, sql, STATEMENT_MS, restart_wanted, pgctl);
 }
 
@@ -461,8 +462,9 @@ static void round_begin(struct pgctl *pgctl) {
     session_ask(keeper->session, slots_sql, STATEMENT_MS, slots_read, pgctl);
 }
 
+/* Another session has seen the reload. PostgreSQL may signal ours a moment later, so two rounds ask. */
 void slots_check_restart(struct pgctl *pgctl) {
-    pgctl->slots.check_restart = true;
+    pgctl->slots.check_restart = pgctl->slots.recheck_restart = true;
     slots_look_soon(pgctl);
 }
 

@@ -25,6 +25,7 @@ struct slots_keeper {
     bool checkpointed;                      /* since it became primary */
     char restart_for[128];                  /* parameters that take effect only at the next start */
     bool check_restart;                     /* settings were loaded: tell which of them need a restart */
+    bool recheck_restart;                   /* the next round asks that once more */
     char *statements[SLOTS_STATEMENTS_MAX]; /* of this round */
     unsigned statements_count;
     unsigned statement;   /* the one that runs */

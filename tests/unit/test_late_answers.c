@@ -35,6 +35,20 @@ static void test_a_reload_during_the_question_for_a_restart(void **state) {
     assert_true(pgctl->facts.pending_restart);
 }
 
+/* PostgreSQL signals its sessions one after the other: the one that asks may not have the new settings yet. */
+static void test_a_reload_reaches_the_asking_session_late(void **state) {
+    (void)state;
+    round_begins(SERVER_STANDBY);
+    slots_check_restart(pgctl);
+    all_is_well();
+    answer("WHERE pending_restart", "");
+    slots_look_soon(pgctl);
+    all_is_well();
+    answer("WHERE pending_restart", "max_connections|f");
+    assert_true(pgctl->facts.pending_restart);
+    assert_false(pgctl->slots.check_restart); /* two questions are enough */
+}
+
 /* Only a checkpoint that begins after full_page_writes is on again makes the data safe. */
 static void test_a_setting_is_taken_back_during_a_checkpoint(void **state) {
     (void)state;
@@ -54,6 +68,7 @@ static void test_a_setting_is_taken_back_during_a_checkpoint(void **state) {
 int main(void) {
     const struct CMUnitTest tests[] = {
         scripted_test(test_a_reload_during_the_question_for_a_restart),
+        scripted_test(test_a_reload_reaches_the_asking_session_late),
         scripted_test(test_a_setting_is_taken_back_during_a_checkpoint),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
