@@ -278,6 +278,26 @@ static void round_end(struct pgctl *pgctl, bool failed) {
     keeper->again = false;
 }
 
+/* Up to PostgreSQL 15, a member can be rewound from this primary only after its first checkpoint. The checkpoint comes
+ * last, as standbys wait for the login and the slots. */
+static void checkpointed(void *user, const PGresult *result, const struct error *error) {
+    struct pgctl *pgctl = user;
+    (void)error;
+    if (result == NULL)
+        pgctl->slots.checkpointed = false;
+    round_end(pgctl, result == NULL);
+}
+
+static void end_with_checkpoint(struct pgctl *pgctl) {
+    struct slots_keeper *keeper = &pgctl->slots;
+    if (!is_primary(pgctl) || keeper->checkpointed || keeper->failed) {
+        round_end(pgctl, keeper->failed);
+        return;
+    }
+    keeper->checkpointed = true; /* whoever needs a later checkpoint clears this before the answer */
+    session_ask(keeper->session, "CHECKPOINT", CHECKPOINT_MS, checkpointed, pgctl);
+}
+
 /* Each parameter is told once, however often PostgreSQL is asked. */
 static void restart_wanted(void *user, const PGresult *result, const struct error *error) {
     struct pgctl *pgctl = user;
@@ -305,7 +325,7 @@ static void restart_wanted(void *user, const PGresult *result, const struct erro
     } else {
         pgctl->slots.check_restart = true;
     }
-    round_end(pgctl, pgctl->slots.failed);
+    end_with_checkpoint(pgctl);
 }
 
 /* That a server of an older release does not listen in ttorch's own directory is no reason to restart it. */
@@ -330,29 +350,11 @@ static void ask_restart(struct pgctl *pgctl) {
     session_ask(pgctl->slots.session, sql, STATEMENT_MS, restart_wanted, pgctl);
 }
 
-/* Up to PostgreSQL 15, a member can be rewound from this primary only after its first checkpoint. The checkpoint comes
- * last, as standbys wait for the login and the slots. */
-static void checkpointed(void *user, const PGresult *result, const struct error *error) {
-    struct pgctl *pgctl = user;
-    (void)error;
-    if (result == NULL)
-        pgctl->slots.checkpointed = false;
-    round_end(pgctl, result == NULL);
-}
-
-static void ask_checkpoint(struct pgctl *pgctl) {
-    pgctl->slots.checkpointed = true; /* whoever needs a later checkpoint clears this before the answer */
-    session_ask(pgctl->slots.session, "CHECKPOINT", CHECKPOINT_MS, checkpointed, pgctl);
-}
-
 static void statements_ended(struct pgctl *pgctl) {
-    struct slots_keeper *keeper = &pgctl->slots;
-    if (keeper->check_restart)
+    if (pgctl->slots.check_restart)
         ask_restart(pgctl);
-    else if (is_primary(pgctl) && !keeper->checkpointed && !keeper->failed)
-        ask_checkpoint(pgctl);
     else
-        round_end(pgctl, keeper->failed);
+        end_with_checkpoint(pgctl);
 }
 
 /* An error that comes back in each round is logged once. */

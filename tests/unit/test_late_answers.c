@@ -49,6 +49,16 @@ static void test_a_reload_reaches_the_asking_session_late(void **state) {
     assert_false(pgctl->slots.check_restart); /* two questions are enough */
 }
 
+/* A promotion reloads the settings several times. Rewinds and backups wait for the checkpoint after it. */
+static void test_a_reload_does_not_delay_the_first_checkpoint(void **state) {
+    (void)state;
+    round_begins(SERVER_PRIMARY);
+    slots_check_restart(pgctl);
+    all_is_well();
+    answer("WHERE pending_restart", "");
+    assert_true(is_asked("=CHECKPOINT"));
+}
+
 /* Only a checkpoint that begins after full_page_writes is on again makes the data safe. */
 static void test_a_setting_is_taken_back_during_a_checkpoint(void **state) {
     (void)state;
@@ -69,6 +79,7 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         scripted_test(test_a_reload_during_the_question_for_a_restart),
         scripted_test(test_a_reload_reaches_the_asking_session_late),
+        scripted_test(test_a_reload_does_not_delay_the_first_checkpoint),
         scripted_test(test_a_setting_is_taken_back_during_a_checkpoint),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
