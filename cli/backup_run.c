@@ -18,11 +18,20 @@
 
 static const char *const nothing[] = {NULL};
 
+/* A new primary has the old timeline in pg_control until its first checkpoint ends. pgBackRest reads that file, has
+ * PostgreSQL make a checkpoint, and then refuses the old timeline. So a second try succeeds. */
+static status run_backup(const struct backups *backups, const char *const options[], struct error *error) {
+    status result = backups_run(backups, "backup", options, error);
+    if (result != OK && strstr(error->text, "does not match pg_control timeline") != NULL)
+        result = backups_run(backups, "backup", options, error);
+    return result;
+}
+
 /* pgBackRest does nothing if the stanza is there. */
 static status make_backup_here(const struct backups *backups, const char *type, struct error *error) {
     if (backups_run(backups, "stanza-create", nothing, error) != OK)
         return FAILED;
-    return backups_run(backups, "backup", (const char *const[]){type, "--process-max=1", NULL}, error);
+    return run_backup(backups, (const char *const[]){type, "--process-max=1", NULL}, error);
 }
 
 /* This host's PostgreSQL is a standby: pgBackRest reads its files, and asks the primary's for the rest. */
@@ -46,7 +55,7 @@ static status make_backup_of_standby(const struct backups *backups, const char *
     options[count++] = type;
     options[count++] = "--process-max=2";
     if (result == OK)
-        result = backups_run(backups, "backup", options, error);
+        result = run_backup(backups, options, error);
     unsetenv(BACKUP_REMOTE_VARIABLE);
     return result;
 }

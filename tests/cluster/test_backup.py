@@ -1,12 +1,15 @@
 """Backups: the archive of WAL has no gap, whatever dies, and what is in it can be restored."""
+import concurrent.futures
 import datetime
 import shutil
+import signal
 import subprocess
 import time
 
 import psycopg2
 import pytest
 
+import processes
 from cluster import SOURCE, as_user, free_ports, give, postgres_programs
 
 
@@ -184,6 +187,26 @@ def test_backup_and_restore(backed_up):
     dump = cluster.directory / "later.sql"
     cluster.standbys()[0].ttorch("backup", "restore", "--to-time", given_up, "--table", "later", "--into", str(dump), timeout=180)
     assert "CREATE TABLE public.later" in dump.read_text(encoding="utf-8")
+
+
+@pytest.mark.limit(200)
+def test_backup_before_the_first_checkpoint_of_a_new_primary(backed_up):
+    """Until that checkpoint ends, pg_control has the old timeline, and pgBackRest refuses to go on."""
+    cluster, _ = backed_up
+    old, new = cluster.primary(), cluster.standbys()[0]
+    checkpointer = new.query("SELECT pid FROM pg_stat_activity WHERE backend_type = 'checkpointer'")
+    processes.send([checkpointer], signal.SIGSTOP)
+    old.kill_everything()
+    cluster.wait_new_primary(old, 30)
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        try:
+            backup = pool.submit(new.ttorch, "backup", "now", timeout=120, check=False)
+            begun = "SELECT count(*) FROM pg_stat_activity WHERE application_name ~ '^pgBackRest' AND wait_event ~ '^Checkpoint'"
+            cluster.wait(lambda: backup.done() or new.query(begun), 60, "the backup waits for its checkpoint")
+        finally:
+            processes.send([checkpointer], signal.SIGCONT)
+    assert f"backup: done on {new}" in backup.result().stdout, backup.result()
+    assert "failed" not in new.ttorch("history")
 
 
 @pytest.fixture
