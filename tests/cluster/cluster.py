@@ -287,7 +287,7 @@ class Cluster:
     PostgreSQL (`readers`) and without. Options are merged into every member's file."""
 
     member_type = Member
-    place = "/tmp"  # where its directory is made
+    place = os.environ.get("TTORCH_PLACE", "/tmp")  # where its directory is made
 
     def __init__(self, data=3, witness=False, readers=0, observers=0, **options):
         self.directory = pathlib.Path(tempfile.mkdtemp(prefix="tt-", dir=self.place))
