@@ -65,12 +65,17 @@ static status clusters_check(struct consensus *consensus, struct member *member,
     return OK;
 }
 
+/* It has applied entries that this member lacks, so it may have rejoined there. If it leads, nobody else sends them. */
+static bool is_ahead(const struct consensus *consensus, const PeerIdentity *theirs) {
+    return theirs->cluster_id != 0 && theirs->applied > engine_last_index(consensus);
+}
+
 /* Tells a directory that was lost, replaced, restored from a backup or copied from the one that the member had. */
 static status directory_check(const struct consensus *consensus, const struct member *member,
                               const PeerIdentity *theirs, struct error *reason) {
     const char *name = member->name, *self = consensus_self(consensus)->name;
     const struct raft_server *known = engine_server(consensus, name);
-    if (known != NULL && known->id != theirs->raft_id && !theirs->rejoining)
+    if (known != NULL && known->id != theirs->raft_id && !theirs->rejoining && !is_ahead(consensus, theirs))
         return error_set(reason, "%s has another raft id in the cluster: its directory was lost or replaced", name);
     if (theirs->raft_id != member->raft_id)
         return OK;

@@ -289,6 +289,33 @@ def test_lost_host(trio, ledger):
 
 
 @pytest.mark.limit(120)
+def test_a_member_was_away_while_the_leader_rejoined(make_cluster):
+    """Its Raft log has the leader under the old raft id, and only that leader can bring it up to date."""
+    cluster = make_cluster(2, witness=4).bootstrap()  # a majority is left even before the member has its new vote
+    member, away = cluster.standbys()[0], cluster.members[-1]
+    away.stop()
+    member.kill_daemon(restart=False)
+    flip_in_first_entry(member)
+    member.start()
+    cluster.wait(lambda: (member.status() or {}).get("raft_log_lost"), 20, f"{member} has lost its Raft log")
+    member.ttorch("rejoin", "--yes")
+    cluster.wait(lambda: (member.status() or {}).get("fresh"), 30, f"{member} is back")
+
+    def leads():
+        """The primary's member hands the leadership on. A witness is restarted, so that another member is elected."""
+        leader = (member.status() or {}).get("leader")
+        if leader and cluster[leader].port is None:
+            cluster[leader].stop()
+            cluster.wait(lambda: member.status()["leader"] not in (None, "", leader), 30, "another leader")
+            cluster[leader].start()
+            cluster.wait(lambda: (cluster[leader].status() or {}).get("fresh"), 30, f"{leader} is back")
+        return leader == member.name
+    cluster.wait(leads, 60, f"{member} leads")
+    away.start()
+    cluster.wait_redundant(10)
+
+
+@pytest.mark.limit(120)
 def test_two_of_three(make_cluster):
     """Two lost Raft logs are a majority's: nothing guesses, and the command says what it waits for. Good logs are kept."""
     cluster = make_cluster(3).bootstrap()

@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "raft/engine.h"
 #include "raft/hello.h"
 
 static PeerHello hello;
@@ -29,6 +30,7 @@ static void an_older_start(void) { identity.start_count--; }
 static void a_copy(void) { identity.start_id++; }
 static void another_directory(void) { identity.raft_id++; }
 static void its_log_was_lost(void) { identity.raft_id++, identity.rejoining = true; }
+static void rejoined_unseen(void) { identity.raft_id++, identity.applied = engine_last_index(nodes[0].consensus) + 1; }
 static void no_identity(void) { identity.raft_id = 0; }
 static void a_copy_of_ours(void) { identity.raft_id = status_of(0).raft_id; }
 static void an_observer(void) { hello.observer = true; }
@@ -48,6 +50,7 @@ static void test_who_comes_back(void **state) {
         {"as it was", nothing, NULL, 0},
         {"started anew", another_start, NULL, 0},
         {"with an empty log, as an operator said", its_log_was_lost, NULL, 0},
+        {"rejoined while m1 was away", rejoined_unseen, NULL, 0},
         {"restored from a backup", an_older_start, "is older than what m1 has seen of it (start 1, not 2)",
          REFUSED_STALE},
         {"a copy", a_copy, "is older than what m1 has seen of it, or a copy: another start 2", REFUSED_STALE},
