@@ -91,7 +91,7 @@ def test_damaged_control_file(trio, ledger):
     standby.start()
     trio.wait(lambda: "control file" in trio.row(standby)["trouble"], 30, f"{standby} says what PostgreSQL says")
     trio.check_ledger(ledger)
-    shutil.rmtree(standby.pgdata)
+    shutil.rmtree(standby.pgdata.rename(standby.directory / "damaged"))  # at once: each start makes missing directories
     trio.wait_redundant(60)
     trio.check_ledger(ledger)
 
