@@ -45,12 +45,6 @@ static void check_next(struct pgctl *pgctl) {
         round_end(pgctl);
 }
 
-bool rehearse_take_second_try(struct pgctl *pgctl, uint32_t member) {
-    bool *missed = &pgctl->rehearsal.missed[member_place(member)], is_first = !*missed;
-    *missed = true;
-    return is_first;
-}
-
 static void on_file_changed(uv_fs_event_t *watch, const char *name, int events, int failed) {
     static const char *const files[] = {"postgresql.conf", "postgresql.auto.conf", "pg_hba.conf", "pg_ident.conf"};
     (void)events;

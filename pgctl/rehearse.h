@@ -6,6 +6,7 @@
 
 #include "base/limits.h"
 #include "model/problem.h"
+#include "model/topology.h"
 #include "net/resolve.h"
 #include "net/session.h"
 #include "pgctl/child.h"
@@ -55,6 +56,11 @@ status rehearse_open(struct pgctl *pgctl, struct error *error) must_check;
 void rehearse_close(struct pgctl *pgctl);
 /* The server has gone, or is another one. */
 void rehearse_server_changed(struct pgctl *pgctl);
+
 /* The check under way has failed at this member. Returns true once for each member and check: members restart one
  * after the other, so each gets a second try of its own. */
-bool rehearse_take_second_try(struct pgctl *pgctl, uint32_t member);
+static inline bool rehearse_take_second_try(struct rehearsal *rehearsal, uint32_t member) {
+    bool *missed = &rehearsal->missed[member_place(member)], is_first = !*missed;
+    *missed = true;
+    return is_first;
+}

@@ -408,7 +408,7 @@ static void on_peer(void *user, const PGresult *result, const struct error *erro
     const char *refusal = session_refusal(rehearsal->session);
     bool starts = strcmp(refusal, "57P03") == 0;
     if (result == NULL && !starts && rehearsal->peer < slots->count &&
-        rehearse_take_second_try(pgctl, slots->list[rehearsal->peer].id)) {
+        rehearse_take_second_try(rehearsal, slots->list[rehearsal->peer].id)) {
         rehearsal->tries++;
         again_in(pgctl, PEER_MS);
         return;

@@ -50,10 +50,10 @@ static unsigned count_open(struct rehearsal *rehearsal) {
 }
 
 static bool needs_another_try(struct pgctl *pgctl) {
-    const struct rehearsal *rehearsal = &pgctl->rehearsal;
+    struct rehearsal *rehearsal = &pgctl->rehearsal;
     bool needs = false;
     for (unsigned i = 0; i < rehearsal->attempts_count; i++)
-        if (rehearsal->attempts[i].error != 0 && rehearse_take_second_try(pgctl, rehearsal->attempts[i].member))
+        if (rehearsal->attempts[i].error != 0 && rehearse_take_second_try(rehearsal, rehearsal->attempts[i].member))
             needs = true;
     return needs;
 }
