@@ -261,8 +261,8 @@ class Member:
         return connection
 
     def query(self, sql, *values):
-        """The first column of the first row."""
-        connection = self.connect()
+        """The first column of the first row. Tests ask this in loops, where a TLS handshake would cost the most."""
+        connection = self.connect(sslmode="disable")
         try:
             with connection.cursor() as cursor:
                 cursor.execute(sql, values or None)
