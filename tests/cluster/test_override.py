@@ -72,7 +72,7 @@ def test_no_failover_loses_what_came_back_without_a_standby(strict):
         returned = commits_returned(primary, 1, "INSERT INTO alone DEFAULT VALUES")
         strict.wait(lambda: strict.status()["rules"][0] == "none", 10, "it is recorded that the rule was overridden")
         assert "synchronous_standby_names" in primary.ttorch("history")
-        assert "SET synchronous_commit = local" in primary.ttorch("status")
+        strict.wait(lambda: "SET synchronous_commit = local" in primary.ttorch("status"), 10, "the status says that commits wait")
         primary.kill_everything()
     finally:
         processes.send(frozen, signal.SIGCONT)
