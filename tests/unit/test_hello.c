@@ -31,6 +31,7 @@ static void a_copy(void) { identity.start_id++; }
 static void another_directory(void) { identity.raft_id++; }
 static void its_log_was_lost(void) { identity.raft_id++, identity.rejoining = true; }
 static void rejoined_unseen(void) { identity.raft_id++, identity.applied = engine_last_index(nodes[0].consensus) + 1; }
+static void ahead_without_a_cluster(void) { rejoined_unseen(), identity.cluster_id = 0; }
 static void no_identity(void) { identity.raft_id = 0; }
 static void a_copy_of_ours(void) { identity.raft_id = status_of(0).raft_id; }
 static void an_observer(void) { hello.observer = true; }
@@ -55,6 +56,7 @@ static void test_who_comes_back(void **state) {
          REFUSED_STALE},
         {"a copy", a_copy, "is older than what m1 has seen of it, or a copy: another start 2", REFUSED_STALE},
         {"another directory", another_directory, "m2 has another raft id in the cluster", REFUSED_STALE},
+        {"another id, and no cluster", ahead_without_a_cluster, "m2 has another raft id", REFUSED_STALE},
         {"nothing", no_identity, "m2 has no identity", REFUSED_OTHERWISE},
         {"a copy of m1's directory", a_copy_of_ours, "m2 and m1 have the same raft id", REFUSED_OTHERWISE},
         {"as an observer", an_observer, "m2 is an observer in its own settings file, but a voter in that of m1",
