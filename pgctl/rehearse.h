@@ -57,8 +57,8 @@ void rehearse_close(struct pgctl *pgctl);
 /* The server has gone, or is another one. */
 void rehearse_server_changed(struct pgctl *pgctl);
 
-/* The check under way has failed at this member. Returns true once for each member and check: members restart one
- * after the other, so each gets a second try of its own. */
+/* A check calls this when it has failed to reach a member. Returns true if the check may try that member once more.
+ * Each member gets its own second try, because a rolling restart stops one member after the other. */
 static inline bool rehearse_take_second_try(struct rehearsal *rehearsal, uint32_t member) {
     bool *missed = &rehearsal->missed[member_place(member)], is_first = !*missed;
     *missed = true;

@@ -278,8 +278,6 @@ static void round_end(struct pgctl *pgctl, bool failed) {
     keeper->again = false;
 }
 
-/* Up to PostgreSQL 15, a member can be rewound from this primary only after its first checkpoint. The checkpoint comes
- * last, as standbys wait for the login and the slots. */
 static void checkpointed(void *user, const PGresult *result, const struct error *error) {
     struct pgctl *pgctl = user;
     (void)error;
@@ -288,6 +286,8 @@ static void checkpointed(void *user, const PGresult *result, const struct error 
     round_end(pgctl, result == NULL);
 }
 
+/* pgBackRest needs a new primary's first checkpoint, and so does pg_rewind up to PostgreSQL 15. It is the last step of
+ * a round, because standbys wait for the login and the slots. */
 static void end_with_checkpoint(struct pgctl *pgctl) {
     struct slots_keeper *keeper = &pgctl->slots;
     if (!is_primary(pgctl) || keeper->checkpointed || keeper->failed) {
@@ -464,7 +464,8 @@ static void round_begin(struct pgctl *pgctl) {
     session_ask(keeper->session, slots_sql, STATEMENT_MS, slots_read, pgctl);
 }
 
-/* Another session has seen the reload. PostgreSQL may signal ours a moment later, so two rounds ask. */
+/* The probe's session has seen a reload. PostgreSQL may signal the session of this file a moment later. So ttorch asks
+ * for pending restarts now, and again in the next round. */
 void slots_check_restart(struct pgctl *pgctl) {
     pgctl->slots.check_restart = pgctl->slots.recheck_restart = true;
     slots_look_soon(pgctl);

@@ -65,7 +65,8 @@ static status clusters_check(struct consensus *consensus, struct member *member,
     return OK;
 }
 
-/* It has applied entries that this member lacks, so it may have rejoined there. If it leads, nobody else sends them. */
+/* The other member has applied Raft entries that our log lacks, and one of them may give it a new raft id. We must
+ * accept its connection: if it is the leader, no other member sends us those entries. */
 static bool is_ahead(const struct consensus *consensus, const PeerIdentity *theirs) {
     return theirs->cluster_id != 0 && theirs->applied > engine_last_index(consensus);
 }
