@@ -116,7 +116,7 @@ static void find_of_cluster(struct conditions *found, const struct view *view, c
     struct cure cure = {.remedy = "ttorch why"};
     if (view->topology->epoch == 0)
         return; /* it has not begun yet */
-    if (!view->fresh) {
+    if (!view->fresh && !view->lease_ended) {
         bool is_known = cure_any(view, config, &cure);
         find(found, "no_majority", "", SEVERITY_CRITICAL, cure.remedy,
              "%s has no contact with a majority of the members, so clients cannot write there%s%.90s", view->name,

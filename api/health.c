@@ -99,7 +99,7 @@ static json_t *member_health(const struct view *view, const Member *member, cons
 /* What is wrong with the cluster, and not with one member. */
 static struct verdict judge_cluster(const struct view *view) {
     struct verdict verdict = {SEVERITY_OK, ""};
-    if (!view->fresh)
+    if (!view->fresh && !view->lease_ended)
         worsen(&verdict, SEVERITY_CRITICAL, "this member has no contact with the majority");
     else if (view_open_primary(view) == NULL)
         worsen(&verdict, SEVERITY_CRITICAL, "there is no primary that accepts writes");

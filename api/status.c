@@ -408,6 +408,7 @@ json_t *status_object(const struct view *view, const struct output *outputs, uns
                   "members", members_status(view), "publishing", publishing(outputs, outputs_count));
     json_object_set_new(more, "protocol", json_integer(topology->protocol));
     json_object_set_new(more, "libraries", json_string(view->libraries));
+    json_object_set_new(more, "lease_ended", json_boolean(view->lease_ended));
     json_object_set_new(more, "stranded", json_boolean(view->stranded));
     json_object_set_new(more, "raft_log_lost", json_boolean(view->raft_log_lost));
     json_object_set_new(more, "file_damaged", json_boolean(view->file_damaged));

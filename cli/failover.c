@@ -4,6 +4,7 @@
 
 #include "base/time.h"
 #include "cli/cli.h"
+#include "cli/job.h"
 #include "cli/status_table.h"
 #include "cli/text.h"
 
@@ -156,9 +157,11 @@ static int check_and_fail_over(const struct client *client, struct acceptance *a
     int code = -1;
     if (*accepted->to != '\0' && cli_find_member(cluster, accepted->to, &member, &error) != OK)
         code = cli_failed(&error);
-    else if (!json_is_true(json_object_get(cluster, "fresh")))
+    else if (!json_is_true(json_object_get(cluster, "fresh")) && !json_is_true(json_object_get(cluster, "lease_ended")))
         code = cli_failed(&(struct error){"this member has no contact with a majority of the voters; start the members "
                                           "that are down. If they are lost for good, run \"ttorch recover\""});
+    else if (!json_is_object(failover) && job_check_not_paused(cluster, &error) != OK)
+        code = cli_failed(&error);
     else if (!json_is_object(failover))
         code = cli_failed(&(struct error){"the cluster has a primary, or will have one soon; to make another member "
                                           "the primary without loss, run \"ttorch switchover\""});

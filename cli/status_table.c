@@ -62,7 +62,10 @@ static void print_doubts(FILE *out, const json_t *status, bool colours) {
         snprintf(line, sizeof line, "%s: %s", text_of(status, "self"), waiting);
         warn(out, colours, YELLOW, line);
     }
-    if (!json_is_true(json_object_get(status, "fresh")) && number_of(status, "epoch") > 0) {
+    if (json_is_true(json_object_get(status, "lease_ended"))) {
+        snprintf(line, sizeof line, "the lease of %s has ended, so it accepts no writes", text_of(status, "self"));
+        warn(out, colours, RED, line);
+    } else if (!json_is_true(json_object_get(status, "fresh")) && number_of(status, "epoch") > 0) {
         snprintf(line, sizeof line, "%s has lost contact with the majority; this status may be out of date",
                  text_of(status, "self"));
         warn(out, colours, RED, line);

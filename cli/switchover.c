@@ -13,6 +13,9 @@
 /* ---- may it be ---- */
 
 static status check_cluster(const json_t *cluster, struct error *error) {
+    if (json_is_true(json_object_get(cluster, "lease_ended")))
+        return error_set_hint(error, "Run \"ttorch status\" to see what the failover waits for.",
+                              "the lease of %s has ended, so it cannot hand over", text_of(cluster, "self"));
     if (!json_is_true(json_object_get(cluster, "fresh")))
         return error_set_hint(error, "Start the members that are down, or run this command on another member.",
                               "%s has no contact with the majority", text_of(cluster, "self"));

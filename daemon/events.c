@@ -421,7 +421,7 @@ static void on_recover(struct daemon *daemon, const struct api_request *request,
 static bool has_majority(const struct daemon *daemon) {
     struct consensus_status consensus;
     consensus_status(daemon->consensus, &consensus);
-    return time_now() < lease_fresh_until(&daemon->core, consensus.quorum_heard_at);
+    return time_now() < lease_contact_until(&daemon->core, consensus.quorum_heard_at);
 }
 
 static void on_request(void *user, const struct api_request *request, api_answer_callback *answer, void *context) {

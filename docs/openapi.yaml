@@ -836,6 +836,7 @@ components:
         waiting: {type: string, description: "what this member waits for before it joins the cluster; can be empty"}
         members: {type: array, items: {$ref: "#/components/schemas/Member"}}
         publishing: {type: array, items: {$ref: "#/components/schemas/Output"}}
+        lease_ended: {type: boolean, description: "`fresh` is false although this member hears a majority: it is the primary, and its lease has ended"}
         stranded: {type: boolean, description: "there has been no majority for a long time"}
         raft_log_lost: {type: boolean, description: "the Raft log of this member is lost or damaged; run ttorch rejoin"}
         file_damaged: {type: boolean}

@@ -257,6 +257,8 @@ static status check_bytes(const struct view *view, const Member *member, struct 
 status view_check_reader(const struct view *view, const Member *member, struct error *why) {
     const Observation *seen = view_observation(view, member->id);
     const char *state = view_state(view, member);
+    if (view->lease_ended)
+        return error_set(why, "the lease of %s has ended", view->name);
     if (!view->fresh)
         return error_set(why, "%s has no contact with the majority", view->name);
     if (member->witness)

@@ -84,6 +84,11 @@ def test_nothing_happens_in_a_pause(trio, ledger):
     epoch = trio.epoch()
     old.kill_postgres()
     trio.wait(lambda: trio.row(old)["state"] == "down", 30, f"{old} is seen to be down")
+    trio.wait(lambda: not old.status()["fresh"], 30, f"the lease of {old} has ended")
+    for words in (["status"], ["why"], ["doctor"], ["switchover", "--yes"], ["failover"]):
+        told = old.ttorch(*words, check=False)
+        assert "majority" not in told.stdout + told.stderr, words  # it still hears all members
+    assert "ttorch resume" in standby.ttorch("failover", check=False).stderr
     assert "another member takes over" in old.ttorch("resume", "--yes")
     trio.wait_new_epoch(epoch, 30)
     trio.wait_redundant(60)
