@@ -123,22 +123,24 @@ static void lost(struct session *session, const char *why) {
 
 /* While somebody drops a database, each login to it waits, and the server is well. */
 static void begin_elsewhere(struct session *session) {
-    if (session->state == SESSION_CONNECTING && session->database[0] == '\0' && !session->replication)
+    if (session->database[0] == '\0' && !session->replication)
         session->database_first = session->database_tried == 0;
 }
 
 static void deadline_passed(uv_timer_t *timer) {
     struct session *session = timer->data;
-    begin_elsewhere(session);
-    if (session->connection == NULL)
+    if (session->connection == NULL) {
         lost(session, "out of memory");
-    else if (PQstatus(session->connection) == CONNECTION_BAD)
+    } else if (PQstatus(session->connection) == CONNECTION_BAD) {
         lost(session, PQerrorMessage(session->connection));
-    else if (session->misled)
+    } else if (session->misled) {
         lost(session, "another PostgreSQL than ours listens on the socket");
-    else
-        lost(session,
-             session->state == SESSION_CONNECTING ? "the connection is not accepted in time" : "no answer in time");
+    } else if (session->state == SESSION_CONNECTING) {
+        begin_elsewhere(session);
+        lost(session, "the connection is not accepted in time");
+    } else {
+        lost(session, "no answer in time");
+    }
 }
 
 static void template_left(uv_timer_t *timer) { session_drop(timer->data); }
@@ -485,6 +487,8 @@ bool session_is_denied(const struct session *session) {
             return true;
     return false;
 }
+
+bool session_lacks_rights(const struct session *session) { return strcmp(session->refusal, NO_RIGHT) == 0; }
 
 bool session_uses_spare_host(const struct session *session) { return session->by_spare_host; }
 

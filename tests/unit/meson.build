@@ -79,6 +79,7 @@ unit_tests = {
   'test_late_answers': [pgctl_script_dep],
   'test_rehearse_reach': [pgctl_script_dep],
   'test_programs': [pgctl_dep],
+  'test_session': [base_dep, net_dep],
   'test_durable': [pgctl_dep, ttorch_raft_dep, publish_dep, durable_dep],
   'test_settings_again': [orchestrator_dep, ttorch_raft_dep, pgctl_dep, config_dep, api_dep, scripted_session_dep,
                           declare_dependency(sources: files('../../daemon/document.c', '../../daemon/propose.c'))],
