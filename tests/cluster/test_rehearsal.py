@@ -205,8 +205,8 @@ def test_what_a_failover_would_change(trio):
 
 @pytest.mark.limit(150)
 def test_commits_go_on_without_free_connections(trio):
-    """An application that logs in as a superuser has taken them all when both standbys go, and come back. Until ttorchd
-    can see a commit wait for them, none must wait."""
+    """An application that logs in as a superuser has taken them all when both standbys go into maintenance, and come
+    back. Until ttorchd can see a commit wait for them, none must wait."""
     primary, others = trio.primary(), []
     primary.query("CREATE TABLE paid (number int)")
     try:
@@ -215,13 +215,12 @@ def test_commits_go_on_without_free_connections(trio):
                 others.append(primary.connect())
         standbys, degraded = trio.standbys(), primary.log().count("commits now wait for none")
         for standby in standbys:
-            standby.pgdata.chmod(0o755)  # PostgreSQL does not start in it
-            standby.kill_postgres()
+            standby.ttorch("maintenance", standby.name, "--yes")
         trio.wait(lambda: primary.log().count("commits now wait for none") > degraded, 30, "commits wait for nobody")
+        asked = primary.log().count("commits will wait for ANY")
         for standby in standbys:
-            standby.pgdata.chmod(0o700)
-        trio.wait(lambda: all(trio.row(standby)["state"] == "streaming" for standby in standbys), 60,
-                  "the standbys are back")
+            standby.ttorch("maintenance", standby.name, "--end")
+        trio.wait(lambda: primary.log().count("commits will wait for ANY") > asked, 60, "the standbys are back")
         cursor = others[0].cursor()
         cursor.execute("SET statement_timeout = '30s'")
         for number in range(20):
