@@ -2,6 +2,7 @@
 
 #include <stdarg.h>
 #include <stdio.h>
+#include <string.h>
 
 static int weight_of(const Problem *problem) { return problem->no_takeover ? 2 : problem->critical; }
 
@@ -38,6 +39,15 @@ void problems_join(struct problems *problems, const struct problems *more) {
         if (place != NULL)
             *place = more->list[i];
     }
+}
+
+void problem_put(struct problems *problems, const Problem *problem) {
+    unsigned same = 0;
+    while (same < problems->count && strcmp(problems->list[same].kind, problem->kind) != 0)
+        same++;
+    Problem *place = same < problems->count ? &problems->list[same] : find_place(problems, weight_of(problem));
+    if (place != NULL)
+        *place = *problem;
 }
 
 const Problem *problem_against_takeover(const Problem *list, unsigned count) {

@@ -141,6 +141,8 @@ static void tell_problems(struct pgctl *pgctl) {
     struct problems before = pgctl->facts.problems, *now = &pgctl->facts.problems;
     memset(now, 0, sizeof *now);
     problems_join(now, &pgctl->rehearsal.problems);
+    if (pgctl->probe.denial.count > 0)
+        problem_put(now, &pgctl->probe.denial.list[0]);
     problems_join(now, &pgctl->refused);
     problems_join(now, &pgctl->start_problems);
     archive_problems(pgctl, now);

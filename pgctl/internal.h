@@ -14,6 +14,7 @@
  *   clients.c                           free sessions, refused logins, errors; readers that delay the replay
  *   hosts.c address.c files.c internal.c  whether the server is reached at its address; writes PostgreSQL's files
  *   reserve.c fallback.c                sessions for when nobody new gets in; settings for when none starts
+ *   login.c                             why PostgreSQL does not let ttorchd in
  *   mend.c server_log.c                 repairs what keeps PostgreSQL from starting; why it has ended
  *
  * What is below does not know `struct pgctl`: pgconf.c main_conf.c hba.c password.c text.c datadir.c tablespaces.c

@@ -9,6 +9,7 @@
 #include "guard/process.h"
 #include "pgctl/files.h"
 #include "pgctl/internal.h"
+#include "pgctl/login.h"
 #include "pgctl/main_conf.h"
 #include "pgctl/rehearse_start.h"
 
@@ -327,6 +328,7 @@ static void take(struct pgctl *pgctl, const PGresult *result) {
     bool first = !probe->answered, streaming = facts->streaming;
     probe->answered = true;
     probe->is_refused = false;
+    probe->denial.count = 0;
     probe->answered_at = time_now();
     probe->unanswered_since = facts->answer_pending = 0;
     probe->inside_asked_at = probe->asking_since;
@@ -418,15 +420,41 @@ static bool refuses_us(const struct session *session) {
     return refusal[0] != '\0' && strcmp(refusal, "57P03") != 0;
 }
 
+/* A standby answers a seal only after a look has shown that it receives no more WAL. That matters more than the trial
+ * commit, for which the session was kept. */
+static bool take_spare_session(struct pgctl *pgctl) {
+    struct probe *probe = &pgctl->probe;
+    if (session_is_open(probe->session) || !reserve_has(pgctl, RESERVE_TRIAL))
+        return false;
+    session_free(probe->session);
+    probe->session = reserve_take(pgctl, RESERVE_TRIAL);
+    session_prepare(probe->session, probe_sql);
+    return true;
+}
+
+static void note_denial(struct pgctl *pgctl, const struct error *error) {
+    struct probe *probe = &pgctl->probe;
+    probe->denial.count = 0;
+    if (session_lacks_rights(probe->session))
+        login_tell_rights(pgctl, &probe->denial, PROBLEM_NO_TAKEOVER);
+    else
+        login_tell_refusal(pgctl, &probe->denial, "login", PROBLEM_NO_TAKEOVER, probe->session, error);
+}
+
 static void on_answered(void *user, const PGresult *result, const struct error *error) {
     struct pgctl *pgctl = user;
     struct probe *probe = &pgctl->probe;
-    (void)error;
     bool is_denied = result == NULL && session_is_denied(probe->session);
     if (!probe->is_refused && (is_denied || (result == NULL && !probe->answered && refuses_us(probe->session)))) {
         probe->is_refused = true;
         pgctl_rehearse_soon(pgctl); /* which tells why */
     }
+    if (is_denied && pgctl->facts.server == SERVER_STANDBY && take_spare_session(pgctl)) {
+        look(pgctl);
+        return;
+    }
+    if (is_denied && pgctl->facts.server == SERVER_STANDBY)
+        note_denial(pgctl, error);
     if (result != NULL)
         take(pgctl, result);
     else if (probe->answered && is_denied) /* it lives, and must not be stopped for that */
@@ -533,6 +561,7 @@ static void start_over(struct pgctl *pgctl) {
     uv_timer_stop(&probe->ping_tick);
     probe->answered = probe->was_primary = probe->again = probe->is_refused = false;
     pgctl->archive = (struct archive_watch){0};
+    probe->denial.count = 0;
     probe->unanswered_since = 0;
     probe->replay_timeline = 0;
     probe->replay_timeline_lsn = 0;

@@ -4,6 +4,7 @@
 
 #include "guard/client.h"
 #include "model/facts.h"
+#include "model/problem.h"
 #include "net/session.h"
 #include "pgctl/disk.h"
 #include "pgctl/ping.h"
@@ -20,10 +21,11 @@ struct probe {
     uv_timer_t tick;
     uv_timer_t durable_tick;
     uv_timer_t ping_tick;
-    uv_async_t look_now; /* see pgctl_look_soon */
-    bool again;          /* asked to look while looking */
-    bool answered;       /* since the postmaster started */
-    bool is_refused;     /* it runs, and lets nobody in who is not there yet */
+    uv_async_t look_now;    /* see pgctl_look_soon */
+    bool again;             /* asked to look while looking */
+    bool answered;          /* since the postmaster started */
+    bool is_refused;        /* it runs, and lets nobody in who is not there yet */
+    struct problems denial; /* why it no longer sees a standby, which then cannot take over */
     nsec answered_at;
     nsec asking_since;
     nsec unanswered_since;         /* of the first question without an answer; 0 = none */

@@ -35,7 +35,18 @@ static void round_end(struct pgctl *pgctl) {
     begin_in(pgctl, again ? CHANGE_MS : rehearsal->found.count > 0 ? TROUBLE_MS : ROUND_MS);
 }
 
+/* The rest of the round may take seconds, in which the status must not promise this member any more. */
+static void tell_hindrance(struct pgctl *pgctl) {
+    struct rehearsal *rehearsal = &pgctl->rehearsal;
+    const Problem *found = problem_against_takeover(rehearsal->found.list, rehearsal->found.count);
+    if (found == NULL || problem_against_takeover(rehearsal->problems.list, rehearsal->problems.count) != NULL)
+        return;
+    problem_put(&rehearsal->problems, found);
+    pgctl_tell_facts(pgctl);
+}
+
 static void check_next(struct pgctl *pgctl) {
+    tell_hindrance(pgctl);
     const struct check *check = &rehearse_checks[++pgctl->rehearsal.check];
     pgctl->rehearsal.tries = 0;
     memset(pgctl->rehearsal.missed, 0, sizeof pgctl->rehearsal.missed);

@@ -12,6 +12,7 @@
 
 #include "pgctl/differences.h"
 #include "pgctl/internal.h"
+#include "pgctl/login.h"
 #include "pgctl/password.h"
 #include "pgctl/readable.h"
 #include "pgctl/rehearse_reach.h"
@@ -168,37 +169,22 @@ static void take_way_in(struct pgctl *pgctl, bool is_half_dropped) {
 }
 
 static void refuse_login(struct pgctl *pgctl, const char *kind, enum reserve_kind reserve, const struct error *error) {
-    const char *refusal = session_refusal(pgctl->rehearsal.session), *user = pgctl->config->postgresql.superuser;
-    char remedy[160];
-    bool full = strcmp(refusal, "53300") == 0;
-    if (full)
-        snprintf(remedy, sizeof remedy,
-                 "SELECT usename, application_name, count(*) FROM pg_stat_activity GROUP BY 1, 2");
-    else if (strcmp(refusal, "28000") == 0 && strstr(error->text, "does not exist") != NULL)
-        snprintf(remedy, sizeof remedy, "on the primary, as another superuser: CREATE ROLE \"%s\" SUPERUSER LOGIN",
-                 user);
-    else if (strcmp(refusal, "28000") == 0)
-        snprintf(remedy, sizeof remedy, "on the primary, as another superuser: ALTER ROLE \"%s\" LOGIN", user);
+    struct problems *problems = found(pgctl);
+    enum problem_weight weight = reserve_has(pgctl, reserve) ? PROBLEM_CRITICAL : PROBLEM_NO_TAKEOVER;
+    if (problems->count > 0 && strcmp(problems->list[0].kind, "login") == 0) /* for the same reason */
+        problems->list[0].no_takeover |= weight == PROBLEM_NO_TAKEOVER;
     else
-        snprintf(remedy, sizeof remedy, "tail %.140s", pgctl->log_path);
-    const char *words = strstr(error->text, "FATAL:  ");
-    if (found(pgctl)->count > 0 && strcmp(found(pgctl)->list[0].kind, "login") == 0)
-        return; /* for the same reason */
-    problem_add(found(pgctl), kind, reserve_has(pgctl, reserve) ? PROBLEM_CRITICAL : PROBLEM_NO_TAKEOVER, remedy,
-                "PostgreSQL rejects new sessions of ttorchd: %.120s", words != NULL ? words + 8 : error->text);
+        login_tell_refusal(pgctl, problems, kind, weight, pgctl->rehearsal.session, error);
 }
 
-static void refuse_rights(struct pgctl *pgctl) {
-    char remedy[160];
-    const char *user = pgctl->config->postgresql.superuser;
-    snprintf(remedy, sizeof remedy, "on the primary, as another superuser: ALTER ROLE \"%s\" SUPERUSER", user);
-    problem_add(found(pgctl), "login", PROBLEM_CRITICAL, remedy, "the role %.60s, which ttorchd uses, is no superuser",
-                user);
+/* A login that PostgreSQL has denied is not late: the second try would only delay the report. */
+static bool logs_in_again(struct pgctl *pgctl) {
+    return !session_is_denied(pgctl->rehearsal.session) && tries_again(pgctl, AGAIN_MS);
 }
 
 static void on_settings(void *user, const PGresult *result, const struct error *error) {
     struct pgctl *pgctl = user;
-    if (result == NULL && tries_again(pgctl, AGAIN_MS))
+    if (result == NULL && logs_in_again(pgctl))
         return;
     if (result == NULL && session_is_open(pgctl->rehearsal.session)) {
         keep_session(pgctl, RESERVE_SQL); /* PostgreSQL cannot read one of its files: see readable.h */
@@ -207,7 +193,7 @@ static void on_settings(void *user, const PGresult *result, const struct error *
     } else {
         snprintf(pgctl->more_database, sizeof pgctl->more_database, "%s", PQgetvalue(result, 0, 7));
         if (!result_bool(result, 6))
-            refuse_rights(pgctl);
+            login_tell_rights(pgctl, found(pgctl), PROBLEM_CRITICAL);
         take_way_in(pgctl, result_bool(result, 3));
         take_foreign_hba(pgctl, result);
         take_mistake(pgctl, result, 0, PROBLEM_NO_TAKEOVER, "PostgreSQL ignores all changes of settings");
@@ -265,7 +251,7 @@ static bool is_due(const struct rehearsal *rehearsal, bool was_refused, unsigned
 
 static void on_identified(void *user, const PGresult *result, const struct error *error) {
     struct pgctl *pgctl = user;
-    if (result == NULL && tries_again(pgctl, AGAIN_MS))
+    if (result == NULL && logs_in_again(pgctl))
         return;
     pgctl->rehearsal.sender_refused = result == NULL;
     if (result == NULL)

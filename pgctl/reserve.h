@@ -1,7 +1,8 @@
 /* Sessions that stay open: a way in when PostgreSQL lets nobody new in. Other programs may take all connections or
  * WAL senders, a catalog may be locked that logins need, or somebody locks the superuser. An operation that gets no new
  * session asks here (op.c). The rehearsal replaces them each time that it gets new ones. The one for a trial commit is
- * an older one for SQL: a rule cannot be put in force without it.
+ * an older one for SQL: a rule cannot be put in force without it. On a standby the probe takes that one if it has lost
+ * its own.
  *
  * DETACH and PROMOTE ask here first: clients wait for them, and a new session takes longer than all their questions. */
 #pragma once

@@ -1,6 +1,7 @@
 """Somebody takes rights from the role with which ttorchd comes to PostgreSQL. No server is stopped for that, and the
 cluster finds a way in again, also if all servers restart meanwhile."""
 import contextlib
+import signal
 
 import psycopg2
 import pytest
@@ -69,6 +70,67 @@ def test_locked_out_with_all_sessions_ended(trio):
         execute("ALTER ROLE postgres LOGIN")
         trio.wait_redundant(60)
         assert trio.epoch() == epoch
+
+
+PROBE = "usename = 'postgres' AND query LIKE '%EXECUTE ttorch'"  # the session in which ttorchd watches its server
+
+
+def ask_as_rescuer(member, statement):
+    with contextlib.closing(psycopg2.connect(member.conninfo().replace("user=postgres", "user=rescuer"))) as connection:
+        cursor = connection.cursor()
+        cursor.execute(statement)
+        return cursor.fetchall()
+
+
+def lose_probe(cluster, member):
+    """As after an answer that took more than a second."""
+    cluster.wait(lambda: ask_as_rescuer(member, f"SELECT pg_terminate_backend(pid, 5000) FROM pg_stat_activity WHERE {PROBE}"),
+                 20, f"ttorchd watches {member}")
+
+
+def lock_superuser(cluster, execute):
+    """After each standby has rehearsed twice, as on any ordinary day. Each round leaves a session open."""
+    def keeps(member, kind, since):
+        return int(member.query(f"SELECT count(*) FROM pg_stat_activity WHERE backend_type = '{kind}' AND application_name = "
+                                f"'ttorchd' AND backend_start BETWEEN '{since}' AND now() - interval '1 s'")) > 0
+    standbys = cluster.standbys()
+    cluster.wait(lambda: all(keeps(member, "walsender", "epoch") for member in standbys), 30, "each standby has rehearsed")
+    now = standbys[0].query("SELECT now()")
+    for standby in standbys:
+        standby.signal(signal.SIGHUP)
+    cluster.wait(lambda: all(keeps(member, "client backend", now) for member in standbys), 30, "each has rehearsed again")
+    execute("ALTER ROLE postgres NOLOGIN")
+    cluster.wait(lambda: all(logs_in_as_nobody(member) for member in cluster.data_members), 20, "every member has replayed that")
+
+
+@pytest.mark.limit(150)
+def test_a_locked_out_standby_watches_its_server_in_a_spare_session(trio):
+    """If it knew only what it saw last, it would never tell the coordinator that it has detached."""
+    with rescuer(trio) as execute:
+        epoch, old = trio.epoch(), trio.primary()
+        lock_superuser(trio, execute)
+        for standby in trio.standbys():
+            lose_probe(trio, standby)
+        old.kill_everything()
+        assert trio.wait_new_epoch(epoch, 30) is not old
+        execute("ALTER ROLE postgres LOGIN")
+        old.start()
+        trio.wait_redundant(90)
+
+
+@pytest.mark.limit(150)
+def test_a_standby_that_cannot_watch_its_server_is_not_promised(trio):
+    with rescuer(trio) as execute:
+        standby = trio.standbys()[0]
+        lock_superuser(trio, execute)
+        lose_probe(trio, standby)
+        lose_probe(trio, standby)
+        trio.wait(lambda: trio.status()["takeover"]["by"] is None, 2, "the status promises no failover")
+        assert f"{standby} could not report its WAL position" in trio.status()["takeover"]["why_nobody"]
+        assert [problem["kind"] for problem in trio.row(standby)["problems"]].count("login") == 1
+        execute("ALTER ROLE postgres LOGIN")
+        trio.wait(lambda: trio.status()["takeover"]["by"], 30, "the status promises a failover again")
+        trio.wait_redundant(60)
 
 
 def logs_in_as_nobody(member):

@@ -77,6 +77,7 @@ unit_tests = {
   'test_long_watch': [pgctl_script_dep],
   'test_kept_sessions': [pgctl_script_dep],
   'test_late_answers': [pgctl_script_dep],
+  'test_rehearse_login': [pgctl_script_dep],
   'test_rehearse_reach': [pgctl_script_dep],
   'test_programs': [pgctl_dep],
   'test_session': [base_dep, net_dep],

@@ -1,0 +1,42 @@
+/* A standby that ttorchd cannot log in to, and where it has kept no session, cannot take over. */
+#include <string.h>
+
+#include "pgctl/rehearse_checks.h"
+#include "tests/unit/pgctl_script.h"
+
+#define LOGIN "pg_file_settings"
+
+static void refuse_login(void) {
+    int place = 0;
+    while (strstr(rehearse_checks[place].name, "a new session") == NULL)
+        place++;
+    pgctl->facts.server = SERVER_STANDBY;
+    pgctl->rehearsal.check = place - 1;
+    pgctl->rehearsal.next(pgctl);
+    answer(LOGIN, NULL);
+    answer(LOGIN, NULL);
+    assert_int_not_equal(pgctl->rehearsal.check, -1); /* the round goes on */
+}
+
+static void test_it_is_told_before_the_round_ends(void **state) {
+    (void)state;
+    refuse_login();
+    assert_non_null(problem_against_takeover(pgctl->facts.problems.list, pgctl->facts.problems.count));
+}
+
+/* The last round still had a session, which has ended since. */
+static void test_it_replaces_the_report_of_the_last_round(void **state) {
+    (void)state;
+    problem_add(&pgctl->rehearsal.problems, "login", PROBLEM_CRITICAL, "unlock it", "the role is locked");
+    refuse_login();
+    assert_int_equal(pgctl->facts.problems.count, 1);
+    assert_true(pgctl->facts.problems.list[0].no_takeover);
+}
+
+int main(void) {
+    const struct CMUnitTest tests[] = {
+        scripted_test(test_it_is_told_before_the_round_ends),
+        scripted_test(test_it_replaces_the_report_of_the_last_round),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
