@@ -67,12 +67,20 @@ def until_done(cluster, do):
 
 
 def sql(name, *statements, undone=(), database="postgres"):
-    """A fault that is typed on the primary, and taken back on whoever is primary then."""
+    """A fault that is typed on the primary, and taken back on whoever is primary then. That is needed after an error, too:
+    a switchover may end the session when some statements are done."""
     def strike(host):
         cluster = host.cluster
         primary = cluster.primary()
-        if primary is None or not execute(primary, statements, database):
+        if primary is None:
             return None
+        try:
+            connection = session(primary, database)
+        except psycopg2.Error:
+            return None
+        with contextlib.closing(connection), contextlib.suppress(psycopg2.Error):
+            for statement in statements:
+                connection.cursor().execute(statement)
 
         def undo():
             now = cluster.primary()
