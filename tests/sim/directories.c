@@ -81,16 +81,19 @@ void directory_lose(struct world *world, unsigned member) {
     postgres->length = postgres->flushed = 0;
 }
 
-/* The first data directory was made while its member's host was lost, and then another one. Somebody reads that. */
-void directory_move_foreign(struct world *world, unsigned member) {
+void directory_move_away(struct world *world, unsigned member) {
     struct modelled_postgres *postgres = &world->members[member].postgres;
-    uint64_t system = system_of(postgres), wanted = world->topology.system_identifier;
-    if (system == 0 || wanted == 0 || system == wanted)
-        return;
     postgres_kill(world, member, 0);
     postgres->data_id = 0;
     postgres->data = DATA_EMPTY;
     postgres->length = postgres->flushed = 0;
+}
+
+/* The first data directory was made while its member's host was lost, and then another one. Somebody reads that. */
+void directory_move_foreign(struct world *world, unsigned member) {
+    uint64_t system = system_of(&world->members[member].postgres), wanted = world->topology.system_identifier;
+    if (system != 0 && wanted != 0 && system != wanted)
+        directory_move_away(world, member);
 }
 
 /* From now on the directory has less WAL, under the number that it had. */

@@ -104,6 +104,20 @@ static bool waits_for_an_upgrade(void) {
            !rule_has_voters(topology, &topology->rules[topology->rules_count - 1]);
 }
 
+/* There is no primary yet, and the coordinator asks which of two data directories counts, because a copy has taken the
+ * number of one. Returns the host of that one; -1 if the cluster does not wait for this. */
+static int directory_in_question(void) {
+    int host = -1;
+    bool is_asked = false;
+    for (unsigned i = 0; i < world->members_count && world->topology.epoch == 0; i++) {
+        const struct core *core = &world->members[i].core;
+        is_asked |= core->leader && strstr(core->coordinator.why, "move one of them away") != NULL;
+        if (core->claim.lost_data)
+            host = (int)i;
+    }
+    return is_asked ? host : -1;
+}
+
 /* Each member gets the next release when it starts again. */
 static bool operator_upgrades(void) {
     for (unsigned i = 0; i < world->members_count; i++) {
@@ -144,6 +158,12 @@ static bool run(const struct plan *plan, bool trace, struct totals *totals) {
             totals->waiting++;
             if (!operator_upgrades() && world->violation[0] == '\0')
                 violated(world, "I8: it does not heal although every member was upgraded");
+        } else if (directory_in_question() >= 0) {
+            printf("# seed %llu waits for the choice of a data directory\n", (unsigned long long)plan->seed);
+            totals->waiting++;
+            directory_move_away(world, (unsigned)directory_in_question());
+            if (!world_run(world, world_is_redundant, HEALS_WITHIN) && world->violation[0] == '\0')
+                violated(world, "I8: it does not heal although an operator moved a data directory away");
         } else
             violated(world, "I8: it does not heal within %u s", (unsigned)(HEALS_WITHIN / NSEC_PER_SEC));
         explain_stuck();

@@ -601,6 +601,7 @@ void operator_tidies(struct world *world);
 bool others_remember(const struct world *world, unsigned member);
 void directory_lose(struct world *world, unsigned member);
 void directory_move_foreign(struct world *world, unsigned member); /* if it is not of the cluster's database system */
+void directory_move_away(struct world *world, unsigned member);
 void directory_restore(struct world *world, unsigned member);
 /* The host goes on with a copy, and gets the original back later. */
 void directory_copy(struct world *world, unsigned member);
