@@ -68,9 +68,11 @@ def pytest_runtest_makereport(item, call):
     if report.failed:
         signal.alarm(0)
         clusters.hurt |= clusters.taken
+        logs = BUILD / "test-logs" / item.name.replace("/", "-")
         for cluster in [*clusters.own, *(clusters.shared[name] for name in clusters.taken & set(clusters.shared))]:
             report.sections.append(("the cluster", cluster.describe()))
-            cluster.keep_logs(BUILD / "test-logs" / item.name.replace("/", "-"))
+            cluster.keep_logs(logs)
+            (logs / "failure").write_text(report.longreprtext, encoding="utf-8")  # a second try that passes hides it
     if call.when == "teardown":
         clusters.taken.clear()
 
