@@ -25,7 +25,7 @@ void problem_add(struct problems *problems, const char *kind, enum problem_weigh
                  const char *format, ...) __attribute__((format(printf, 5, 6)));
 /* Adds what another list has. */
 void problems_join(struct problems *problems, const struct problems *more);
-/* Adds a problem, in the place of one of the same kind if there is one. */
+/* Replaces the problem of the same kind. If the list has none, adds the problem. */
 void problem_put(struct problems *problems, const Problem *problem);
 /* The first problem that keeps a member from becoming primary; NULL if there is none. */
 const Problem *problem_against_takeover(const Problem *list, unsigned count);

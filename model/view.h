@@ -52,7 +52,7 @@ struct view {
     const char *leader;              /* name of the Raft leader; "" if it is unknown */
     uint64_t term;                   /* of Raft */
     bool fresh;                      /* this member has heard a majority so lately that no other primary can be open */
-    bool lease_ended;                /* it hears a majority, but is a primary without a lease: not fresh */
+    bool lease_ended;                /* this member hears a majority, but is a primary without a lease */
     nsec majority_heard_at;          /* when this member last heard one; 0 = never */
     nsec fresh_until;                /* when that ends, unless a majority is heard again */
     nsec lease_until;                /* as primary: until when this member may write; else 0 */

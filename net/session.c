@@ -121,7 +121,8 @@ static void lost(struct session *session, const char *why) {
     answer(session, NULL);
 }
 
-/* While somebody drops a database, each login to it waits, and the server is well. */
+/* DROP DATABASE blocks all logins to that database, although the server is healthy. So after a login has timed out,
+ * the next one tries the other database first. */
 static void begin_elsewhere(struct session *session) {
     if (session->database[0] == '\0' && !session->replication)
         session->database_first = session->database_tried == 0;

@@ -64,7 +64,7 @@ const char *session_database(const struct session *session); /* the one of the l
 const char *session_refusal(const struct session *session);
 /* The server lives, and has denied our role a right, the login or the database: somebody has changed these. */
 bool session_is_denied(const struct session *session);
-/* Of these, a right: our role is no superuser any more. */
+/* The server has denied our role a right, because the role is no superuser any more. */
 bool session_lacks_rights(const struct session *session);
 /* For PQencryptPasswordConn; NULL when not connected. */
 PGconn *session_connection(struct session *session);

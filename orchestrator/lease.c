@@ -158,13 +158,13 @@ void lease_lift_deadline(struct core *core, struct actions *actions) {
 /* ---- what clients may be told ---- */
 
 /* One lease after a majority was last heard another primary may be open. Published files and answers must have ceased
- * to name the old one by then, and files take time to be written: so this ends a little earlier. The primary itself is
- * not named without its lease either: the members that it hears may be as cut off as it is. */
+ * to name the old one by then, and files take time to be written: so this ends a little earlier. */
 nsec lease_contact_until(const struct core *core, nsec majority_heard_at) {
     uint32_t lease_ms = core->topology.settings.lease_ms;
     return core->synced && majority_heard_at != 0 ? majority_heard_at + msec(lease_ms - lease_ms / 8) : 0;
 }
 
+/* The primary does not name itself without its lease: the members that it hears may be as cut off as it is. */
 nsec lease_fresh_until(const struct core *core, nsec majority_heard_at) {
     const Topology *topology = &core->topology;
     uint32_t lease_ms = topology->settings.lease_ms;

@@ -17,8 +17,8 @@ bool lease_is_endless(const struct core *core);
 nsec lease_margin(uint32_t duration_ms);
 /* Takes the guard's deadline away once nothing would be gained by killing our PostgreSQL. */
 void lease_lift_deadline(struct core *core, struct actions *actions);
-/* Until when this member counts as in contact with a majority of the voters, which it heard last at
- * `majority_heard_at`; 0 = it does not. */
+/* Returns the time until which this member is in contact with a majority of the voters, or 0 if it has no contact.
+ * It last heard a majority at `majority_heard_at`. */
 nsec lease_contact_until(const struct core *core, nsec majority_heard_at);
 /* Until when the primary that this member knows may be told to clients, if a majority of the voters was heard last at
  * `majority_heard_at`; 0 = it may not. */

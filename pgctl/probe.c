@@ -420,8 +420,8 @@ static bool refuses_us(const struct session *session) {
     return refusal[0] != '\0' && strcmp(refusal, "57P03") != 0;
 }
 
-/* A standby answers a seal only after a look has shown that it receives no more WAL. That matters more than the trial
- * commit, for which the session was kept. */
+/* The probe has lost its session and cannot log in, so it takes the one that was kept for the trial commit. The probe
+ * needs it more: in a failover, a standby reports its position only after the probe has seen its WAL receiver end. */
 static bool take_spare_session(struct pgctl *pgctl) {
     struct probe *probe = &pgctl->probe;
     if (session_is_open(probe->session) || !reserve_has(pgctl, RESERVE_TRIAL))
@@ -449,12 +449,13 @@ static void on_answered(void *user, const PGresult *result, const struct error *
         probe->is_refused = true;
         pgctl_rehearse_soon(pgctl); /* which tells why */
     }
-    if (is_denied && pgctl->facts.server == SERVER_STANDBY && take_spare_session(pgctl)) {
-        look(pgctl);
-        return;
-    }
-    if (is_denied && pgctl->facts.server == SERVER_STANDBY)
+    if (is_denied && pgctl->facts.server == SERVER_STANDBY) {
+        if (take_spare_session(pgctl)) {
+            look(pgctl);
+            return;
+        }
         note_denial(pgctl, error);
+    }
     if (result != NULL)
         take(pgctl, result);
     else if (probe->answered && is_denied) /* it lives, and must not be stopped for that */

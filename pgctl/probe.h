@@ -25,7 +25,7 @@ struct probe {
     bool again;             /* asked to look while looking */
     bool answered;          /* since the postmaster started */
     bool is_refused;        /* it runs, and lets nobody in who is not there yet */
-    struct problems denial; /* why it no longer sees a standby, which then cannot take over */
+    struct problems denial; /* a standby rejects the probe, and so cannot take over */
     nsec answered_at;
     nsec asking_since;
     nsec unanswered_since;         /* of the first question without an answer; 0 = none */

@@ -35,7 +35,8 @@ static void round_end(struct pgctl *pgctl) {
     begin_in(pgctl, again ? CHANGE_MS : rehearsal->found.count > 0 ? TROUBLE_MS : ROUND_MS);
 }
 
-/* The rest of the round may take seconds, in which the status must not promise this member any more. */
+/* Reports a problem that prevents a takeover at once. The rest of the round may take seconds, and in that time the
+ * status must not name this member as the next primary. */
 static void tell_hindrance(struct pgctl *pgctl) {
     struct rehearsal *rehearsal = &pgctl->rehearsal;
     const Problem *found = problem_against_takeover(rehearsal->found.list, rehearsal->found.count);

@@ -177,7 +177,8 @@ static void refuse_login(struct pgctl *pgctl, const char *kind, enum reserve_kin
         login_tell_refusal(pgctl, problems, kind, weight, pgctl->rehearsal.session, error);
 }
 
-/* A login that PostgreSQL has denied is not late: the second try would only delay the report. */
+/* The check repeats a login that was too slow. If PostgreSQL has denied it, a second try would only delay the report.
+ */
 static bool logs_in_again(struct pgctl *pgctl) {
     return !session_is_denied(pgctl->rehearsal.session) && tries_again(pgctl, AGAIN_MS);
 }

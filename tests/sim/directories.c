@@ -89,7 +89,8 @@ void directory_move_away(struct world *world, unsigned member) {
     postgres->length = postgres->flushed = 0;
 }
 
-/* The first data directory was made while its member's host was lost, and then another one. Somebody reads that. */
+/* A new cluster lost the host with its first data directory, and made another one. When that host returns, ttorch
+ * reports its directory as foreign, and the operator moves it away. */
 void directory_move_foreign(struct world *world, unsigned member) {
     uint64_t system = system_of(&world->members[member].postgres), wanted = world->topology.system_identifier;
     if (system != 0 && wanted != 0 && system != wanted)

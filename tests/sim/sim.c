@@ -104,8 +104,8 @@ static bool waits_for_an_upgrade(void) {
            !rule_has_voters(topology, &topology->rules[topology->rules_count - 1]);
 }
 
-/* There is no primary yet, and the coordinator asks which of two data directories counts, because a copy has taken the
- * number of one. Returns the host of that one; -1 if the cluster does not wait for this. */
+/* A new cluster has two data directories, and one has lost its number to a copy. The coordinator then asks an operator
+ * to move one away. Returns the host whose directory has lost its number; -1 if the coordinator does not ask. */
 static int directory_in_question(void) {
     int host = -1;
     bool is_asked = false;

@@ -1,4 +1,4 @@
-/* A standby that ttorchd cannot log in to, and where it has kept no session, cannot take over. */
+/* A standby cannot take over if ttorchd cannot log in there and has no open session. The rehearsal must report that. */
 #include <string.h>
 
 #include "pgctl/rehearse_checks.h"
