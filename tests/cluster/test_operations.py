@@ -62,6 +62,21 @@ def test_maintenance_of_the_primary(trio, ledger):
 
 
 @pytest.mark.limit(120)
+def test_a_member_without_a_majority_says_so(trio):
+    """Its status is not fresh either, but no lease of its own has ended."""
+    alone = trio.standbys()[0]
+    others = [member for member in trio.members if member is not alone]
+    for member in others:
+        member.kill_everything()
+    trio.wait(lambda: not alone.status()["fresh"], 30, f"{alone} notices that")
+    told = alone.ttorch("status", check=False).stdout
+    for member in others:
+        member.start()
+    assert "has lost contact with the majority" in told
+    trio.wait_redundant(60)
+
+
+@pytest.mark.limit(120)
 def test_nothing_happens_in_a_pause(trio, ledger):
     """ttorchd is stopped on every host, and PostgreSQL runs on. One that dies stays down until the pause ends."""
     old, (standby, _) = trio.primary(), trio.standbys()

@@ -6,21 +6,21 @@
 
 #define LOGIN "pg_file_settings"
 
-static void refuse_login(void) {
+static void refuse(const char *check, const char *question) {
     int place = 0;
-    while (strstr(rehearse_checks[place].name, "a new session") == NULL)
+    while (strstr(rehearse_checks[place].name, check) == NULL)
         place++;
     pgctl->facts.server = SERVER_STANDBY;
     pgctl->rehearsal.check = place - 1;
     pgctl->rehearsal.next(pgctl);
-    answer(LOGIN, NULL);
-    answer(LOGIN, NULL);
+    answer(question, NULL);
+    answer(question, NULL);
     assert_int_not_equal(pgctl->rehearsal.check, -1); /* the round goes on */
 }
 
 static void test_it_is_told_before_the_round_ends(void **state) {
     (void)state;
-    refuse_login();
+    refuse("a new session", LOGIN);
     assert_non_null(problem_against_takeover(pgctl->facts.problems.list, pgctl->facts.problems.count));
 }
 
@@ -28,7 +28,16 @@ static void test_it_is_told_before_the_round_ends(void **state) {
 static void test_it_replaces_the_report_of_the_last_round(void **state) {
     (void)state;
     problem_add(&pgctl->rehearsal.problems, "login", PROBLEM_CRITICAL, "unlock it", "the role is locked");
-    refuse_login();
+    refuse("a new session", LOGIN);
+    assert_int_equal(pgctl->facts.problems.count, 1);
+    assert_true(pgctl->facts.problems.list[0].no_takeover);
+}
+
+/* The standby has kept a session for SQL, but none for replication, which a failover needs too. */
+static void test_a_missing_wal_sender_makes_the_report_worse(void **state) {
+    (void)state;
+    problem_add(&pgctl->rehearsal.found, "login", PROBLEM_CRITICAL, "unlock it", "the role is locked");
+    refuse("a WAL sender", "IDENTIFY_SYSTEM");
     assert_int_equal(pgctl->facts.problems.count, 1);
     assert_true(pgctl->facts.problems.list[0].no_takeover);
 }
@@ -37,6 +46,7 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         scripted_test(test_it_is_told_before_the_round_ends),
         scripted_test(test_it_replaces_the_report_of_the_last_round),
+        scripted_test(test_a_missing_wal_sender_makes_the_report_worse),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
