@@ -47,7 +47,6 @@ static status check_change_job(const ChangeJob *change, struct error *error) {
 }
 
 /* Commands that 0.2.0 does not know. */
-#define PROTOCOL_OF_JOBS 2
 static bool is_of_jobs(const Command *command) {
     return command->which_body == Command_change_job_tag || command->which_body == Command_change_pause_tag ||
            command->which_body == Command_maintain_tag || command->which_body == Command_change_settings_tag ||

@@ -10,11 +10,13 @@
 
 /* The newest protocol that this ttorchd knows: commands and what they mean, snapshots, and messages between members. A
  * release that adds to any of them raises the number. Every cluster begins with PROTOCOL_FIRST. */
-#define PROTOCOL_FIRST 1
+#define PROTOCOL_FIRST 1     /* release 0.2.0 */
+#define PROTOCOL_OF_JOBS 2   /* release 0.3.0: jobs, pauses, backups, slots and the cluster's settings */
+#define PROTOCOL_OF_GRANTS 3 /* release 0.4.0: histories known by content, and granted replacement of data */
 #ifdef NEXT_PROTOCOL /* for tests: the same source as a later release, with one more command */
-#define PROTOCOL_VERSION 3
+#define PROTOCOL_VERSION 4
 #else
-#define PROTOCOL_VERSION 2 /* 0.2.0 knew 1 */
+#define PROTOCOL_VERSION 3
 #endif
 
 /* No daemon can have started more often. */

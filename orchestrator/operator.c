@@ -6,8 +6,6 @@
 
 #include "model/jobs.h"
 
-#define PROTOCOL_OF_JOBS 2
-
 /* ---- refusals ---- */
 
 static int refuse(struct error *ret_why, int http_status, const char *format, ...)

@@ -4,8 +4,9 @@ import shutil
 import pytest
 
 from cluster import BUILD
+from forged import PROTOCOL
 
-OUTDATED = "the cluster uses protocol 3, but"
+OUTDATED = f"the cluster uses protocol {PROTOCOL + 1}, but"
 
 
 def restart(member, release):
@@ -27,27 +28,27 @@ def test_one_after_the_other(make_cluster):
     cluster = make_cluster(3, observers=1)
     shutil.copy2(BUILD / "tests/ttorchd-next", cluster.directory / "bin")
     cluster.bootstrap()
-    cluster.wait(lambda: cluster.status()["protocol"] == 2, 10, "all members know the protocol of this release")
+    cluster.wait(lambda: cluster.status()["protocol"] == PROTOCOL, 10, "all members know the protocol of this release")
     ledger, epoch = cluster.ledger(), cluster.epoch()
     first = cluster[cluster.status()["leader"]]
     *others, last = [member for member in cluster.members if member is not first]
     for member in (first, *others):
         restart(member, "ttorchd-next")
         cluster.wait_redundant(30)
-        cluster.wait(lambda m=member: cluster.row(m)["protocol"] == 3, 10, f"{member} says what it knows")
-        assert cluster.status()["protocol"] == 2
+        cluster.wait(lambda m=member: cluster.row(m)["protocol"] == PROTOCOL + 1, 10, f"{member} says what it knows")
+        assert cluster.status()["protocol"] == PROTOCOL
     last.kill_daemon(restart=False)
     first.ttorch("switchover", "--yes")  # something is recorded meanwhile
     cluster.wait(lambda: cluster.epoch() > epoch and cluster.primary(), 15, "another epoch")
-    assert cluster.status()["protocol"] == 2, "it has to read the log when it comes back"
-    assert not any("protocol 3" in reason for reason in reasons(first))
+    assert cluster.status()["protocol"] == PROTOCOL, "it has to read the log when it comes back"
+    assert not any(f"protocol {PROTOCOL + 1}" in reason for reason in reasons(first))
 
     last.release = "ttorchd-next"
     last.start()
     cluster.wait(lambda: all("a command of the next protocol" in reasons(member) for member in cluster.members), 20,
                  "the new command is used")
     assert reasons(first).count("a command of the next protocol") == 1
-    assert cluster.status()["protocol"] == 3
+    assert cluster.status()["protocol"] == PROTOCOL + 1
     cluster.wait_redundant(30)
 
     back = cluster.standbys()[0]
