@@ -7,6 +7,7 @@
 
 #include "cli/backup_remote.h"
 #include "cli/cli.h"
+#include "net/sql.h"
 
 #define ARCHIVE_TRIES 150 /* of cli_wait() */
 
@@ -74,11 +75,11 @@ static status archive_as_primary(const struct backups *backups, struct error *er
     const struct config *config = backups->config;
     char port[16], sql[160] = "";
     snprintf(port, sizeof port, "%u", config->postgresql.port);
-    const char *const keys[] = {"host", "port", "user", "dbname", "connect_timeout", "options", NULL};
-    const char *const values[] = {
-        config->postgresql.socket_directory, port, config->postgresql.superuser, "postgres", "5",
-        "-c synchronous_commit=local",       NULL};
-    PGconn *connection = PQconnectdbParams(keys, values, 0);
+    PGconn *connection = sql_connect(&(struct sql_login){.role = SQL_SUPERUSER,
+                                                         .host = config->postgresql.socket_directory,
+                                                         .port = port,
+                                                         .user = config->postgresql.superuser,
+                                                         .database = "postgres"});
     PQclear(PQexec(connection, "SELECT pg_current_xact_id()"));
     PGresult *segment = ask(connection, "SELECT pg_walfile_name(pg_switch_wal())");
     if (segment != NULL)

@@ -5,11 +5,14 @@
 #include <grp.h>
 #include <signal.h>
 #include <stdbool.h>
+#include <stdint.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/prctl.h>
 #include <sys/wait.h>
 #include <unistd.h>
+
+#include "net/sql.h"
 
 static gid_t roots_groups[64];
 static int roots_groups_count;
@@ -53,6 +56,8 @@ static pid_t begin(const char *const argv[], int output, int errors, bool dies_w
             prctl(PR_SET_PDEATHSIG, SIGTERM);
         }
         setenv("LC_ALL", "C.UTF-8", 1); /* what is read of its answers is English */
+        if (sql_program_variable(argv[0]) != NULL)
+            putenv((char *)(uintptr_t)sql_program_variable(argv[0]));
         execvp(argv[0], (char *const *)argv);
         _exit(127);
     }

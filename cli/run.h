@@ -1,4 +1,4 @@
-/* Other programs, such as systemctl. */
+/* Other programs, such as systemctl. Clients of PostgreSQL get the settings of net/sql.h. */
 #pragma once
 #include <stddef.h>
 #include <sys/types.h>

@@ -14,7 +14,7 @@
 #include "cli/hint.h"
 #include "config/config.h"
 #include "guard/process.h"
-#include "net/session.h"
+#include "net/sql.h"
 
 /* ---- which one ---- */
 
@@ -114,11 +114,14 @@ static PGconn *connect_as_owner(const struct running *running, const char *user)
     uid_t own = geteuid();
     struct stat at;
     snprintf(port, sizeof port, "%u", running->port);
-    const char *const names[] = {"host", "port", "user", "dbname", "connect_timeout", "options", NULL};
-    const char *const values[] = {
-        running->socket_directory, port, user, "postgres", "10", SESSION_OPTIONS " -c statement_timeout=30s", NULL};
+    const struct sql_login login = {.role = SQL_ANY_ROLE,
+                                    .host = running->socket_directory,
+                                    .port = port,
+                                    .user = user,
+                                    .database = "postgres",
+                                    .options = "-c statement_timeout=30s"};
     bool becomes = own == 0 && stat(running->data_directory, &at) == 0 && seteuid(at.st_uid) == 0;
-    PGconn *connection = PQconnectdbParams(names, values, 0);
+    PGconn *connection = sql_connect(&login);
     if (becomes && seteuid(own) != 0)
         abort();
     return connection;

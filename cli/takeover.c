@@ -20,6 +20,7 @@
 #include "config/config.h"
 #include "config/edit.h"
 #include "guard/permit.h"
+#include "net/sql.h"
 
 #define WAS_AUTO  "# ttorch: was auto"
 #define PATH_SIZE (PATH_MAX_LENGTH + 256)
@@ -263,7 +264,7 @@ void takeover_drop_slot(const char *settings_file) {
     (void)error_set(&error, "ttorchd must be started first");
     if (slot != NULL && unit[0] != '\0' && wait_followed(&running, config, slot, &error) == OK) {
         snprintf(conninfo, sizeof conninfo, "%s replication=true connect_timeout=10", running.primary_conninfo);
-        PGconn *primary = PQconnectdb(conninfo);
+        PGconn *primary = sql_connect(&(struct sql_login){.role = SQL_ANY_ROLE, .conninfo = conninfo});
         done = drop(primary, slot);
         (void)error_set(&error, "%.*s", (int)strcspn(PQerrorMessage(primary), "\n"), PQerrorMessage(primary));
         PQfinish(primary);

@@ -1,9 +1,13 @@
 #include "cli/unused.h"
 
+#include <stdint.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/wait.h>
 #include <unistd.h>
+
+#include "net/sql.h"
 
 /* What PostgreSQL makes itself has smaller numbers than 16384. */
 static const char question[] =
@@ -38,6 +42,7 @@ status unused_set_aside(unsigned port, char ret_name[static 64]) {
     pid_t child = fork();
     if (child == 0) {
         dup2(ends[1], STDOUT_FILENO);
+        putenv((char *)(uintptr_t)sql_program_variable("psql"));
         execl("/bin/sh", "sh", "-euc", script, "sh", number, question, (char *)NULL);
         _exit(127);
     }

@@ -8,6 +8,7 @@
 #include "base/companion.h"
 #include "base/names.h"
 #include "daemon/internal.h"
+#include "net/sql.h"
 
 #define BACKLOG_MAX (1 << 20) /* bytes that the other host has not taken yet: then pgBackRest has to wait */
 #define LOOK_MS     10
@@ -137,7 +138,7 @@ static status spawn(struct remote *remote, const struct daemon *daemon, const ch
                                           .stdio = stdio,
                                           .stdio_count = 3};
     int code = uv_spawn(daemon->loop, &remote->process, &options);
-    return code == 0 ? OK : error_set(error, "%s: %s", argv[4], uv_strerror(code));
+    return code == 0 ? OK : error_set(error, "%s: %s", argv[0], uv_strerror(code));
 }
 
 static status start(const struct daemon *daemon, struct connection *connection, const char *const argv[],
@@ -171,6 +172,8 @@ static status start_pgbackrest(const struct daemon *daemon, struct connection *c
                           "--pdeathsig",
                           "KILL",
                           "--",
+                          "/usr/bin/env",
+                          sql_program_variable("pgbackrest"),
                           "pgbackrest",
                           settings,
                           stanza,

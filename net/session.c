@@ -30,6 +30,7 @@ struct session {
     char database[64];         /* "" = the first of `usual_databases` that lets us in */
     const char *more_database; /* of the caller; NULL or "" = there is none */
     char options[SESSION_OPTIONS_MAX];
+    bool pooler;
     const pid_t *server;
     bool replication;
     bool tls;
@@ -355,43 +356,28 @@ const char *session_database(const struct session *session) {
 static PGconn *begin_login(const struct session *session) {
     const char *host = session->by_spare_host ? session->spare_host : session->host;
     bool local = host[0] == '/';
-    const char *const names[] = {"host",
-                                 "hostaddr",
-                                 "port",
-                                 "user",
-                                 "password",
-                                 "dbname",
-                                 "options",
-                                 "sslmode",
-                                 "passfile",
-                                 "replication",
-                                 "gssencmode",
-                                 "application_name",
-                                 "client_encoding",
-                                 "channel_binding",
-                                 "sslrootcert",
-                                 "sslcert",
-                                 NULL};
-    const char *const values[] = {local ? host : NULL,
-                                  local ? NULL : host,
-                                  session->port,
-                                  session->user,
-                                  session->password,
-                                  session_database(session),
-                                  session->by_plain_options ? SESSION_OPTIONS : session->options,
-                                  local          ? "disable"
-                                  : session->tls ? "require"
-                                                 : "prefer",
-                                  "/nonexistent",
-                                  session->replication ? "true" : NULL,
-                                  "disable",
-                                  SESSION_NAME,
-                                  "UTF8",
-                                  session->tls ? "require" : NULL,
-                                  session->tls ? NO_CERTIFICATE : NULL,
-                                  session->tls ? NO_CERTIFICATE : NULL,
-                                  NULL};
-    return PQconnectStartParams(names, values, 0);
+    const char *const keywords[][2] = {{"hostaddr", local ? NULL : host},
+                                       {"password", session->password},
+                                       {"sslmode", local          ? "disable"
+                                                   : session->tls ? "require"
+                                                                  : "prefer"},
+                                       {"passfile", "/nonexistent"},
+                                       {"replication", session->replication ? "true" : NULL},
+                                       {"gssencmode", "disable"},
+                                       {"application_name", SESSION_NAME},
+                                       {"client_encoding", "UTF8"},
+                                       {"channel_binding", session->tls ? "require" : NULL},
+                                       {"sslrootcert", session->tls ? NO_CERTIFICATE : NULL},
+                                       {"sslcert", session->tls ? NO_CERTIFICATE : NULL},
+                                       {NULL}};
+    return sql_connect(&(struct sql_login){.role = session->pooler ? SQL_POOLER : SQL_ANY_ROLE,
+                                           .host = local ? host : NULL,
+                                           .port = session->port,
+                                           .user = session->user,
+                                           .database = session_database(session),
+                                           .keywords = keywords,
+                                           .options = session->by_plain_options ? NULL : session->options,
+                                           .polled = true});
 }
 
 /* Nobody listens there, or somebody else. */
@@ -432,6 +418,7 @@ struct session *session_new(uv_loop_t *loop, const struct session_config *config
     session->loop = loop;
     session->replication = config->replication;
     session->tls = config->tls;
+    session->pooler = config->pooler;
     session->server = config->server;
     session->more_database = config->more_database;
     snprintf(session->host, sizeof session->host, "%s", config->host);

@@ -6,21 +6,11 @@
 #include <uv.h>
 
 #include "base/error.h"
+#include "net/sql.h"
 
 #define SESSION_PASSWORD_MAX 1023 /* bytes */
 #define SESSION_OPTIONS_MAX  1024
 #define SESSION_NAME         "ttorchd" /* the application_name of each */
-
-/* What a session of ttorch does must not depend on settings that people give a role, a database or the whole server.
- * The first set is for any role. The second one is for superusers, who may set those as well. */
-#define SESSION_OPTIONS                                                                                            \
-    "-c search_path=pg_catalog -c role=none -c default_transaction_isolation=read\\ committed "                    \
-    "-c default_transaction_read_only=off -c default_transaction_deferrable=off -c synchronous_commit=local "      \
-    "-c statement_timeout=0 -c lock_timeout=0 -c idle_in_transaction_session_timeout=0 -c idle_session_timeout=0 " \
-    "-c local_preload_libraries= -c jit=off"
-#define SESSION_OPTIONS_OF_SUPERUSER                                                                         \
-    SESSION_OPTIONS " -c session_preload_libraries= -c log_statement=none -c log_min_duration_statement=-1 " \
-                    "-c log_min_error_statement=panic"
 
 struct session;
 
@@ -32,8 +22,9 @@ struct session_config {
     const char *password;      /* NULL: none is known */
     const char *database;      /* NULL: postgres, or template1 if that is missing or closed */
     const char *more_database; /* the one after these two, as it is at each login: stays the caller's; may be NULL */
-    const char *options;       /* "-c name=value ..."; NULL: none */
+    const char *options;       /* "-c name=value ..." beside the settings of net/sql.h for any role; NULL: none */
     const pid_t *server;       /* unix socket: the process that must listen there, whoever that is now; NULL: anybody */
+    bool pooler;               /* PgBouncer's console, which takes no settings */
     bool replication;          /* a WAL sender that takes replication commands, as IDENTIFY_SYSTEM */
     bool tls;                  /* over TLS only, and the server proves that it knows the password */
 };

@@ -6,6 +6,8 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "net/sql.h"
+
 struct child {
     struct child **place; /* where the caller keeps it; NULL once it was cancelled */
     uv_process_t process;
@@ -165,18 +167,20 @@ status child_succeeded(const struct child_result *result, struct error *error) {
 /* ---- start ---- */
 
 /* Without PG* variables, which would have PostgreSQL's programs connect to another server, and with messages in
- * English. */
-static char **environment(void) {
+ * English. Clients of PostgreSQL get the settings of net/sql.h. */
+static char **environment(const char *program) {
     size_t count = 0;
     while (environ[count] != NULL)
         count++;
-    char **copy = calloc(count + 2, sizeof *copy);
+    char **copy = calloc(count + 3, sizeof *copy);
     size_t kept = 0;
     for (size_t i = 0; copy != NULL && i < count; i++)
         if (strncmp(environ[i], "PG", 2) != 0 && strncmp(environ[i], "LC_ALL=", 7) != 0)
             copy[kept++] = environ[i];
-    if (copy != NULL)
+    if (copy != NULL) {
         copy[kept] = (char *)(uintptr_t) "LC_ALL=C";
+        copy[kept + 1] = (char *)(uintptr_t)sql_program_variable(program);
+    }
     return copy;
 }
 
@@ -204,7 +208,7 @@ static int spawn(struct child *child, uv_loop_t *loop, int output_fd) {
     uv_process_options_t options = {
         .file = argv != NULL ? argv[0] : NULL,
         .args = (char **)(uintptr_t)argv,
-        .env = environment(),
+        .env = environment(child->config.argv[0]),
         .cwd = "/",
         .exit_cb = exited,
         .flags = UV_PROCESS_DETACHED, /* its own session, hence its own group to kill */

@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "base/file.h"
+#include "net/sql.h"
 #include "pgctl/files.h"
 
 enum { RECOVER_CHECK, RECOVER_RUN };
@@ -156,22 +157,27 @@ void op_recover_alone(struct pgctl *pgctl, bool repairs) {
     static const char script[] = "sql=$1; shift; exec \"$@\" <<END\n$sql\nEND\n";
     char program[PATH_MAX], path[PATH_MAX], files[PATH_MAX], raised[MINIMUMS][64], sql[1024] = "";
     static const char *const last[] = {
-        "-c",       "synchronous_standby_names=",
-        "-c",       "archive_mode=off",
-        "-c",       "wal_keep_size=1TB", /* its last checkpoint must not remove what pg_rewind reads */
-        "-c",       "recovery_target_timeline=current",
-        "template1"};
-    const char *argv[24 + 2 * MINIMUMS + 2 * FALLBACK_MAX] = {"/bin/sh",
-                                                              "-c",
-                                                              script,
-                                                              "sh",
-                                                              sql,
-                                                              pgctl_program(pgctl, "postgres", program),
-                                                              "--single",
-                                                              "-D",
-                                                              pgctl->config->postgresql.data_directory,
-                                                              "-c",
-                                                              files_config_option(pgctl, files)};
+        "-c",
+        "synchronous_standby_names=",
+        "-c",
+        "archive_mode=off",
+        "-c",
+        "wal_keep_size=1TB", /* its last checkpoint must not remove what pg_rewind reads */
+        "-c",
+        "recovery_target_timeline=current",
+        SQL_SINGLE_USER_ARGUMENTS "template1"};
+    const char *argv[16 + sizeof last / sizeof *last + 2 * MINIMUMS + 2 * FALLBACK_MAX] = {
+        "/bin/sh",
+        "-c",
+        script,
+        "sh",
+        sql,
+        pgctl_program(pgctl, "postgres", program),
+        "--single",
+        "-D",
+        pgctl->config->postgresql.data_directory,
+        "-c",
+        files_config_option(pgctl, files)};
     unsigned count = 11;
     if (repairs)
         repair_sql(pgctl, sql, sizeof sql);

@@ -491,7 +491,8 @@ struct console *console_open(uv_loop_t *loop, const struct config_pooler *place,
                                            .port = place->port,
                                            .user = shared->config->pgbouncer.user,
                                            .password = password,
-                                           .database = "pgbouncer"};
+                                           .database = "pgbouncer",
+                                           .pooler = true};
     struct console *console = calloc(1, sizeof *console);
     if (console == NULL || (console->session = session_new(loop, &session)) == NULL) {
         free(console);

@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "base/panic.h"
+#include "net/sql.h"
 
 #define WRITE_PERIOD    msec(5)   /* 200 rows a second at most */
 #define HANG            msec(100) /* no answer to a write for so long: look for another primary meanwhile */
@@ -75,8 +76,14 @@ static void line_warned(void *user, const PGresult *notice) {
         line->warned = true;
 }
 
+/* The ledger's commits wait for standbys, as those of an application do. */
+static PGconn *log_in(const char *conninfo, bool polled) {
+    return sql_connect(&(struct sql_login){
+        .role = SQL_SUPERUSER, .conninfo = conninfo, .options = "-c synchronous_commit=on", .polled = polled});
+}
+
 static void line_open(struct ledger *ledger, struct line *line) {
-    line->connection = PQconnectStart(line->conninfo);
+    line->connection = log_in(line->conninfo, true);
     line->wants = PGRES_POLLING_WRITING;
     line_enter(line, LINE_CONNECTING);
     if (!line->connection || PQstatus(line->connection) == CONNECTION_BAD) {
@@ -102,7 +109,7 @@ static void line_write(struct ledger *ledger, struct line *line) {
     line->number = ++ledger->numbers;
     snprintf(number, sizeof number, "%llu", (unsigned long long)line->number);
     ledger->next_write = time_now() + WRITE_PERIOD;
-    line_send(ledger, line, LINE_WRITING, "INSERT INTO ledger VALUES ($1, now())", number);
+    line_send(ledger, line, LINE_WRITING, "INSERT INTO public.ledger VALUES ($1, now())", number);
 }
 
 static void line_ask(struct ledger *ledger, struct line *line) {
@@ -334,7 +341,7 @@ static status ask_once(const char *conninfo, const char *sql, ExecStatusType exp
                        struct error *error) {
     status outcome = FAILED;
     PGresult *result = NULL;
-    PGconn *connection = PQconnectdb(conninfo);
+    PGconn *connection = log_in(conninfo, false);
     if (PQstatus(connection) == CONNECTION_OK)
         result = PQexec(connection, sql);
     if (result && PQresultStatus(result) == expected) {
@@ -354,7 +361,7 @@ status ledger_create(const char *conninfo, const char *password, struct error *e
     char sql[256];
     snprintf(sql, sizeof sql,
              "ALTER ROLE postgres PASSWORD '%s';"
-             "CREATE TABLE ledger (n bigint PRIMARY KEY, at timestamptz NOT NULL)",
+             "CREATE TABLE public.ledger (n bigint PRIMARY KEY, at timestamptz NOT NULL)",
              password);
     if (ask_once(conninfo, sql, PGRES_COMMAND_OK, &result, error) != OK)
         return FAILED;
@@ -371,8 +378,8 @@ status ledger_count_lost(const char *conninfo, const struct ledger_ack *acks, si
                          struct error *error) {
     PGresult *rows;
     size_t lost = 0;
-    if (ask_once(conninfo, "SET statement_timeout = '10s'; SELECT n FROM ledger ORDER BY n", PGRES_TUPLES_OK, &rows,
-                 error) != OK)
+    if (ask_once(conninfo, "SET statement_timeout = '10s'; SELECT n FROM public.ledger ORDER BY n", PGRES_TUPLES_OK,
+                 &rows, error) != OK)
         return FAILED;
     size_t kept_count = (size_t)PQntuples(rows);
     uint64_t *kept = malloc((kept_count + 1) * sizeof *kept);

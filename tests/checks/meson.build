@@ -7,6 +7,8 @@ test('includes', system_python, args: [files('includes.py'), meson.project_sourc
      suite: 'checks')
 test('purity', system_python, args: [files('purity.py'), pure_libraries], protocol: 'tap', suite: 'checks')
 test('clocks', system_python, args: [files('clocks.py'), meson.project_source_root()], protocol: 'tap', suite: 'checks')
+test('sessions', system_python, args: [files('sessions.py'), meson.project_source_root()], protocol: 'tap',
+     suite: 'checks')
 test('scenarios', system_python, args: [files('scenarios.py'), meson.project_source_root()], protocol: 'tap',
      suite: 'checks')
 test('documents', system_python, args: [files('documents.py'), meson.project_source_root()], protocol: 'tap',

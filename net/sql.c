@@ -1,0 +1,64 @@
+/* Opens every libpq connection of ttorch, with the settings of net/sql.h. */
+#include "net/sql.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "base/panic.h"
+
+#define KEYWORDS_MAX              32
+#define OPTIONS_MAX               2048
+#define FIRST_TRANSACTION_TIMEOUT 170000 /* older servers refuse a login that names this setting */
+
+struct keywords {
+    const char *names[KEYWORDS_MAX + 1], *values[KEYWORDS_MAX + 1];
+    unsigned count;
+};
+
+static void add_keyword(struct keywords *keywords, const char *name, const char *value) {
+    require(keywords->count < KEYWORDS_MAX);
+    keywords->names[keywords->count] = name;
+    keywords->values[keywords->count] = value;
+    if (value != NULL)
+        keywords->count++;
+    keywords->names[keywords->count] = NULL;
+}
+
+PGconn *sql_connect(const struct sql_login *login) {
+    struct keywords keywords = {0};
+    char options[OPTIONS_MAX];
+    int length = snprintf(options, sizeof options, "%s %s",
+                          login->role == SQL_SUPERUSER ? SESSION_OPTIONS_OF_SUPERUSER : SESSION_OPTIONS,
+                          login->options != NULL ? login->options : "");
+    require(length < OPTIONS_MAX);
+    /* libpq expands only the first "dbname", and the last value of a keyword wins. */
+    add_keyword(&keywords, "connect_timeout", login->polled ? NULL : "10");
+    add_keyword(&keywords, "dbname", login->conninfo);
+    add_keyword(&keywords, "host", login->host);
+    add_keyword(&keywords, "port", login->port);
+    add_keyword(&keywords, "user", login->user);
+    add_keyword(&keywords, "dbname", login->database);
+    for (unsigned i = 0; login->keywords != NULL && login->keywords[i][0] != NULL; i++)
+        add_keyword(&keywords, login->keywords[i][0], login->keywords[i][1]);
+    add_keyword(&keywords, "options", login->role == SQL_POOLER ? NULL : options);
+    if (login->polled)
+        return PQconnectStartParams(keywords.names, keywords.values, login->conninfo != NULL);
+    PGconn *connection = PQconnectdbParams(keywords.names, keywords.values, login->conninfo != NULL);
+    if (login->role == SQL_SUPERUSER && PQserverVersion(connection) >= FIRST_TRANSACTION_TIMEOUT)
+        PQclear(PQexec(connection, "SET transaction_timeout = 0"));
+    return connection;
+}
+
+const char *sql_program_variable(const char *program) {
+    static const char *const of_superuser[] = {"pg_amcheck", "pg_dump", "pg_dumpall", "pg_restore", "pgbackrest"};
+    static const char *const of_any_role[] = {"pg_basebackup", "pg_rewind", "psql"};
+    const char *slash = strrchr(program, '/');
+    const char *name = slash != NULL ? slash + 1 : program;
+    for (unsigned i = 0; i < sizeof of_superuser / sizeof *of_superuser; i++)
+        if (strcmp(name, of_superuser[i]) == 0)
+            return "PGOPTIONS=" SESSION_OPTIONS_OF_SUPERUSER;
+    for (unsigned i = 0; i < sizeof of_any_role / sizeof *of_any_role; i++)
+        if (strcmp(name, of_any_role[i]) == 0)
+            return "PGOPTIONS=" SESSION_OPTIONS;
+    return NULL;
+}

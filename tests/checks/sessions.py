@@ -1,0 +1,42 @@
+"""Holds the product to one way into PostgreSQL, net/sql.c, which fixes search_path and the other settings of a session.
+
+usage: sessions.py SOURCE_ROOT. Prints TAP.
+"""
+import pathlib
+import re
+import sys
+
+from clocks import FOLDERS
+from tap import report
+
+LOGINS = re.compile(r"\bPQ(?:connectdb|connectStart|setdb|reset)\w*\s*\(")
+STARTS = re.compile(r"\b(?:exec[lv]p?e?|execveat|fexecve|posix_spawnp?|uv_spawn|popen|system)\(")
+MAY_LOG_IN = {"net/sql.c", "cli/restored.c"}
+START_NO_CLIENT = {  # Every other file that starts a program must ask sql_program_variable.
+    "cli/config_text.c": "the user's editor",
+    "cli/demo/cluster.c": "ttorchd",
+    "cli/host.c": "systemctl and journalctl",
+    "cli/psql.c": "the user's own psql",
+    "cli/running.c": "pg_lsclusters",
+    "guard/client.c": "the guard",
+    "guard/instance.c": "the server",
+    "pgctl/check.c": "postgres, to read settings",
+    "pgctl/parameters.c": "postgres, to read settings",
+    "pgctl/version.c": "postgres --version",
+    "publish/hook.c": "the user's hooks",
+}
+
+
+def main(root: pathlib.Path) -> int:
+    texts = {str(path.relative_to(root)): path.read_text(encoding="utf-8")
+             for folder in FOLDERS for path in (root / folder).rglob("*.[ch]")}
+    logins = {name for name, text in texts.items() if LOGINS.search(text)}
+    starts = {name for name, text in texts.items() if STARTS.search(text) and "sql_program_variable(" not in text}
+    single = [name for name, text in texts.items() if '"--single"' in text and "SQL_SINGLE_USER_ARGUMENTS" not in text]
+    return report([("only sql_connect opens a connection", sorted(logins - MAY_LOG_IN)),
+                   ("programs get the settings of a session", sorted(starts - set(START_NO_CLIENT))),
+                   ("single-user mode gets them too", sorted(single))])
+
+
+if __name__ == "__main__":
+    sys.exit(main(pathlib.Path(sys.argv[1])))
