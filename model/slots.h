@@ -1,0 +1,10 @@
+/* Questions about the cluster's list of subscribers' slots. A set of slots has one bit for each place in that list. */
+#pragma once
+#include "model/topology.h"
+
+/* The slots that exist, and that no operator has dropped. */
+uint32_t slots_in_use(const History *history);
+/* The slots that are ready on `primary` and not on `next`: their subscribers can miss rows if `next` takes over. */
+uint32_t slots_at_risk(const History *history, const Observation *primary, const Observation *next);
+/* The name of the first slot of a set; NULL if the set is empty. */
+const char *slots_first_name(const History *history, uint32_t set);
