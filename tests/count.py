@@ -2,16 +2,18 @@
 `, N skipped` if there were any.
 
 Reads meson's test logs (one JSON object a test program; its output is TAP, so each case in it counts) and pytest's
-junit files. What left nothing behind, or ran nothing, counts as a failure. A program that passed at its second try
-(NAME-again.json beside NAME.json) counts by that, and is named.
+junit files. What left nothing behind, or ran nothing, counts as a failure. A test that was repeated after a time-out counts
+by its second try, and is named (meson: NAME-again.json beside NAME.json). More than REPEATS_MAX of them fail the run.
 
-    count.py --failed LOG.json    names meson's tests that failed, for that second try
+    count.py --timed-out LOG.json    names meson's tests that may have that second try
 """
 import json
 import os
 import re
 import sys
 import xml.etree.ElementTree
+
+REPEATS_MAX = 3
 
 
 def read_meson(name):
@@ -20,18 +22,18 @@ def read_meson(name):
         return {program["name"]: program for program in map(json.loads, file)}
 
 
-def failed_programs(name):
-    """As meson wants them named: without the project and the suite."""
+def timed_out_programs(name):
+    """Those in which no case had failed by then. As meson wants them named: without the project and the suite."""
     return [program["name"].split(" / ")[-1] for program in read_meson(name).values()
-            if program["result"] not in ("OK", "SKIP")]
+            if program["result"] == "TIMEOUT" and not re.search(r"^not ok\b", program.get("stdout") or "", re.MULTILINE)]
 
 
-def count_meson(name):
+def count_meson(name, repeated):
     passed = failed = skipped = 0
     programs, again = read_meson(name), name.replace(".json", "-again.json")
     if os.path.exists(again):
         programs.update(read_meson(again))
-        print(f"tried twice: {', '.join(failed_programs(name))}")
+        repeated += [f"{program}: timed out" for program in read_meson(again)]
     for program in programs.values():
         text = program.get("stdout") or ""
         cases = re.findall(r"^(ok|not ok)\b(?!.*# SKIP)", text, re.MULTILINE)
@@ -50,17 +52,19 @@ def count_meson(name):
     return passed, failed, skipped
 
 
-def count_junit(file):
+def count_junit(file, repeated):
     cases = list(xml.etree.ElementTree.parse(file).iter("testcase"))
+    repeated += [f"{case.get('classname')}.{case.get('name')}: {mark.get('value')}"
+                 for case in cases for mark in case.iterfind("properties/property[@name='repeated']")]
     failed = sum(1 for case in cases if case.find("failure") is not None or case.find("error") is not None)
     skipped = sum(1 for case in cases if case.find("skipped") is not None)
     return len(cases) - failed - skipped, failed, skipped
 
 
-def count(name):
-    """What one file tells; that it tells nothing is a failure."""
+def count(name, repeated):
+    """What one file tells; that it tells nothing is a failure. Adds its repeated tests to `repeated`."""
     try:
-        counts = count_junit(name) if name.endswith(".xml") else count_meson(name)
+        counts = count_junit(name, repeated) if name.endswith(".xml") else count_meson(name, repeated)
     except (OSError, ValueError, xml.etree.ElementTree.ParseError) as error:
         print(f"{name}: {error}")
         return 0, 1, 0
@@ -71,13 +75,19 @@ def count(name):
 
 
 def main(files):
-    passed, failed, skipped = (sum(numbers) for numbers in zip((0, 0, 0), *map(count, files)))
+    repeated = []
+    passed, failed, skipped = (sum(numbers) for numbers in zip((0, 0, 0), *(count(file, repeated) for file in files)))
+    for test in repeated:
+        print(f"repeated: {test}")
+    if len(repeated) > REPEATS_MAX:
+        print(f"{len(repeated)} tests were repeated, and at most {REPEATS_MAX} may be: this counts as a failure")
+        failed += 1
     print(f"{passed} passed, {failed} failed{f', {skipped} skipped' if skipped else ''}")
     return 1 if failed or not passed else 0
 
 
 if __name__ == "__main__":
-    if sys.argv[1:2] == ["--failed"]:
-        sys.stdout.writelines(f"{program}\n" for program in failed_programs(sys.argv[2]))
+    if sys.argv[1:2] == ["--timed-out"]:
+        sys.stdout.writelines(f"{program}\n" for program in timed_out_programs(sys.argv[2]))
         sys.exit(0)
     sys.exit(main(sys.argv[1:]))

@@ -17,6 +17,8 @@ test('commands', system_python, args: [files('commands.py'), meson.project_sourc
      suite: 'checks')
 test('versions', system_python, args: [files('versions.py'), meson.project_source_root()], protocol: 'tap',
      suite: 'checks')
+test('second_try', system_python, args: [files('second_try.py'), meson.project_source_root()], protocol: 'tap',
+     suite: 'checks', timeout: 120)
 test('circles', system_python, args: [files('circles.py'), meson.project_source_root(), meson.project_build_root()],
      depends: [ttorch_guard, ttorch, ttorchd], protocol: 'tap', suite: 'checks')
 test('lint', system_python, args: [files('lint.py'), meson.project_source_root(), meson.project_build_root()],

@@ -3,6 +3,7 @@
 Nothing here sleeps for an effect: `wait` polls what the members say about themselves.
 """
 import collections
+import contextlib
 import http.client
 import os
 import pathlib
@@ -21,7 +22,7 @@ import yaml
 import api
 import processes
 from ledger import Ledger, Reader, first_number
-from limit import PATIENCE
+from limit import PATIENCE, WaitedTooLong
 
 SOURCE = pathlib.Path(__file__).resolve().parents[2]
 BUILD = SOURCE / os.environ.get("TTORCH_BUILD", "build")
@@ -190,7 +191,7 @@ class Member:
         try:
             status = self.daemon.wait(PATIENCE * timeout)
         except subprocess.TimeoutExpired:
-            raise AssertionError(f"{self}: ttorchd did not exit in {PATIENCE * timeout} s") from None
+            raise WaitedTooLong(f"{self}: ttorchd did not exit in {PATIENCE * timeout} s") from None
         self.daemon = None
         return status
 
@@ -493,7 +494,7 @@ class Cluster:
             if failed := [member for member in self.members if member.has_failed()]:
                 raise AssertionError(f"ttorchd of {failed} has ended by itself, while waiting for: {what}")
             if time.monotonic() > deadline:
-                raise AssertionError(f"not within {PATIENCE * timeout} s: {what}")
+                raise WaitedTooLong(f"not within {PATIENCE * timeout} s: {what}")
             time.sleep(0.03)
         return result
 
@@ -543,17 +544,28 @@ class Cluster:
     def wait_ledger(self, ledger, predicate, timeout):
         try:
             self.wait(predicate, timeout, "the ledger writes")
-        except AssertionError as error:
-            raise AssertionError(f"{error}: {ledger.last_error}") from None
+        except WaitedTooLong as error:
+            raise WaitedTooLong(f"{error}: {ledger.last_error}") from None
 
     def check_ledger(self, ledger, since=None, timeout=10):
         """The ledger writes again, nothing that was acknowledged is missing, and nothing that anybody saw."""
         moment = since if since is not None else time.monotonic()
         self.wait_ledger(ledger, lambda: ledger.wrote_after(moment), timeout)
-        connection = self.primary().connect()
-        try:
+        missing = self.missing_rows(ledger)
+        assert not missing, "; ".join(missing)
+
+    def _connect(self):
+        with contextlib.suppress(psycopg2.OperationalError):  # it may hand over at this moment
+            return (primary := self.primary()) and primary.connect()
+
+    def missing_rows(self, ledger):
+        """Sentences about the rows that the ledger's clients wrote or saw, and that the primary lacks."""
+        with contextlib.closing(self.wait(self._connect, 30, "a primary that lets somebody in")) as connection:
             lost, vanished = ledger.lost(connection), ledger.vanished(connection)
-        finally:
-            connection.close()
-        assert not lost, f"{len(lost)} acknowledged rows lost: {lost[:10]}"
-        assert not vanished, f"{len(vanished)} rows were seen and are gone: {vanished[:10]}"
+        return [*([f"{len(lost)} acknowledged rows are lost: {lost[:10]}"] if lost else []),
+                *([f"{len(vanished)} rows were seen and are gone: {vanished[:10]}"] if vanished else [])]
+
+    def violations(self):
+        """What must never be, and was. Each ledger empties the table, so only the newest one can be checked."""
+        found = [f"{member}: ttorchd has ended by itself" for member in self.members if member.has_failed()]
+        return found + [text for ledger in self._ledgers[-1:] if ledger.acknowledged for text in self.missing_rows(ledger)]

@@ -36,6 +36,10 @@ class Clusters:
         if cluster is not None:
             cluster.close()
 
+    def in_use(self):
+        """Those of the test that runs."""
+        return [*self.own, *(self.shared[name] for name in self.taken & set(self.shared))]
+
     def close_own(self):
         while self.own:
             self.own.pop().close()
@@ -69,7 +73,7 @@ def pytest_runtest_makereport(item, call):
         signal.alarm(0)
         clusters.hurt |= clusters.taken
         logs = BUILD / "test-logs" / item.name.replace("/", "-")
-        for cluster in [*clusters.own, *(clusters.shared[name] for name in clusters.taken & set(clusters.shared))]:
+        for cluster in clusters.in_use():
             report.sections.append(("the cluster", cluster.describe()))
             cluster.keep_logs(logs)
             (logs / "failure").write_text(report.longreprtext, encoding="utf-8")  # a second try that passes hides it

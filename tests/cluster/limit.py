@@ -11,6 +11,10 @@ PATIENCE = 3
 LIMIT = 90
 
 
+class WaitedTooLong(AssertionError):
+    """What a test waited for did not happen in time. CI repeats only a test that fails by this (repeats.py)."""
+
+
 def pytest_configure(config):
     config.addinivalue_line("markers", f"limit(seconds): how long the test may take, instead of {LIMIT} s")
     signal.signal(signal.SIGTERM, signal.default_int_handler)  # so that `timeout` leaves no cluster behind
@@ -23,7 +27,7 @@ def limit(request):
     seconds = PATIENCE * (marker.args[0] if marker else LIMIT)
 
     def ring(_signal, _frame):
-        raise TimeoutError(f"the test took more than {seconds} s")
+        raise WaitedTooLong(f"the test took more than {seconds} s")
 
     before = signal.signal(signal.SIGALRM, ring)
     signal.alarm(seconds)

@@ -7,7 +7,8 @@ from cluster import BUILD
 
 
 class Shared:
-    """`make` returns what can `start`, `describe` itself, `keep_logs` and `close`; `begin` is called once with it."""
+    """`make` returns what can `start`, `describe` itself, list its `violations`, `keep_logs` and `close`. `begin` is called
+    once with it."""
 
     def __init__(self, make, begin):
         self.make, self.begin = make, begin
@@ -27,6 +28,9 @@ class Shared:
             self.begin(self.hosts)
             self.has_begun = True
         return self.hosts
+
+    def in_use(self):
+        return [self.hosts] if self.hosts is not None else []
 
     def drop(self):
         hosts, self.hosts, self.has_begun = self.hosts, None, False

@@ -4,7 +4,6 @@ All of it happens in namespaces that `./dev` makes (mount, network, PID, IPC): w
 then takes every process, link and mount with it.
 """
 import collections
-import contextlib
 import ctypes
 import functools
 import os
@@ -17,8 +16,6 @@ import subprocess
 import sys
 import threading
 import time
-
-import psycopg2
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "cluster"))
 
@@ -326,25 +323,12 @@ class Hosts(Cluster):
                     if known != status["primary"]:
                         self.contradictions.append(f"epoch {status['epoch']}: {known} and {status['primary']}")
 
-    def _connect(self):
-        with contextlib.suppress(psycopg2.OperationalError):  # it may hand over at this moment
-            return (primary := self.primary()) and primary.connect()
-
     def violations(self):
         """What must never be, and was. Afterwards the clients start anew."""
         found = [f"published: {text}" for text in self.contradictions]
         found += [f"{member}: ttorchd ended with {status}" for member in self.members for status in member.crashes()]
         if self.clients:
-            found += self.clients.overlaps()
-            connection = self.wait(self._connect, 30, "a primary that lets somebody in")
-            try:
-                lost, vanished = self.clients.lost(connection), self.clients.vanished(connection)
-            finally:
-                connection.close()
-            if lost:
-                found.append(f"{len(lost)} acknowledged rows are lost: {lost[:10]}")
-            if vanished:
-                found.append(f"{len(vanished)} rows were seen and are gone: {vanished[:10]}")
+            found += self.clients.overlaps() + self.missing_rows(self.clients)
         return found
 
     def begin_clients(self):

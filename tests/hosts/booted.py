@@ -23,7 +23,7 @@ from cluster import BUILD  # noqa: E402
 from disks import run  # noqa: E402
 from hosts import NETNS, Network  # noqa: E402
 from ledger import Ledger  # noqa: E402
-from limit import PATIENCE  # noqa: E402
+from limit import PATIENCE, WaitedTooLong  # noqa: E402
 
 ROOTS = pathlib.Path(os.environ["TTORCH_ROOTS"]) if "TTORCH_ROOTS" in os.environ else None
 NETWORK = "10.0.0"  # as in the README; it exists inside of the private network namespace only
@@ -52,7 +52,7 @@ def waited(predicate, timeout, what):
     deadline = time.monotonic() + PATIENCE * timeout
     while not (result := predicate()):
         if time.monotonic() > deadline:
-            raise AssertionError(f"{what}: not within {PATIENCE * timeout} s")
+            raise WaitedTooLong(f"{what}: not within {PATIENCE * timeout} s")
         time.sleep(0.05)
     return result
 
@@ -305,6 +305,10 @@ class Hosts:
             return self.ledger.lost(connection)
         finally:
             connection.close()
+
+    def violations(self):
+        lost = self.lost(self.left) if self.ledger and self.ledger.acknowledged else []
+        return [f"{len(lost)} acknowledged rows are lost: {lost[:10]}"] if lost else []
 
     def history(self, host):
         return [(entry["index"], entry["reason"]) for entry in json.loads(host.type("ttorch history --json"))["history"]]
