@@ -1,6 +1,7 @@
 /* Bugs planted on purpose. Each leaves out one safeguard of the protocol, to prove that the simulator would find that.
  * Only the simulator's build of the core has them; in the product `planted()` is the constant false. */
 #pragma once
+#include <stdbool.h>
 
 #ifdef PLANTED_BUGS
 enum planted_bug {
@@ -69,8 +70,8 @@ enum planted_bug {
     PLANTED_COUNT
 };
 
-extern unsigned long planted_bugs; /* bits of 1 << enum planted_bug */
-#define planted(bug) ((planted_bugs >> PLANTED_##bug & 1) != 0)
+extern bool planted_bugs[PLANTED_COUNT];
+#define planted(bug) planted_bugs[PLANTED_##bug]
 #else
 #define planted(bug) false
 #endif

@@ -318,7 +318,10 @@ static const unsigned long together[PLANTED_COUNT] = {
         1ul << PLANTED_RESTORED | 1ul << PLANTED_COPY, /* the copy that does not count has less WAL, too */
 };
 
-static void plant(int bug) { planted_bugs = bug < 0 ? 0 : 1ul << bug | together[bug]; }
+static void plant(int bug) {
+    for (int i = 0; i < PLANTED_COUNT; i++)
+        planted_bugs[i] = bug >= 0 && (i == bug || (i < 64 && (together[bug] >> i & 1) != 0));
+}
 
 /* Looks for one of this bug's seeds that fails with it and holds without, for `options->seconds` of processor time. */
 static bool find_planted(const struct options *options, int bug, struct totals *totals, char *ret_violation) {

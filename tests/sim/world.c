@@ -8,7 +8,7 @@
 
 #define LOSS_PER_MILLE 200
 
-unsigned long planted_bugs;
+bool planted_bugs[PLANTED_COUNT];
 
 /* ---- chance ---- */
 

@@ -1,0 +1,1 @@
+#include "pgctl/internal.h"
