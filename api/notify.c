@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/redact.h"
 #include "publish/hook.h"
 #include "publish/json.h"
 
@@ -21,7 +22,8 @@ struct notify {
     uv_loop_t *loop;
     void (*notice)(void *user, const char *text);
     void *user;
-    char *webhook_arguments[16];
+    char webhook_name[sizeof((struct config *)0)->alerts.webhook];         /* its scheme and host */
+    char webhook_setting[sizeof((struct config *)0)->alerts.webhook + 16]; /* its URL, as a line for curl */
     unsigned open;
     void (*closed)(void *user);
     void *closed_user;
@@ -117,31 +119,25 @@ status notify_test(struct notify *notify, const struct view *view, struct error 
 
 /* ---- opening and closing ---- */
 
-static void point_at_webhook(struct notify *notify) {
-    static char *const words[] = {"curl",
-                                  "--disable",
-                                  "--fail",
-                                  "--silent",
-                                  "--show-error",
-                                  "--max-time",
-                                  "10",
-                                  "--header",
-                                  "Content-Type: application/json",
-                                  "--data-binary",
-                                  "@-",
-                                  "--output",
-                                  "/dev/null",
-                                  "--url"};
-    unsigned count = sizeof words / sizeof *words;
-    memcpy(notify->webhook_arguments, words, sizeof words);
-    notify->webhook_arguments[count] = (char *)notify->config->alerts.webhook;
+/* The URL is the password of most webhooks. So it is in no message, and curl does not get it as an argument. */
+static void take_webhook(struct notify *notify) {
+    const char *url = notify->config->alerts.webhook;
+    snprintf(notify->webhook_setting, sizeof notify->webhook_setting, "url = \"%s\"\n", url); /* a URL has no quotes */
+    snprintf(notify->webhook_name, sizeof notify->webhook_name, "%s", url);
+    redact_text(notify->webhook_name);
 }
 
 status notify_reload(struct notify *notify, struct error *error) {
+    static char *const curl[] = {
+        "curl",           "--disable",  "--fail",   "--silent",  "--show-error",
+        "--globoff",      "--max-time", "10",       "--header",  "Content-Type: application/json",
+        "--data-binary",  "@-",         "--output", "/dev/null", "--config",
+        HOOK_SECRET_FILE, NULL};
     const struct hook_program programs[ALERT_WAYS] = {
         [ALERT_BY_COMMAND] = {.name = "alerts.command", .timeout_ms = TIMEOUT_MS},
         [ALERT_BY_WEBHOOK] = {
-            .name = "alerts.webhook", .arguments = notify->webhook_arguments, .timeout_ms = TIMEOUT_MS}};
+            .name = "alerts.webhook", .arguments = curl, .secret = notify->webhook_setting, .timeout_ms = TIMEOUT_MS}};
+    take_webhook(notify);
     for (unsigned number = 0; number < ALERT_WAYS; number++) {
         struct way *way = &notify->ways[number];
         struct hook_program program = programs[number];
@@ -160,11 +156,10 @@ status notify_open(struct notify **ret_notify, uv_loop_t *loop, const struct con
         return error_set(error, "out of memory");
     notify->config = config;
     notify->ways[ALERT_BY_COMMAND].path = config->alerts.command;
-    notify->ways[ALERT_BY_WEBHOOK].path = config->alerts.webhook;
+    notify->ways[ALERT_BY_WEBHOOK].path = notify->webhook_name;
     notify->loop = loop;
     notify->notice = notice;
     notify->user = user;
-    point_at_webhook(notify);
     status result = notify_reload(notify, error);
     if (result == OK)
         *ret_notify = notify;

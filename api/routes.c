@@ -375,8 +375,8 @@ static const struct route table[] = {
     /* {"repository": ..., "stanza": ..., "settings": ...}: where backups are made; {} ends them */
     {"POST", "/v1/backup", RIGHT_ADMIN, .read = read_set_backup},
     {"POST", "/v1/backup/run", RIGHT_OPERATE, .read = read_ask_backup}, /* {"kind": "full"}: one as soon as possible */
-    {"POST", "/v1/backup/done", RIGHT_OPERATE, .read = read_backup_done}, /* what came of it, by who made it */
-    {"GET", "/v1/slots", RIGHT_READ, .json = slots_json}, /* of subscribers, and where these can go on */
+    {"POST", "/v1/backup/done", RIGHT_ADMIN, .read = read_backup_done}, /* what came of it, by who made it */
+    {"GET", "/v1/slots", RIGHT_READ, .json = slots_json},               /* of subscribers, and where these can go on */
     {"POST", "/v1/slots/add", RIGHT_ADMIN, .read = read_add_slot},
     {"POST", "/v1/slots/drop", RIGHT_ADMIN, .read = read_drop_slot},
     {"POST", "/v1/backup/restore", RIGHT_ADMIN, .read = read_restore},     /* puts what was restored in place */

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "api/redundancy.h"
+#include "base/redact.h"
 #include "model/jobs.h"
 #include "model/successor.h"
 #include "model/takeover.h"
@@ -138,12 +139,20 @@ static json_t *failover(const struct view *view) {
                      losses);
 }
 
+/* For text that a user or another program has written. */
+static json_t *redacted(const char *text) {
+    char copy[PATH_MAX_LENGTH + ERROR_TEXT_MAX];
+    snprintf(copy, sizeof copy, "%s", text);
+    redact_text(copy);
+    return json_text(copy);
+}
+
 static json_t *backup_run(const struct view *view, const BackupRun *run) {
     if (run->ended_ms == 0)
         return json_null();
     return json_pack("{s:o, s:I, s:I, s:I, s:o}", "member", name_of(view, run->member), "began_ms",
                      (json_int_t)run->began_ms, "ended_ms", (json_int_t)run->ended_ms, "bytes", (json_int_t)run->bytes,
-                     "failure", json_text(run->failure));
+                     "failure", redacted(run->failure));
 }
 
 /* Not the settings: they hold the secrets of the repository. */
@@ -151,7 +160,7 @@ static json_t *backup(const struct view *view) {
     const Backup *backup = &view->history->backup;
     if (backup->settings.size == 0)
         return json_null();
-    return json_pack("{s:o, s:o, s:I, s:I, s:o, s:o, s:o, s:o, s:o, s:b}", "repository", json_text(backup->repository),
+    return json_pack("{s:o, s:o, s:I, s:I, s:o, s:o, s:o, s:o, s:o, s:b}", "repository", redacted(backup->repository),
                      "stanza", json_text(backup->stanza), "keep_days", (json_int_t)backup->keep_days, "every_s",
                      (json_int_t)backup->every_s, "last", backup_run(view, &backup->last), "failed",
                      backup_run(view, &backup->failed), "drill", backup_run(view, &backup->drill), "full",
@@ -358,13 +367,14 @@ char *slots_json(const struct view *view) {
 
 static json_t *history_entry(const struct view *view, const HistoryEntry *entry) {
     const Member *member = topology_member(view->topology, entry->member);
-    char lsn[LSN_TEXT_MAX];
+    char lsn[LSN_TEXT_MAX], reason[REASON_MAX_LENGTH + 1];
+    document_public_reason(view->document, entry->index, entry->reason, reason);
     return json_pack("{s:I, s:I, s:I, s:s, s:o, s:I, s:s, s:I, s:b, s:o}", "index", (json_int_t)entry->index, "time_ms",
                      (json_int_t)entry->wall_ms, "epoch", (json_int_t)entry->epoch, "kind",
                      history_kind_name(entry->kind), "member", member != NULL ? json_text(member->name) : json_null(),
                      "timeline", (json_int_t)entry->position.timeline, "lsn", lsn_json_text(entry->position.lsn, lsn),
                      "lost_bytes", (json_int_t)entry->lost_bytes, "loss_unknown", entry->loss_unknown, "reason",
-                     json_text(entry->reason));
+                     json_text(reason));
 }
 
 char *history_json(const struct view *view) {
@@ -380,9 +390,9 @@ static json_t *publishing(const struct output *outputs, unsigned count) {
     for (unsigned i = 0; i < count; i++) {
         const struct output *output = &outputs[i];
         json_array_append_new(
-            list, json_pack("{s:s, s:o, s:o, s:o}", "output", output->name, "where", json_text(output->where), "index",
+            list, json_pack("{s:s, s:o, s:o, s:o}", "output", output->name, "where", redacted(output->where), "index",
                             output->shown ? json_integer((json_int_t)output->index) : json_null(), "error",
-                            output->trouble[0] != '\0' ? json_text(output->trouble) : json_null()));
+                            output->trouble[0] != '\0' ? redacted(output->trouble) : json_null()));
     }
     return list;
 }

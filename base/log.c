@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "base/names.h"
+#include "base/redact.h"
 
 static const char *level_name(enum log_level level) {
     return level <= LOG_LEVEL_ERROR ? "ERROR" : level == LOG_LEVEL_WARNING ? "WARNING" : "LOG";
@@ -31,6 +32,7 @@ void log_line(enum log_level level, const char *format, ...) {
     vsnprintf(line, sizeof line, format, arguments);
     va_end(arguments);
     text_clean(line);
+    redact_text(line);
     if (is_journal(STDERR_FILENO)) {
         fprintf(stderr, "<%d>%s\n", (int)level, line);
         return;

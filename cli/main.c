@@ -2,13 +2,31 @@
 #include <locale.h>
 #include <signal.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "base/environment.h"
+#include "base/panic.h"
 #include "cli/backup_remote.h"
 #include "cli/cli.h"
 
+/* Every user of the host can read a program's arguments. The words behind "join" have a token, and those behind "set"
+ * can have a password. So this program continues with copies, and overwrites what the list of processes shows. */
+static void hide_arguments(char **argv) {
+    bool hides = false;
+    for (char **word = argv + 1; *word != NULL; word++) {
+        char *shown = *word;
+        if (hides) {
+            *word = strdup(shown);
+            require(*word != NULL);
+            memset(shown, '*', strlen(shown));
+        }
+        hides = hides || strcmp(shown, "join") == 0 || strcmp(shown, "set") == 0;
+    }
+}
+
 int main(int argc, char **argv) {
-    (void)argc;
+    if (argc > 0)
+        hide_arguments(argv);
     signal(SIGPIPE, SIG_IGN);
     environment_clean();
     setlocale(LC_CTYPE, ""); /* which characters the terminal shows; numbers and messages are the same everywhere */

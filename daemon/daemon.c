@@ -360,7 +360,9 @@ static bool is_of_another_member(const struct daemon *daemon, const char *key) {
 static void log_change(void *user, const char *key, const char *before, const char *after, bool at_run_time) {
     if (is_of_another_member(user, key))
         return;
-    if (at_run_time)
+    if (strcmp(key, "alerts.webhook") == 0 || strstr(key, "parameters") != NULL || strcmp(key, "postgresql.hba") == 0)
+        log_notice("%s has changed", key); /* its value can hold a secret */
+    else if (at_run_time)
         log_notice("%s: %s -> %s", key, before, after);
     else
         log_warning("%s: %s -> %s waits for a restart of ttorchd", key, before, after);

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/names.h"
+#include "base/redact.h"
 
 /* ---- lines ---- */
 
@@ -229,6 +230,41 @@ void document_apply(struct document *document, uint64_t index, const Command *co
     default:
         drop_draft(document);
         break;
+    }
+}
+
+/* Returns the first line of the change that was recorded at `index`; "" if it is forgotten. */
+static const char *find_change(const struct document *document, uint64_t index) {
+    char head[32];
+    size_t length = (size_t)snprintf(head, sizeof head, "=%llu ", (unsigned long long)index);
+    for (const char *at = document != NULL ? document->changes : ""; *at != '\0'; at = next_line(at))
+        if (strncmp(at, head, length) == 0)
+            return next_line(at);
+    return "";
+}
+
+static bool is_in_topology(const char *name) {
+    return strcmp(name, "durability") == 0 || strcmp(name, "lease") == 0 || strcmp(name, "max_loss") == 0;
+}
+
+/* The entries that release 0.3 has stored have no other mark than these words. */
+void document_public_reason(const struct document *document, uint64_t index, const char *reason,
+                            char ret_text[static REASON_MAX_LENGTH + 1]) {
+    static const char changed[] = " changed settings";
+    struct document_line line, last = {.name = ""};
+    snprintf(ret_text, REASON_MAX_LENGTH + 1, "%s", reason);
+    char *values = strstr(ret_text, changed);
+    const char *at = values != NULL ? find_change(document, index) : "";
+    if (values == NULL || (*at == '-' && document_next(at + 1, &line) != NULL && is_in_topology(line.name))) {
+        redact_text(ret_text);
+        return;
+    }
+    values[strlen(changed)] = '\0';
+    for (; *at != '\0' && *at != '=' && document_next(at + 1, &line) != NULL; at = next_line(at)) {
+        size_t used = strlen(ret_text);
+        if (strcmp(line.name, last.name) != 0)
+            snprintf(ret_text + used, REASON_MAX_LENGTH + 1 - used, "%s %s", *last.name == '\0' ? ":" : ",", line.name);
+        last = line;
     }
 }
 

@@ -48,6 +48,11 @@ status document_has_room(const struct document *document, const ChangeDocument *
 /* Carries out a command that topology_apply has applied. */
 void document_apply(struct document *document, uint64_t index, const Command *command);
 
+/* What readers and the log get of the reason of the command at `index`. The reason of a change of settings has their
+ * values, so only the names remain. `document` can be NULL: then the names are left out, too. */
+void document_public_reason(const struct document *document, uint64_t index, const char *reason,
+                            char ret_text[static REASON_MAX_LENGTH + 1]);
+
 /* As a field of a snapshot, behind its other bytes: how many were added, 0 if there is no room. */
 size_t document_encode(const struct document *document, uint8_t *buffer, size_t size);
 /* From a whole snapshot; one of an older release has none, and gives an empty document. */

@@ -4,6 +4,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/redact.h"
+
 static int weight_of(const Problem *problem) { return problem->no_takeover ? 2 : problem->critical; }
 
 /* The place for a problem of this weight: the next free one, or that of the least important problem. NULL if all are
@@ -28,6 +30,7 @@ void problem_add(struct problems *problems, const char *kind, enum problem_weigh
     va_start(arguments, format);
     vsnprintf(problem.text, sizeof problem.text, format, arguments);
     va_end(arguments);
+    redact_text(problem.text);
     snprintf(problem.kind, sizeof problem.kind, "%s", kind);
     snprintf(problem.remedy, sizeof problem.remedy, "%s", remedy);
     *place = problem;

@@ -1,7 +1,15 @@
 #include "orchestrator/backup.h"
 
+#define CLOCKS_DIFFER_MS 600000 /* hosts whose clocks are so close do not repeat each other's backups */
+
+/* A clock was wrong then, or is wrong now. */
+static bool is_in_future(const struct core *core, uint64_t time_ms) {
+    return time_ms > core->wall_ms + CLOCKS_DIFFER_MS;
+}
+
+/* A time in the future proves nothing, and must not postpone the next backup. */
 static bool has_passed(const struct core *core, uint64_t since_ms, uint64_t seconds) {
-    return core->wall_ms >= since_ms + seconds * 1000;
+    return is_in_future(core, since_ms) || core->wall_ms >= since_ms + seconds * 1000;
 }
 
 static bool may_work(const struct core *core) {
@@ -66,7 +74,8 @@ static bool job_is_under_way(const struct core *core) {
 static uint32_t who_backs_up(const struct core *core) {
     const BackupRun *failed = &core->history.backup.failed;
     uint32_t primary = core->topology.primary.member, standby = find_standby(core);
-    bool has_failed_there = failed->ended_ms > core->history.backup.last.ended_ms && failed->member != primary;
+    uint64_t last_ms = core->history.backup.last.ended_ms;
+    bool has_failed_there = failed->ended_ms > (is_in_future(core, last_ms) ? 0 : last_ms) && failed->member != primary;
     return standby != 0 && !has_failed_there ? standby : primary;
 }
 
@@ -114,6 +123,10 @@ void backup_problems(const struct core *core, struct problems *problems) {
         problem_add(problems, "backup", PROBLEM_WARNING, "ttorch backup now",
                     "%s could not make the last backup, so the primary made it: %.120s",
                     core_member_name(core, backup->failed.member), backup->failed.failure);
+    else if (is_in_future(core, backup->last.ended_ms))
+        problem_add(problems, "backup", PROBLEM_WARNING, "ttorch backup now",
+                    "the last backup has a time in the future, so its age is unknown: check the clock of %s",
+                    core_member_name(core, backup->last.member));
     else if (backup->last.ended_ms != 0 && has_passed(core, backup->last.ended_ms, 2ull * backup->every_s))
         problem_add(problems, "backup", PROBLEM_WARNING, "ttorch backup now", "the last backup is %llu h old",
                     (unsigned long long)(core->wall_ms - backup->last.ended_ms) / 3600000);

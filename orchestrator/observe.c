@@ -89,8 +89,7 @@ static void altered_problems(const struct core *core, struct problems *problems)
         if (without == NULL || name >= end - at)
             continue;
         problem_add(problems, "alter_system", PROBLEM_WARNING, "ttorch config adopt, or ttorch config revert",
-                    "ALTER SYSTEM has set %.*s = %.*s here, and not on %s", name, at, (int)(end - at) - name - 1,
-                    at + name + 1, without->name);
+                    "ALTER SYSTEM has set %.*s here, and not on %s", name, at, without->name);
         return;
     }
 }

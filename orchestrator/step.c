@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/panic.h"
+#include "model/document.h"
 #include "model/planted.h"
 #include "orchestrator/claim.h"
 #include "orchestrator/decide.h"
@@ -77,6 +78,13 @@ static bool changes_members(const Command *command) {
            command->which_body == Command_forget_tag || command->which_body == Command_address_tag;
 }
 
+static void log_command(struct actions *actions, uint64_t index, const Command *command) {
+    char text[REASON_MAX_LENGTH + 1];
+    document_public_reason(NULL, index, command->reason, text);
+    core_log(actions, false, "index %llu: %s", (unsigned long long)index,
+             command->which_body == Command_change_document_tag ? text : command->reason);
+}
+
 static void absorb_applied(struct core *core, struct actions *actions, const struct event *event) {
     const Command *command = event->applied.command;
     struct error why = {""};
@@ -110,7 +118,7 @@ static void absorb_applied(struct core *core, struct actions *actions, const str
         core->note[0] = '\0';
     request_applied(core, actions, command, applied, why.text);
     if (applied == APPLIED && core->synced && command->reason[0] != '\0') /* before that it is old news */
-        core_log(actions, false, "index %llu: %s", (unsigned long long)event->applied.index, command->reason);
+        log_command(actions, event->applied.index, command);
 }
 
 static void absorb_restored(struct core *core, const Snapshot *snapshot) {

@@ -9,6 +9,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/redact.h"
 #include "model/view.h"
 #include "pgctl/internal.h"
 #include "pgctl/refusals.h"
@@ -53,6 +54,7 @@ void clients_read_log(struct clients_counts *counts, char *text, const char *rep
         } else if (fatal == NULL && mistake != NULL) {
             counts->errors++;
             snprintf(counts->error, sizeof counts->error, "%s", mistake + strlen("ERROR:  "));
+            redact_server_message(counts->error);
         }
     }
 }
@@ -80,6 +82,10 @@ static void read_log(struct pgctl *pgctl, struct clients_counts *counts) {
 }
 
 /* ---- the question ---- */
+
+/* A query up to its first string constant, which can be a password or a subscription's connection string. */
+#define START_OF(query, length) \
+    "left(regexp_replace(regexp_replace(" query ", '(''|[$](?![0-9])).*', '***'), '\\s+', ' ', 'g'), " length ")"
 
 /* The startup process says that it waits, but not for whom. Whoever holds the lock comes first, then the oldest
  * snapshot. */
@@ -111,11 +117,13 @@ static void read_log(struct pgctl *pgctl, struct clients_counts *counts) {
 
 /* Readers of a replica and writers alike: who began it has to begin again. */
 #define LONG_ONE                                                                                                   \
-    "(SELECT format('%s, by %s%s', left(regexp_replace(o.query, '\\s+', ' ', 'g'), 60), o.usename, "               \
-    "' in ' || o.datname) FROM pg_stat_activity o WHERE o.pid <> pg_backend_pid() AND "                            \
-    "coalesce(o.xact_start, o.query_start) < now() - interval '1 min' AND (o.backend_type = 'client backend' AND " \
-    "o.state <> 'idle' OR o.backend_type = 'walsender' AND o.query LIKE 'BASE_BACKUP%') "                          \
-    "ORDER BY coalesce(o.xact_start, o.query_start) LIMIT 1)"
+    "(SELECT format('%s, by %s%s', " START_OF(                                                                     \
+        "o.query", "60") ", o.usename, "                                                                           \
+                         "' in ' || o.datname) FROM pg_stat_activity o WHERE o.pid <> pg_backend_pid() AND "       \
+                         "coalesce(o.xact_start, o.query_start) < now() - interval '1 min' AND (o.backend_type = " \
+                         "'client backend' AND "                                                                   \
+                         "o.state <> 'idle' OR o.backend_type = 'walsender' AND o.query LIKE 'BASE_BACKUP%') "     \
+                         "ORDER BY coalesce(o.xact_start, o.query_start) LIMIT 1)"
 
 /* The database with the oldest transaction ids: PostgreSQL gives no new ones when it is too old. */
 #define OLDEST_ONE(what) \
@@ -131,10 +139,10 @@ static void read_log(struct pgctl *pgctl, struct clients_counts *counts) {
     "coalesce(current_setting('reserved_connections', true), '0')::int, "                                 \
     "(SELECT count(*) FROM pg_stat_get_activity(NULL) WHERE backend_type = 'client backend'), "           \
     "(SELECT sum(xact_commit + xact_rollback) FROM pg_stat_database)::bigint"
-#define OF_QUERY                                                                                                \
-    "format('of %s in %s, %s s old: %s', r.usename, r.datname, extract(epoch FROM now() - r.xact_start)::int, " \
-    "left(regexp_replace(r.query, '\\s+', ' ', 'g'), 80))"
-#define BY_QUERY "format('%s in %s: %s', l.usename, l.datname, left(regexp_replace(l.query, '\\s+', ' ', 'g'), 80))"
+#define OF_QUERY                                                                            \
+    "format('of %s in %s, %s s old: %s', r.usename, r.datname, extract(epoch FROM now() - " \
+    "r.xact_start)::int, " START_OF("r.query", "80") ")"
+#define BY_QUERY "format('%s in %s: %s', l.usename, l.datname, " START_OF("l.query", "80") ")"
 #define AGE      "greatest(age(datfrozenxid), mxid_age(datminmxid))"
 
 #define DELAYING_COLUMNS DELAYING_ONE("r.pid") ", " DELAYING_ONE(OF_QUERY)

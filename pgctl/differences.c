@@ -7,6 +7,7 @@
 #include <strings.h>
 
 #include "base/file.h"
+#include "base/redact.h"
 #include "pgctl/cluster_settings.h"
 #include "pgctl/internal.h"
 #include "pgctl/password.h"
@@ -79,7 +80,7 @@ static const char *find_value(const char *text, const char *name) {
 static bool is_of_backups(const char *value) { return strncmp(value, "pgbackrest --config=", 20) == 0; }
 
 static void compare_settings(struct pgctl *pgctl, char *theirs, const char *ours) {
-    char list[160] = "", first[96] = "";
+    char list[160] = "", remedy[160] = "";
     unsigned found = 0;
     for (char *line; (line = strsep(&theirs, "\n")) != NULL;) {
         char *value = strchr(line, '=');
@@ -90,16 +91,19 @@ static void compare_settings(struct pgctl *pgctl, char *theirs, const char *ours
         if (here == NULL || may_differ(pgctl, line) || is_of_backups(value) || is_of_backups(here) ||
             (strncmp(here, value, strlen(value)) == 0 && strchr("\n", here[strlen(value)]) != NULL))
             continue;
-        if (found++ == 0)
-            snprintf(first, sizeof first, "%.50s='%.40s'", line, value);
+        bool is_shown = !setting_can_be_secret(line);
+        if (found++ == 0 && is_shown)
+            snprintf(remedy, sizeof remedy, "ttorch config set %.50s='%.40s'", line, value);
+        else if (found == 1)
+            snprintf(remedy, sizeof remedy, "ttorch psql -c 'SHOW %.63s'", line);
         size_t length = strlen(list);
         if (found <= NAMED_MAX)
-            snprintf(list + length, sizeof list - length, "%s%.40s = %.20s", found > 1 ? ", " : "", line, value);
+            snprintf(list + length, sizeof list - length, "%s%.40s%s%.20s", found > 1 ? ", " : "", line,
+                     is_shown ? " = " : "", is_shown ? value : "");
     }
     if (found == 0)
         return;
-    char remedy[160], more[32] = "";
-    snprintf(remedy, sizeof remedy, "ttorch config set %s", first);
+    char more[32] = "";
     if (found > NAMED_MAX)
         snprintf(more, sizeof more, " and %u more", found - NAMED_MAX);
     problem_add(&pgctl->rehearsal.differences, "settings_differ", PROBLEM_WARNING, remedy,

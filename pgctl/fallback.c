@@ -8,6 +8,7 @@
 
 #include "base/file.h"
 #include "base/names.h"
+#include "base/redact.h"
 #include "pgctl/internal.h"
 #include "pgctl/listens.h"
 #include "pgctl/main_conf.h"
@@ -142,6 +143,8 @@ struct fallback_search *fallback_search(const struct pgctl *pgctl) {
         *value++ = '\0';
         if (pgconf_is_forced(line) && (strcmp(line, LISTENS) != 0 || !listens_at_name(pgctl)))
             continue;
+        if (setting_can_be_secret(line) && !value_is_plain(value))
+            continue; /* every user of the host can read the arguments of a program */
         argv[count++] = line;
         argv[count++] = value;
     }

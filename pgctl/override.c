@@ -21,6 +21,7 @@
 #include <unistd.h>
 
 #include "base/file.h"
+#include "base/redact.h"
 #include "pgctl/altered.h"
 #include "pgctl/exclusive.h"
 #include "pgctl/files.h"
@@ -101,6 +102,7 @@ static void tell(struct pgctl *pgctl, const struct override *override, bool was_
              is_of_commits(override)
                  ? ". To commit without waiting, set synchronous_commit = local for the session or role"
                  : ": ttorch sets it");
+    redact_text(text);
     snprintf(facts->taken_back, sizeof facts->taken_back, "%.*s", REASON_MAX_LENGTH, text);
     facts->taken_back_at = time_now();
     if (was_loaded)

@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "base/file.h"
+#include "base/redact.h"
 #include "model/document.h"
 #include "pgctl/cluster_settings.h"
 #include "pgctl/files.h"
@@ -182,7 +183,9 @@ static void collect_parameter(struct collector *collector, char sign, const stru
                  PARAMETERS_MAX - OWN_WORDS / 2 - 1);
         return;
     }
-    snprintf(word, sizeof word, "%s=%.*s", line->name, (int)line->length, line->value);
+    /* Every user of the host can read these arguments. PostgreSQL would accept any text for such a setting here. */
+    snprintf(word, sizeof word, "%s=%.*s", line->name, setting_can_be_secret(line->name) ? 0 : (int)line->length,
+             line->value);
     add_word(collector, "-c");
     add_word(collector, word);
 }

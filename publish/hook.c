@@ -4,7 +4,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
+#include "base/redact.h"
 #include "publish/template.h"
 
 extern char **environ;
@@ -135,6 +137,7 @@ static void on_success(struct hook *hook, const struct run *run) {
 static void on_failure(struct hook *hook, struct run *run, const char *how) {
     run->failed = true;
     error_set(&hook->trouble, "hook %s: %s%s%s", hook->program.path, how, run->tail[0] != '\0' ? ": " : "", run->tail);
+    redact_text(hook->trouble.text);
     report(hook, hook->trouble.text);
 }
 
@@ -216,24 +219,45 @@ static char **environment_of(const struct news *news) {
     return list;
 }
 
+/* Returns a pipe that holds the text, which must be shorter than PIPE_BUF; or a negative error code. */
+static int pipe_with(const char *text) {
+    uv_file ends[2];
+    int code = uv_pipe(ends, 0, UV_NONBLOCK_PIPE);
+    if (code != 0)
+        return code;
+    bool is_written = write(ends[1], text, strlen(text)) == (ssize_t)strlen(text);
+    close(ends[1]);
+    if (is_written)
+        return ends[0];
+    close(ends[0]);
+    return UV_EIO;
+}
+
 static int spawn(struct run *run, char **environment) {
     const struct hook_program *program = &run->hook->program;
     char *alone[] = {(char *)program->path, NULL}, **arguments = alone;
     if (program->arguments != NULL)
         arguments = (char **)program->arguments;
+    int secret = program->secret != NULL ? pipe_with(program->secret) : 0;
+    if (secret < 0)
+        return secret;
     uv_stdio_container_t stdio[] = {
         {.flags = UV_CREATE_PIPE | UV_READABLE_PIPE, .data.stream = (uv_stream_t *)&run->input},
         {.flags = UV_IGNORE},
-        {.flags = UV_CREATE_PIPE | UV_WRITABLE_PIPE, .data.stream = (uv_stream_t *)&run->output}};
+        {.flags = UV_CREATE_PIPE | UV_WRITABLE_PIPE, .data.stream = (uv_stream_t *)&run->output},
+        {.flags = UV_INHERIT_FD, .data.fd = secret}};
     uv_process_options_t options = {.file = arguments[0],
                                     .args = arguments,
                                     .env = environment,
                                     .cwd = "/",
                                     .exit_cb = on_ended,
                                     .stdio = stdio,
-                                    .stdio_count = 3,
+                                    .stdio_count = program->secret != NULL ? 4 : 3,
                                     .flags = UV_PROCESS_DETACHED}; /* a process group, to be killed with its children */
-    return uv_spawn(run->hook->again.loop, &run->process, &options);
+    int code = uv_spawn(run->hook->again.loop, &run->process, &options);
+    if (program->secret != NULL)
+        close(secret);
+    return code;
 }
 
 static struct run *run_new(struct hook *hook) {

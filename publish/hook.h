@@ -8,6 +8,7 @@
 
 #define HOOK_RETRY_MIN_MS 1000 /* after a failure; doubled each time */
 #define HOOK_RETRY_MAX_MS 60000
+#define HOOK_SECRET_FILE  "/dev/fd/3"
 
 struct hook;
 
@@ -16,6 +17,7 @@ struct hook_program {
     const char *name;                   /* of the setting that names it */
     const char *path;                   /* the program, or what else people know it by */
     char *const *arguments;             /* the whole command line, up to a NULL; NULL: `path` alone */
+    const char *secret;                 /* the program reads it from HOOK_SECRET_FILE; NULL: there is none */
     unsigned timeout_ms;                /* after which its process group is killed */
     const unsigned *timeout_setting_ms; /* if not NULL, used instead: it can change at a reload */
 };

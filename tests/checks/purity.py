@@ -12,6 +12,7 @@ ALLOWED = re.compile(
     r"|qsort|abs|labs"
     r"|error_set|error_prefix"  # base/error.h
     r"|name_is_valid|host_is_\w+|text_clean"  # base/names.h
+    r"|redact_text"  # base/redact.h
     r"|abort|stderr|(__)?fprintf(_chk)?|fwrite"  # only through panic
     r"|pb_\w+|\w+_msg"  # nanopb and its descriptors
     r"|__stack_chk_fail|_GLOBAL_OFFSET_TABLE_|_DYNAMIC|__(asan|ubsan|tsan|gcov|sanitizer)_\w+|__start___\w+|__stop___\w+"

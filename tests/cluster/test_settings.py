@@ -182,7 +182,7 @@ def test_what_alter_system_has_set(trio):
     before = shown(trio, "work_mem")
     primary.query("ALTER SYSTEM SET work_mem = '11MB'")
     primary.query("SELECT pg_reload_conf()")
-    trio.wait(lambda: "ALTER SYSTEM has set work_mem = 11MB" in standby.ttorch("status"), 30, "the status says so")
+    trio.wait(lambda: "ALTER SYSTEM has set work_mem here" in standby.ttorch("status"), 30, "the status says so")
     assert f"{primary}: ALTER SYSTEM has set work_mem = 11MB" in standby.ttorch("config", "show")
     standby.ttorch("config", "adopt", "--yes")
     trio.wait(lambda: shown(trio, "work_mem") == {"11MB"}, 30, "all have it")

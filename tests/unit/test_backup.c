@@ -14,7 +14,7 @@ static void test_backups_are_due(void **state) {
     static const struct {
         const char *what;
         uint32_t self;                             /* m1 is the primary, m2 and m3 stream */
-        uint64_t full_days, last_days, drill_days; /* ago; 0 = never */
+        int64_t full_days, last_days, drill_days;  /* ago; 0 = never */
         bool enabled, asked;
         BackupKind asked_kind;
         bool due;
@@ -33,6 +33,9 @@ static void test_backups_are_due(void **state) {
         {"it failed on the primary, too", 2, 0, 0, 0, true, .due = true, .kind = BACKUP_FULL, .failed = 1},
         {"the last one is a day old", 2, 3, 1, 1, true, .due = true, .kind = BACKUP_INCREMENTAL},
         {"the last full one is a week old", 2, 7, 1, 1, true, .due = true, .kind = BACKUP_FULL},
+        {"the last full one is in the future", 2, -3650, 1, 1, true, .due = true, .kind = BACKUP_FULL, .rare = true},
+        {"the last one is in the future", 2, 1, -1, 1, true, .due = true, .kind = BACKUP_INCREMENTAL},
+        {"the last test is in the future", 2, 1, 1, -1, true, .due = true, .kind = BACKUP_DRILL, .rare = true},
         {"a full one was asked for", 2, 1, 1, 1, true, true, BACKUP_FULL, true, BACKUP_FULL},
         {"no restore was ever tested", 2, 1, 1, 0, true, .due = true, .kind = BACKUP_DRILL, .rare = true},
         {"another standby tests it", 3, 1, 1, 0, true, .due = false},
@@ -50,9 +53,9 @@ static void test_backups_are_due(void **state) {
         Backup backup = {
             .every_s = rows[i].rare ? 2 * 86400 : 86400, .asked = rows[i].asked, .asked_kind = rows[i].asked_kind};
         backup.settings.size = rows[i].enabled;
-        backup.full.ended_ms = rows[i].full_days != 0 ? NOW_MS - rows[i].full_days * DAY_MS : 0;
-        backup.last.ended_ms = rows[i].last_days != 0 ? NOW_MS - rows[i].last_days * DAY_MS : 0;
-        backup.drill.ended_ms = rows[i].drill_days != 0 ? NOW_MS - rows[i].drill_days * DAY_MS : 0;
+        backup.full.ended_ms = rows[i].full_days != 0 ? NOW_MS - (uint64_t)rows[i].full_days * DAY_MS : 0;
+        backup.last.ended_ms = rows[i].last_days != 0 ? NOW_MS - (uint64_t)rows[i].last_days * DAY_MS : 0;
+        backup.drill.ended_ms = rows[i].drill_days != 0 ? NOW_MS - (uint64_t)rows[i].drill_days * DAY_MS : 0;
         backup.failed = (BackupRun){.member = rows[i].failed, .ended_ms = rows[i].failed != 0 ? NOW_MS : 0};
         member_starts(rows[i].self);
         if (rows[i].self == 1)

@@ -204,6 +204,22 @@ static void test_it_travels_in_a_snapshot(void **state) {
     free(bytes);
 }
 
+static void test_readers_get_no_values(void **state) {
+    static const char stored[] = "anna changed settings: app.pin = 1234";
+    char text[REASON_MAX_LENGTH + 1];
+    (void)state;
+    change(1, "+all app.pin 1234\n+all pg_hba a\n+all pg_hba b\n");
+    document_public_reason(document, 3, stored, text);
+    assert_string_equal(text, "anna changed settings: app.pin, pg_hba");
+    document_public_reason(document, 2, stored, text); /* the document has forgotten it */
+    assert_string_equal(text, "anna changed settings");
+    Command command = {.which_body = Command_change_settings_tag};
+    command.body.change_settings = (ChangeSettings){.former.lease_ms = 2000, .settings.lease_ms = 3000};
+    document_apply(document, 4, &command);
+    document_public_reason(document, 4, "anna changed settings: lease 2000 ms -> 3000 ms", text);
+    assert_string_equal(text, "anna changed settings: lease 2000 ms -> 3000 ms");
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_what_changes_do, begin, end),
@@ -213,6 +229,7 @@ int main(void) {
         cmocka_unit_test_setup_teardown(test_two_drafts_at_once, begin, end),
         cmocka_unit_test_setup_teardown(test_too_much, begin, end),
         cmocka_unit_test_setup_teardown(test_old_changes_give_way, begin, end),
+        cmocka_unit_test_setup_teardown(test_readers_get_no_values, begin, end),
         cmocka_unit_test(test_what_is_no_setting),
         cmocka_unit_test_setup_teardown(test_it_travels_in_a_snapshot, begin, end),
     };

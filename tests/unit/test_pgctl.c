@@ -1138,7 +1138,7 @@ static void closed(void) {
                 "slots: ", /* its server was killed */
                 "repaired the replication role ttorch", "the database postgres is closed", "it answers late",
                 "PostgreSQL must restart for ", "parameter max_connections waits for a restart of PostgreSQL",
-                "ended the WAL sender ", "b: reverted primary_conninfo = 'host=127.0.0.1 port=1' (ALTER SYSTEM)",
+                "ended the WAL sender ", "b: reverted primary_conninfo = '***' (ALTER SYSTEM)",
                 "parameter shared_buffers waits for a restart of PostgreSQL", "b: reverted ssl = 'off' (ALTER SYSTEM)",
                 "PostgreSQL could not read line ", "b: reverted ssl = 'off' (postgresql.conf, line ",
                 "b: reverted synchronous_commit = 'off' (ALTER SYSTEM)",

@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "base/environment.h"
+#include "base/redact.h"
 #include "base/secret.h"
 
 typedef status reader(char *ret_secret, size_t size, const char *path, struct error *error);
@@ -70,7 +71,38 @@ static void test_environment(void **state) {
     unsetenv("PGPASSFILE");
 }
 
+static void test_secrets_are_hidden(void **state) {
+    static const struct {
+        void (*redact)(char *text);
+        const char *text, *shown;
+    } texts[] = {
+        {redact_text, "hook https://chat.example/a/b?c=d: failed", "hook https://chat.example/***: failed"},
+        {redact_text, "http://bot:word@chat.example:80", "http://***@chat.example:80"},
+        {redact_text, "https://bot:wo/rd@chat.example/a", "https://***"},
+        {redact_text, "https://chat.example/first@second/third", "https://***"},
+        {redact_text, "s3://key:wo/rd@backups/shop", "s3://***@backups/shop"},
+        {redact_text, "PGPASSWORD=word psql", "PGPASSWORD=*** psql"},
+        {redact_text, "ldapbindpasswd=\"two words\" ldapport=1", "ldapbindpasswd=\"***\" ldapport=1"},
+        {redact_text, "reverted restore_command = 'a ''b'' c' (ALTER", "reverted restore_command = '***' (ALTER"},
+        {redact_text, "primary_conninfo = 'cut sho\\", "primary_conninfo = '***"},
+        {redact_text, "Authorization: Bearer word", "Authorization: Bearer ***"},
+        {redact_text, "token=a key= ://", "token=* key= ***"},
+        {redact_text, "synchronous_commit = 'off'", "synchronous_commit = 'off'"},
+        {redact_server_message, "syntax error at or near \"word\"", "syntax error at or near ***"},
+        {redact_server_message, "value for parameter \"a\": \"b\" c\"", "value for parameter \"a\": ***"},
+        {redact_server_message, "relation \"orders\" does not exist", "relation \"orders\" does not exist"},
+    };
+    (void)state;
+    for (unsigned i = 0; i < sizeof texts / sizeof *texts; i++) {
+        char *text = strdup(texts[i].text);
+        texts[i].redact(text);
+        assert_string_equal(text, texts[i].shown);
+        free(text);
+    }
+}
+
 int main(void) {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_files), cmocka_unit_test(test_environment)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(test_files), cmocka_unit_test(test_environment),
+                                       cmocka_unit_test(test_secrets_are_hidden)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,0 +1,124 @@
+/* Finds the parts of a text that can be secret, and overwrites them with stars: see base/redact.h. */
+#include "base/redact.h"
+
+#include <ctype.h>
+#include <string.h>
+#include <strings.h>
+
+#define STARS       "***"
+#define COUNT(list) (sizeof(list) / sizeof *(list))
+#define ENDS_WORD   " \t\n\"'"
+
+/* Replaces `length` bytes by at most as many stars. Returns the place behind them. */
+static char *hide(char *at, size_t length) {
+    size_t stars = length < strlen(STARS) ? length : strlen(STARS);
+    memmove(at + stars, at + length, strlen(at + length) + 1);
+    memset(at, '*', stars);
+    return at + stars;
+}
+
+static bool has_any(const char *text, size_t length, const char *const words[], size_t count) {
+    for (size_t i = 0; i < count; i++)
+        for (size_t at = 0; at + strlen(words[i]) <= length; at++)
+            if (strncasecmp(text + at, words[i], strlen(words[i])) == 0)
+                return true;
+    return false;
+}
+
+/* Returns where the word that ends at `end` begins. */
+static const char *find_word(const char *text, const char *end) {
+    while (end > text && (isalnum((unsigned char)end[-1]) || strchr("_-.", end[-1]) != NULL))
+        end--;
+    return end;
+}
+
+/* ---- any text ---- */
+
+/* `at` is behind "://". A password can contain slashes, so the last "@" ends it. The path of a webhook is its password;
+ * that of a bucket is none. */
+static char *redact_url(char *at, bool has_secret_path) {
+    char *user_end = NULL;
+    for (char *each = at; *each != '\0' && strchr(ENDS_WORD, *each) == NULL; each++)
+        if (*each == '@')
+            user_end = each;
+    if (user_end != NULL && has_secret_path && at + strcspn(at, "/?#") < user_end)
+        return hide(at, strcspn(at, ENDS_WORD)); /* this "@" can also be part of the path */
+    if (user_end != NULL)
+        at = hide(at, (size_t)(user_end - at));
+    at += strcspn(at, has_secret_path ? "/?#" ENDS_WORD : "?" ENDS_WORD);
+    if (*at == '\0' || strchr(ENDS_WORD, *at) != NULL)
+        return at;
+    size_t length = strcspn(++at, ENDS_WORD);
+    return hide(at, length - (length > 0 && strchr(":,", at[length - 1]) != NULL));
+}
+
+/* `at` is behind the "=". A quoted value that was cut short ends with the text. */
+static char *redact_value(char *at) {
+    at += strspn(at, " ");
+    if (*at != '\'' && *at != '"')
+        return hide(at, strcspn(at, " \t\n"));
+    char quote = *at++;
+    size_t length = 0;
+    while (at[length] != '\0' && (at[length] != quote || at[length + 1] == quote))
+        length += (at[length] == quote || at[length] == '\\') && at[length + 1] != '\0' ? 2 : 1;
+    return hide(at, length);
+}
+
+static bool follows_secret_name(const char *text, const char *equals) {
+    static const char *const words[] = {"pass", "pwd", "secret", "token", "key", "conninfo", "_command", "credential"};
+    while (equals > text && equals[-1] == ' ')
+        equals--;
+    const char *name = find_word(text, equals);
+    return has_any(name, (size_t)(equals - name), words, COUNT(words));
+}
+
+void redact_text(char *text) {
+    static const char bearer[] = "Bearer ";
+    for (char *at = text; *at != '\0';) {
+        if (strncmp(at, "://", strlen("://")) == 0)
+            at = redact_url(at + strlen("://"), strncmp(find_word(text, at), "s3:", strlen("s3:")) != 0);
+        else if (*at == '=' && follows_secret_name(text, at))
+            at = redact_value(at + 1);
+        else if (strncmp(at, bearer, strlen(bearer)) == 0)
+            at = hide(at + strlen(bearer), strcspn(at + strlen(bearer), ENDS_WORD));
+        else
+            at++;
+    }
+}
+
+/* ---- what comes from PostgreSQL ---- */
+
+static bool follows_kind_of_object(const char *message, const char *quote) {
+    static const char *const kinds[] = {"column", "constraint", "database", "function", "index",     "relation", "role",
+                                        "schema", "table",      "user",     "view",     "parameter", "slot"};
+    const char *word = quote > message ? find_word(message, quote - 1) : quote;
+    for (size_t i = 0; i < COUNT(kinds); i++)
+        if (word + strlen(kinds[i]) + 1 == quote && strncmp(word, kinds[i], strlen(kinds[i])) == 0)
+            return true;
+    return false;
+}
+
+/* PostgreSQL does not escape quotes within a value, so nobody can tell where that ends. */
+void redact_server_message(char *message) {
+    for (char *at = message; (at = strpbrk(at, "\"'")) != NULL; at++) {
+        if (*at == '\'' || !follows_kind_of_object(message, at)) {
+            hide(at, strlen(at));
+            return;
+        }
+        if ((at = strchr(at + 1, '"')) == NULL)
+            return;
+    }
+}
+
+/* ---- settings ---- */
+
+bool setting_can_be_secret(const char *name) {
+    static const char *const words[] = {"_command", "conninfo", "."}; /* an extension's setting can be anything */
+    return has_any(name, strlen(name), words, COUNT(words));
+}
+
+bool value_is_plain(const char *value) {
+    size_t number = strspn(value, "-0123456789.");
+    return number > 0 ? number <= 10 && strlen(value + number) <= strlen("min")
+                      : strcmp(value, "on") == 0 || strcmp(value, "off") == 0;
+}
