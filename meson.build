@@ -32,6 +32,7 @@ mhd_dep = dependency('libmicrohttpd')
 gnutls_dep = dependency('gnutls')
 jansson_dep = dependency('jansson')
 curl_dep = dependency('libcurl')
+seccomp_dep = dependency('libseccomp', version: '>=2.5')
 ldns_dep = dependency('ldns')
 # Debian 13 has nanopb's headers in a folder of their own, and no .pc file.
 nanopb_include = '-isystem/usr/include/nanopb'

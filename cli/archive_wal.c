@@ -7,15 +7,31 @@
 #include <unistd.h>
 
 #include "base/file.h"
+#include "cli/run.h"
 
-/* pgBackRest says nothing if the archive has no such file, and what is wrong if it could not look. It wants to see a
- * pg_control of the cluster. */
-static status get(const struct backups *backups, const char *data_directory, const char *name, const char *path,
-                  bool *ret_is_there, struct error *error) {
-    char option[PATH_MAX + 16];
-    snprintf(option, sizeof option, "--pg1-path=%s", data_directory);
-    *ret_is_there = backups_run(backups, "archive-get", (const char *const[]){option, name, path, NULL}, error) == OK;
-    return *ret_is_there || strstr(error->text, "ERROR") == NULL ? OK : FAILED;
+/* pgBackRest exits with 1 if the archive has no such file. No other end, such as by a signal, may pass for that. */
+status archive_get(const struct backups *backups, const char *data_directory, const char *name, const char *path,
+                   bool *ret_is_there, struct error *error) {
+    char settings[PATH_MAX + 16], stanza[NAME_MAX_LENGTH + 16], data[PATH_MAX + 16], errors[1024];
+    snprintf(settings, sizeof settings, "--config=%s", backups->settings);
+    snprintf(stanza, sizeof stanza, "--stanza=%s", backups->stanza);
+    snprintf(data, sizeof data, "--pg1-path=%s", data_directory);
+    const char *const argv[] = {"pgbackrest",
+                                "archive-get",
+                                settings,
+                                stanza,
+                                data,
+                                "--log-level-console=off",
+                                "--log-level-stderr=error",
+                                "--no-archive-async",
+                                name,
+                                path,
+                                NULL};
+    int code = run_into(argv, STDERR_FILENO, errors, sizeof errors);
+    *ret_is_there = code == 0;
+    if (code == 0 || code == 1)
+        return OK;
+    return error_set(error, "could not fetch %s from the archive: %.*s", name, (int)strcspn(errors, "\n"), errors);
 }
 
 void archive_line_parse(struct archive_line *ret_line, uint32_t timeline, const char *text) {
@@ -38,7 +54,7 @@ status archive_line_read(struct archive_line *ret_line, const struct backups *ba
     bool is_there;
     snprintf(name, sizeof name, "%08X.history", timeline);
     snprintf(path, sizeof path, "%s/%s", backups->config->data_directory, name);
-    if (get(backups, data_directory, name, path, &is_there, error) != OK)
+    if (archive_get(backups, data_directory, name, path, &is_there, error) != OK)
         return FAILED;
     char *text = is_there ? file_read(path) : NULL;
     archive_line_parse(ret_line, timeline, text);
@@ -72,7 +88,7 @@ static status fetch_histories(const struct archive_line *line, const struct back
         snprintf(path, sizeof path, "%s/pg_wal/%s", data_directory, name);
         if (file_exists(path))
             continue;
-        if (get(backups, data_directory, name, path, &is_there, error) != OK ||
+        if (archive_get(backups, data_directory, name, path, &is_there, error) != OK ||
             (!is_there && file_touch(path, error) != OK))
             return FAILED;
     }
@@ -92,7 +108,7 @@ status archive_fetch(const struct archive_line *line, const struct backups *back
         snprintf(name, sizeof name, "%08X%08X%08X", timeline_of(line, segment, segment_size),
                  (unsigned)(segment / per_name), (unsigned)(segment % per_name));
         snprintf(path, sizeof path, "%s/pg_wal/%s", data_directory, name);
-        if (get(backups, data_directory, name, path, &is_there, error) != OK)
+        if (archive_get(backups, data_directory, name, path, &is_there, error) != OK)
             return FAILED;
         *ret_segments += is_there;
     }

@@ -3,6 +3,10 @@
 #pragma once
 #include "cli/pgbackrest.h"
 
+/* Copies one file of the archive to `path`. pgBackRest reads pg_control in `data_directory`. */
+status archive_get(const struct backups *backups, const char *data_directory, const char *name, const char *path,
+                   bool *ret_is_there, struct error *error) must_check;
+
 #define ARCHIVE_PARENTS_MAX 1024
 
 struct archive_line {

@@ -16,13 +16,16 @@
 #include "cli/text.h"
 #include "model/backup_remedy.h"
 
+#define NO_TIMELINE UINT32_MAX
+
 static struct {
     const char *action, *kind;
     const char *repository, *keep, *every, *settings, *stanza;
     struct restore_words restore;
-    bool latest, serve, full, yes;
+    bool latest, serve, full, yes, continues;
+    unsigned timeline;
     double timeout;
-} given = {.timeout = 86400};
+} given = {.timeout = 86400, .timeline = NO_TIMELINE};
 
 #define PENDING_WITHIN msec(30000)
 
@@ -44,6 +47,10 @@ static const struct option options[] = {
      .excludes = 1},
     {"--to-xid", OPTION_TEXT, "XID", "restore: to this transaction", &given.restore.to_xid, .excludes = 1},
     {"--latest", OPTION_FLAG, NULL, "restore: to the end of the archive", &given.latest, .excludes = 1},
+    {"--continue", OPTION_FLAG, NULL, "restore: finish a restore of the whole cluster that has stopped",
+     &given.continues, .excludes = 1},
+    {"--timeline", OPTION_NUMBER, "N", "restore: follow this timeline of the archive instead of the cluster's",
+     &given.timeline, .minimum = 1, .maximum = INT32_MAX},
     {"--table", OPTION_TEXT, "TABLE", "restore: only this table", &given.restore.table},
     {"--database", OPTION_TEXT, "NAME", "restore: only this database", &given.restore.database},
     {"--into", OPTION_TEXT, "FILE", "restore: output file for pg_restore, or for psql if its name ends in .sql",
@@ -339,20 +346,24 @@ static int restore(void) {
     bool is_whole = !given.serve && words->into == NULL && words->table == NULL && words->database == NULL;
     struct client client;
     struct error error;
+    if (given.continues && (!is_whole || given.timeline != NO_TIMELINE))
+        return complain("--continue takes the data that is already restored, and no option but --yes");
+    if (given.continues)
+        return cli_connect(&client) == OK ? backup_restore_continue(&client, given.yes) : EXIT_FAILED;
     if (words->to_time == NULL && words->to_xid == NULL && !given.latest)
         return complain("a target is required: --to-time \"2026-12-20 09:12\", --to-xid N or --latest");
     if (check_target(&given.restore, &error) != OK)
         return cli_failed(&error);
-    if (is_whole) {
-        struct restore_target target = {.type = "latest"};
-        if (words->to_time != NULL || words->to_xid != NULL)
-            target = words->to_time != NULL ? (struct restore_target){"time", words->to_time}
-                                            : (struct restore_target){"xid", words->to_xid};
-        return cli_connect(&client) == OK ? backup_restore_whole(&client, &target, given.yes) : EXIT_FAILED;
+    struct restore_target target = {.type = "latest", .follow = given.timeline != NO_TIMELINE ? given.timeline : 0};
+    if (words->to_time != NULL || words->to_xid != NULL) {
+        target.type = words->to_time != NULL ? "time" : "xid";
+        target.value = words->to_time != NULL ? words->to_time : words->to_xid;
     }
+    if (is_whole)
+        return cli_connect(&client) == OK ? backup_restore_whole(&client, &target, given.yes) : EXIT_FAILED;
     if (!given.serve && (words->into == NULL || (words->table == NULL && words->database == NULL)))
         return complain("--table or --database is required, with --into FILE; or use --serve");
-    return backup_restore(words);
+    return backup_restore(words, &target, given.yes);
 }
 
 /* ---- the command line ---- */

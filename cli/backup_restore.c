@@ -1,18 +1,17 @@
 #include "cli/backup_restore.h"
 
-#include <errno.h>
 #include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
 #include "cli/backup_primary.h"
 #include "cli/cli.h"
-#include "cli/restore_plan.h"
+#include "cli/dump_file.h"
 #include "cli/restored.h"
 #include "cli/run.h"
+#include "cli/sandbox.h"
 #include "cli/text.h"
 
 /* ---- the tables ---- */
@@ -109,7 +108,7 @@ static void quote_database(const char *name, char ret_text[static 160]) {
     strcpy(at, "'");
 }
 
-static status run_dump(const struct restored *restored, const struct tables *tables, const char *path, bool is_sql,
+static status run_dump(const struct restored *restored, const struct tables *tables, int output, bool is_sql,
                        struct error *error) {
     char database[160];
     int count = PQntuples(tables->names), used = 0;
@@ -119,39 +118,47 @@ static status run_dump(const struct restored *restored, const struct tables *tab
     quote_database(tables->database, database);
     argv[used++] = "pg_dump";
     argv[used++] = is_sql ? "--format=plain" : "--format=custom";
-    argv[used++] = "-f";
-    argv[used++] = path;
     argv[used++] = "-d";
     argv[used++] = database;
     for (int i = 0; i < count; i++) {
         argv[used++] = "-t";
         argv[used++] = PQgetvalue(tables->names, i, 0);
     }
-    status result = restored_run(restored, argv, error);
+    status result = restored_run(restored, argv, output, error);
     free(argv);
     return result;
 }
 
-/* pg_dump writes as the user postgres, who may not write everywhere where root may. */
-static status dump(const struct restored *restored, const struct restore_words *words, struct error *error) {
-    char path[PATH_MAX];
+/* pg_dump runs as the user postgres, who may not write everywhere where root may. So it gets an open file. */
+static status write_dump(const struct restored *restored, const struct tables *tables, struct dump_file *file,
+                         bool is_sql, struct error *error) {
+    const struct backups *backups = restored->backups;
+    run_as_root();
+    status result = dump_file_begin(file, error);
+    if (result == OK)
+        result = run_as(backups->user, backups->group, error);
+    if (result == OK)
+        result = run_dump(restored, tables, file->fd, is_sql, error);
+    run_as_root();
+    if (result == OK)
+        result = dump_file_finish(file, error);
+    else
+        dump_file_cancel(file);
+    return run_as(backups->user, backups->group, error) == OK ? result : FAILED;
+}
+
+static status dump(const struct restored *restored, const struct restore_words *words, struct dump_file *file,
+                   struct error *error) {
     const char *into = words->into, *table = words->table, *end = strrchr(into, '.');
     bool is_sql = end != NULL && strcmp(end, ".sql") == 0;
     struct tables tables = {.names = NULL};
     snprintf(tables.database, sizeof tables.database, "%s", words->database != NULL ? words->database : "");
-    snprintf(path, sizeof path, "%s/ttorch.dump", restored->directory);
     status result = find_tables(restored, words, &tables, error);
     if (result == OK)
-        result = run_dump(restored, &tables, path, is_sql, error);
+        result = write_dump(restored, &tables, file, is_sql, error);
     PQclear(tables.names);
     if (result != OK)
         return FAILED;
-    run_as_root();
-    status written = run_program((const char *const[]){"cp", "--no-preserve=all", path, into, NULL}, error);
-    if (run_as(restored->backups->user, restored->backups->group, error) != OK)
-        return FAILED;
-    if (written != OK)
-        return error_set(error, "could not write \"%s\"", into);
     printf("%s has %s%s of database %s. Load it: %s %s\n", into, table != NULL ? "table " : "all",
            table != NULL ? table : "", tables.database, is_sql ? "psql -f" : "pg_restore -d DATABASE", into);
     return OK;
@@ -166,62 +173,65 @@ static void serve(const struct restored *restored) {
         continue;
 }
 
-/* Before hours of work. */
-static status check_target(const char *path, struct error *error) {
-    char directory[PATH_MAX];
-    snprintf(directory, sizeof directory, "%s", path);
-    char *slash = strrchr(directory, '/');
-    if (slash != NULL)
-        slash[slash == directory] = '\0';
-    struct stat info;
-    if (stat(path, &info) == 0 ? !S_ISDIR(info.st_mode) && access(path, W_OK) == 0
-                               : access(slash != NULL ? directory : ".", W_OK | X_OK) == 0)
+/* The user's own SQL can run any extension, or COPY TO a file. */
+static status check_serving(struct error *error) {
+    if (sandbox_landlock_version() > 0)
         return OK;
-    return error_set(error, "could not write \"%s\": %s", path, errno != 0 ? strerror(errno) : "it is a directory");
+    error_set(error,
+              "--serve needs Landlock to keep the copy away from the live server's files, and this host lacks it");
+    return error_hint(error,
+                      "Use --table or --database with --into FILE, or boot Linux 5.13 or later with \"landlock\" "
+                      "in its option lsm=.");
 }
 
-/* As far as a ttorchd answers: the archive has all that is needed if none does. */
-static void find_history(const struct backups *backups, struct restore_target *target) {
+/* The archive has all that is needed if no ttorchd answers. */
+static status make_plan(struct restore_plan *ret_plan, const struct backups *backups,
+                        const struct restore_target *target, struct error *error) {
     struct client client;
     json_t *own;
     if (cli_connect(&client) != OK || client_get(&client, "/v1/status", &own, NULL) != OK)
-        return;
-    target->follow = restore_find_timeline(&client, target);
+        return restore_plan_make(ret_plan, backups, NULL, target, error);
     backup_archive_now(backups, text_of(own, "primary"));
     json_decref(own);
+    return restore_plan_make(ret_plan, backups, &client, target, error);
 }
 
-int backup_restore(const struct restore_words *words) {
-    struct backups backups;
+static status restore(const struct backups *backups, const struct restore_words *words,
+                      const struct restore_target *target, struct dump_file *file, struct error *error) {
     struct restored restored;
-    struct error error;
-    struct restore_target target = {.type = "latest"};
-    if (words->to_time != NULL)
-        target = (struct restore_target){"time", words->to_time};
-    if (words->to_xid != NULL)
-        target = (struct restore_target){"xid", words->to_xid};
-    errno = 0;
-    if ((words->into != NULL && check_target(words->into, &error) != OK) ||
-        backups_open(&backups, cli_settings_file(), &error) != OK)
-        return cli_failed(&error);
-    if (restored_lock(&backups, "restored", &error) != OK) {
-        backups_close(&backups);
-        return cli_failed(&error);
-    }
-    printf("Restoring into %s.restored; the cluster is not affected.\n", backups.config->postgresql.data_directory);
+    struct restore_plan plan;
+    if (restored_lock(backups, "restored", error) != OK || make_plan(&plan, backups, target, error) != OK)
+        return FAILED;
+    printf("Restoring into %s.restored, isolated from the cluster and the network.\n",
+           backups->config->postgresql.data_directory);
     fflush(stdout);
-    find_history(&backups, &target);
-    status result = restored_make(&restored, &backups, "restored", &target, &error);
-    if (result == OK) {
-        if (words->into == NULL)
-            serve(&restored);
-        else
-            result = dump(&restored, words, &error);
-        restored_remove(&restored);
-        restored_keep();
-        if (result != OK && restored_is_interrupted())
-            error_set(&error, "interrupted; nothing was changed");
+    status result = restored_make(&restored, backups, "restored", &plan, error);
+    restore_plan_free(&plan);
+    if (result != OK)
+        return FAILED;
+    if (words->into == NULL)
+        serve(&restored);
+    else
+        result = dump(&restored, words, file, error);
+    restored_remove(&restored);
+    restored_keep();
+    return result != OK && restored_is_interrupted() ? error_set(error, "interrupted; nothing was changed") : result;
+}
+
+int backup_restore(const struct restore_words *words, const struct restore_target *target, bool yes) {
+    struct backups backups;
+    struct dump_file file = {.fd = -1};
+    struct error error;
+    if ((words->into != NULL ? dump_file_check(&file, words->into, &error) : check_serving(&error)) != OK)
+        return cli_failed(&error);
+    if (file.has_data && !yes) {
+        printf("%s exists. The dump will replace it. ", words->into);
+        if (!cli_confirmed())
+            return EXIT_FAILED;
     }
+    if (backups_open(&backups, cli_settings_file(), &error) != OK)
+        return cli_failed(&error);
+    status result = restore(&backups, words, target, &file, &error);
     backups_close(&backups);
     return result == OK ? EXIT_DONE : cli_failed(&error);
 }

@@ -1,5 +1,6 @@
 /* Restores beside the cluster, which goes on: into a file, or for somebody who looks at it. */
 #pragma once
+#include "cli/restore_plan.h"
 #include <stdbool.h>
 
 struct restore_words {
@@ -9,4 +10,4 @@ struct restore_words {
 };
 
 /* Returns the exit status. */
-int backup_restore(const struct restore_words *words);
+int backup_restore(const struct restore_words *words, const struct restore_target *target, bool yes);

@@ -72,6 +72,8 @@ static status make_backup(const struct client *client, const struct backups *bac
                     : strcmp(primary, backups->config->member) == 0
                         ? make_backup_here(backups, type, error)
                         : make_backup_of_standby(backups, primary, type, error);
+    if (result == OK)
+        result = lineage_archive(backups, own, error);
     json_decref(own);
     return result;
 }
@@ -80,7 +82,7 @@ static status make_backup(const struct client *client, const struct backups *bac
 
 /* Reads every table and index as far as amcheck does, in each database. */
 static status check_contents(const struct restored *restored, struct error *error) {
-    return restored_run(restored, (const char *const[]){"pg_amcheck", "--all", "--install-missing", NULL}, error);
+    return restored_run(restored, (const char *const[]){"pg_amcheck", "--all", "--install-missing", NULL}, -1, error);
 }
 
 static status check_checksums(const struct restored *restored, struct error *error) {
@@ -99,12 +101,17 @@ static status check_checksums(const struct restored *restored, struct error *err
     return error_set(error, "pg_checksums: %.300s", output);
 }
 
-static status drill(const struct backups *backups, struct error *error) {
+static status drill(const struct client *client, const struct backups *backups, struct error *error) {
     struct restored restored;
+    struct restore_plan plan;
     if (restored_lock(backups, "drill", error) != OK ||
-        restored_make(&restored, backups, "drill", &(struct restore_target){.type = "latest"}, error) != OK)
+        restore_plan_make(&plan, backups, client, &(struct restore_target){.type = "latest"}, error) != OK)
         return FAILED;
-    status result = check_contents(&restored, error);
+    status result = restored_make(&restored, backups, "drill", &plan, error);
+    restore_plan_free(&plan);
+    if (result != OK)
+        return FAILED;
+    result = check_contents(&restored, error);
     if (result == OK)
         result = restored_stop(&restored, error);
     if (result == OK)
@@ -162,7 +169,8 @@ int backup_run(const struct client *client, const char *kind) {
     json_t *report = json_pack("{s:s, s:I}", "kind", kind, "began_ms", (json_int_t)began_ms);
     status result = backups_open(&backups, cli_settings_file(), &error);
     if (result == OK) {
-        result = strcmp(kind, "drill") == 0 ? drill(&backups, &error) : make_backup(client, &backups, kind, &error);
+        result =
+            strcmp(kind, "drill") == 0 ? drill(client, &backups, &error) : make_backup(client, &backups, kind, &error);
         add_sizes(&backups, report);
         backups_close(&backups);
     }

@@ -1,9 +1,13 @@
 /* The backup is restored beside the live data directory of this host while the cluster goes on. Then one command in the
  * replicated state makes it the next primary's, and ttorchd does the rest: this program only watches. So an
- * interruption before that command changes nothing, and one after it stops nothing. */
+ * interruption before that command changes nothing, and one after it stops nothing.
+ *
+ * Hours can pass between the confirmation and that command. The status from which the plan was printed is compared with
+ * the present one, and any difference that would change the plan ends the restore before it has replaced anything. */
 #include "cli/backup_whole.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -14,7 +18,7 @@
 #include "cli/backup_primary.h"
 #include "cli/cli.h"
 #include "cli/place.h"
-#include "cli/restore_plan.h"
+#include "cli/restore_kept.h"
 #include "cli/run.h"
 #include "cli/text.h"
 #include "model/topology.h"
@@ -27,14 +31,14 @@ static bool is_self(const json_t *own, const json_t *member) {
     return strcmp(text_of(member, "name"), text_of(own, "self")) == 0;
 }
 
-static void print_plan(const json_t *own, const struct restore_target *target, const struct config *config) {
-    const char *self = text_of(own, "self"), *live = config->postgresql.data_directory;
-    bool stranded = json_is_true(json_object_get(own, "stranded"));
+static bool is_stranded(const json_t *own) { return json_is_true(json_object_get(own, "stranded")); }
+
+static void print_plan(const json_t *own, const struct kept *kept, const struct backups *backups) {
+    const char *self = text_of(own, "self"), *live = backups->config->postgresql.data_directory;
+    bool stranded = is_stranded(own);
     size_t i;
     const json_t *member;
-    printf("This restores the cluster %s to %s%s%s. Later transactions are lost:\n", text_of(own, "cluster"),
-           strcmp(target->type, "latest") == 0 ? "the end of its archive" : "",
-           strcmp(target->type, "xid") == 0 ? "transaction " : "", target->value != NULL ? target->value : "");
+    printf("This restores the cluster %s to %s. Later transactions are lost:\n", text_of(own, "cluster"), kept->target);
     printf("  %s: the backup replaces %s, and %s becomes the primary. The old data is kept in %s.before-N\n", self,
            live, self, live);
     json_array_foreach(json_object_get(own, "members"), i, member) {
@@ -45,6 +49,10 @@ static void print_plan(const json_t *own, const struct restore_target *target, c
                : !member_answers(member) ? "does not answer. Its data is replaced when it returns"
                                          : "its data is rewound or replaced, and it follows as a standby");
     }
+    if (stranded)
+        printf("No majority of the voters answers, so %s continues alone, as after \"ttorch recover\".\n", self);
+    if (kept->is_foreign)
+        puts("The backup is of another cluster, which may still run. The restored subscriptions are disabled.");
     puts("Clients can continue to work until the backup is restored. Then their sessions end.");
 }
 
@@ -62,41 +70,156 @@ static status check_place(const json_t *own, const struct backups *backups, stru
                       text_of(own, "self"));
 }
 
-/* After a restore that was interrupted restored_lock has removed it. */
+/* After a restore that was killed, restored_lock has removed the directory, unless it was complete. */
 static status check_next(const struct backups *backups, struct error *error) {
     char next[PATH_MAX];
-    snprintf(next, sizeof next, "%s" RESTORED_SUFFIX, backups->config->postgresql.data_directory);
+    struct kept kept;
+    kept_name_directory(backups, next);
     if (!file_exists(next))
         return OK;
+    if (kept_read(&kept, backups)) {
+        error_set(error, "an earlier restore, to %s, has stopped before it replaced the data", kept.target);
+        return kept_hint(backups, &kept, error);
+    }
     error_set(error, "%s exists already, and is not ttorch's", next);
     return error_hint(error, "Rename it, or remove it if nobody needs it.");
 }
 
-/* ---- the replacement ---- */
-
-/* The settings that belong to ttorch are written anew at the start. */
-static status make_ours(const struct restored *restored, struct error *error) {
-    static const char script[] = "set -e; cd \"$1\"; mv ttorch.auto.conf postgresql.auto.conf; touch standby.signal; "
-                                 "rm -f ttorch.restored.conf ttorch.hba ttorch.log ttorch.fetch ttorch.replays "
-                                 "recovery.signal; mv \"$1\" \"$2\"; sync -f \"$2\"";
-    char next[PATH_MAX];
-    snprintf(next, sizeof next, "%s" RESTORED_SUFFIX, restored->backups->config->postgresql.data_directory);
-    return run_program((const char *const[]){"sh", "-c", script, "sh", restored->directory, next, NULL}, error);
+/* The restored data begins a timeline above all that the cluster and the archive have. It leaves room for a `recover`
+ * where the cluster can follow that far, because --continue may need one. */
+static status choose_new_timeline(const json_t *own, struct restore_plan *plan, struct error *error) {
+    uint32_t archived = archive_index_newest(&plan->lineage->index);
+    uint32_t newest = (uint32_t)number_of(own, "newest_timeline");
+    bool is_upgraded = number_of(own, "protocol") >= PROTOCOL_OF_GRANTS;
+    plan->new_timeline =
+        (archived > newest ? archived : newest) + TIMELINES_FREE + (is_upgraded || is_stranded(own) ? RECOVER_JUMP : 0);
+    if (is_upgraded || (!plan->lineage->is_foreign && archived < newest + RECOVER_JUMP - TIMELINES_FREE))
+        return OK;
+    error_set(error, "another cluster has written into the repository, and a member still runs ttorch 0.3");
+    return error_hint(error, "Upgrade all members first.");
 }
 
-static status ask_identity(const struct restored *restored, int *ret_timeline, int64_t *ret_system_identifier,
+/* ---- the restored directory ---- */
+
+/* The commands that the other cluster has set with ALTER SYSTEM would write into its archive. */
+static status write_auto_conf(const char *from, const char *to, bool is_foreign, struct error *error) {
+    char *text = file_read(from);
+    if (text == NULL)
+        return error_set(error, "%s: %s", from, strerror(errno));
+    for (char *line = text; is_foreign && *line != '\0'; line += strcspn(line, "\n")) {
+        line += strspn(line, " \t\n");
+        if (strncasecmp(line, "archive_command", 15) == 0 || strncasecmp(line, "archive_library", 15) == 0)
+            *line = '#';
+    }
+    const struct file_options options = file_options_of(from);
+    status result = file_replace(to, &options, text, error);
+    free(text);
+    return result;
+}
+
+/* The settings that belong to ttorch are written anew at the start. The server ran without fsync. */
+static status make_ours(const struct restored *restored, bool is_foreign, struct error *error) {
+    static const char *const own_files[] = {"ttorch.auto.conf", "ttorch.restored.conf", "ttorch.hba", "ttorch.log",
+                                            "recovery.signal"};
+    char aside[PATH_MAX], path[PATH_MAX];
+    snprintf(aside, sizeof aside, "%s/ttorch.auto.conf", restored->directory);
+    snprintf(path, sizeof path, "%s/postgresql.auto.conf", restored->directory);
+    if (write_auto_conf(aside, path, is_foreign, error) != OK)
+        return FAILED;
+    snprintf(path, sizeof path, "%s/standby.signal", restored->directory);
+    if (file_touch(path, error) != OK)
+        return FAILED;
+    for (unsigned i = 0; i < sizeof own_files / sizeof *own_files; i++) {
+        snprintf(path, sizeof path, "%s/%s", restored->directory, own_files[i]);
+        unlink(path);
+    }
+    int fd = open(restored->directory, O_RDONLY | O_CLOEXEC);
+    kept_name_directory(restored->backups, path);
+    status result = fd >= 0 && syncfs(fd) == 0 && rename(restored->directory, path) == 0 && syncfs(fd) == 0
+                        ? OK
+                        : error_set(error, "could not rename %s to %s: %s", restored->directory, path, strerror(errno));
+    if (fd >= 0)
+        close(fd);
+    return result;
+}
+
+static status disable_subscription(const struct restored *restored, const char *database, const char *quoted_name,
+                                   struct error *error) {
+    char sql[192];
+    PGconn *connection = restored_connect(restored, database, error);
+    if (connection == NULL)
+        return FAILED;
+    snprintf(sql, sizeof sql, "ALTER SUBSCRIPTION %s DISABLE", quoted_name);
+    PGresult *answer = PQexec(connection, sql);
+    status result = OK;
+    if (PQresultStatus(answer) == PGRES_COMMAND_OK)
+        printf("Disabled a subscription in database %s. To start it: ALTER SUBSCRIPTION %s ENABLE\n", database,
+               quoted_name);
+    else
+        result = error_set(error, "%s: %s", sql, PQerrorMessage(connection));
+    PQclear(answer);
+    PQfinish(connection);
+    return result;
+}
+
+/* They would take the rows that the publishers keep for the other cluster. */
+static status disable_subscriptions(const struct restored *restored, struct error *error) {
+    PGconn *connection = restored_connect(restored, "postgres", error);
+    if (connection == NULL)
+        return FAILED;
+    PGresult *found = PQexec(connection, "SELECT datname, quote_ident(subname) FROM pg_subscription "
+                                         "JOIN pg_database d ON d.oid = subdbid WHERE subenabled ORDER BY 1, 2");
+    status result = PQresultStatus(found) == PGRES_TUPLES_OK ? OK : error_set(error, "%s", PQerrorMessage(connection));
+    for (int i = 0; result == OK && i < PQntuples(found); i++)
+        result = disable_subscription(restored, PQgetvalue(found, i, 0), PQgetvalue(found, i, 1), error);
+    PQclear(found);
+    PQfinish(connection);
+    return result;
+}
+
+static status ask_identity(const struct restored *restored, uint32_t *ret_timeline, int64_t *ret_system_identifier,
                            struct error *error) {
     PGconn *connection = restored_connect(restored, "postgres", error);
     if (connection == NULL)
         return FAILED;
     PGresult *result = PQexec(connection, "SELECT timeline_id, system_identifier FROM pg_control_checkpoint(), "
                                           "pg_control_system()");
-    *ret_timeline = PQntuples(result) == 1 ? atoi(PQgetvalue(result, 0, 0)) : 0;
+    *ret_timeline = PQntuples(result) == 1 ? (uint32_t)strtoul(PQgetvalue(result, 0, 0), NULL, 10) : 0;
     *ret_system_identifier = PQntuples(result) == 1 ? strtoll(PQgetvalue(result, 0, 1), NULL, 10) : 0;
     PQclear(result);
     PQfinish(connection);
     return *ret_timeline != 0 ? OK : error_set(error, "could not read the timeline of the restored PostgreSQL");
 }
+
+/* Leaves the data as `<data directory>.next`, and completes `kept`. */
+static status restore_beside(const struct backups *backups, const struct restore_plan *plan, struct kept *kept,
+                             struct error *error) {
+    struct restored restored;
+    char name[48];
+    /* A name of its own: the cluster's tablespaces stay beside it. */
+    snprintf(name, sizeof name, "restored-%llu", (unsigned long long)(time_wall_ms() / 1000));
+    if (restored_make(&restored, backups, name, plan, error) != OK)
+        return FAILED;
+    status result = kept->is_foreign ? disable_subscriptions(&restored, error) : OK;
+    if (result == OK)
+        result = ask_identity(&restored, &kept->timeline, &kept->system_identifier, error);
+    if (result == OK)
+        result = restored_stop(&restored, error);
+    restored_keep();
+    if (result != OK || make_ours(&restored, kept->is_foreign, error) != OK) {
+        restored_remove(&restored);
+        return FAILED;
+    }
+    snprintf(kept->tablespaces, sizeof kept->tablespaces, "%s" PLACE_TABLESPACES, restored.directory);
+    if (rmdir(kept->tablespaces) != 0)
+        printf("The restored tablespaces are in %s, not in their former locations.\n", kept->tablespaces);
+    if (kept_write(backups, kept, error) != OK)
+        return FAILED;
+    place_leave();
+    return OK;
+}
+
+/* ---- the replacement ---- */
 
 /* The daemon does not answer while it begins anew. */
 static status go_on_alone(const struct client *client, const json_t *own, struct error *error) {
@@ -119,20 +242,71 @@ static status go_on_alone(const struct client *client, const json_t *own, struct
     return done ? OK : error_set(error, "interrupted: %s continues alone, with its old data", text_of(own, "self"));
 }
 
-static status replace(const struct client *client, int timeline, int64_t system_identifier, struct error *error) {
-    json_t *own, *answer, *body;
-    if (client_get(client, "/v1/status", &own, error) != OK)
+/* `planned` is the status from which the confirmed plan was printed. */
+static status check_unchanged(const json_t *planned, const json_t *now, struct error *error) {
+    size_t i;
+    const json_t *member, *known;
+    if (strcmp(text_of(planned, "cluster_id"), text_of(now, "cluster_id")) != 0 ||
+        number_of(now, "epoch") >= number_of(planned, "epoch") + RECOVER_JUMP)
+        return error_set(error, "the cluster was recovered or restored since you confirmed the plan");
+    if (is_stranded(now) && !is_stranded(planned))
+        return error_set(error, "%s has lost contact with the majority since you confirmed the plan",
+                         text_of(now, "self"));
+    if (!is_stranded(now) && is_stranded(planned))
+        return error_set(error, "the plan took the other members for lost, but a majority answers again");
+    json_array_foreach(json_object_get(now, "members"), i, member) {
+        if (holds_data(member) &&
+            (cli_find_member(planned, text_of(member, "name"), &known, NULL) != OK || !holds_data(known)))
+            return error_set(error, "%s has joined since you confirmed the plan", text_of(member, "name"));
+    }
+    return OK;
+}
+
+/* A `recover` must not run for a restore that the cluster would refuse afterwards. */
+static status check_timeline(const struct backups *backups, const json_t *now, const struct kept *kept,
+                             struct error *error) {
+    struct archive_index index;
+    if (archive_index_read(&index, backups, error) != OK)
         return FAILED;
-    status result = json_is_true(json_object_get(own, "stranded")) ? go_on_alone(client, own, error) : OK;
-    json_decref(own);
-    if (result != OK)
-        return FAILED;
-    body = json_pack("{s:i, s:I}", "timeline", timeline, "system_identifier", (json_int_t)system_identifier);
-    result = client_post(client, "/v1/backup/restore", body, &answer, error);
+    int64_t newest = number_of(now, "newest_timeline") + (is_stranded(now) ? RECOVER_JUMP : 0);
+    bool is_free = kept->timeline > archive_index_newest(&index) && kept->timeline > newest;
+    archive_index_free(&index);
+    return is_free
+               ? OK
+               : error_set(error, "timeline %u of the restored data is no longer free: remove it, and restore again",
+                           kept->timeline);
+}
+
+static status post(const struct client *client, const char *path, json_t *body, struct error *error) {
+    json_t *answer;
+    status result = client_post(client, path, body, &answer, error);
     json_decref(body);
     if (result == OK)
         json_decref(answer);
     return result;
+}
+
+/* The requests are sent with the operator's own rights, so that the history has that name. */
+static status replace(const struct client *client, const struct backups *backups, const json_t *planned,
+                      const struct kept *kept, struct error *error) {
+    json_t *now;
+    if (restored_is_interrupted())
+        return error_set(error, "interrupted");
+    if (client_get(client, "/v1/status", &now, error) != OK)
+        return FAILED;
+    status result = check_unchanged(planned, now, error) == OK ? check_timeline(backups, now, kept, error) : FAILED;
+    json_decref(now);
+    if (result != OK)
+        return error_prefix(error, "the restore has stopped, and has replaced nothing");
+    puts("The backup is restored. It now replaces the data.");
+    fflush(stdout);
+    run_as_root();
+    if (is_stranded(planned) && go_on_alone(client, planned, error) != OK)
+        return FAILED;
+    return post(client, "/v1/backup/restore",
+                json_pack("{s:I, s:I}", "timeline", (json_int_t)kept->timeline, "system_identifier",
+                          (json_int_t)kept->system_identifier),
+                error);
 }
 
 /* ---- afterwards ---- */
@@ -178,66 +352,77 @@ static int watch(const struct client *client) {
     return EXIT_FAILED;
 }
 
-static status restore(const struct client *client, const struct backups *backups, const struct restore_target *target,
-                      struct error *error) {
-    struct restored restored;
-    char name[48];
-    int timeline;
-    int64_t system_identifier;
-    /* A name of its own: the cluster's tablespaces stay below it. */
-    snprintf(name, sizeof name, "restored-%llu", (unsigned long long)(time_wall_ms() / 1000));
-    if (restored_make(&restored, backups, name, target, error) != OK)
-        return FAILED;
-    status result =
-        ask_identity(&restored, &timeline, &system_identifier, error) == OK ? restored_stop(&restored, error) : FAILED;
-    restored_keep();
-    if (result != OK || make_ours(&restored, error) != OK) {
-        restored_remove(&restored);
-        return FAILED;
+/* ---- the command ---- */
+
+static int finish(const struct client *client, const struct backups *backups, const json_t *planned,
+                  const struct kept *kept) {
+    struct error error;
+    if (replace(client, backups, planned, kept, &error) != OK) {
+        (void)kept_hint(backups, kept, &error);
+        return cli_failed(&error);
     }
-    puts("The backup is restored. It now replaces the data.");
-    fflush(stdout);
-    result = replace(client, timeline, system_identifier, error);
-    if (result == OK)
-        place_leave();
-    return result;
+    return watch(client);
 }
 
-int backup_restore_whole(const struct client *client, const struct restore_target *target, bool yes) {
+static int restore_anew(const struct client *client, const struct backups *backups, const json_t *own,
+                        const struct restore_target *target, bool yes) {
+    struct restore_plan plan;
+    struct error error;
+    if (check_next(backups, &error) != OK || restore_plan_make(&plan, backups, client, target, &error) != OK)
+        return cli_failed(&error);
+    struct kept kept = {.is_foreign = plan.lineage->is_foreign};
+    snprintf(kept.target, sizeof kept.target, "%s%s", strcmp(target->type, "xid") == 0 ? "transaction " : "",
+             target->value != NULL ? target->value : "the end of its archive");
+    status result = choose_new_timeline(own, &plan, &error);
+    if (result == OK)
+        print_plan(own, &kept, backups);
+    bool is_confirmed = result == OK && (yes || cli_confirmed());
+    if (is_confirmed && !is_stranded(own) && !kept.is_foreign)
+        backup_archive_now(backups, text_of(own, "primary"));
+    if (is_confirmed)
+        result = restore_beside(backups, &plan, &kept, &error);
+    restore_plan_free(&plan);
+    if (result != OK)
+        return cli_failed(&error);
+    return is_confirmed ? finish(client, backups, own, &kept) : EXIT_FAILED;
+}
+
+static int restore_kept(const struct client *client, const struct backups *backups, const json_t *own, bool yes) {
+    struct kept kept;
+    if (!kept_read(&kept, backups))
+        return cli_failed(&(struct error){"no restored data waits on this host",
+                                          "Run this where the restore has stopped, or restore again."});
+    print_plan(own, &kept, backups);
+    return yes || cli_confirmed() ? finish(client, backups, own, &kept) : EXIT_FAILED;
+}
+
+/* Without a target it continues. */
+static int restore(const struct client *client, const struct restore_target *target, bool yes) {
     struct backups backups;
     struct error error;
-    struct restore_target whole = *target;
+    int code;
     json_t *own = cli_status();
     if (own == NULL)
         return EXIT_FAILED;
     if (json_is_true(json_object_get(own, "restoring"))) {
-        json_decref(own);
         puts("The cluster is already being restored.");
-        return watch(client);
-    }
-    if (backups_open(&backups, cli_settings_file(), &error) != OK) {
-        json_decref(own);
-        return cli_failed(&error);
-    }
-    uint32_t archived = archive_newest_timeline(&backups), newest = (uint32_t)number_of(own, "newest_timeline");
-    whole.follow = restore_find_timeline(client, target);
-    whole.known_timeline = (archived > newest ? archived : newest) + TIMELINES_FREE;
-    whole.timeline = whole.known_timeline + (json_is_true(json_object_get(own, "stranded")) ? RECOVER_JUMP : 0);
-    status result = check_place(own, &backups, &error) == OK ? restored_lock(&backups, "restore", &error) : FAILED;
-    if (result == OK)
-        result = check_next(&backups, &error);
-    if (result == OK)
-        print_plan(own, target, backups.config);
-    if (result == OK && !yes && !cli_confirmed()) {
-        json_decref(own);
+        code = watch(client);
+    } else if (backups_open(&backups, cli_settings_file(), &error) != OK) {
+        code = cli_failed(&error);
+    } else {
+        if (check_place(own, &backups, &error) != OK || restored_lock(&backups, "restore", &error) != OK)
+            code = cli_failed(&error);
+        else
+            code = target != NULL ? restore_anew(client, &backups, own, target, yes)
+                                  : restore_kept(client, &backups, own, yes);
         backups_close(&backups);
-        return EXIT_FAILED;
     }
-    if (result == OK && !json_is_true(json_object_get(own, "stranded")))
-        backup_archive_now(&backups, text_of(own, "primary"));
     json_decref(own);
-    if (result == OK)
-        result = restore(client, &backups, &whole, &error);
-    backups_close(&backups);
-    return result == OK ? watch(client) : cli_failed(&error);
+    return code;
 }
+
+int backup_restore_whole(const struct client *client, const struct restore_target *target, bool yes) {
+    return restore(client, target, yes);
+}
+
+int backup_restore_continue(const struct client *client, bool yes) { return restore(client, NULL, yes); }

@@ -58,20 +58,32 @@ void place_unlock(void) {
     lock = -1;
 }
 
-status place_take(const char *directory, struct error *error) {
-    char text[PATH_MAX + 32];
-    struct stat info;
-    (void)!rmdir(directory); /* an interruption between the next steps leaves it empty */
-    if (mkdir(directory, 0700) != 0 && errno == EEXIST) {
-        error_set(error, "%s exists already, and is not ttorch's", directory);
-        return error_hint(error, "Rename it, or remove it if nobody needs it.");
-    }
-    if (stat(directory, &info) != 0)
+static status make_directory(const char *directory, struct error *error) {
+    (void)!rmdir(directory); /* an interruption in place_take leaves it empty */
+    if (mkdir(directory, 0700) == 0)
+        return OK;
+    if (errno != EEXIST)
         return error_set(error, "could not make %s: %s", directory, strerror(errno));
+    error_set(error, "%s exists already, and is not ttorch's", directory);
+    return error_hint(error, "Rename it, or remove it if nobody needs it.");
+}
+
+status place_take(const char *directory, struct error *error) {
+    char text[PATH_MAX + 32], tablespaces[PATH_MAX];
+    struct stat info = {0};
+    snprintf(tablespaces, sizeof tablespaces, "%s" PLACE_TABLESPACES, directory);
+    if (make_directory(directory, error) != OK)
+        return FAILED;
+    if (make_directory(tablespaces, error) != OK) {
+        (void)!rmdir(directory);
+        return FAILED;
+    }
+    (void)stat(directory, &info);
     int length = snprintf(text, sizeof text, "%llu %s\n", (unsigned long long)info.st_ino, directory);
     if (ftruncate(lock, 0) == 0 && pwrite(lock, text, (size_t)length, 0) == length && fsync(lock) == 0)
         return OK;
     error_set(error, "could not write the lock file: %s", strerror(errno));
+    (void)!rmdir(tablespaces);
     (void)!rmdir(directory);
     return FAILED;
 }

@@ -3,6 +3,8 @@
 #pragma once
 #include "cli/pgbackrest.h"
 
+#define PLACE_TABLESPACES ".tablespaces" /* ends the name of the directory beside it that has its tablespaces */
+
 /* One restore at a time on this host for each `name`; held until this process has ended, or place_unlock. */
 status place_lock(const struct backups *backups, const char *name, struct error *error) must_check;
 void place_unlock(void);
@@ -11,7 +13,7 @@ void place_unlock(void);
 enum left { LEFT_NOTHING, LEFT_RESTORED, LEFT_NEXT /* it has been renamed for ttorchd to put it in place */ };
 enum left place_find_left(const struct backups *backups, char path[static PATH_MAX]);
 
-/* Makes the directory, which must not exist. */
+/* Makes the directory and that of its tablespaces. Neither may exist. */
 status place_take(const char *directory, struct error *error) must_check;
 /* It is gone, or belongs to the cluster from now on. */
 void place_leave(void);

@@ -6,140 +6,15 @@
 #include <sys/statvfs.h>
 #include <time.h>
 
-#include "cli/archive_wal.h"
 #include "cli/cli.h"
 #include "cli/hint.h"
 #include "cli/moment.h"
 #include "cli/text.h"
 
-#define LISTING_MAX (1 << 20)
-
-/* ---- the histories in the archive ---- */
-
-/* pgBackRest numbers the PostgreSQL releases that a stanza has had: "15-1", "17-2". */
-static bool find_archive(const struct backups *backups, char *listing, char ret_path[static 128]) {
-    char path[128];
-    unsigned newest = 0;
-    struct error error;
-    snprintf(path, sizeof path, "archive/%s", backups->stanza);
-    if (backups_read(backups, "repo-ls", (const char *const[]){path, NULL}, listing, LISTING_MAX, &error) != OK)
-        return false;
-    for (const char *line = listing; line != NULL && *line != '\0'; line = strchr(line, '\n')) {
-        unsigned version, number;
-        line += *line == '\n';
-        if (sscanf(line, "%u-%u", &version, &number) == 2 && number > newest) {
-            newest = number;
-            snprintf(ret_path, 128, "%.80s/%u-%u", path, version, number);
-        }
-    }
-    return newest != 0;
-}
-
-static uint32_t find_newest(const struct backups *backups, char *listing, const char *archive) {
-    struct error error;
-    uint32_t newest = 0;
-    const char *const options[] = {archive, "--filter=history$", NULL};
-    if (backups_read(backups, "repo-ls", options, listing, LISTING_MAX, &error) != OK)
-        return 0;
-    for (const char *line = listing; line != NULL && *line != '\0'; line = strchr(line, '\n')) {
-        line += *line == '\n';
-        uint32_t timeline = (uint32_t)strtoul(line, NULL, 16);
-        newest = timeline > newest ? timeline : newest;
-    }
-    return newest;
-}
-
-uint32_t archive_newest_timeline(const struct backups *backups) {
-    char archive[128], *listing = malloc(LISTING_MAX);
-    uint32_t newest =
-        listing != NULL && find_archive(backups, listing, archive) ? find_newest(backups, listing, archive) : 0;
-    free(listing);
-    return newest;
-}
-
-/* Without a history file all backups count: a first timeline has none. */
-static bool read_line(struct archive_line *ret_line, const struct backups *backups, uint32_t timeline) {
-    char archive[128], path[160], *text = malloc(LISTING_MAX);
-    struct error error;
-    bool found = text != NULL && find_archive(backups, text, archive);
-    if (found && timeline == 0)
-        timeline = find_newest(backups, text, archive);
-    snprintf(path, sizeof path, "%s/%08X.history", archive, timeline);
-    found = found && timeline != 0 &&
-            backups_read(backups, "repo-get", (const char *const[]){path, NULL}, text, LISTING_MAX, &error) == OK;
-    if (found)
-        archive_line_parse(ret_line, timeline, text);
-    free(text);
-    return found && ret_line->parents_count > 0;
-}
-
-/* ---- the backup ---- */
-
-static status tell_first(const struct restore_target *target, const struct backup_set *first, struct error *error) {
-    char text[64];
-    time_t seconds = (time_t)(first->ended_ms / 1000 + 1);
-    struct tm local;
-    strftime(text, sizeof text, "%Y-%m-%d %H:%M:%S", localtime_r(&seconds, &local));
-    error_set(error, "no backup had ended by %s", target->value);
-    return error_hint(error, "The earliest time to which you can restore is \"%s\".", text);
-}
-
-static status choose(struct restore_plan *plan, const struct backups *backups, const struct restore_target *target,
-                     const struct backup_set *sets, unsigned count, struct error *error) {
-    int64_t at_s = strcmp(target->type, "time") == 0 ? moment_seconds(target->value) : INT64_MAX;
-    const struct backup_set *chosen = NULL;
-    bool was_there = false;
-    struct archive_line *line = calloc(1, sizeof *line);
-    bool is_known = line != NULL && read_line(line, backups, target->follow);
-    for (unsigned i = 0; i < count; i++) {
-        if ((int64_t)(sets[i].ended_ms / 1000) >= at_s)
-            continue;
-        was_there = true;
-        if (!is_known || archive_line_has(line, sets[i].timeline, sets[i].stop_lsn))
-            chosen = &sets[i];
-    }
-    free(line);
-    if (count == 0)
-        return error_set_hint(error, "Run: ttorch backup now", "the repository has no backup");
-    if (!was_there)
-        return tell_first(target, &sets[0], error);
-    if (chosen == NULL)
-        return error_set(error, "no backup is part of the history at that time; \"ttorch history\" shows the restores");
-    snprintf(plan->label, sizeof plan->label, "%s", chosen->label);
-    plan->bytes = chosen->bytes;
-    return OK;
-}
-
-status restore_check_room(const struct backups *backups, uint64_t bytes, struct error *error) {
-    char directory[PATH_MAX], needed[TEXT_MAX], left[TEXT_MAX];
-    struct statvfs disk;
-    snprintf(directory, sizeof directory, "%s", backups->config->postgresql.data_directory);
-    char *slash = strrchr(directory, '/');
-    if (slash != NULL)
-        slash[slash == directory] = '\0';
-    if (statvfs(directory, &disk) != 0 || (uint64_t)disk.f_bavail * disk.f_frsize > bytes)
-        return OK;
-    error_set(error, "not enough disk space: the backup needs %s in %s, and %s are free", text_bytes(bytes, needed),
-              directory, text_bytes((uint64_t)disk.f_bavail * disk.f_frsize, left));
-    return error_hint(error, "Free some space, or run this on another member.");
-}
-
-status restore_plan_make(struct restore_plan *ret_plan, const struct backups *backups,
-                         const struct restore_target *target, struct error *error) {
-    unsigned count = 0;
-    struct backup_set *sets = calloc(BACKUP_SETS_MAX, sizeof *sets);
-    if (sets == NULL)
-        return error_set(error, "out of memory");
-    status result = backups_list(backups, sets, &count, error);
-    if (result == OK)
-        result = choose(ret_plan, backups, target, sets, count, error);
-    free(sets);
-    return result == OK ? restore_check_room(backups, ret_plan->bytes, error) : FAILED;
-}
-
 /* ---- the timeline ---- */
 
-uint32_t restore_find_timeline(const struct client *client, const struct restore_target *target) {
+/* If the cluster has been restored after the time of `target`: the timeline that it was on until then. Else 0. */
+static uint32_t find_given_up(const struct client *client, const struct restore_target *target) {
     json_t *answer;
     const json_t *entry;
     size_t i;
@@ -153,4 +28,96 @@ uint32_t restore_find_timeline(const struct client *client, const struct restore
     }
     json_decref(answer);
     return timeline;
+}
+
+static status find_lineage(struct restore_plan *plan, const struct backups *backups, const struct client *client,
+                           struct error *error) {
+    json_t *own = NULL;
+    uint32_t wanted = plan->target.follow;
+    if (client != NULL && client_get(client, "/v1/status", &own, NULL) == OK && wanted == 0 &&
+        !json_is_true(json_object_get(json_object_get(own, "backup"), "read_only")))
+        wanted = find_given_up(client, &plan->target);
+    status result = lineage_find(&plan->lineage, backups, own, wanted, error);
+    if (result == OK)
+        lineage_warn(plan->lineage, own, stderr);
+    json_decref(own);
+    return result;
+}
+
+/* ---- the backup ---- */
+
+static status tell_first(const struct restore_target *target, const struct backup_set *first, struct error *error) {
+    char text[64];
+    time_t seconds = (time_t)(first->ended_ms / 1000 + 1);
+    struct tm local;
+    strftime(text, sizeof text, "%Y-%m-%d %H:%M:%S", localtime_r(&seconds, &local));
+    error_set(error, "no backup had ended by %s", target->value);
+    return error_hint(error, "The earliest time to which you can restore is \"%s\".", text);
+}
+
+/* Takes the latest backup that ended before the target, on this history. */
+static status choose(struct restore_plan *plan, const struct backup_set *sets, unsigned count, struct error *error) {
+    const struct restore_target *target = &plan->target;
+    int64_t at_s = strcmp(target->type, "time") == 0 ? moment_seconds(target->value) : INT64_MAX;
+    if ((int64_t)(sets[0].ended_ms / 1000) >= at_s)
+        return tell_first(target, &sets[0], error);
+    for (unsigned i = count; i-- > 0;) {
+        bool agrees;
+        if ((int64_t)(sets[i].ended_ms / 1000) >= at_s ||
+            !archive_line_has(&plan->lineage->line, sets[i].timeline, sets[i].stop_lsn))
+            continue;
+        if (lineage_compare(plan->lineage, sets[i].timeline, &agrees, error) != OK)
+            return FAILED;
+        if (!agrees)
+            continue;
+        snprintf(plan->label, sizeof plan->label, "%s", sets[i].label);
+        plan->bytes = sets[i].bytes;
+        return OK;
+    }
+    error_set(error, "no backup before the target is part of the history of timeline %u", plan->lineage->line.timeline);
+    return error_hint(error, "The latest backup is of timeline %u. To follow that one, add --timeline %u.",
+                      sets[count - 1].timeline, sets[count - 1].timeline);
+}
+
+static status check_room(const struct backups *backups, uint64_t bytes, struct error *error) {
+    char directory[PATH_MAX], needed[TEXT_MAX], left[TEXT_MAX];
+    struct statvfs disk;
+    snprintf(directory, sizeof directory, "%s", backups->config->postgresql.data_directory);
+    char *slash = strrchr(directory, '/');
+    if (slash != NULL)
+        slash[slash == directory] = '\0';
+    if (statvfs(directory, &disk) != 0 || (uint64_t)disk.f_bavail * disk.f_frsize > bytes)
+        return OK;
+    error_set(error, "not enough disk space: the backup needs %s in %s, and %s are free", text_bytes(bytes, needed),
+              directory, text_bytes((uint64_t)disk.f_bavail * disk.f_frsize, left));
+    return error_hint(error, "Free some space, or run this on another member.");
+}
+
+status restore_plan_make(struct restore_plan *ret_plan, const struct backups *backups, const struct client *client,
+                         const struct restore_target *target, struct error *error) {
+    struct restore_plan plan = {.target = *target};
+    unsigned count = 0;
+    struct backup_set *sets = calloc(BACKUP_SETS_MAX, sizeof *sets);
+    if (sets == NULL)
+        return error_set(error, "out of memory");
+    status result = backups_list(backups, sets, &count, error);
+    if (result == OK && count == 0)
+        result = error_set_hint(error, "Run: ttorch backup now", "the repository has no backup");
+    if (result == OK)
+        result = find_lineage(&plan, backups, client, error);
+    if (result == OK)
+        result = choose(&plan, sets, count, error);
+    if (result == OK)
+        result = check_room(backups, plan.bytes, error);
+    free(sets);
+    if (result == OK)
+        *ret_plan = plan;
+    else
+        restore_plan_free(&plan);
+    return result;
+}
+
+void restore_plan_free(struct restore_plan *plan) {
+    lineage_free(plan->lineage);
+    plan->lineage = NULL;
 }

@@ -1,22 +1,27 @@
-/* How a restore gets to its target: from which backup on, and along which timeline. pgBackRest would take the latest
- * backup before that time, also if an earlier restore of the cluster has given up the history that it belongs to. */
+/* How a restore gets to its target: from which backup on, and along which history. pgBackRest would take the latest
+ * backup before that time, also if that belongs to a history that the cluster has given up, or never had. */
 #pragma once
 #include "cli/client.h"
-#include "cli/restored.h"
+#include "cli/lineage.h"
 
-struct restore_plan {
-    char label[40]; /* the backup to begin with */
-    uint64_t bytes; /* of its databases */
+/* Up to where the archive is replayed: "time", "xid", or "latest" without a value. */
+struct restore_target {
+    const char *type, *value;
+    uint32_t follow; /* the timeline that the operator has named; 0 = none */
 };
 
-/* FAILED also if the disk has no room for it. */
-status restore_plan_make(struct restore_plan *ret_plan, const struct backups *backups,
+struct restore_plan {
+    struct restore_target target;
+    struct lineage *lineage;
+    char label[40]; /* the backup to begin with */
+    uint64_t bytes; /* of its databases */
+    /* 0 = the copy is for a look only. Else it becomes the cluster's: its new timeline is this one or a later one, and
+     * it asks for no more connections and the like than the cluster did. */
+    uint32_t new_timeline;
+};
+
+/* Warns of timelines in the archive that are not the cluster's. `client` is NULL if no ttorchd answers. FAILED also if
+ * the disk has no room for the backup. Free the result with restore_plan_free. */
+status restore_plan_make(struct restore_plan *ret_plan, const struct backups *backups, const struct client *client,
                          const struct restore_target *target, struct error *error) must_check;
-/* Whether `bytes` fit beside the data directory of this host. */
-status restore_check_room(const struct backups *backups, uint64_t bytes, struct error *error) must_check;
-
-/* The newest timeline whose history the archive has; 0 = it has none. */
-uint32_t archive_newest_timeline(const struct backups *backups);
-
-/* If the cluster has been restored after the time of `target`: the timeline that it was on until then. Else 0. */
-uint32_t restore_find_timeline(const struct client *client, const struct restore_target *target);
+void restore_plan_free(struct restore_plan *plan);

@@ -4,18 +4,22 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <poll.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
+#include <sys/socket.h>
 #include <unistd.h>
 
 #include "base/file.h"
-#include "cli/cli.h"
 #include "cli/place.h"
-#include "cli/restore_plan.h"
+#include "cli/restored_wal.h"
 #include "cli/run.h"
+#include "cli/sandbox.h"
+#include "net/sql.h"
+
+#define CONTROL_MAX 8192 /* of the output of pg_controldata */
 
 static volatile sig_atomic_t interrupted;
 
@@ -39,35 +43,53 @@ void restored_programs(char *ret_directory, size_t size, const struct config *co
     free(version);
 }
 
-static void remove_files(const struct restored *restored) {
-    char tablespaces[PATH_MAX];
+static void name_tablespaces(const struct restored *restored, char ret_path[static PATH_MAX]) {
+    snprintf(ret_path, PATH_MAX, "%s" PLACE_TABLESPACES, restored->directory);
+}
+
+/* rm follows no link, so it never reaches the location that a tablespace has in the cluster. */
+static void remove_directories(const char *directory, const char *tablespaces) {
     struct error error;
-    snprintf(tablespaces, sizeof tablespaces, "%s.tablespaces", restored->directory);
-    if (run_program((const char *const[]){"rm", "-rf", restored->directory, tablespaces, NULL}, &error) != OK)
-        fprintf(stderr, "ttorch: %s: remove it: %s\n", restored->directory, error.text);
+    if (run_program((const char *const[]){"rm", "-rf", "--one-file-system", tablespaces, directory, NULL}, &error) !=
+        OK)
+        fprintf(stderr, "ttorch: %s: remove it: %s\n", directory, error.text);
     else
         place_leave();
 }
 
-static status fetch_files(const struct restored *restored, const struct restore_target *target,
-                          const struct restore_plan *plan, struct error *error) {
-    char set[64], path[PATH_MAX + 16], tablespaces[PATH_MAX + 64], type[32], value[128];
-    bool is_latest = strcmp(target->type, "latest") == 0;
+/* ttorch sets the target itself, so pgBackRest has no reason to compare the backup with the archive's last timeline. */
+static status fetch_files(const struct restored *restored, const struct restore_plan *plan, struct error *error) {
+    char set[64], path[PATH_MAX + 16], tablespaces[PATH_MAX + 64];
     snprintf(path, sizeof path, "--pg1-path=%s", restored->directory);
-    snprintf(tablespaces, sizeof tablespaces, "--tablespace-map-all=%s.tablespaces", restored->directory);
-    snprintf(type, sizeof type, "--type=%s", is_latest ? "default" : target->type);
-    snprintf(value, sizeof value, "--target=%s", is_latest ? "" : target->value);
-    char *letter = strchr(value, 'T');
-    if (strcmp(target->type, "time") == 0 && letter != NULL)
-        *letter = ' '; /* pgBackRest does not know 2026-12-20T09:12 */
+    snprintf(tablespaces, sizeof tablespaces, "--tablespace-map-all=%s" PLACE_TABLESPACES, restored->directory);
     snprintf(set, sizeof set, "--set=%s", plan->label);
-    const char *const options[] = {path, tablespaces, "--process-max=2", set, type, is_latest ? NULL : value, NULL};
+    const char *const options[] = {path,
+                                   tablespaces,
+                                   "--process-max=2",
+                                   set,
+                                   "--type=default",
+                                   "--target-timeline=current",
+                                   "--no-link-all",
+                                   "--no-delta",
+                                   NULL};
     return backups_run(restored->backups, "restore", options, error);
 }
 
+static status read_control(const struct restored *restored, char ret_text[static CONTROL_MAX], struct error *error) {
+    char program[PATH_MAX];
+    snprintf(program, sizeof program, "%s/pg_controldata", restored->programs);
+    return run_and_read((const char *const[]){program, "-D", restored->directory, NULL}, ret_text, CONTROL_MAX, error);
+}
+
+static unsigned long find_number(const char *control, const char *label) {
+    const char *at = strstr(control, label);
+    return at != NULL ? strtoul(at + strlen(label), NULL, 10) : 0;
+}
+
+/* Without Landlock nothing would keep the code of an extension from the files of the live server. */
 static const char *preloaded(const struct config *config) {
     const struct config_parameters *list = &config->postgresql.all;
-    for (unsigned i = 0; i < list->count; i++)
+    for (unsigned i = 0; i < list->count && sandbox_landlock_version() > 0; i++)
         if (strcasecmp(list->list[i].name, "shared_preload_libraries") == 0)
             return list->list[i].value;
     return "";
@@ -75,102 +97,51 @@ static const char *preloaded(const struct config *config) {
 
 /* ---- its settings ---- */
 
-/* PostgreSQL takes any failure of restore_command up to 125 for the end of the archive. pgBackRest says 1 if there is
- * no such file, and more if it could not look.
- *
- * At the end of a recovery PostgreSQL asks for history files one by one, and takes the first timeline that has none. An
- * empty file has it go on, until the timeline is above all that the cluster has had. At the beginning it asks in the
- * same way for the newest timeline, and must be told the truth. Empty files stay in pg_wal, and are archived later:
- * else the next restore would end at the first timeline that is missing. */
-static status write_fetch(const struct restored *restored, const struct restore_target *target, struct error *error) {
-    const struct backups *backups = restored->backups;
-    char path[PATH_MAX], *text;
-    snprintf(path, sizeof path, "%s/ttorch.fetch", restored->directory);
-    if (asprintf(&text,
-                 "timeline=$((0x${1%%\"${1#????????}\"}))\n"
-                 "pass() {\n"
-                 "    test -e ttorch.replays && test $timeline -lt %u && : >\"pg_wal/$1\" && : >\"$2\"\n"
-                 "}\n"
-                 "case $1 in\n"
-                 "*.history) test $timeline -gt %u && pass \"$@\" && exit 0 ;;\n"
-                 "*) : >ttorch.replays ;;\n"
-                 "esac\n"
-                 "for again in 1 2 3 4 5; do\n"
-                 "    pgbackrest --config='%s' --stanza=%s --pg1-path='%s' --log-level-console=off "
-                 "--log-level-stderr=error archive-get \"$1\" \"$2\"\n"
-                 "    code=$?\n"
-                 "    test $code -le 1 && break\n"
-                 "    sleep 1\n"
-                 "done\n"
-                 "test $code -le 1 || exit 126\n"
-                 "case $1-$code in *.history-1) pass \"$@\" && exit 0 ;; esac\n"
-                 "exit $code\n",
-                 target->timeline, target->known_timeline, backups->settings, backups->stanza, restored->directory) < 0)
-        return error_set(error, "out of memory");
-    status result = file_write(path, 0600, text, error);
-    free(text);
-    return result;
-}
-
 /* Where pg_controldata tells what the cluster had, PostgreSQL would remember what this server has instead. */
-static status write_limits(const struct restored *restored, FILE *out, struct error *error) {
+static void write_limits(FILE *out, const char *control) {
     static const char *const names[][2] = {{"max_connections setting:", "max_connections"},
-                                           {"max_worker_processes setting:", "max_worker_processes"},
                                            {"max_wal_senders setting:", "max_wal_senders"},
                                            {"max_prepared_xacts setting:", "max_prepared_transactions"},
                                            {"max_locks_per_xact setting:", "max_locks_per_transaction"}};
-    char program[PATH_MAX], output[8192];
-    snprintf(program, sizeof program, "%s/pg_controldata", restored->programs);
-    if (run_and_read((const char *const[]){program, "-D", restored->directory, NULL}, output, sizeof output, error) !=
-        OK)
-        return FAILED;
-    for (unsigned i = 0; i < sizeof names / sizeof *names; i++) {
-        const char *at = strstr(output, names[i][0]);
-        if (at != NULL)
-            fprintf(out, "%s = %d\n", names[i][1], atoi(at + strlen(names[i][0])));
-    }
-    return OK;
+    for (unsigned i = 0; i < sizeof names / sizeof *names; i++)
+        fprintf(out, "%s = %lu\n", names[i][1], find_number(control, names[i][0]));
 }
 
 /* Without hot_standby the server lets nobody in before it has replayed all, and needs no setting that its primary had.
  */
-static status write_settings(const struct restored *restored, const struct restore_target *target,
+static status write_settings(const struct restored *restored, const struct restore_plan *plan, const char *control,
                              struct error *error) {
-    const struct backups *backups = restored->backups;
     char path[PATH_MAX], *text = NULL;
     size_t length;
     FILE *out = open_memstream(&text, &length);
     if (out == NULL)
         return error_set(error, "out of memory");
-    fprintf(out, "restore_command = 'sh ttorch.fetch %%f \"%%p\"'\nrecovery_target_action = 'promote'\n");
-    if (target->follow != 0)
-        fprintf(out, "recovery_target_timeline = '%u'\n", target->follow);
-    else
-        fprintf(out, "recovery_target_timeline = 'latest'\n");
-    if (strcmp(target->type, "latest") != 0)
-        fprintf(out, "recovery_target_%s = '%s'\n", target->type, target->value);
+    fprintf(out, "restore_command = '%s'\nrecovery_target_action = 'promote'\nrecovery_target_timeline = '%u'\n",
+            RESTORED_WAL_COMMAND, plan->lineage->line.timeline);
+    if (strcmp(plan->target.type, "latest") != 0)
+        fprintf(out, "recovery_target_%s = '%s'\n", plan->target.type, plan->target.value);
     fprintf(out,
             "hot_standby = off\narchive_mode = off\nlisten_addresses = ''\nport = 5432\n"
             "unix_socket_directories = '%s'\nunix_socket_permissions = 0700\nhba_file = '%s/ttorch.hba'\n"
             "shared_buffers = '64MB'\ndynamic_shared_memory_type = mmap\nfsync = off\n"
-            "shared_preload_libraries = '%s'\n",
-            restored->directory, restored->directory, preloaded(backups->config));
-    status result = OK;
-    if (target->timeline != 0)
-        result = write_limits(restored, out, error);
+            "max_worker_processes = 0\nmax_logical_replication_workers = 0\nmax_parallel_workers = 0\n"
+            "autovacuum = off\nshared_preload_libraries = '%s'\n",
+            restored->directory, restored->directory, preloaded(restored->backups->config));
+    if (plan->new_timeline != 0)
+        write_limits(out, control);
     else
         fprintf(out, "max_prepared_transactions = 100\nmax_locks_per_transaction = 256\n");
     fclose(out);
     snprintf(path, sizeof path, "%s/ttorch.restored.conf", restored->directory);
-    if (result == OK)
-        result = file_write(path, 0600, text, error);
+    status result = file_write(path, 0600, text, error);
     free(text);
     return result;
 }
 
-static status prepare_files(const struct restored *restored, const struct restore_target *target, struct error *error) {
+static status prepare_files(const struct restored *restored, const struct restore_plan *plan, const char *control,
+                            struct error *error) {
     char path[PATH_MAX], aside[PATH_MAX];
-    if (write_settings(restored, target, error) != OK || write_fetch(restored, target, error) != OK)
+    if (write_settings(restored, plan, control, error) != OK)
         return FAILED;
     snprintf(path, sizeof path, "%s/postgresql.auto.conf", restored->directory);
     snprintf(aside, sizeof aside, "%s/ttorch.auto.conf", restored->directory);
@@ -188,29 +159,23 @@ static status prepare_files(const struct restored *restored, const struct restor
 
 /* ---- its server ---- */
 
-static status control(const struct restored *restored, const char *const words[], struct error *error) {
-    char program[PATH_MAX], log[PATH_MAX], output[1024];
-    const char *argv[16] = {program, "-D", restored->directory, "-w", "-t", "86400", "-l", log};
-    unsigned count = 8;
-    snprintf(program, sizeof program, "%s/pg_ctl", restored->programs);
-    snprintf(log, sizeof log, "%s/ttorch.log", restored->directory);
-    for (unsigned i = 0; words[i] != NULL; i++)
-        argv[count++] = words[i];
-    return run_and_read(argv, output, sizeof output, error);
-}
-
-static bool is_up(const struct restored *restored) {
+/* The server's log can be longer than file_read takes. */
+static void read_log_end(const struct restored *restored, char *ret_text, size_t size) {
     char path[PATH_MAX];
-    snprintf(path, sizeof path, "%s/postmaster.pid", restored->directory);
-    return file_exists(path);
+    snprintf(path, sizeof path, "%s/ttorch.log", restored->directory);
+    int fd = open(path, O_RDONLY | O_CLOEXEC);
+    off_t begin = lseek(fd, 0, SEEK_END) - (off_t)size + 1;
+    ssize_t length = pread(fd, ret_text, size - 1, begin > 0 ? begin : 0);
+    ret_text[length > 0 ? length : 0] = '\0';
+    if (fd >= 0)
+        close(fd);
 }
 
 /* Of its log, the last line with an error that is about itself. */
 static status tell_log(const struct restored *restored, struct error *error) {
-    char path[PATH_MAX];
-    snprintf(path, sizeof path, "%s/ttorch.log", restored->directory);
-    char *text = file_read(path), *found = NULL;
-    for (char *at = text; at != NULL && (at = strstr(at, "FATAL:  ")) != NULL; at++)
+    char text[16384], *found = NULL;
+    read_log_end(restored, text, sizeof text);
+    for (char *at = text; (at = strstr(at, "FATAL:  ")) != NULL; at++)
         if (strncmp(at, "FATAL:  the database system is", 30) != 0) /* it tells that to us, who ask whether it is up */
             found = at + strlen("FATAL:  ");
     status result = error_set(error, "the restored PostgreSQL does not start: %.*s",
@@ -219,14 +184,15 @@ static status tell_log(const struct restored *restored, struct error *error) {
         error_hint(error, "The archive does not reach that far. Name an earlier time, or restore --latest.");
     if (found != NULL && strstr(found, "before consistent recovery point") != NULL)
         error_hint(error, "The target is older than the latest backup. Name its time instead: --to-time.");
-    free(text);
     return result;
 }
 
 PGconn *restored_connect(const struct restored *restored, const char *database, struct error *error) {
-    const char *const keys[] = {"host", "port", "user", "dbname", "connect_timeout", NULL};
-    const char *const values[] = {restored->directory, "5432", restored->superuser, database, "10", NULL};
-    PGconn *connection = PQconnectdbParams(keys, values, 0);
+    PGconn *connection = sql_connect(&(struct sql_login){.role = SQL_SUPERUSER,
+                                                         .host = restored->directory,
+                                                         .port = "5432",
+                                                         .user = restored->superuser,
+                                                         .database = database});
     if (PQstatus(connection) == CONNECTION_OK)
         return connection;
     error_set(error, "%s", PQerrorMessage(connection));
@@ -234,29 +200,76 @@ PGconn *restored_connect(const struct restored *restored, const char *database, 
     return NULL;
 }
 
-static status start(const struct restored *restored, struct error *error) {
-    char settings[PATH_MAX];
-    PGconn *connection = NULL;
-    snprintf(settings, sizeof settings, "-c config_file=%s/ttorch.restored.conf", restored->directory);
-    if (control(restored, (const char *const[]){"-o", settings, "start", NULL}, error) != OK)
-        return tell_log(restored, error);
-    while (!interrupted && is_up(restored) && (connection = restored_connect(restored, "postgres", error)) == NULL)
-        cli_wait();
-    if (connection == NULL)
-        return interrupted ? error_set(error, "interrupted") : tell_log(restored, error);
-    PQfinish(connection);
-    return OK;
+static status start_server(struct restored *restored, const char *control, int channel, struct error *error) {
+    char program[PATH_MAX], settings[PATH_MAX], tablespaces[PATH_MAX], path[PATH_MAX], version_directory[48];
+    snprintf(path, sizeof path, "%s/PG_VERSION", restored->directory);
+    char *major = file_read(path);
+    snprintf(version_directory, sizeof version_directory, "PG_%lu_%lu", major != NULL ? strtoul(major, NULL, 10) : 0,
+             find_number(control, "Catalog version number:"));
+    free(major);
+    snprintf(program, sizeof program, "%s/postgres", restored->programs);
+    snprintf(settings, sizeof settings, "config_file=%s/ttorch.restored.conf", restored->directory);
+    snprintf(path, sizeof path, "%s/ttorch.log", restored->directory);
+    name_tablespaces(restored, tablespaces);
+    const char *const argv[] = {program, "-D", restored->directory, "-c", settings, NULL};
+    const struct keeper_config config = {.argv = argv,
+                                         .directory = restored->directory,
+                                         .tablespaces = tablespaces,
+                                         .version_directory = version_directory,
+                                         .log = path,
+                                         .channel = channel,
+                                         .landlock = sandbox_landlock_version()};
+    return keeper_start(&restored->keeper, &config, error) == OK
+               ? OK
+               : error_prefix(error, "could not start the restored PostgreSQL");
 }
 
-status restored_stop(const struct restored *restored, struct error *error) {
-    return control(restored, (const char *const[]){"-m", "fast", "stop", NULL}, error);
+/* Answers the requests for WAL until the server accepts sessions. */
+static status replay(const struct restored *restored, struct restored_wal *wal, int channel, struct error *error) {
+    while (!interrupted && keeper_is_running(&restored->keeper)) {
+        struct pollfd request = {.fd = channel, .events = POLLIN};
+        if (poll(&request, 1, 100) > 0) {
+            if (restored_wal_answer(wal, channel, error) != OK)
+                return FAILED;
+            continue;
+        }
+        PGconn *connection = restored_connect(restored, "postgres", error);
+        PQfinish(connection);
+        if (connection != NULL)
+            return OK;
+    }
+    return interrupted ? error_set(error, "interrupted") : tell_log(restored, error);
 }
 
-void restored_remove(const struct restored *restored) {
-    struct error error;
-    if (is_up(restored))
-        (void)!control(restored, (const char *const[]){"-m", "immediate", "stop", NULL}, &error);
-    remove_files(restored);
+static status start(struct restored *restored, const struct restore_plan *plan, const char *control,
+                    struct error *error) {
+    int ends[2];
+    struct restored_wal wal = {.lineage = plan->lineage,
+                               .directory = restored->directory,
+                               .segment_size = find_number(control, "Bytes per WAL segment:"),
+                               .new_timeline = plan->new_timeline};
+    if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends) != 0)
+        return error_set(error, "could not make a socket: %s", strerror(errno));
+    status result = start_server(restored, control, ends[1], error);
+    close(ends[1]);
+    if (result == OK)
+        result = replay(restored, &wal, ends[0], error);
+    close(ends[0]);
+    archive_index_free(&wal.index);
+    return result;
+}
+
+status restored_stop(struct restored *restored, struct error *error) {
+    return keeper_stop(&restored->keeper, SIGINT) ? OK
+                                                  : error_set(error, "the restored PostgreSQL did not stop cleanly");
+}
+
+/* A server never outlives its keeper, so the process number in an old postmaster.pid is never used. */
+void restored_remove(struct restored *restored) {
+    char tablespaces[PATH_MAX];
+    (void)keeper_stop(&restored->keeper, SIGQUIT);
+    name_tablespaces(restored, tablespaces);
+    remove_directories(restored->directory, tablespaces);
 }
 
 /* ---- its watcher ---- */
@@ -273,15 +286,13 @@ static void watch(struct restored *restored, int end) {
     while ((length = read(end, &told, 1)) < 0 && errno == EINTR)
         continue;
     for (unsigned i = 0; length == 0 && i < 10 && file_exists(restored->directory); i++) {
-        sleep(1); /* pgBackRest's processes end now, too */
-        restored_programs(restored->programs, sizeof restored->programs, restored->backups->config,
-                          restored->directory);
+        sleep(1); /* the server and pgBackRest's processes end now, too */
         restored_remove(restored);
     }
     _exit(0);
 }
 
-/* Somebody may kill this program while a server runs there that nobody else knows of. */
+/* Somebody may kill this program while it has files there that nobody else knows of. */
 static status start_watcher(struct restored *restored, struct error *error) {
     int ends[2];
     pid_t child = pipe2(ends, O_CLOEXEC) == 0 ? fork() : -1;
@@ -306,22 +317,14 @@ void restored_keep(void) {
 
 /* Tablespaces lie in a directory of their own, which the cluster uses once the data has taken its place. */
 static void remove_what_is_left(const struct backups *backups) {
-    struct restored left = {.backups = backups};
     char path[PATH_MAX] = "", next[PATH_MAX], tablespaces[PATH_MAX + 16];
-    struct error error;
     enum left found = place_find_left(backups, path);
-    snprintf(left.directory, sizeof left.directory, "%.*s", (int)sizeof left.directory - 1, path);
     snprintf(next, sizeof next, "%s" RESTORED_SUFFIX, backups->config->postgresql.data_directory);
-    snprintf(tablespaces, sizeof tablespaces, "%s.tablespaces", path);
-    if (found == LEFT_RESTORED) {
-        restored_programs(left.programs, sizeof left.programs, backups->config, path);
-        restored_remove(&left);
-    } else if (found == LEFT_NEXT &&
-               run_program((const char *const[]){"rm", "-rf", tablespaces, next, NULL}, &error) != OK) {
-        fprintf(stderr, "ttorch: %s: remove it: %s\n", next, error.text);
-        return;
-    }
-    place_leave();
+    snprintf(tablespaces, sizeof tablespaces, "%s" PLACE_TABLESPACES, path);
+    if (found == LEFT_NOTHING)
+        place_leave();
+    else
+        remove_directories(found == LEFT_NEXT ? next : path, tablespaces);
 }
 
 status restored_lock(const struct backups *backups, const char *name, struct error *error) {
@@ -341,9 +344,9 @@ void restored_clean(const struct backups *backups) {
 }
 
 status restored_make(struct restored *ret_restored, const struct backups *backups, const char *name,
-                     const struct restore_target *target, struct error *error) {
+                     const struct restore_plan *plan, struct error *error) {
     struct restored *restored = ret_restored;
-    struct restore_plan plan;
+    char control[CONTROL_MAX];
     const struct sigaction action = {.sa_handler = on_interrupt};
     *restored = (struct restored){.backups = backups, .superuser = backups->config->postgresql.superuser};
     snprintf(restored->directory, sizeof restored->directory, "%s.%s", backups->config->postgresql.data_directory,
@@ -351,22 +354,21 @@ status restored_make(struct restored *ret_restored, const struct backups *backup
     sigaction(SIGINT, &action, NULL);
     sigaction(SIGTERM, &action, NULL);
     sigaction(SIGHUP, &action, NULL);
-    restored_programs(restored->programs, sizeof restored->programs, backups->config,
-                      backups->config->postgresql.data_directory);
-    if (restore_plan_make(&plan, backups, target, error) != OK || place_take(restored->directory, error) != OK ||
+    if (sandbox_check(error) != OK || place_take(restored->directory, error) != OK ||
         start_watcher(restored, error) != OK)
         return FAILED;
-    bool fetched = fetch_files(restored, target, &plan, error) == OK;
+    bool fetched = fetch_files(restored, plan, error) == OK;
     restored_programs(restored->programs, sizeof restored->programs, backups->config, restored->directory);
-    if (fetched && prepare_files(restored, target, error) == OK && start(restored, error) == OK)
+    if (fetched && read_control(restored, control, error) == OK &&
+        prepare_files(restored, plan, control, error) == OK && start(restored, plan, control, error) == OK)
         return OK;
     restored_remove(restored);
     restored_keep();
     return interrupted ? error_set(error, "interrupted; nothing was changed") : FAILED;
 }
 
-status restored_run(const struct restored *restored, const char *const words[], struct error *error) {
-    char program[PATH_MAX], output[2048];
+status restored_run(const struct restored *restored, const char *const words[], int output, struct error *error) {
+    char program[PATH_MAX], errors[2048];
     unsigned count = 7, words_count = 0;
     while (words[words_count] != NULL)
         words_count++;
@@ -378,7 +380,8 @@ status restored_run(const struct restored *restored, const char *const words[], 
     snprintf(program, sizeof program, "%s/%s", restored->programs, words[0]);
     for (unsigned i = 1; i < words_count; i++)
         argv[count++] = words[i];
-    status result = run_and_read_all(argv, output, sizeof output, error);
+    bool done = output < 0 ? run_and_read_all(argv, errors, sizeof errors, error) == OK
+                           : run_into(argv, output, errors, sizeof errors) == 0;
     free(argv);
-    return result == OK ? OK : error_set(error, "%s failed: %.400s", words[0], output);
+    return done ? OK : error_set(error, "%s failed: %.400s", words[0], errors);
 }

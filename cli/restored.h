@@ -1,25 +1,17 @@
-/* A PostgreSQL of its own, made of a backup and the archive, beside the member's. Nobody reaches it but over its socket
- * in its own directory, and it archives nothing. */
+/* A PostgreSQL of its own, made of a backup and the archive, beside the member's. It runs in a sandbox (cli/keeper.h),
+ * without background workers. Nobody reaches it but over its socket in its own directory. */
 #pragma once
 #include <libpq-fe.h>
 
-#include "cli/pgbackrest.h"
+#include "cli/keeper.h"
+#include "cli/restore_plan.h"
 
 struct restored {
     const struct backups *backups;
     char directory[PATH_MAX - 64];
     char programs[PATH_MAX - 64]; /* of its PostgreSQL */
     const char *superuser;
-};
-
-/* Up to where the archive is replayed: "time", "xid", or "latest" without a value. */
-struct restore_target {
-    const char *type, *value;
-    /* 0 = it is for a look only. Else it becomes the cluster's: its new timeline is this one or a later one, and it
-     * asks for no more connections and the like than the cluster did. */
-    uint32_t timeline;
-    uint32_t known_timeline; /* the archive has none that is later */
-    uint32_t follow;         /* the timeline to which the target belongs; 0 = the latest one */
+    struct keeper keeper;
 };
 
 /* Where the programs of the PostgreSQL are that this data directory is of. */
@@ -34,18 +26,20 @@ void restored_clean(const struct backups *backups);
 /* Restores into `<data directory>.NAME`, starts it, and waits until it has replayed its WAL. The caller
  * has the lock of that name. After a failure nothing is left. */
 status restored_make(struct restored *ret_restored, const struct backups *backups, const char *name,
-                     const struct restore_target *target, struct error *error) must_check;
+                     const struct restore_plan *plan, struct error *error) must_check;
 /* Its files stay, also if this program is killed. Until then they would be removed. */
 void restored_keep(void);
 /* Stops it, and leaves its files. */
-status restored_stop(const struct restored *restored, struct error *error) must_check;
+status restored_stop(struct restored *restored, struct error *error) must_check;
 /* Ends it, and removes its files. */
-void restored_remove(const struct restored *restored);
+void restored_remove(struct restored *restored);
 
 /* NULL with an error if it does not answer; else PQfinish it. */
 PGconn *restored_connect(const struct restored *restored, const char *database, struct error *error);
-/* `argv` begins with a program of PostgreSQL; host and user are added behind it. */
-status restored_run(const struct restored *restored, const char *const argv[], struct error *error) must_check;
+/* `argv` begins with a program of PostgreSQL; host and user are added behind it. It writes its results to the
+ * descriptor `output`; with -1 they become part of the error. */
+status restored_run(const struct restored *restored, const char *const argv[], int output,
+                    struct error *error) must_check;
 
 /* True once somebody has pressed ^C, which from restored_make on ends no program by itself. */
 bool restored_is_interrupted(void);

@@ -98,3 +98,22 @@ status run_and_read(const char *const argv[], char *ret_output, size_t size, str
 status run_and_read_all(const char *const argv[], char *ret_output, size_t size, struct error *error) {
     return read_output(argv, true, ret_output, size, error);
 }
+
+int run_into(const char *const argv[], int output, char *ret_errors, size_t size) {
+    char rest[512];
+    int ends[2], code;
+    size_t length = 0;
+    ssize_t more;
+    ret_errors[0] = '\0';
+    if (pipe2(ends, O_CLOEXEC) != 0)
+        return -1;
+    pid_t child = begin(argv, output, ends[1], true);
+    close(ends[1]);
+    while (length + 1 < size && (more = read(ends[0], ret_errors + length, size - 1 - length)) > 0)
+        length += (size_t)more;
+    ret_errors[length] = '\0';
+    while (length + 1 == size && read(ends[0], rest, sizeof rest) > 0)
+        continue;
+    close(ends[0]);
+    return child > 0 && waitpid(child, &code, 0) == child && WIFEXITED(code) ? WEXITSTATUS(code) : -1;
+}

@@ -13,9 +13,18 @@ bool restore_is_foreign(const Topology *topology, const Restore *restore) {
     return restore->system_identifier != 0 && restore->system_identifier != topology->system_identifier;
 }
 
+/* The restored timeline is above all that the archive has, also those that a copy of the cluster has put there. The
+ * epoch jumps as far as it must to pass it. Release 0.3.0 knows only the fixed jump. */
+static uint32_t find_jump(const Topology *topology, const Restore *restore) {
+    uint32_t newest = topology->timeline_offset + topology->epoch;
+    bool is_far = topology->protocol >= PROTOCOL_OF_GRANTS && !restore_is_foreign(topology, restore) &&
+                  restore->timeline >= newest + RECOVER_JUMP && restore->timeline < NUMBER_MAX / 2;
+    return is_far ? restore->timeline - newest + 1 : RECOVER_JUMP;
+}
+
 static const char *find_fault(const Topology *topology, const Restore *restore) {
     const Member *member = topology_full_member(topology, restore->member);
-    uint32_t next = topology->timeline_offset + topology->epoch + RECOVER_JUMP;
+    uint32_t next = topology->timeline_offset + topology->epoch + find_jump(topology, restore);
     bool is_foreign = restore_is_foreign(topology, restore);
     if (topology->epoch == 0 || topology->epochs_count == 0)
         return "there never was a primary";
@@ -43,12 +52,13 @@ enum applied restore_apply(Topology *topology, uint64_t index, const Restore *re
         (void)error_set(why, "%s", fault);
         return VOID_COMMAND;
     }
+    uint32_t jump = find_jump(topology, restore);
     if (restore_is_foreign(topology, restore)) {
         topology->system_identifier = restore->system_identifier;
         topology->timeline_offset += restore->timeline; /* above all that the earlier cluster has had */
     }
     Member *member = (Member *)topology_member(topology, restore->member);
-    Rule rule = {.generation = ++topology->generation, .epoch = topology->epoch + RECOVER_JUMP};
+    Rule rule = {.generation = ++topology->generation, .epoch = topology->epoch + jump};
     member->data_id = ++topology->newest_data_id;
     rule.primary = (DataId){.member = member->id, .data_id = member->data_id};
     rule.voters_count = topology->rules[0].voters_count;

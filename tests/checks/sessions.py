@@ -11,11 +11,12 @@ from tap import report
 
 LOGINS = re.compile(r"\bPQ(?:connectdb|connectStart|setdb|reset)\w*\s*\(")
 STARTS = re.compile(r"\b(?:exec[lv]p?e?|execveat|fexecve|posix_spawnp?|uv_spawn|popen|system)\(")
-MAY_LOG_IN = {"net/sql.c", "cli/restored.c"}
+MAY_LOG_IN = {"net/sql.c"}
 START_NO_CLIENT = {  # Every other file that starts a program must ask sql_program_variable.
     "cli/config_text.c": "the user's editor",
     "cli/demo/cluster.c": "ttorchd",
     "cli/host.c": "systemctl and journalctl",
+    "cli/keeper.c": "a restored server",
     "cli/psql.c": "the user's own psql",
     "cli/running.c": "pg_lsclusters",
     "guard/client.c": "the guard",

@@ -62,7 +62,7 @@ static void begin_restore(void) {
     struct error error;
     assert_int_equal(restored_lock(&backups, "restore", &error), OK);
     assert_int_equal(place_take(path_of("data.restored-7"), &error), OK);
-    make("data.restored-7.tablespaces");
+    assert_int_equal(file_touch(path_of("data.restored-7.tablespaces/file"), &error), OK);
     place_unlock();
 }
 
@@ -105,12 +105,25 @@ static void test_directories_of_others_stay(void **state) {
     assert_true(file_exists(path_of("data.restored/file")) && file_exists(path_of("data.next/file")));
 }
 
+static void test_tablespaces_of_others_stay(void **state) {
+    struct error error;
+    (void)state;
+    make("data.restored.tablespaces");
+    assert_int_equal(restored_lock(&backups, "restored", &error), OK);
+    assert_int_equal(place_take(path_of("data.restored"), &error), FAILED);
+    place_unlock();
+    restored_clean(&backups);
+    assert_true(file_exists(path_of("data.restored.tablespaces/file")));
+    assert_false(file_exists(path_of("data.restored")));
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_next_restore_removes_what_is_left, begin, end),
         cmocka_unit_test_setup_teardown(test_ttorchd_removes_what_waits_in_vain, begin, end),
         cmocka_unit_test_setup_teardown(test_tablespaces_in_use_stay, begin, end),
         cmocka_unit_test_setup_teardown(test_directories_of_others_stay, begin, end),
+        cmocka_unit_test_setup_teardown(test_tablespaces_of_others_stay, begin, end),
     };
     return run_twice(tests);
 }

@@ -1,0 +1,48 @@
+/* The history that a restore follows: one timeline, and the points at which it left its parents.
+ *
+ * Any copy of the cluster can write into the archive, under any timeline number. So the cluster names the timeline, and
+ * a history file counts only if its content agrees with the switch point that the cluster has recorded. */
+#pragma once
+#include <stdio.h>
+
+#include "cli/archive_wal.h"
+
+/* What the archive holds. */
+struct archive_index {
+    char path[128]; /* in the repository */
+    uint64_t system_identifier;
+    char *listing; /* one name a line: history files, and directories of WAL */
+};
+
+status archive_index_read(struct archive_index *ret_index, const struct backups *backups,
+                          struct error *error) must_check;
+void archive_index_free(struct archive_index *index);
+bool archive_index_has_history(const struct archive_index *index, uint32_t timeline);
+/* The highest timeline of which the archive has WAL or a history file. */
+uint32_t archive_index_newest(const struct archive_index *index);
+
+struct lineage {
+    const struct backups *backups;
+    struct archive_index index;
+    struct archive_line line;
+    char *text;      /* the history file of line.timeline; "" = it has no parent */
+    bool is_foreign; /* the repository has the backups of another cluster */
+};
+
+/* `own` is the status from ttorchd, or NULL if none answers. `wanted` is the timeline to follow; 0 = the cluster's
+ * present one, or the newest one in the archive of another cluster. Free the result with lineage_free. */
+status lineage_find(struct lineage **ret_lineage, const struct backups *backups, const json_t *own, uint32_t wanted,
+                    struct error *error) must_check;
+void lineage_free(struct lineage *lineage);
+
+/* Names the timelines in the archive that neither this history nor the cluster's record has. */
+void lineage_warn(const struct lineage *lineage, const json_t *own, FILE *out);
+/* The length of the beginning of `text` that is the history file of this timeline; -1 = it is not part of the history.
+ */
+int lineage_prefix_length(const struct lineage *lineage, uint32_t timeline);
+/* `ret_agrees` is false if the archive has another history under this number: then its WAL and backups are not ours. */
+status lineage_compare(const struct lineage *lineage, uint32_t timeline, bool *ret_agrees,
+                       struct error *error) must_check;
+/* Puts the history file of the cluster's timeline into the archive, unless it is there. PostgreSQL archives that file
+ * only at the promotion, which may have come before the cluster used this repository. */
+status lineage_archive(const struct backups *backups, const json_t *own, struct error *error) must_check;
