@@ -5,6 +5,7 @@
 
 #include "cli/config_core.h"
 #include "cli/config_file.h"
+#include "cli/config_hba.h"
 #include "cli/config_request.h"
 #include "cli/text.h"
 #include "model/document.h"
@@ -87,15 +88,14 @@ static unsigned explain_unset(const json_t *config) {
     char text[400];
     unsigned set = 0;
     for (unsigned i = 0; given.words[i] != NULL; i++) {
-        if (is_set(config, given.words[i])) {
+        if (is_set(config, given.words[i]) || is_named(given.words[i], "pg_hba")) {
             set++;
             continue;
         }
         describe_differences(config, given.words[i], "all", text, sizeof text);
         printf("The cluster does not set %s%s%s.\n", given.words[i], text[0] != '\0' ? "; it is " : "", text);
-        if (is_named(given.words[i], "pg_hba") || is_named(given.words[i], "pg_ident"))
-            printf("To see the lines in use: ttorch psql -c 'TABLE %s'\n",
-                   is_named(given.words[i], "pg_hba") ? "pg_hba_file_rules" : "pg_ident_file_mappings");
+        if (is_named(given.words[i], "pg_ident"))
+            printf("To see the lines in use: ttorch psql -c 'TABLE pg_ident_file_mappings'\n");
         else if (config_place_of(given.words[i]) == CONFIG_NO_SETTING)
             printf("To see the value in use: ttorch psql -c 'SHOW %s'\n", given.words[i]);
     }
@@ -164,15 +164,24 @@ static void print_pending(const struct client *client) {
     json_decref(cluster);
 }
 
+static void print_json(const struct config_request *request) {
+    json_t *all = json_deep_copy(request->config), *lines = config_hba_lines(request);
+    json_object_set_new(all, "pg_hba_of_host", lines != NULL ? lines : json_null());
+    cli_print_json(all);
+    json_decref(all);
+}
+
 static int show(const struct config_request *request) {
     if (given.json)
-        cli_print_json(request->config);
+        print_json(request);
     else if (given.yaml)
         config_file_print(stdout, request->config);
     else if (given.words[0] != NULL && explain_unset(request->config) == 0)
         return EXIT_FAILED;
     else {
         print_settings(request->config);
+        if (is_wanted("pg_hba"))
+            config_hba_print(request);
         print_overrides(request->config);
         config_print_altered(request->config);
         print_pending(request->client);

@@ -12,8 +12,9 @@
 #include "cli/text.h"
 #include "config/config.h"
 #include "config/tree.h"
+#include "model/document.h"
 
-enum content { PARAMETERS, HBA, IDENT, SETTINGS };
+enum content { PARAMETERS, HBA, REMOVED_HBA, IDENT, SETTINGS };
 
 static const struct section {
     const char *key, *scope; /* scope NULL: in the section of a member, too */
@@ -25,6 +26,9 @@ static const struct section {
     {"hba", "all", HBA},
     {"primary_hba", "primary", HBA},
     {"standby_hba", "standbys", HBA},
+    {"removed_hba", "all", REMOVED_HBA},
+    {"primary_removed_hba", "primary", REMOVED_HBA},
+    {"standby_removed_hba", "standbys", REMOVED_HBA},
     {"ident", "all", IDENT},
     {"primary_ident", "primary", IDENT},
     {"standby_ident", "standbys", IDENT},
@@ -32,12 +36,13 @@ static const struct section {
 };
 #define SECTIONS (sizeof sections / sizeof *sections)
 
-static const char *const list_names[] = {[HBA] = "pg_hba", [IDENT] = "pg_ident"};
+static const char *const list_names[] = {[HBA] = "pg_hba", [REMOVED_HBA] = HBA_REMOVED_LIST, [IDENT] = "pg_ident"};
 
-static bool is_list(enum content content) { return content == HBA || content == IDENT; }
+static bool is_list(enum content content) { return content == HBA || content == REMOVED_HBA || content == IDENT; }
 
 static enum content content_of(const char *name) {
     return strcmp(name, "pg_hba") == 0                  ? HBA
+           : strcmp(name, HBA_REMOVED_LIST) == 0        ? REMOVED_HBA
            : strcmp(name, "pg_ident") == 0              ? IDENT
            : config_place_of(name) != CONFIG_NO_SETTING ? SETTINGS
                                                         : PARAMETERS;

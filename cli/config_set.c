@@ -7,6 +7,7 @@
 
 #include "cli/config_core.h"
 #include "cli/config_file.h"
+#include "cli/config_hba.h"
 #include "cli/config_lines.h"
 #include "cli/config_request.h"
 #include "cli/text.h"
@@ -224,9 +225,19 @@ int config_unset(const struct config_request *request) {
     for (unsigned i = 0; request->words[i] != NULL; i++) {
         size_t at = strlen(text), used = strlen(reason);
         take_name(request->words[i], strcspn(request->words[i], "="), name, sizeof name);
+        const char *line = line_of(request->words[i], name);
+        if (line != NULL && strcmp(name, "pg_hba") == 0 && !has_line(request, name, line)) {
+            char found[HBA_LINE_MAX];
+            if (config_hba_find(request, line, found, &error) != OK)
+                return cli_failed(&error);
+            if (snprintf(text + at, sizeof text - at, "+%s " HBA_REMOVED_LIST " %s\n", request->scope, found) >=
+                (int)(sizeof text - at))
+                return request->complain("too many lines for one change");
+            snprintf(reason + used, sizeof reason - used, "%spg_hba %.60s removed", i > 0 ? ", " : "", found);
+            continue;
+        }
         if (config_value(request->config, request->scope, name) == NULL)
             return complain_unset(request, name);
-        const char *line = line_of(request->words[i], name);
         if (line != NULL && !has_line(request, name, line)) {
             (void)error_set(&error, "the cluster has no line \"%.200s\"; \"ttorch config show %s\" lists them", line,
                             name);

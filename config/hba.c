@@ -35,6 +35,24 @@ bool hba_field_is(const struct hba_field *field, const char *word) {
     return field->length == strlen(word) && strncmp(field->begin, word, field->length) == 0;
 }
 
+const char *hba_read_line(const char *at, char ret_line[static HBA_LINE_MAX]) {
+    size_t length = 0;
+    bool is_quoted = false, is_comment = false;
+    for (; *at != '\0' && *at != '\n'; at++) {
+        if (*at == '\\' && at[1 + strspn(at + 1, "\r")] == '\n') {
+            at = strchr(at, '\n');
+            continue;
+        }
+        is_quoted ^= *at == '"';
+        is_comment = is_comment || (*at == '#' && !is_quoted);
+        bool is_space = !is_quoted && strchr(" \t\r", *at) != NULL;
+        if (!is_comment && length + 1 < HBA_LINE_MAX && (!is_space || (length > 0 && ret_line[length - 1] != ' ')))
+            ret_line[length++] = (char)(is_space ? ' ' : *at);
+    }
+    ret_line[length - (length > 0 && ret_line[length - 1] == ' ')] = '\0';
+    return at + (*at == '\n');
+}
+
 /* ---- whether PostgreSQL takes it ---- */
 
 static void copy(char *ret_text, size_t size, const struct hba_field *field) {
@@ -115,4 +133,23 @@ status hba_check(const char *line, struct error *error) {
             return error_set(error, "expected an option such as map=NAME after the method, found \"%.*s\"",
                              (int)fields[at].length, fields[at].begin);
     return OK;
+}
+
+/* ttorch rejects the replication of others anyway, unless a line of the settings admits it. */
+bool hba_reject_plain(const char *line, bool everywhere, char ret_line[static HBA_LINE_MAX]) {
+    struct hba_field fields[HBA_FIELDS_MAX];
+    char type[16];
+    unsigned count = hba_split(line, fields);
+    if (count < 5)
+        return false;
+    copy(type, sizeof type, &fields[0]);
+    unsigned method = 3 + check_address(&fields[3], count - 3, NULL);
+    if (strcmp(type, "hostssl") != 0 || method == 3 || method >= count || hba_field_is(&fields[method], "reject") ||
+        hba_field_is(&fields[1], "replication"))
+        return false;
+    if (everywhere)
+        return snprintf(ret_line, HBA_LINE_MAX, "hostnossl all %.*s all reject", (int)fields[2].length,
+                        fields[2].begin) < HBA_LINE_MAX;
+    return snprintf(ret_line, HBA_LINE_MAX, "hostnossl %.*sreject", (int)(fields[method].begin - fields[1].begin),
+                    fields[1].begin) < HBA_LINE_MAX;
 }

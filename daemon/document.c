@@ -104,6 +104,14 @@ void document_request(struct daemon *daemon, const struct api_request *request, 
         answer(context, &refused);
         return;
     }
+    static const char removes[] = " " HBA_REMOVED_LIST " ";
+    if (topology->protocol < PROTOCOL_OF_GRANTS &&
+        memmem(request->document.text.bytes, request->document.text.size, removes, strlen(removes)) != NULL) {
+        answer(context, &(struct api_answer){.http_status = 409,
+                                             .text = "another host still runs an older ttorchd, which cannot remove "
+                                                     "this line of pg_hba.conf; upgrade all members first"});
+        return;
+    }
     if (document_has_room(daemon->document, &request->document, &error) != OK) {
         struct api_answer refused = {.http_status = 409};
         snprintf(refused.text, sizeof refused.text, "%s", error.text);

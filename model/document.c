@@ -31,7 +31,9 @@ bool document_counts(const char *scope, const char *member, bool is_primary) {
            (scope[0] == '@' && strcmp(scope + 1, member) == 0);
 }
 
-bool document_is_list(const char *name) { return strcmp(name, "pg_hba") == 0 || strcmp(name, "pg_ident") == 0; }
+bool document_is_list(const char *name) {
+    return strcmp(name, "pg_hba") == 0 || strcmp(name, HBA_REMOVED_LIST) == 0 || strcmp(name, "pg_ident") == 0;
+}
 
 /* ---- changes that were made ---- */
 

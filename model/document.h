@@ -2,7 +2,8 @@
  * Topology in snapshots, as it may be large. Every member has the same one, byte for byte.
  *
  * `settings` has a line for each: "SCOPE NAME VALUE". SCOPE is `all`, `primary`, `standbys`, or `@` and a member's
- * name. NAME is a parameter of PostgreSQL; or `pg_hba` or `pg_ident`, which may have many lines, in their order.
+ * name. NAME is a parameter of PostgreSQL; or `pg_hba`, `pg_hba_removed` or `pg_ident`, which may have many lines, in
+ * their order.
  *
  * A change is made of lines that begin with + (a value), - (none any more), or ~ (ALTER SYSTEM sets it no more). It is
  * collected as a draft, in parts, which every member tries before it is recorded. `was` of a part says how many bytes
@@ -14,6 +15,9 @@
 
 #define DOCUMENT_BYTES_MAX 196608 /* 1,000 lines of pg_hba and 500 parameters have some 100 kB */
 #define CHANGES_BYTES_MAX  131072 /* the older changes are forgotten */
+
+/* Lines that no member's pg_hba.conf may have outside the cluster's own. It needs PROTOCOL_OF_GRANTS. */
+#define HBA_REMOVED_LIST "pg_hba_removed"
 
 struct document {
     uint64_t index; /* of the command that recorded a change last */

@@ -125,7 +125,9 @@ static bool read_rule(const struct pgctl *pgctl, const char *line, char ret_rule
         length--;
     ret_rule[length] = '\0';
     snprintf(member, sizeof member, " \"%.70s\" ", pgctl->config->replication.user);
-    return length > 0 && strstr(ret_rule, member) == NULL && strchr(ret_rule, '\\') == NULL;
+    bool requires_tls =
+        strncmp(ret_rule, "hostnossl ", strlen("hostnossl ")) == 0 && strstr(ret_rule, " reject") != NULL;
+    return length > 0 && !requires_tls && strstr(ret_rule, member) == NULL && strchr(ret_rule, '\\') == NULL;
 }
 
 static const char *next_line(const char *at) { return strchrnul(at, '\n') + (*strchrnul(at, '\n') == '\n'); }

@@ -10,11 +10,16 @@
 #include <unistd.h>
 
 #include "base/file.h"
+#include "config/hba.h"
+#include "model/document.h"
 #include "pgctl/cluster_settings.h"
 #include "pgctl/hosts.h"
 #include "pgctl/text.h"
 
 #define HIDDEN "# ttorch: nobody else, before what is here is known to be part of the cluster's history"
+#define DEFAULT_COMMENT "# Clients of our own networks, with a password."
+#define DEFAULT_LINE    "host all all samenet scram-sha-256"
+#define REMOVED         "# removed by ttorch config: " /* the line follows, and returns if that change is undone */
 
 /* `type` is host or hostssl. `name` is what the address was found by, or "". */
 static void hba_address(FILE *out, const char *type, const char *user, const char *host, const char *name) {
@@ -50,25 +55,131 @@ static void hba_members(FILE *out, const struct config *config, const struct slo
         fprintf(out, "hostnossl all,replication \"%s\" all reject\n", user);
 }
 
-static char *hba_block(const struct config *config, const struct slots *slots, const struct hosts *hosts, bool hidden,
-                       bool primary) {
+/* ---- the user's lines ---- */
+
+/* The lines of one of the cluster's lists, in the form of hba_read_line, each between two line ends. NULL when out of
+ * memory. */
+static char *read_list(const struct config *config, const char *name, bool primary) {
+    char line[HBA_LINE_MAX], *written = NULL, *list = NULL;
+    size_t length;
+    FILE *out = open_memstream(&written, &length);
+    if (out == NULL)
+        return NULL;
+    cluster_settings_lines(out, config, name, primary);
+    fclose(out);
+    out = written != NULL ? open_memstream(&list, &length) : NULL;
+    if (out != NULL) {
+        for (const char *at = written; *at != '\0'; fprintf(out, "\n%s", line))
+            at = hba_read_line(at, line);
+        fputc('\n', out);
+        fclose(out);
+    }
+    free(written);
+    return list;
+}
+
+/* Whether `text` has a whole line of `start` and the first line of `at`. */
+static bool is_listed(const char *text, const char *start, const char *at) {
+    char line[HBA_LINE_MAX], wanted[HBA_LINE_MAX + sizeof HBA_EXEMPT + 2];
+    (void)hba_read_line(at, line);
+    snprintf(wanted, sizeof wanted, "\n%s%s\n", start, line);
+    return line[0] != '\0' && strstr(text, wanted) != NULL;
+}
+
+/* The lines of the host's settings file, and then the cluster's. NULL when out of memory. */
+static char *users_lines(const struct config *config, const char *removed, bool primary) {
     char *text = NULL;
     size_t length;
     FILE *out = open_memstream(&text, &length);
     if (out == NULL)
         return NULL;
-    fputs(MANAGED_BEGIN ": written by ttorchd, changes up to the end mark are lost\n", out);
-    fprintf(out, "local all,replication \"%s\" peer map=ttorch\n", config->postgresql.superuser);
-    hba_members(out, config, slots, hosts);
-    for (unsigned i = 0; i < config->postgresql.hba.count && !hidden; i++)
-        fprintf(out, "%s\n", config->postgresql.hba.list[i]);
-    if (!hidden)
-        cluster_settings_lines(out, config, "pg_hba", primary);
-    fprintf(out, "host replication all all reject\nhost all \"%s\" all reject\n", config->replication.user);
-    if (hidden)
-        fputs(HIDDEN "\nlocal all,replication all reject\nhost all all all reject\n", out);
-    fputs(MANAGED_END "\n", out);
+    fputs(HBA_OF_HOST "\n", out);
+    for (unsigned i = 0; i < config->postgresql.hba.count; i++)
+        if (!is_listed(removed, "", config->postgresql.hba.list[i]))
+            fprintf(out, "%s\n", config->postgresql.hba.list[i]);
+    fputs(HBA_OF_CLUSTER "\n", out);
+    cluster_settings_lines(out, config, "pg_hba", primary);
     fclose(out);
+    return text;
+}
+
+/* Before release 0.4, clients without TLS passed a line with hostssl, and a later line could admit them. The lines
+ * that exist at the upgrade keep that meaning, in either role. `before` is the file, which remembers them. */
+static char *exempt_lines(const struct config *config, const char *before) {
+    char line[HBA_LINE_MAX], rejection[HBA_LINE_MAX], *text = NULL;
+    size_t length;
+    bool is_upgrade = strstr(before, MANAGED_BEGIN) != NULL && strstr(before, HBA_REQUIRES_TLS) == NULL;
+    FILE *out = open_memstream(&text, &length);
+    if (out == NULL)
+        return NULL;
+    fputs(HBA_REQUIRES_TLS "\n", out);
+    for (const char *at = before; (at = strstr(at, HBA_EXEMPT)) != NULL; at++)
+        fprintf(out, "%.*s\n", (int)strcspn(at, "\n"), at);
+    for (unsigned primary = 0; is_upgrade && primary < 2; primary++) {
+        char *lines = users_lines(config, "", primary);
+        for (const char *at = lines; at != NULL && *at != '\0';) {
+            at = hba_read_line(at, line);
+            if (hba_reject_plain(line, false, rejection) && fflush(out) == 0 && !is_listed(text, HBA_EXEMPT, line))
+                fprintf(out, HBA_EXEMPT "%s\n", line);
+        }
+        free(lines);
+    }
+    fclose(out);
+    return text;
+}
+
+/* A client without TLS passes a line with hostssl. It must not reach the lines behind ttorch's block. */
+static void print_rejections(FILE *out, const char *lines, const char *exempt, bool everywhere) {
+    char line[HBA_LINE_MAX], rejection[HBA_LINE_MAX];
+    for (const char *at = lines; *at != '\0';) {
+        at = hba_read_line(at, line);
+        if (hba_reject_plain(line, everywhere, rejection) && !is_listed(exempt, HBA_EXEMPT, line))
+            fprintf(out, "%s%s\n", rejection, everywhere ? " " MANAGED_LINE : "");
+    }
+}
+
+/* Writes what follows ttorch's block. Lines that the cluster has removed become comments, and the other way round.
+ * The line that ttorch has added after initdb is nobody's choice, so it admits no role that has a line with hostssl. */
+static void print_rest(FILE *out, const char *text, const char *removed, const char *lines, const char *exempt) {
+    char line[HBA_LINE_MAX];
+    for (const char *at = text, *next; *at != '\0'; at = next) {
+        if (strncmp(at, REMOVED, strlen(REMOVED)) == 0)
+            at += strlen(REMOVED);
+        next = hba_read_line(at, line);
+        bool is_removed = is_listed(removed, "", at);
+        if (!is_removed && strcmp(line, DEFAULT_LINE) == 0 && strstr(text, DEFAULT_COMMENT) != NULL)
+            print_rejections(out, lines, exempt, true);
+        fprintf(out, "%s%.*s", is_removed ? REMOVED : "", (int)(next - at), at);
+    }
+}
+
+/* ---- the files ---- */
+
+/* The whole of pg_hba.conf: ttorch's block, and then what else the file had `before`. NULL when out of memory. */
+static char *hba_text(const struct config *config, const struct slots *slots, const struct hosts *hosts, bool hidden,
+                      bool primary, const char *before) {
+    char *text = NULL, *removed = read_list(config, HBA_REMOVED_LIST, primary), *exempt = exempt_lines(config, before);
+    char *lines = removed != NULL ? users_lines(config, removed, primary) : NULL;
+    char *rest = text_without(before, MANAGED_BEGIN, MANAGED_END, MANAGED_LINE);
+    size_t length;
+    FILE *out = lines != NULL && exempt != NULL && rest != NULL ? open_memstream(&text, &length) : NULL;
+    if (out != NULL) {
+        fputs(MANAGED_BEGIN ": written by ttorchd, changes up to the end mark are lost\n", out);
+        fprintf(out, "local all,replication \"%s\" peer map=ttorch\n", config->postgresql.superuser);
+        hba_members(out, config, slots, hosts);
+        fprintf(out, "%s%s", hidden ? "" : lines, exempt);
+        print_rejections(out, hidden ? "" : lines, exempt, false);
+        fprintf(out, "host replication all all reject\nhost all \"%s\" all reject\n", config->replication.user);
+        if (hidden)
+            fputs(HIDDEN "\nlocal all,replication all reject\nhost all all all reject\n", out);
+        fputs(MANAGED_END "\n", out);
+        print_rest(out, rest, removed, lines, exempt);
+        fclose(out);
+    }
+    free(removed);
+    free(exempt);
+    free(lines);
+    free(rest);
     return text;
 }
 
@@ -137,9 +248,12 @@ status pgconf_hba(const struct config *config, const struct slots *slots, const 
     if (put_ident(config, primary, &changed, error) == FAILED || end_trial(path, &changed, error) == FAILED)
         return FAILED;
     if (slots != NULL || !has_line(path, MANAGED_BEGIN) || has_line(path, HIDDEN) != hidden) {
-        char *block = hba_block(config, slots, hosts, hidden, primary);
-        status result = block != NULL ? put_block(path, block, &changed, error) : error_set(error, "out of memory");
-        free(block);
+        char *before = text_read(path);
+        char *text = before != NULL ? hba_text(config, slots, hosts, hidden, primary, before) : NULL;
+        status result = text != NULL ? text_rewrite(path, before, (const char *const[3]){text, "", ""}, &changed, error)
+                                     : error_set(error, "%s: %s", path, strerror(errno));
+        free(before);
+        free(text);
         if (result == FAILED)
             return FAILED;
     }
@@ -152,8 +266,7 @@ status pgconf_hba_default(const char *data_directory, struct error *error) {
     bool changed = false;
     snprintf(path, sizeof path, "%s/pg_hba.conf", data_directory);
     char *before = text_read(path);
-    const char *const parts[3] = {before, "\n# Clients of our own networks, with a password.\n",
-                                  "host all all samenet scram-sha-256\n"};
+    const char *const parts[3] = {before, "\n" DEFAULT_COMMENT "\n", DEFAULT_LINE "\n"};
     status result = before != NULL ? text_rewrite(path, before, parts, &changed, error)
                                    : error_set(error, "%s: %s", path, strerror(errno));
     free(before);

@@ -201,7 +201,7 @@ static void collect(struct collector *collector, const char *draft) {
             continue;
         if (!document_is_list(line.name))
             collect_parameter(collector, at[0], &line);
-        else if (at[0] == '+')
+        else if (at[0] == '+' && strcmp(line.name, HBA_REMOVED_LIST) != 0)
             fprintf(collector->lines[strcmp(line.name, "pg_hba") == 0 ? TRIAL_HBA : TRIAL_IDENT], "%.*s\n",
                     (int)line.length, line.value);
     }

@@ -1,0 +1,75 @@
+"""Who can connect: `ttorch config` shows every line of pg_hba.conf and removes it, and hostssl requires TLS."""
+import json
+
+import psycopg2
+import pytest
+
+from cluster import Cluster
+
+FALLBACKS = ("host all all 127.0.0.1/32 scram-sha-256", "host all all samenet scram-sha-256")
+
+
+def begin(cluster):
+    cluster.bootstrap()
+    cluster.primary().query("CREATE ROLE app LOGIN PASSWORD 'word'")
+
+
+@pytest.fixture
+def pair(of_file, limit):
+    cluster = of_file(lambda: Cluster(2, postgresql={"hba": ["host all postgres 127.0.0.0/8 trust"]}), begin)
+    cluster.wait_redundant(60)
+    return cluster
+
+
+def wait_admits(cluster, sslmode, expected):
+    def admits(member):
+        try:
+            member.connect(user="app", password="word", sslmode=sslmode).close()
+        except psycopg2.OperationalError as error:
+            return False if "pg_hba.conf" in str(error) else None  # a standby may not have the role yet
+        return True
+
+    cluster.wait(lambda: all(admits(member) is expected for member in cluster.members), 20,
+                 f"sslmode={sslmode} is admitted: {expected}")
+
+
+def test_hostssl_requires_tls(pair):
+    member = pair.members[0]
+    wait_admits(pair, "disable", True)
+    member.ttorch("config", "set", "--yes", "hba=hostssl all app 127.0.0.0 255.0.0.0 scram-sha-256")
+    wait_admits(pair, "disable", False)
+    wait_admits(pair, "require", True)
+    member.ttorch("config", "undo", "--yes")
+    wait_admits(pair, "disable", True)
+
+
+def test_the_default_line_does_not_bypass_hostssl(pair):
+    member = pair.members[0]
+    member.ttorch("config", "unset", "--yes", f"hba={FALLBACKS[0]}")
+    member.ttorch("config", "set", "--yes", "hba=hostssl another app 192.0.2.0/24 scram-sha-256")
+    wait_admits(pair, "disable", False)
+    wait_admits(pair, "require", True)
+    member.ttorch("config", "undo", "--yes")
+    wait_admits(pair, "disable", True)
+    member.ttorch("config", "undo", "--yes")
+    pair.wait(lambda: FALLBACKS[0] in member.ttorch("config", "show").split("From")[1], 10, "the line is back")
+
+
+def test_every_line_is_shown(pair):
+    member = pair.members[0]
+    lines = [entry["line"] for entry in json.loads(member.ttorch("config", "show", "--json"))["pg_hba_of_host"]]
+    assert len(lines) == member.query("SELECT count(*) FROM pg_hba_file_rules")
+    assert all(line in member.ttorch("config", "show") for line in (*lines, *FALLBACKS))
+
+
+def test_lines_of_the_file_are_removed(pair):
+    member, saved = pair.members[0], pair.directory / "saved.yaml"
+    saved.write_text(member.ttorch("config", "show", "--yaml"), encoding="utf-8")
+    member.ttorch("config", "unset", "--yes", *(f"hba={line.replace(' ', '  ')}" for line in FALLBACKS))
+    wait_admits(pair, "prefer", False)
+    assert "Nothing changes" in member.ttorch("config", "apply", "--yes", str(saved)), "an older file does not admit them again"
+    for line, reason in ("host replication all all reject", "itself"), ("host a b all md5", "has no line"):
+        refused = member.ttorch("config", "unset", "--yes", f"hba={line}", check=False)
+        assert refused.returncode == 1 and reason in refused.stderr
+    member.ttorch("config", "undo", "--yes")
+    wait_admits(pair, "prefer", True)
