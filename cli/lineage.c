@@ -258,6 +258,17 @@ void lineage_free(struct lineage *lineage) {
 
 /* ---- questions ---- */
 
+/* A restore of the whole cluster adds a timeline that is only ever a parent. */
+static bool is_recorded(const json_t *own, uint32_t timeline) {
+    size_t i;
+    const json_t *record;
+    json_array_foreach(records_of(own), i, record) {
+        if (number_of(record, "timeline") == timeline || number_of(record, "parent") == timeline)
+            return true;
+    }
+    return false;
+}
+
 /* The cluster has forgotten the timelines before its oldest record, so those are not named. */
 void lineage_warn(const struct lineage *lineage, const json_t *own, FILE *out) {
     const json_t *oldest = json_array_get(records_of(own), 0);
@@ -266,7 +277,7 @@ void lineage_warn(const struct lineage *lineage, const json_t *own, FILE *out) {
         told = oldest != NULL ? (uint32_t)number_of(oldest, "parent") : lineage->line.timeline;
     for (const char *cursor = lineage->index.listing; (timeline = next_timeline(&cursor, true)) != 0;) {
         if (timeline <= told || archive_line_has(&lineage->line, timeline, 0) ||
-            (!lineage->is_foreign && find_record(own, timeline) != NULL))
+            (!lineage->is_foreign && is_recorded(own, timeline)))
             continue;
         fprintf(out,
                 "ttorch: warning: the archive has WAL of timeline %u, which is not part of %s; this restore follows "

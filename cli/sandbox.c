@@ -70,7 +70,8 @@ static status restrict_writes(const char *const directories[], int version, stru
 /* Each architecture has only some of these names. */
 static const char allowed_calls[] =
     /* files */
-    "read readv pread64 preadv preadv2 write writev pwrite64 pwritev pwritev2 lseek _llseek close close_range dup dup2 "
+    "creat read readv pread64 preadv preadv2 write writev pwrite64 pwritev pwritev2 lseek _llseek close close_range "
+    "dup dup2 "
     "dup3 fcntl fcntl64 ioctl pipe pipe2 stat stat64 lstat lstat64 fstat fstat64 newfstatat fstatat64 statx statfs "
     "statfs64 fstatfs fstatfs64 access faccessat faccessat2 readlink readlinkat getdents getdents64 getcwd chdir "
     "fchdir "

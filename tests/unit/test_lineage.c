@@ -1,0 +1,193 @@
+/* Which history a restore follows. The repository is a directory, and a script takes the place of pgBackRest.
+ *
+ * The cluster left timeline 1 at 0/3000000, and timeline 2 at 0/5000000 for timeline 4. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#include <stdlib.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include "base/file.h"
+#include "cli/restored_wal.h"
+#include "cli/run.h"
+
+#define ARCHIVE     "archive/shop/15-1/"
+#define HISTORY_2   "1\t0/3000000\tno recovery target specified\n"
+#define HISTORY_4   HISTORY_2 "\n2\t0/5000000\tno recovery target specified\n"
+#define OTHER_4     HISTORY_2 "\n2\t0/4000000\tno recovery target specified\n"
+#define REHEARSAL_9 HISTORY_4 "\n4\t0/6000000\tno recovery target specified\n"
+
+static char top[32];
+static struct backups backups = {.stanza = "shop"};
+static json_t *own;
+static struct lineage *lineage;
+static struct error error;
+
+static void put(const char *path, const char *text) { assert_int_equal(file_write(path, 0700, text, &error), OK); }
+
+static status find(uint32_t wanted) {
+    lineage_free(lineage);
+    lineage = NULL;
+    return lineage_find(&lineage, &backups, own, wanted, &error);
+}
+
+static void assert_follows(uint32_t wanted, uint32_t timeline, const char *text) {
+    if (find(wanted) != OK)
+        fail_msg("%s", error.text);
+    assert_int_equal(lineage->line.timeline, timeline);
+    assert_string_equal(lineage->text, text);
+}
+
+static bool warns_of(const char *words) {
+    char text[1024] = "";
+    FILE *out = fmemopen(text, sizeof text, "w");
+    lineage_warn(lineage, own, out);
+    fclose(out);
+    return strstr(text, words) != NULL;
+}
+
+/* Returns the exit status of PostgreSQL's restore_command. */
+static long request(const char *name, uint32_t new_timeline) {
+    struct restored_wal wal = {
+        .lineage = lineage, .directory = "copy", .segment_size = 1 << 24, .new_timeline = new_timeline};
+    char answer[8] = "";
+    int ends[2];
+    assert_int_equal(socketpair(AF_UNIX, SOCK_STREAM, 0, ends), 0);
+    dprintf(ends[0], "%s\n", name);
+    (void)!restored_wal_answer(&wal, ends[1], &error);
+    assert_true(read(ends[0], answer, sizeof answer - 1) > 0);
+    close(ends[0]);
+    close(ends[1]);
+    archive_index_free(&wal.index);
+    return strtol(answer, NULL, 10);
+}
+
+static void add_rehearsal(void) {
+    put(ARCHIVE "00000009.history", REHEARSAL_9);
+    put(ARCHIVE "0000000900000000", "");
+}
+
+static void test_higher_timeline_of_a_copy_is_not_followed(void **state) {
+    (void)state;
+    assert_follows(0, 4, HISTORY_4);
+    assert_false(warns_of("warning"));
+    add_rehearsal();
+    assert_follows(0, 4, HISTORY_4);
+    assert_true(warns_of("WAL of timeline 9"));
+    assert_follows(9, 9, REHEARSAL_9);
+    assert_int_equal(find(7), FAILED);
+}
+
+static void test_equal_number_proves_nothing(void **state) {
+    (void)state;
+    put(ARCHIVE "00000004.history", OTHER_4);
+    assert_int_equal(find(0), FAILED);
+    assert_non_null(strstr(error.hint, "--timeline 2"));
+    put("data/pg_wal/00000004.history", HISTORY_4);
+    assert_follows(0, 4, HISTORY_4);
+    assert_int_equal(request("000000020000000000000004", 0), 0);
+    assert_int_equal(request("000000040000000000000005", 0), 126);
+}
+
+static void test_history_of_a_promotion_by_hand_is_not_taken(void **state) {
+    (void)state;
+    put("data/pg_wal/00000004.history", OTHER_4);
+    assert_follows(0, 4, HISTORY_4);
+}
+
+static void test_timeline_that_never_began_is_left_out(void **state) {
+    (void)state;
+    assert_int_equal(unlink(ARCHIVE "00000004.history") | unlink(ARCHIVE "0000000400000000"), 0);
+    assert_follows(0, 2, HISTORY_2);
+}
+
+static void test_member_without_the_majority_does_not_guess(void **state) {
+    (void)state;
+    json_object_set_new(own, "fresh", json_false());
+    assert_follows(0, 4, HISTORY_4);
+    add_rehearsal();
+    assert_int_equal(find(0), FAILED);
+    assert_non_null(strstr(error.hint, "--timeline 9"));
+    assert_follows(4, 4, HISTORY_4);
+}
+
+static void test_other_cluster_is_followed_to_its_end(void **state) {
+    (void)state;
+    json_object_set_new(json_object_get(own, "backup"), "system_identifier", json_string("88"));
+    put("data/pg_wal/00000004.history", OTHER_4);
+    assert_follows(0, 4, HISTORY_4);
+    assert_true(lineage->is_foreign);
+}
+
+static void test_only_wal_of_this_history_is_fetched(void **state) {
+    (void)state;
+    assert_follows(0, 4, HISTORY_4);
+    assert_int_equal(request("000000020000000000000004", 0), 0);
+    assert_int_equal(request("000000020000000000000005", 0), 1);
+    assert_int_equal(request("../../key", 0), 126);
+    assert_int_equal(request("00000002.history", 0), 0);
+    char *text = file_read("copy/pg_wal/RECOVERYHISTORY");
+    assert_string_equal(text, HISTORY_2);
+    free(text);
+}
+
+static void test_new_timeline_is_above_the_archive(void **state) {
+    (void)state;
+    assert_follows(0, 4, HISTORY_4);
+    add_rehearsal(); /* while the backup is restored */
+    assert_int_equal(request("00000008.history", 6), 0);
+    assert_int_equal(request("00000009.history", 6), 0);
+    assert_int_equal(request("0000000A.history", 6), 1);
+    assert_true(file_exists("copy/pg_wal/00000008.history"));
+    assert_false(file_exists("copy/pg_wal/00000009.history")); /* it would collide with the archive's */
+}
+
+static int begin(void **state) {
+    (void)state;
+    strcpy(top, "/tmp/ttorch-lineage-XXXXXX");
+    backups.config = calloc(1, sizeof *backups.config);
+    if (backups.config == NULL || mkdtemp(top) == NULL || chdir(top) != 0 ||
+        run_program((const char *const[]){"mkdir", "-p", ARCHIVE, "data/pg_wal", "copy/pg_wal", NULL}, NULL) != OK)
+        return 1;
+    strcpy(backups.config->postgresql.data_directory, "data");
+    put("pgbackrest", "#!/bin/sh\nfor last; do :; done\ncase $1 in repo-ls) ls $last ;; repo-get) cat $last ;; esac\n");
+    put("archive/shop/archive.info", "[db]\ndb-id=1\ndb-system-id=77\ndb-version=\"15\"\n");
+    put(ARCHIVE "00000002.history", HISTORY_2);
+    put(ARCHIVE "00000003.history", "");
+    put(ARCHIVE "00000004.history", HISTORY_4);
+    put(ARCHIVE "0000000200000000", "");
+    put(ARCHIVE "0000000400000000", "");
+    own = json_pack("{s:i, s:b, s:{s:s, s:[{s:i, s:i, s:s}, {s:i, s:i, s:s}]}}", "timeline", 4, "fresh", true, "backup",
+                    "system_identifier", "77", "timelines", "timeline", 2, "parent", 1, "lsn", "0/3000000", "timeline",
+                    4, "parent", 2, "lsn", "0/5000000");
+    return setenv("PATH", ".:/usr/bin:/bin", 1);
+}
+
+static int end(void **state) {
+    (void)state;
+    lineage_free(lineage);
+    lineage = NULL;
+    json_decref(own);
+    free(backups.config);
+    return chdir("/") != 0 || run_program((const char *const[]){"rm", "-rf", top, NULL}, NULL) != OK;
+}
+
+int main(void) {
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(test_higher_timeline_of_a_copy_is_not_followed, begin, end),
+        cmocka_unit_test_setup_teardown(test_equal_number_proves_nothing, begin, end),
+        cmocka_unit_test_setup_teardown(test_history_of_a_promotion_by_hand_is_not_taken, begin, end),
+        cmocka_unit_test_setup_teardown(test_timeline_that_never_began_is_left_out, begin, end),
+        cmocka_unit_test_setup_teardown(test_member_without_the_majority_does_not_guess, begin, end),
+        cmocka_unit_test_setup_teardown(test_other_cluster_is_followed_to_its_end, begin, end),
+        cmocka_unit_test_setup_teardown(test_only_wal_of_this_history_is_fetched, begin, end),
+        cmocka_unit_test_setup_teardown(test_new_timeline_is_above_the_archive, begin, end),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
