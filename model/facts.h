@@ -128,6 +128,9 @@ struct facts {
     nsec commits_waiting; /* primary: since when the oldest commit has been waiting for standbys; 0 = none does */
     char
         unwaited[REASON_MAX_LENGTH + 1]; /* primary: "role app, database shop": those with a lower synchronous_commit */
+    char unwaited_remedy[REASON_MAX_LENGTH + 1]; /* the command for the first of them */
+    char unlogged[100];                          /* primary: "public.cache in shop and 2 more" */
+    Position shutdown; /* where the last record begins of the last clean stop as a primary; zeros = none was seen */
     uint64_t oldest_lsn;                 /* primary: start of the oldest WAL segment that it has; 0 = unknown */
     bool archives;                       /* archive_command, or a library, keeps its WAL */
     bool archive_off;                    /* archive_mode is off: it can archive only after a restart */

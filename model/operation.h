@@ -128,6 +128,7 @@ struct slots {
     int64_t behind_ms;         /* how old our data is, as a standby; LAG_UNKNOWN if nobody can tell */
     int64_t replica_behind_ms; /* how old that of the best other replica is; LAG_UNKNOWN if none takes readers */
     uint32_t settings_read;    /* by the primary: what it has now may differ from what we have; 0 = not known */
+    bool records_gaps;         /* the cluster records in the list whose subscribers can have missed rows */
     uint16_t subscribers_count;
     Slot subscribers[SUBSCRIBERS_MAX];
 };

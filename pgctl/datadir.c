@@ -32,7 +32,7 @@ status control_read(struct control *ret_control, const char *data_directory, str
     close(fd);
     if (length != (ssize_t)sizeof raw)
         return error_set(error, "%s: %s", path, length < 0 ? strerror(errno) : "too short");
-    *ret_control = (struct control){raw.system_identifier, raw.version, raw.state, raw.timeline};
+    *ret_control = (struct control){raw.system_identifier, raw.version, raw.state, raw.timeline, raw.checkpoint};
     return OK;
 }
 

@@ -20,6 +20,7 @@ struct control {
     uint32_t version;
     uint32_t state;
     uint32_t timeline;
+    uint64_t checkpoint; /* where its record begins */
 };
 
 struct datadir {

@@ -24,16 +24,25 @@ const char *pgctl_program(const struct pgctl *pgctl, const char *name, char *buf
     return buffer;
 }
 
-struct session *pgctl_session(struct pgctl *pgctl, bool replication) {
+static struct session *open_session(struct pgctl *pgctl, const char *database, bool replication) {
     struct session_config config = {.host = pgctl->config->postgresql.socket_directory,
                                     .spare_host = pgctl->spare_sockets,
                                     .port = pgctl->config->postgresql.port,
                                     .user = pgctl->config->postgresql.superuser,
+                                    .database = database,
                                     .more_database = pgctl->more_database,
                                     .options = pgctl->session_options,
                                     .server = &pgctl->guard_state.postmaster_pid,
                                     .replication = replication};
     return session_new(pgctl->loop, &config);
+}
+
+struct session *pgctl_session(struct pgctl *pgctl, bool replication) {
+    return open_session(pgctl, NULL, replication);
+}
+
+struct session *pgctl_session_in(struct pgctl *pgctl, const char *database) {
+    return open_session(pgctl, database, false);
 }
 
 bool pgctl_server_running(const struct pgctl *pgctl) {
@@ -152,6 +161,7 @@ static void tell_problems(struct pgctl *pgctl) {
                     pgctl->slots.restart_for);
     problems_join(now, &pgctl->clients.problems);
     problems_join(now, &pgctl->subscribers.problems);
+    problems_join(now, &pgctl->unwaited.problems);
     for (unsigned i = 0; i < now->count; i++)
         if (find_problem(&before, &now->list[i]) == NULL)
             pgctl_notice(pgctl, "problem: %s: %s", now->list[i].text, now->list[i].remedy);
@@ -170,6 +180,16 @@ static void end_without_data(struct pgctl *pgctl) {
                  pgctl->config->postgresql.data_directory);
     if (guard_kill(pgctl->guard, &error) == FAILED)
         pgctl_notice(pgctl, "%s", error.text);
+}
+
+/* After this record a primary has sent nothing to any subscriber. */
+static void note_shutdown(struct pgctl *pgctl) {
+    struct control control;
+    struct error ignored;
+    if ((pgctl->facts.finished || pgctl->facts.server == SERVER_DOWN) &&
+        control_read(&control, pgctl->config->postgresql.data_directory, &ignored) == OK &&
+        control.state == CONTROL_SHUT_DOWN)
+        pgctl->facts.shutdown = (Position){.timeline = control.timeline, .lsn = control.checkpoint};
 }
 
 void pgctl_tell_facts(struct pgctl *pgctl) {
@@ -198,6 +218,7 @@ void pgctl_tell_facts(struct pgctl *pgctl) {
     }
     facts->guard = pgctl->guard_state.connected;
     facts->shut_down = pgctl->data.shut_down;
+    note_shutdown(pgctl);
     facts->lease_ran_out = pgctl->guard_state.killed_by_deadline;
     if (!pgctl->closing)
         pgctl->callbacks.facts(pgctl->user, facts);

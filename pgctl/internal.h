@@ -44,6 +44,7 @@
 #include "pgctl/stranger.h"
 #include "pgctl/subscribers.h"
 #include "pgctl/trial.h"
+#include "pgctl/unwaited.h"
 
 struct pgctl {
     uv_loop_t *loop;
@@ -91,6 +92,7 @@ struct pgctl {
     struct pause pause;
     struct clients clients;
     struct subscribers subscribers;
+    struct unwaited unwaited;
     struct overrides overrides;
     struct own_files own_files;
     struct archive_watch archive;
@@ -113,6 +115,8 @@ void pgctl_notice(struct pgctl *pgctl, const char *format, ...) __attribute__((f
 const char *pgctl_program(const struct pgctl *pgctl, const char *name, char *buffer);
 /* NULL when out of memory. */
 struct session *pgctl_session(struct pgctl *pgctl, bool replication);
+/* The same in a database of users. Free it soon: it blocks DROP DATABASE. */
+struct session *pgctl_session_in(struct pgctl *pgctl, const char *database);
 bool pgctl_server_running(const struct pgctl *pgctl);
 /* An operator gave it to ttorch while it ran, and it does not belong to the cluster yet: nothing of it is changed. */
 bool pgctl_server_is_untouched(const struct pgctl *pgctl);

@@ -244,15 +244,7 @@ static void login_seen(void *user, const PGresult *result, const struct error *e
     ask_subscribers(pgctl);
 }
 
-/* ---- roles and databases whose commits wait for no standby, for `ttorch status` ---- */
-
-static const char unwaited_sql[] =
-    "SELECT coalesce(string_agg(concat_ws(' in ', CASE WHEN s.setrole <> 0 THEN 'role ' || r.rolname END, "
-    "CASE WHEN s.setdatabase <> 0 THEN 'database ' || d.datname END), ', '), '') "
-    "FROM pg_db_role_setting s LEFT JOIN pg_roles r ON r.oid = s.setrole LEFT JOIN pg_database d ON d.oid = "
-    "s.setdatabase "
-    "WHERE EXISTS (SELECT FROM unnest(s.setconfig) c WHERE c ~* "
-    "'^synchronous_commit=(off|false|no|0|local|remote_write)$')";
+/* ---- commits that wait for no standby, for `ttorch status` ---- */
 
 static void statements_ended(struct pgctl *pgctl);
 
@@ -260,7 +252,7 @@ static void unwaited_read(void *user, const PGresult *result, const struct error
     struct pgctl *pgctl = user;
     (void)error;
     if (result != NULL)
-        snprintf(pgctl->facts.unwaited, sizeof pgctl->facts.unwaited, "%s", PQgetvalue(result, 0, 0));
+        unwaited_judge(pgctl, result);
     statements_ended(pgctl);
 }
 
@@ -480,6 +472,7 @@ void slots_look_soon(struct pgctl *pgctl) {
 void slots_server_changed(struct pgctl *pgctl) {
     session_drop(pgctl->slots.session);
     subscribers_forget(pgctl);
+    unwaited_forget(pgctl);
     statements_forget(&pgctl->slots);
     uv_timer_stop(&pgctl->slots.tick);
     pgctl->slots.login_made = pgctl->slots.checkpointed = false;
@@ -566,6 +559,8 @@ void pgctl_keep_slots(struct pgctl *pgctl, const struct slots *slots) {
                                    sizeof *slots->subscribers * slots->subscribers_count) == 0;
     keeper->wanted = *slots;
     keeper->known = true;
+    if (!same_subscribers)
+        subscribers_read_marks(pgctl);
     set_copies(pgctl);
     if (!same) {
         look_for_addresses(pgctl);
@@ -580,6 +575,7 @@ void pgctl_keep_slots(struct pgctl *pgctl, const struct slots *slots) {
 status slots_open(struct pgctl *pgctl, struct error *error) {
     uv_timer_init(pgctl->loop, &pgctl->slots.tick);
     pgctl->slots.tick.data = pgctl;
+    pgctl->subscribers.look_soon = slots_look_soon;
     hosts_open(&pgctl->slots.hosts, pgctl->loop, on_new_addresses, pgctl);
     pgctl->slots.session = pgctl_session(pgctl, false);
     return pgctl->slots.session != NULL ? OK : error_set(error, "out of memory");
@@ -587,6 +583,7 @@ status slots_open(struct pgctl *pgctl, struct error *error) {
 
 void slots_close(struct pgctl *pgctl) {
     session_free(pgctl->slots.session);
+    unwaited_forget(pgctl);
     statements_forget(&pgctl->slots);
     hosts_close(&pgctl->slots.hosts);
     uv_close((uv_handle_t *)&pgctl->slots.tick, NULL);

@@ -139,7 +139,8 @@ static status install_slot(struct error *error) {
     static struct pgctl pgctl = {.config = &config};
     snprintf(config.postgresql.data_directory, sizeof config.postgresql.data_directory, "%s/data", top);
     pgctl.slots.wanted = (struct slots){.subscribers_count = 1, .subscribers = {{.name = "shop", .logical = true}}};
-    pgctl.subscribers.list[0] = (struct subscriber){.name = "shop", .state = "00ff", .copied_at = time_now()};
+    pgctl.subscribers.list[0] = (struct subscriber){.name = "shop", .there.state = "00ff", .installs = true};
+    pgctl.subscribers.answered_at = time_now();
     snprintf(pgctl.facts.slot_waits, sizeof pgctl.facts.slot_waits, "shop");
     subscribers_install(&pgctl);
     return file_exists(in_top("data/pg_replslot/shop/state")) ? OK : error_set(error, "the slot was not installed");

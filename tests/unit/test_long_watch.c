@@ -88,7 +88,8 @@ static void test_a_copied_slot_is_installed_once(void **state) {
     char path[PATH_MAX];
     (void)state;
     want_subscriber("copied");
-    *known = (struct subscriber){.name = "copied", .state = "00ff", .copied_at = time_now()};
+    *known = (struct subscriber){.name = "copied", .there.state = "00ff", .installs = true};
+    pgctl->subscribers.answered_at = time_now();
     snprintf(pgctl->facts.slot_waits, sizeof pgctl->facts.slot_waits, "copied");
     subscribers_install(pgctl);
     assert_true(has_file("pg_replslot/copied/state"));

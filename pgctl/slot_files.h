@@ -1,0 +1,27 @@
+/* The files of a data directory that a replication slot consists of, or needs. */
+#pragma once
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "base/error.h"
+
+/* A mark is an empty file in the slot's own directory. So it outlasts restarts, PostgreSQL removes it with the slot,
+ * and neither a clone nor a rewind brings the mark of another member. */
+#define MARK_READY "ttorch.ready" /* a subscriber gets every row from this slot */
+#define MARK_NEW   "ttorch.new"   /* somebody created it after an operator had dropped a slot of this name */
+
+bool slot_has_mark(const char *data_directory, const char *slot, const char *mark);
+/* Sets or removes a mark. The change is on disk when this returns. */
+status slot_set_mark(const char *data_directory, const char *slot, const char *mark, bool set,
+                     struct error *error) must_check;
+
+/* Whether pg_wal has the segment with this position, of any timeline. */
+bool slot_has_wal(const char *data_directory, uint64_t lsn, uint64_t segment_size);
+
+/* Decoding begins at a slot's restart_lsn, with the snapshot of the catalog that was saved for that position. Without
+ * it PostgreSQL builds a new one, and skips all commits until that is complete. `hex` is the content of the file. */
+bool slot_has_snapshot(const char *data_directory, uint64_t lsn);
+status slot_write_snapshot(const char *data_directory, uint64_t lsn, const char *hex, struct error *error) must_check;
+
+/* Creates a slot from the state file of another server, while PostgreSQL is down. An existing slot stays as it is. */
+status slot_write_state(const char *data_directory, const char *slot, const char *hex, struct error *error) must_check;
