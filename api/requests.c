@@ -10,7 +10,7 @@
 
 #define EXPIRES_MAX_S (100 * 366 * 86400ll)
 
-/* {"to": "m2"} or {} or nothing. */
+/* {"to": "m2", "accept_slot_loss": true} or {} or nothing. */
 status read_switchover(const struct http_exchange *exchange, struct api_request *ret_request, struct error *error) {
     *ret_request = (struct api_request){.kind = REQUEST_SWITCHOVER};
     if (exchange->body_length == 0)
@@ -20,13 +20,15 @@ status read_switchover(const struct http_exchange *exchange, struct api_request 
     if (body == NULL)
         return error_set(error, "the body is not JSON: line %d: %s", mistake.line, mistake.text);
     const char *to = "";
+    int loses_slots = 0;
     status result = OK;
-    if (json_unpack_ex(body, &mistake, JSON_STRICT, "{s?s}", "to", &to) != 0)
+    if (json_unpack_ex(body, &mistake, JSON_STRICT, "{s?s, s?b}", "to", &to, "accept_slot_loss", &loses_slots) != 0)
         result = error_set(error, "the body must be {\"to\": \"MEMBER\"} or {}: %s", mistake.text);
     else if (strlen(to) > NAME_MAX_LENGTH)
         result = error_set(error, "\"to\": a member's name has at most %d characters", NAME_MAX_LENGTH);
     else
         strcpy(ret_request->to, to);
+    ret_request->accept_unknown_loss = loses_slots != 0; /* of rows, for subscribers */
     json_decref(body);
     return result;
 }
@@ -332,6 +334,25 @@ status read_add_slot(const struct http_exchange *exchange, struct api_request *r
              !take_text(slot->database, sizeof slot->database, database))
         result = error_set(error, "names of slots, plugins and databases have at most 63 bytes");
     slot->logical = slot->plugin[0] != '\0';
+    json_decref(body);
+    return result == OK ? judge_slot(slot, error) : result;
+}
+
+/* {"name": "debezium", "gap_epoch": 7}: records the slot again, without the report of that epoch. */
+status read_resolve_slot(const struct http_exchange *exchange, struct api_request *ret_request, struct error *error) {
+    json_error_t mistake;
+    json_t *body = json_loadb(exchange->body, exchange->body_length, JSON_REJECT_DUPLICATES, &mistake);
+    const char *name;
+    json_int_t epoch = 0;
+    status result = OK;
+    *ret_request = (struct api_request){.kind = REQUEST_ADD_SLOT};
+    Slot *slot = &ret_request->slot;
+    if (body == NULL ||
+        json_unpack_ex(body, &mistake, JSON_STRICT, "{s:s, s:I}", "name", &name, "gap_epoch", &epoch) != 0)
+        result = error_set(error, "the body must be {\"name\": \"SLOT\", \"gap_epoch\": N}: %s", mistake.text);
+    else if (!take_text(slot->name, sizeof slot->name, name) || epoch < 1 || epoch > UINT32_MAX)
+        result = error_set(error, "\"name\" and \"gap_epoch\" must be those that /v1/slots shows");
+    slot->gap_epoch = (uint32_t)epoch;
     json_decref(body);
     return result == OK ? judge_slot(slot, error) : result;
 }

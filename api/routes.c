@@ -379,6 +379,7 @@ static const struct route table[] = {
     {"GET", "/v1/slots", RIGHT_READ, .json = slots_json},               /* of subscribers, and where these can go on */
     {"POST", "/v1/slots/add", RIGHT_ADMIN, .read = read_add_slot},
     {"POST", "/v1/slots/drop", RIGHT_ADMIN, .read = read_drop_slot},
+    {"POST", "/v1/slots/resolve", RIGHT_ADMIN, .read = read_resolve_slot},
     {"POST", "/v1/backup/restore", RIGHT_ADMIN, .read = read_restore},     /* puts what was restored in place */
     {"POST", "/v1/release", RIGHT_ADMIN, .read = read_release},            /* nothing fails over from then on */
     {"GET", "/v1/rights", RIGHT_READ, .serve = serve_rights},              /* what the caller may do */

@@ -7,6 +7,7 @@
 #include "api/redundancy.h"
 #include "base/redact.h"
 #include "model/jobs.h"
+#include "model/slots.h"
 #include "model/successor.h"
 #include "model/takeover.h"
 #include "publish/json.h"
@@ -281,6 +282,17 @@ static void add_reading(json_t *json, const struct view *view, const Member *mem
     json_object_set_new(json, "why_no_readers", json_text(serves ? "" : why.text));
 }
 
+/* The slots whose subscribers could miss rows if this member took over. */
+static json_t *slots_not_ready(const struct view *view, const Member *member) {
+    const Observation *seen = view_observation(view, member->id);
+    bool could_take_over = seen != NULL && !member->witness && !member->observer;
+    uint32_t set = could_take_over ? slots_at_risk(view->history, seen_primary(view), seen) : 0;
+    json_t *list = json_array();
+    for (; set != 0; set &= set - 1)
+        json_array_append_new(list, json_text(slots_first_name(view->history, set)));
+    return list;
+}
+
 static json_t *member_status(const struct view *view, const Member *member) {
     json_t *json =
         json_pack("{s:o, s:o, s:i, s:s, s:s, s:o, s:o, s:s, s:o, s:s}", "name", json_text(member->name), "host",
@@ -307,6 +319,7 @@ static json_t *member_status(const struct view *view, const Member *member) {
     json_object_set_new(json, "votes", json_boolean(topology_votes(view->topology, member)));
     json_object_set_new(json, "problems",
                         problems(&view->members[member_place(member->id)], &view->seen[member_place(member->id)]));
+    json_object_set_new(json, "slots_not_ready", slots_not_ready(view, member));
     add_reading(json, view, member);
     add_reach(json, view, member);
     add_seen(json, &view->members[member_place(member->id)], &view->seen[member_place(member->id)]);
@@ -345,7 +358,8 @@ static json_t *ready_members(const struct view *view, unsigned place) {
     for (unsigned i = 0; i < view->topology->members_count; i++) {
         const Member *member = &view->topology->members[i];
         const Observation *seen = view_observation(view, member->id);
-        if (seen != NULL && (seen->slots_ready & 1u << place) != 0)
+        bool runs = seen != NULL && (seen->server == SERVER_STANDBY || seen->server == SERVER_PRIMARY);
+        if (runs && (seen->slots_ready & 1u << place) != 0)
             json_array_append_new(list, json_text(member->name));
     }
     return list;
@@ -356,10 +370,11 @@ char *slots_json(const struct view *view) {
     for (unsigned i = 0; i < view->history->slots_count; i++) {
         const Slot *slot = &view->history->slots[i];
         if (!slot->dropped)
-            json_array_append_new(slots, json_pack("{s:o, s:s, s:o, s:o, s:b, s:o}", "name", json_text(slot->name),
+            json_array_append_new(slots, json_pack("{s:o, s:s, s:o, s:o, s:b, s:o, s:I}", "name", json_text(slot->name),
                                                    "kind", slot->logical ? "logical" : "physical", "plugin",
                                                    json_text(slot->plugin), "database", json_text(slot->database),
-                                                   "made", slot->made, "ready", ready_members(view, i)));
+                                                   "made", slot->made, "ready", ready_members(view, i), "gap_epoch",
+                                                   (json_int_t)slot->gap_epoch));
     }
     return json_print(json_pack("{s:o, s:b, s:o}", "cluster", json_text(view->topology->cluster_name), "fresh",
                                 view->fresh, "slots", slots));
@@ -428,6 +443,8 @@ json_t *status_object(const struct view *view, const struct output *outputs, uns
     json_object_set_new(more, "weakened", json_boolean(topology_is_weakened(topology)));
     json_object_set_new(more, "commits_wait_ms", json_integer((json_int_t)seen_primary(view)->commits_wait_ms));
     json_object_set_new(more, "unwaited", json_text(seen_primary(view)->unwaited));
+    json_object_set_new(more, "unwaited_remedy", json_text(seen_primary(view)->unwaited_remedy));
+    json_object_set_new(more, "unlogged", json_text(seen_primary(view)->unlogged));
     json_object_set_new(more, "possible_loss_bytes", json_number(possible_loss(view)));
     json_object_set_new(more, "takeover", takeover(view));
     json_object_set_new(more, "failover", failover(view));

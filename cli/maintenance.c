@@ -75,6 +75,8 @@ static int begin_maintenance(const struct client *client, const json_t *cluster,
     if (is_primary && *next == '\0')
         return cli_failed(&(struct error){"no standby can take over from the primary now: ttorch status says why"});
     if (is_primary)
+        text_print_left_behind(cluster, next, true, "");
+    if (is_primary)
         printf("%s is the primary, so %s takes over first: writes pause for less than a second. ", given.member, next);
     if (is_last)
         printf("Without %s no standby confirms commits: %s. ", given.member,

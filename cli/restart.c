@@ -66,6 +66,7 @@ unsigned restart_print_plan(const json_t *cluster, const char *name, bool pendin
     }
     if (last && *next != '\0') {
         printf("  %u. switch over to %s (writes pause for less than a second)\n", steps + 1, next);
+        text_print_left_behind(cluster, next, true, "     ");
         printf("  %u. restart %s\n", steps + 2, primary);
     } else if (last)
         printf("  %u. restart %s, for which no member can take over: writes stop until it is up again\n", steps + 1,

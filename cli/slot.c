@@ -10,15 +10,15 @@ static struct {
     bool yes;
 } given;
 
-static const char *const actions[] = {"list", "add", "drop", NULL};
+static const char *const actions[] = {"list", "add", "drop", "resolve", NULL};
 
 static const struct option options[] = {
-    {"ACTION", OPTION_CHOICE, NULL, "list, add or drop", &given.action, .choices = actions},
+    {"ACTION", OPTION_CHOICE, NULL, "list, add, drop or resolve", &given.action, .choices = actions},
     {"NAME", OPTION_TEXT, NULL, "name of the slot", &given.name},
     {"--logical", OPTION_TEXT, "PLUGIN",
      "add: output plugin of a logical slot, such as pgoutput (default: a physical slot)", &given.plugin},
     {"--database", OPTION_TEXT, "NAME", "add: database of a logical slot", &given.database},
-    {"--yes", OPTION_FLAG, NULL, "drop: do not ask for confirmation", &given.yes, .letter = 'y'},
+    {"--yes", OPTION_FLAG, NULL, "drop, resolve: do not ask for confirmation", &given.yes, .letter = 'y'},
     {0}};
 
 static int complain(const char *text) { return program_complain(&verb_slot, "%s", text); }
@@ -52,11 +52,13 @@ static void explain_waiting(const struct client *client, const json_t *slots) {
         return;
     json_array_foreach(slots, i, slot) {
         unsigned missing = 0;
-        if (*text_of(slot, "plugin") == '\0' || !json_is_true(json_object_get(slot, "made")))
+        if (number_of(slot, "gap_epoch") > 0)
+            printf("\nThe subscriber of %s can have missed rows; see \"ttorch status\".\n", text_of(slot, "name"));
+        if (!json_is_true(json_object_get(slot, "made")))
             continue;
         json_array_foreach(json_object_get(cluster, "members"), j, member) {
             const char *name = text_of(member, "name");
-            if (!holds_data(member) || is_ready_on(slot, name))
+            if (!holds_data(member) || strcmp(text_of(member, "duty"), "observer") == 0 || is_ready_on(slot, name))
                 continue;
             if (missing++ == 0)
                 printf("\n%s is not ready yet on %s", text_of(slot, "name"), name);
@@ -64,7 +66,9 @@ static void explain_waiting(const struct client *client, const json_t *slots) {
                 printf(", %s", name);
         }
         if (missing > 0)
-            puts(". This can last until its subscriber has read more changes.");
+            puts(
+                ". This can last until its subscriber has read more changes, or until a restart that \"ttorch status\" "
+                "asks for.");
     }
     json_decref(cluster);
 }
@@ -181,25 +185,53 @@ static int drop(const struct client *client) {
     return code;
 }
 
+static int resolve(const struct client *client) {
+    struct error error;
+    json_t *slot;
+    if (find_slot(client, &slot, &error) != OK)
+        return cli_failed(&error);
+    json_int_t epoch = number_of(slot, "gap_epoch");
+    json_decref(slot);
+    if (epoch <= 0) {
+        (void)error_set(&error, "there is no report of missed rows for the slot %s", given.name);
+        (void)error_hint(&error, "\"ttorch slot list\" shows the slots and their reports.");
+        return cli_failed(&error);
+    }
+    if (!given.yes) {
+        printf("This ends the report that the subscriber of %s can have missed rows. It sends no row again: compare or "
+               "copy the subscriber's data first. ",
+               given.name);
+        if (!cli_confirmed())
+            return EXIT_FAILED;
+    }
+    int code = cli_post(client, "/v1/slots/resolve", json_pack("{s:s, s:I}", "name", given.name, "gap_epoch", epoch));
+    if (code == EXIT_DONE)
+        printf("The report about %s has ended.\n", given.name);
+    return code;
+}
+
 static int run(void) {
     bool adds = given.action != NULL && strcmp(given.action, "add") == 0;
     bool drops = given.action != NULL && strcmp(given.action, "drop") == 0;
+    bool resolves = given.action != NULL && strcmp(given.action, "resolve") == 0;
     struct client client;
+    if (resolves && given.name == NULL)
+        return complain("a name is required, such as \"ttorch slot resolve debezium\"");
     if (adds && given.name == NULL)
         return complain("a name is required, such as \"ttorch slot add debezium --logical pgoutput --database shop\"");
     if (drops && given.name == NULL)
         return complain("a name is required, such as \"ttorch slot drop debezium\"");
-    if (!adds && given.name != NULL && !drops)
+    if (!adds && given.name != NULL && !drops && !resolves)
         return complain("ttorch slot list takes no name");
     if (!adds && (given.plugin != NULL || given.database != NULL))
         return complain("--logical and --database are options of \"ttorch slot add\"");
-    if (given.yes && !drops)
-        return complain("--yes is an option of \"ttorch slot drop\"");
+    if (given.yes && !drops && !resolves)
+        return complain("--yes is an option of \"ttorch slot drop\" and \"ttorch slot resolve\"");
     if ((given.plugin != NULL) != (given.database != NULL))
         return complain("a logical slot requires both --logical and --database");
     if (cli_connect(&client) != OK)
         return EXIT_FAILED;
-    return adds ? add(&client) : drops ? drop(&client) : list(&client);
+    return adds ? add(&client) : drops ? drop(&client) : resolves ? resolve(&client) : list(&client);
 }
 
 const struct program verb_slot = {
@@ -208,8 +240,10 @@ const struct program verb_slot = {
     .summary = "Keep replication slots of subscribers across failovers.",
     .details = "ttorch slot list\n"
                "ttorch slot add NAME [--logical PLUGIN --database NAME]\n"
-               "ttorch slot drop NAME [--yes]\n\n"
-               "`add` creates the slot, or adopts an existing one with this name.",
+               "ttorch slot drop NAME [--yes]\n"
+               "ttorch slot resolve NAME [--yes]\n\n"
+               "`add` creates the slot, or adopts an existing one with this name. `resolve` ends the report that its "
+               "subscriber can have missed rows.",
     .options = options,
     ASKS_DAEMON,
     .run = run,

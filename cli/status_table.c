@@ -168,6 +168,8 @@ static void print_commits(FILE *out, const json_t *status, bool colours) {
         snprintf(line, sizeof line, "some commits do not wait for a standby, because synchronous_commit is lowered: %s",
                  unwaited);
         warn(out, colours, YELLOW, line);
+        if (*text_of(status, "unwaited_remedy") != '\0')
+            fprintf(out, "  if that is not intended: %s\n", text_of(status, "unwaited_remedy"));
     }
 }
 
@@ -188,14 +190,43 @@ static void print_possible_loss(FILE *out, const json_t *status, bool colours) {
     warn(out, colours, now > most || now < 0 ? RED : PLAIN, line);
 }
 
+/* A session can lower synchronous_commit unnoticed, so even the best case names the commits that it covers. */
+static void say_loss(const json_t *status, int64_t lost_bytes, char *ret_text, size_t size) {
+    const char *unlogged = text_of(status, "unlogged");
+    bool has_unwaited = *text_of(status, "unwaited") != '\0';
+    char bytes[TEXT_MAX];
+    if (lost_bytes > 0)
+        snprintf(ret_text, size, "%s is lost", text_bytes((uint64_t)lost_bytes, bytes));
+    else if (strcmp(text_of(status, "durability"), "async") == 0)
+        snprintf(ret_text, size, "the latest commits can be lost");
+    else if (has_unwaited)
+        snprintf(ret_text, size, "the commits that do not wait for a standby can be lost");
+    else if (*unlogged != '\0')
+        snprintf(ret_text, size, "commits that waited for a standby are kept");
+    else
+        snprintf(ret_text, size, "nothing is lost that waited for a standby");
+    size_t length = strlen(ret_text);
+    if (*unlogged != '\0')
+        snprintf(ret_text + length, size - length, "; unlogged tables are emptied: %s", unlogged);
+}
+
+static void print_slot_at_risk(FILE *out, const json_t *status, const char *next, bool colours) {
+    const char *slot = text_slot_not_ready(status, next);
+    char line[LINE_MAX_LENGTH];
+    if (slot == NULL)
+        return;
+    snprintf(line, sizeof line, "the slot %s is not ready on %s, so its subscriber could miss rows: ttorch slot list",
+             slot, next);
+    warn(out, colours, YELLOW, line);
+}
+
 static void print_takeover(FILE *out, const json_t *status, bool colours) {
     const json_t *takeover = json_object_get(status, "takeover");
     const char *by = text_of(takeover, "by");
     int64_t ms = number_of(takeover, "time_ms"), lost = number_of(takeover, "lost_bytes");
     int64_t replay = number_of(takeover, "replay_bytes");
     const char *about = replay > 0 ? "at least" : "about";
-    char line[LINE_MAX_LENGTH], when[3 * TEXT_MAX] = "after it has replayed its WAL", loss[TEXT_MAX] = "nothing",
-                                         left[TEXT_MAX];
+    char line[LINE_MAX_LENGTH], when[3 * TEXT_MAX] = "after it has replayed its WAL", loss[256], left[TEXT_MAX];
     if (!json_is_object(takeover) || json_is_object(json_object_get(status, "paused")))
         return;
     if (ms >= 0 && ms < 99500)
@@ -205,15 +236,14 @@ static void print_takeover(FILE *out, const json_t *status, bool colours) {
     size_t length = strlen(when);
     if (replay > 0)
         snprintf(when + length, sizeof when - length, " (%s of WAL to replay)", text_bytes((uint64_t)replay, left));
-    if (lost > 0)
-        text_bytes((uint64_t)lost, loss);
+    say_loss(status, lost, loss, sizeof loss);
     if (*by == '\0')
         snprintf(line, sizeof line, "If %s fails: no automatic failover, because %s", text_of(status, "primary"),
                  text_of(takeover, "why_nobody"));
     else
-        snprintf(line, sizeof line, "If %s fails: %s takes over %s, %s is lost", text_of(status, "primary"), by, when,
-                 loss);
+        snprintf(line, sizeof line, "If %s fails: %s takes over %s, %s", text_of(status, "primary"), by, when, loss);
     warn(out, colours, *by == '\0' ? RED : PLAIN, line);
+    print_slot_at_risk(out, status, by, colours);
 }
 
 static void print_changes(FILE *out, const json_t *status, bool colours) {

@@ -10,6 +10,8 @@
 #include "cli/text.h"
 #include "cli/times.h"
 
+#define SLOTS_WAIT msec(15000) /* a standby looks at its copies of slots every 10 s */
+
 /* ---- may it be ---- */
 
 static status check_cluster(const json_t *cluster, struct error *error) {
@@ -107,8 +109,19 @@ enum switchover_outcome switchover_outcome(const struct switchover_plan *plan, i
 
 /* ---- doing it ---- */
 
+static struct {
+    const char *to, *at;
+    bool yes, loses_slots;
+    double timeout;
+} given = {.to = "", .timeout = 60};
+
+static const char *next_primary(const json_t *cluster, const char *to) {
+    return *to != '\0' ? to : text_of(json_object_get(cluster, "takeover"), "by");
+}
+
 static bool confirmed(const struct switchover_plan *plan, const json_t *cluster) {
     char size[TEXT_MAX];
+    text_print_left_behind(cluster, next_primary(cluster, plan->to), false, "");
     printf("Switchover of %s: primary %s -> %s%s.\nWrites pause briefly, and sessions on %s end. %s then rejoins as a "
            "standby. ",
            text_of(cluster, "cluster"), plan->from, *plan->to != '\0' ? plan->to : "the best standby",
@@ -175,6 +188,8 @@ static int follow(const struct client *client, const struct switchover_plan *pla
 static int switch_over(const struct client *client, const struct switchover_plan *plan, double timeout) {
     struct error error;
     json_t *answer, *body = *plan->to != '\0' ? json_pack("{s:s}", "to", plan->to) : json_object();
+    if (given.loses_slots)
+        json_object_set_new(body, "accept_slot_loss", json_true());
     nsec began = time_now();
     status result = client_post(client, "/v1/switchover", body, &answer, &error);
     json_decref(body);
@@ -185,11 +200,34 @@ static int switch_over(const struct client *client, const struct switchover_plan
     return follow(client, plan, number, began, timeout);
 }
 
+/* Reads the status, again and again for a while if a slot is not ready on the next primary. */
+static status wait_for_slots(const struct client *client, const char *to, json_t **ret_cluster, struct error *error) {
+    nsec deadline = time_now() + SLOTS_WAIT;
+    struct switchover_plan plan;
+    for (bool told = false;; told = true) {
+        json_t *cluster;
+        if (client_get(client, "/v1/status", &cluster, error) != OK)
+            return FAILED;
+        const char *next = next_primary(cluster, to), *slot = text_slot_not_ready(cluster, next);
+        if (slot == NULL || given.loses_slots || switchover_plan(cluster, to, &plan, error) != OK) {
+            *ret_cluster = cluster;
+            return OK;
+        }
+        if (!told)
+            fprintf(stderr, "waiting for the slot %s to be ready on %s\n", slot, next);
+        (void)error_set(error, "the slot %s is not ready on %s, so its subscriber could miss rows", slot, next);
+        json_decref(cluster);
+        if (time_now() > deadline)
+            return error_hint(error, "See \"ttorch slot list\". To switch over anyway, add --accept-slot-loss.");
+        cli_wait();
+    }
+}
+
 static int plan_and_switch_over(const struct client *client, const char *to, bool yes, double timeout) {
     struct error error;
     json_t *cluster;
     struct switchover_plan plan;
-    if (client_get(client, "/v1/status", &cluster, &error) != OK)
+    if (wait_for_slots(client, to, &cluster, &error) != OK)
         return cli_failed(&error);
     bool possible = switchover_plan(cluster, to, &plan, &error) == OK;
     bool wanted = possible && (yes || confirmed(&plan, cluster));
@@ -199,15 +237,11 @@ static int plan_and_switch_over(const struct client *client, const char *to, boo
     return wanted ? switch_over(client, &plan, timeout) : EXIT_FAILED;
 }
 
-static struct {
-    const char *to, *at;
-    bool yes;
-    double timeout;
-} given = {.to = "", .timeout = 60};
-
 static const struct option options[] = {
     {"--to", OPTION_TEXT, "MEMBER", "the new primary (default: the best standby)", &given.to, .likely = true},
-    {"--at", OPTION_TEXT, "TIME", "do it then: " TIMES_WORDS, &given.at},
+    {"--at", OPTION_TEXT, "TIME", "do it then: " TIMES_WORDS, &given.at, .excludes = 1},
+    {"--accept-slot-loss", OPTION_FLAG, NULL, "do not wait for slots: their subscribers can miss rows",
+     &given.loses_slots, .excludes = 1},
     {"--yes", OPTION_FLAG, NULL, "do not ask for confirmation", &given.yes, .letter = 'y'},
     {"--timeout", OPTION_SECONDS, "SECONDS", "how long to wait for the result", &given.timeout},
     {0}};

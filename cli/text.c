@@ -253,6 +253,25 @@ void table_free(struct table *table) {
     free(table);
 }
 
+const char *text_slot_not_ready(const json_t *cluster, const char *name) {
+    size_t i;
+    const json_t *member;
+    json_array_foreach(json_object_get(cluster, "members"), i, member) {
+        if (strcmp(text_of(member, "name"), name) == 0)
+            return json_string_value(json_array_get(json_object_get(member, "slots_not_ready"), 0));
+    }
+    return NULL;
+}
+
+void text_print_left_behind(const json_t *cluster, const char *name, bool waits, const char *before) {
+    const char *slot = text_slot_not_ready(cluster, name);
+    if (slot != NULL)
+        printf("%sThe slot %s is not ready on %s: %s.\n", before, slot, name,
+               waits ? "the switchover waits for it" : "its subscriber can miss rows");
+    if (*text_of(cluster, "unlogged") != '\0')
+        printf("%sUnlogged tables are empty on the new primary: %s\n", before, text_of(cluster, "unlogged"));
+}
+
 void text_print_long_work(const json_t *cluster, const char *name, const char *before, const char *after) {
     size_t i;
     const json_t *member;

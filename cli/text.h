@@ -45,6 +45,10 @@ bool member_answers(const json_t *member);
 int64_t clock_error_ms(const json_t *members, const json_t *member);
 /* Names, behind `before`, what runs on that member for more than a minute, and ends when its PostgreSQL stops. */
 void text_print_long_work(const json_t *cluster, const char *name, const char *before, const char *after);
+/* The first slot that is ready on the primary and not on that member; NULL if there is none. */
+const char *text_slot_not_ready(const json_t *cluster, const char *name);
+/* Says what a change of primary to that member does to subscribers and unlogged tables, each line behind `before`. */
+void text_print_left_behind(const json_t *cluster, const char *name, bool waits, const char *before);
 /* Whether a member of the status has a PostgreSQL. */
 bool holds_data(const json_t *member);
 

@@ -63,7 +63,7 @@ paths:
       requestBody:
         content:
           application/json:
-            schema: {type: object, properties: {to: {type: string}}, additionalProperties: false}
+            schema: {type: object, properties: {to: {type: string}, accept_slot_loss: {type: boolean, description: "also if a slot is not ready there, so that its subscriber can miss rows"}}, additionalProperties: false}
       responses:
         "202": {description: recorded, content: {application/json: {schema: {type: object, properties: {number: {type: integer}}}}}}
         "400": {$ref: "#/components/responses/Error"}
@@ -269,6 +269,14 @@ paths:
         content:
           application/json:
             schema: {type: object, required: [name], properties: {name: {type: string}}, additionalProperties: false}
+      responses: *change
+  /v1/slots/resolve:
+    post:
+      summary: "End the report that a slot's subscriber can have missed rows"
+      requestBody:
+        content:
+          application/json:
+            schema: {type: object, required: [name, gap_epoch], properties: {name: {type: string}, gap_epoch: {type: integer, description: "as /v1/slots shows it"}}, additionalProperties: false}
       responses: *change
   /v1/tokens/revoke:
     post:
@@ -625,6 +633,7 @@ components:
               plugin: {type: string}
               database: {type: string}
               made: {type: boolean, description: "the slot exists on the primary"}
+              gap_epoch: {type: integer, minimum: 0, description: "the last epoch at whose beginning the subscriber can have missed rows; 0 if there is no such report"}
               ready: {type: array, items: {type: string}, description: "members on which the subscriber can continue after a failover"}
     Readers:
       type: object
@@ -684,6 +693,7 @@ components:
         problems: {type: array, description: "problems that an operator must solve", items: {$ref: "#/components/schemas/Problem"}}
         sessions: {type: integer, minimum: 0, description: "client connections"}
         sessions_max: {type: integer, minimum: 0, description: "max_connections; 0 = unknown"}
+        slots_not_ready: {type: array, items: {type: string}, description: "slots that are ready on the primary and not on this member"}
         long_work: {type: string, description: "statement or base backup that runs there for more than a minute, and that a restart or switchover would end; empty if none"}
         disk_free_bytes: {type: integer, minimum: 0}
         disk_size_bytes: {type: integer, minimum: 0, description: "size of the fullest disk of PostgreSQL; 0 = unknown"}
@@ -819,7 +829,9 @@ components:
             number: {type: integer}
         weakened: {type: boolean, description: "the latest commits may be only on the primary's disk"}
         commits_wait_ms: {type: integer, minimum: 0, description: "how long the oldest commit has waited for standbys; 0 = less than a second"}
-        unwaited: {type: string, description: "roles and databases whose commits do not wait for standbys, because synchronous_commit is lowered"}
+        unwaited: {type: string, description: "subscriptions, roles, databases and functions whose commits do not wait for standbys, because synchronous_commit is lowered"}
+        unwaited_remedy: {type: string, description: "the command for the first of these"}
+        unlogged: {type: string, description: "unlogged tables and sequences, which are empty on a new primary"}
         durability: {type: string, enum: [quorum, strict, async]}
         lease_ms: {$ref: "#/components/schemas/Count"}
         superuser: {type: string}

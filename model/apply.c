@@ -167,6 +167,7 @@ static enum applied apply_assign(Topology *topology, History *history, uint64_t 
     entry->position = assign->base;
     entry->lost_bytes = assign->lost_bytes;
     entry->loss_unknown = assign->loss_unknown;
+    apply_slot_gaps(history, command);
     return APPLIED;
 }
 

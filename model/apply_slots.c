@@ -20,10 +20,37 @@ static Slot *slot_place(History *history) {
     return NULL;
 }
 
+void apply_slot_gaps(History *history, const Command *command) {
+    const Assign *assign = &command->body.assign;
+    for (unsigned i = 0; i < history->slots_count && command->version >= PROTOCOL_OF_GRANTS; i++) {
+        Slot *slot = &history->slots[i];
+        if (((assign->slots_unready | assign->slots_ahead) & 1u << i) == 0)
+            continue;
+        slot->gap_unready |= (assign->slots_unready & 1u << i) != 0;
+        slot->gap_lsn = slot->gap_epoch == 0 ? assign->base.lsn : 0;
+        slot->gap_epoch = assign->epoch;
+    }
+}
+
+static enum applied resolve_gap(Slot *known, uint32_t epoch, struct error *why) {
+    if (known == NULL || known->gap_epoch != epoch)
+        return void_because(why, "the report about this slot has changed; see \"ttorch status\"");
+    known->gap_epoch = 0;
+    known->gap_lsn = 0;
+    known->gap_unready = false;
+    return APPLIED;
+}
+
 enum applied apply_add_slot(const Topology *topology, History *history, uint64_t index, const Command *command,
                             struct error *why) {
     const Slot *slot = &command->body.add_slot.slot;
     Slot *known = slot_named(history, slot->name);
+    if (slot->gap_epoch != 0 && command->version >= PROTOCOL_OF_GRANTS) {
+        enum applied applied = resolve_gap(known, slot->gap_epoch, why);
+        if (applied == APPLIED)
+            remember(history, index, command, HISTORY_NOTE, topology->epoch, 0);
+        return applied;
+    }
     if (slot->made && (known == NULL || known->dropped || known->made))
         return void_because(why, "no request waits for this slot");
     if (!slot->made && known != NULL && !known->dropped)

@@ -40,6 +40,7 @@ enum applied apply_restore(Topology *topology, History *history, uint64_t index,
 enum applied apply_ask_backup(History *history, uint64_t index, const Command *command, struct error *why);
 
 /* apply_slots.c */
+void apply_slot_gaps(History *history, const Command *command); /* of an Assign */
 enum applied apply_add_slot(const Topology *topology, History *history, uint64_t index, const Command *command,
                             struct error *why);
 enum applied apply_drop_slot(const Topology *topology, History *history, uint64_t index, const Command *command,

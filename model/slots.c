@@ -12,6 +12,13 @@ uint32_t slots_at_risk(const History *history, const Observation *primary, const
     return slots_in_use(history) & primary->slots_ready & ~next->slots_ready;
 }
 
+unsigned slots_count(uint32_t set) {
+    unsigned count = 0;
+    for (; set != 0; set &= set - 1)
+        count++;
+    return count;
+}
+
 const char *slots_first_name(const History *history, uint32_t set) {
     for (unsigned i = 0; i < history->slots_count; i++)
         if ((set & 1u << i) != 0)

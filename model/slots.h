@@ -6,5 +6,6 @@
 uint32_t slots_in_use(const History *history);
 /* The slots that are ready on `primary` and not on `next`: their subscribers can miss rows if `next` takes over. */
 uint32_t slots_at_risk(const History *history, const Observation *primary, const Observation *next);
+unsigned slots_count(uint32_t set);
 /* The name of the first slot of a set; NULL if the set is empty. */
 const char *slots_first_name(const History *history, uint32_t set);

@@ -2,6 +2,7 @@
 
 #include "base/panic.h"
 #include "model/problem.h"
+#include "model/slots.h"
 
 #define REPLAY_NOTHING (1u << 20) /* bytes: so little is replayed at once */
 
@@ -28,6 +29,7 @@ struct successor successor_of(const Member *member, const Observation *seen) {
     return (struct successor){.member = member->id,
                               .hindered = successor_hindrance(seen) != NULL,
                               .leaving = seen->leaving,
+                              .slots_ready = slots_count(seen->slots_ready),
                               .replay_left = left > REPLAY_NOTHING ? left : 0,
                               .priority = member->priority};
 }
@@ -46,19 +48,22 @@ int successor_compare(const struct successor *a, const struct successor *b) {
     /* 4. A member that stays. */
     if (a->leaving != b->leaving)
         return a->leaving ? 1 : -1;
-    /* 5. The least WAL to replay: writes wait for that. */
+    /* 5. The most slots that are ready, unless an operator has named one of the two, or one has just failed. */
+    if (a->slots_ready != b->slots_ready && a->asked_for == b->asked_for && a->failed_last == b->failed_last)
+        return a->slots_ready > b->slots_ready ? -1 : 1;
+    /* 6. The least WAL to replay: writes wait for that. */
     if (a->replay_left != b->replay_left)
         return a->replay_left < b->replay_left ? -1 : 1;
-    /* 6. The member that an operator asked for. */
+    /* 7. The member that an operator asked for. */
     if (a->asked_for != b->asked_for)
         return a->asked_for ? -1 : 1;
-    /* 7. A member that has just failed as primary comes later. */
+    /* 8. A member that has just failed as primary comes later. */
     if (a->failed_last != b->failed_last)
         return a->failed_last ? 1 : -1;
-    /* 8. The configured priority. */
+    /* 9. The configured priority. */
     if (a->priority != b->priority)
         return a->priority > b->priority ? -1 : 1;
-    /* 9. The order of the members list. */
+    /* 10. The order of the members list. */
     require(a->member != b->member);
     return a->member < b->member ? -1 : 1;
 }

@@ -9,6 +9,7 @@ struct successor {
     bool hindered;         /* something keeps it from becoming primary: see successor_hindrance */
     unsigned cut_off_from; /* so many others cannot connect to its PostgreSQL, and could not follow it */
     bool leaving;          /* its daemon was told to stop */
+    unsigned slots_ready;  /* so many subscribers could continue there without missing a row */
     uint64_t replay_left;  /* bytes of WAL that it has, and has yet to replay */
     bool asked_for;        /* an operator named it */
     bool failed_last;      /* its last assignment did not open */

@@ -15,6 +15,7 @@
 #include "orchestrator/pause.h"
 #include "orchestrator/reach.h"
 #include "orchestrator/rule.h"
+#include "orchestrator/slots.h"
 #include "orchestrator/trace.h"
 #include "orchestrator/votes.h"
 
@@ -393,6 +394,7 @@ static bool decide_assign(struct core *core, struct actions *actions) {
         body->rule.needed = rule_needed(&core->topology, body->rule.standbys_count);
     }
     command_set_reason(command, "%s becomes primary: %.140s", core_member_name(core, choice.member), choice.why);
+    slots_judge_assignment(core, command);
     return true;
 }
 

@@ -7,6 +7,7 @@
 #include "model/jobs.h"
 #include "orchestrator/candidate.h"
 #include "orchestrator/rule.h"
+#include "orchestrator/slots.h"
 
 static void wait_for(struct core *core, const char *format, ...) __attribute__((format(printf, 2, 3)));
 static void wait_for(struct core *core, const char *format, ...) {
@@ -97,6 +98,11 @@ static bool hand_over(struct core *core, struct actions *actions, Job *job, uint
         return end_job(core, actions, job, "was given up: no other member can become primary");
     if (next == NULL && to == 0 && could_ever_take_over(core)) {
         wait_for(core, "waiting for a standby that can take over from %s: %.120s", primary, why);
+        return false;
+    }
+    if (next != NULL && slots_lacking(core, next->id) != NULL) {
+        wait_for(core, "waiting for the slot %s to be ready on %s; see \"ttorch slot list\"",
+                 slots_lacking(core, next->id), next->name);
         return false;
     }
     job->now = topology->primary.member;

@@ -194,6 +194,9 @@ static void observe_primary(struct core *core, Observation *own) {
     if (own->running_epoch != 0) /* before its first durable write only the last DETACH has told that */
         own->oldest_lsn = facts->oldest_lsn != 0 ? facts->oldest_lsn : core->standby.detached.oldest_lsn;
     memcpy(own->unwaited, facts->unwaited, sizeof own->unwaited);
+    memcpy(own->unwaited_remedy, facts->unwaited_remedy, sizeof own->unwaited_remedy);
+    memcpy(own->unlogged, facts->unlogged, sizeof own->unlogged);
+    own->shutdown = facts->shutdown;
     own->archived = core_is_primary(core) ? facts->archived : (Position){0};
     own->archives_nothing = own->running_epoch != 0 && !facts->archives;
     uint64_t waits_ms = facts->commits_waiting == 0 ? 0 : msec_between(facts->commits_waiting, core->now);

@@ -8,6 +8,7 @@
 #include "orchestrator/candidate.h"
 #include "orchestrator/operator.h"
 #include "orchestrator/rule.h"
+#include "orchestrator/slots.h"
 
 static void answer(struct actions *actions, uint64_t serial, int http_status, const char *format, ...)
     __attribute__((format(printf, 4, 5)));
@@ -79,6 +80,9 @@ static void request_switchover(struct core *core, struct actions *actions, const
                core_member_name(core, topology->primary.member));
     else if (hindrance != NULL)
         answer(actions, serial, 409, "%s cannot become primary: %s", target->name, hindrance);
+    else if (slots_lacking(core, target->id) != NULL && !event->request.accept_unknown_loss)
+        answer(actions, serial, 409, "the slot %s is not ready on %s, so its subscriber could miss rows",
+               slots_lacking(core, target->id), target->name);
     else {
         Command *command = propose(core, actions, serial, Command_set_intent_tag);
         if (command == NULL)
@@ -379,6 +383,11 @@ static void request_slot(struct core *core, struct actions *actions, const struc
         answer(actions, event->request.serial, 409, "a member still runs ttorch 0.2; upgrade it first");
         return;
     }
+    bool resolves = adds && slot->gap_epoch != 0;
+    if (resolves && (known == NULL || known->gap_epoch == 0)) {
+        answer(actions, event->request.serial, 404, "there is no report of missed rows for the slot %s", slot->name);
+        return;
+    }
     if (!adds && known == NULL) {
         answer(actions, event->request.serial, 404, "ttorch keeps no slot %s, and dropped nothing", slot->name);
         return;
@@ -392,7 +401,11 @@ static void request_slot(struct core *core, struct actions *actions, const struc
         command->body.add_slot.slot = *slot;
     else
         memcpy(command->body.drop_slot.name, slot->name, sizeof slot->name);
-    command_set_reason(command, "%s %s the slot %s", asker(event), adds ? "added" : "dropped", slot->name);
+    command_set_reason(command, "%s %s the slot %s", asker(event),
+                       resolves ? "ended the report of missed rows for"
+                       : adds   ? "added"
+                                : "dropped",
+                       slot->name);
 }
 
 static void request_restore(struct core *core, struct actions *actions, const struct event *event) {

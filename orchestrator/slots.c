@@ -3,7 +3,9 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "model/slots.h"
 #include "model/view.h"
+#include "orchestrator/candidate.h"
 #include "orchestrator/lag.h"
 #include "orchestrator/membership.h"
 
@@ -62,6 +64,7 @@ static void fill(const struct core *core, struct slots *slots) {
         slots->subscribers_count = core->history.slots_count;
         memcpy(slots->subscribers, core->history.slots, sizeof(Slot) * core->history.slots_count);
     }
+    slots->records_gaps = core->topology.protocol >= PROTOCOL_OF_GRANTS;
     slots->archived = core->archived;
     slots->archives_nothing = core->archives_nothing;
     for (unsigned i = 0; i < core->topology.members_count && slots->count < DATA_MEMBERS_MAX; i++) {
@@ -129,6 +132,61 @@ static void propose_slots(struct core *core, struct actions *actions) {
     Command *command = core_propose(core, actions, PROPOSER_MEMBER, Command_drop_slot_tag);
     if (command != NULL)
         memcpy(command->body.drop_slot.name, dropped->name, sizeof dropped->name);
+}
+
+const char *slots_lacking(const struct core *core, uint32_t member) {
+    const Observation *primary = core_observation(core, core->topology.primary.member);
+    return slots_first_name(&core->history, slots_at_risk(&core->history, primary, core_observation(core, member)));
+}
+
+/* ---- subscribers that can miss rows when a new epoch begins ---- */
+
+/* The new primary has every record that the last one wrote: that one answers and has no more, or it stopped cleanly. */
+static bool has_all_wal(const struct core *core, const Epoch *last, Position base) {
+    const Observation *seen = core_observation(core, last->primary.member);
+    if (candidate_reports(core, last->primary.member) && seen->data_id == last->primary.data_id)
+        return position_compare(seen->position, base) <= 0;
+    return seen->shutdown.timeline == last->timeline && base.timeline == last->timeline &&
+           base.lsn > seen->shutdown.lsn;
+}
+
+/* From PostgreSQL 17 on, a subscriber gets only the WAL that all standbys of the rule have (pgctl/pgconf.c). */
+static bool subscribers_waited(const struct core *core, uint32_t chosen) {
+    const Topology *topology = &core->topology;
+    for (unsigned i = 0; i < topology->rules_count; i++)
+        if (topology->rules[i].needed == 0)
+            return false;
+    return core_observation(core, chosen)->server_version >= 170000 && topology->intent.kind != INTENT_FAILOVER &&
+           topology_epoch(topology, topology->epoch) != NULL; /* else the cluster was recovered from one member */
+}
+
+/* The history must not say more than is true of the commits that waited for no standby. */
+static void name_unwaited(const struct core *core, const Epoch *last, Command *command) {
+    const char *unwaited = core_observation(core, last->primary.member)->unwaited;
+    size_t length = strlen(command->reason);
+    if (unwaited[0] != '\0')
+        snprintf(command->reason + length, sizeof command->reason - length, "; commits can be lost of %.100s",
+                 unwaited);
+}
+
+void slots_judge_assignment(const struct core *core, Command *command) {
+    const Topology *topology = &core->topology;
+    Assign *assign = &command->body.assign;
+    if (topology->epochs_count == 0)
+        return;
+    const Epoch *last = &topology->epochs[topology->epochs_count - 1];
+    bool is_whole = topology->restoring == 0 && has_all_wal(core, last, assign->base);
+    if (!is_whole)
+        name_unwaited(core, last, command);
+    if (topology->protocol < PROTOCOL_OF_GRANTS)
+        return;
+    uint32_t in_use = slots_in_use(&core->history);
+    assign->slots_unready = in_use & ~core_observation(core, assign->primary.member)->slots_ready;
+    if (is_whole || (topology->restoring == 0 && subscribers_waited(core, assign->primary.member)))
+        return;
+    for (unsigned i = 0; i < core->history.slots_count; i++)
+        if (core->history.slots[i].logical) /* a physical subscriber follows timelines, and so skips nothing */
+            assign->slots_ahead |= in_use & 1u << i;
 }
 
 /* A new epoch is told at once: what was known in the last one must not count for a server that is promoted. So is a

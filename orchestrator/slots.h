@@ -3,3 +3,7 @@
 #include "orchestrator/core.h"
 
 void slots_step(struct core *core, struct actions *actions);
+/* A subscriber's slot that is ready on the primary, and not on this member; NULL if there is none. */
+const char *slots_lacking(const struct core *core, uint32_t member);
+/* Adds to an Assign, which has its reason already, the slots whose subscribers can miss rows. */
+void slots_judge_assignment(const struct core *core, Command *command);

@@ -109,8 +109,12 @@ function describePromise(status) {
     parts.push("No member takes over before the pause ends.");
   } else if (takeover && takeover.by) {
     const when = takeover.time_ms === null ? "after it has replayed its WAL" : `in about ${duration(takeover.time_ms)}`;
-    const lost = takeover.lost_bytes > 0 ? `${bytes(takeover.lost_bytes)} of WAL would be lost` : "no commit is lost";
+    const lost = takeover.lost_bytes > 0 ? `${bytes(takeover.lost_bytes)} of WAL would be lost`
+      : status.durability === "async" ? "the latest commits can be lost" : "no commit is lost that waited for a standby";
     parts.push(`If the host of ${status.primary} fails, ${takeover.by} takes over ${when}, and ${lost}.`);
+    if (status.unlogged) parts.push(`Unlogged tables are emptied: ${status.unlogged}.`);
+    const next = status.members.find(member => member.name === takeover.by), slots = next && next.slots_not_ready || [];
+    if (slots.length) parts.push(`The subscribers of ${join(slots)} could miss rows.`);
   } else if (takeover) {
     parts.push(`If the host of ${status.primary} fails, no member takes over: ${takeover.why_nobody}.`);
   }
@@ -129,7 +133,7 @@ function listProblems(status, alerts) {
     add("critical", "The last commits may be on one server only. No member takes over until its standbys have them.", "ttorch why");
   if (status.unwaited)
     add("warning", `Some commits do not wait for a standby, because synchronous_commit is lowered: ${status.unwaited}`,
-      "ttorch psql --command '\\drds'");
+      status.unwaited_remedy || "ttorch psql --command '\\drds'");
   if (status.paused) add("warning", `The cluster is paused until ${moment(status.paused.until_ms)}: there is no automatic failover.`, "ttorch resume");
   for (const job of status.jobs || []) {
     const when = job.now ? ` under way, now ${job.now}` : job.at_ms ? ` at ${moment(job.at_ms)}` : " under way";
@@ -378,7 +382,7 @@ const STEP_NAMES = { sealed: "Old primary out", assigned: "Next one chosen", wri
 
 function describeLoss(entry) {
   if (entry.loss_unknown) return "It is not known what was lost.";
-  return entry.lost_bytes > 0 ? `${bytes(entry.lost_bytes)} of WAL were lost.` : "Nothing was lost.";
+  return entry.lost_bytes > 0 ? `${bytes(entry.lost_bytes)} of WAL were lost.` : "Nothing was lost that had waited for a standby.";
 }
 
 /* "epoch 1 ends: m1 reports: PostgreSQL ended" without what only ttorch's own history needs */

@@ -77,6 +77,8 @@ unit_tests = {
   'test_operations': [pgctl_world_dep],
   'test_pgctl_failures': [pgctl_failures_dep],
   'test_next_operation': [pgctl_script_dep],
+  'test_slot_gaps': [core_world_dep],
+  'test_slot_copies': [pgctl_script_dep],
   'test_long_watch': [pgctl_script_dep],
   'test_kept_sessions': [pgctl_script_dep],
   'test_late_answers': [pgctl_script_dep],

@@ -133,11 +133,12 @@ static void test_status_takeover(void **state) {
     "{'cluster':'shop','self':'m2','epoch':4,'primary':'m1','sealed':false,'open':true,'fresh':true,'rules':['none']," \
     "'durability':'quorum','takeover':{'by':" by ",'time_ms':" time ",'lost_bytes':" lost ",'why_nobody':'" why "'}}"
     static const char *const rows[][2] = {
-        {TAKEOVER("'m2'", "2300", "0", ""), "m2 takes over in about 2 s, nothing is lost"},
+        {TAKEOVER("'m2'", "2300", "0", ""), "m2 takes over in about 2 s, nothing is lost that waited for a standby"},
         {TAKEOVER("'m2'", "23000,'replay_bytes':613416960", "0", ""),
-         "m2 takes over in at least 23 s (585 MB of WAL to replay), nothing is lost"},
+         "m2 takes over in at least 23 s (585 MB of WAL to replay), nothing is lost that waited for a standby"},
         {TAKEOVER("'m2'", "180000", "2048", ""), "m2 takes over in about 3 min, 2.0 kB is lost"},
-        {TAKEOVER("'m2'", "null", "0", ""), "m2 takes over after it has replayed its WAL, nothing is lost"},
+        {TAKEOVER("'m2'", "null", "0", ""),
+         "m2 takes over after it has replayed its WAL, nothing is lost that waited for a standby"},
         {TAKEOVER("null", "null", "0", "no standby streams"), "no automatic failover, because no standby streams"},
     };
     for (unsigned i = 0; i < sizeof rows / sizeof *rows; i++) {

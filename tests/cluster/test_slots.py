@@ -1,0 +1,213 @@
+"""A slot that is listed as ready gives its subscriber every row, whether that is behind, ahead or away. If it cannot,
+ttorch waits, refuses or reports it."""
+import json
+import re
+import signal
+import subprocess
+
+import psycopg2
+import pytest
+
+import api
+import processes
+from cluster import Cluster, as_user, postgres_programs
+
+SLOT = "2026_feed"  # a replication command needs quotes for this name
+pytestmark = pytest.mark.limit(180)
+
+
+def in_shop(member, sql, **more):
+    connection = member.connect(dbname="shop", sslmode="disable", **more)
+    try:
+        with connection.cursor() as cursor:
+            cursor.execute(sql)
+            return [row[0] for row in cursor.fetchall()] if cursor.description else None
+    finally:
+        connection.close()
+
+
+def rows(member, verb="peek", **more):
+    """The numbers that a subscriber would get now. With the verb "get", it confirms them."""
+    changes = in_shop(member, f"SELECT data FROM pg_logical_slot_{verb}_changes('{SLOT}', NULL, NULL)", **more)
+    return [int(number) for number in re.findall(r"id\[integer\]:(\d+)", " ".join(changes))]
+
+
+def listed(cluster):
+    return next(slot for slot in cluster.primary().get("/v1/slots")["slots"] if slot["name"] == SLOT)
+
+
+def is_ready(cluster):
+    return len(listed(cluster)["ready"]) == 3 and cluster.is_redundant()
+
+
+def postgres_copies(cluster):
+    return int(cluster.primary().query("SHOW server_version_num")) >= 170000
+
+
+def read_until_ready(cluster):
+    def read():
+        cluster.primary().query("SELECT txid_current(); CHECKPOINT")
+        try:
+            rows(cluster.primary(), "get")
+        except psycopg2.errors.ObjectInUse:
+            return False
+        return is_ready(cluster)
+    cluster.wait(read, 90, "the slot is ready on every member")
+
+
+def problems(cluster, kind):
+    return [problem for problem in cluster.row(cluster.primary())["problems"] if problem["kind"] == kind]
+
+
+def switch_to(cluster, member, *words):
+    cluster.primary().ttorch("switchover", "--to", member.name, "--yes", *words)
+    cluster.wait_redundant()
+
+
+def add_slot(cluster):
+    cluster.primary().ttorch("slot", "add", SLOT, "--logical", "test_decoding", "--database", "shop")
+
+
+@pytest.fixture
+def shop(of_file, limit):
+    """The slot exists in a database other than postgres. The first test that needs it adds it to the cluster's list."""
+    cluster = of_file(lambda: Cluster(3, postgresql={"parameters": {"wal_level": "logical"}, "hba": [
+        "host all,replication all 127.0.0.1/32 trust"]}), Cluster.start)
+    cluster.wait_redundant(60)
+    primary = cluster.primary()
+    if not primary.query("SELECT count(*) FROM pg_database WHERE datname = 'shop'"):
+        primary.query("CREATE DATABASE shop")
+        in_shop(primary, "CREATE TABLE item (id int)")
+        in_shop(primary, f"SELECT pg_create_logical_replication_slot('{SLOT}', 'test_decoding')")
+    return cluster
+
+
+def adopt_while_it_is_read(cluster):
+    """PostgreSQL 17 can mark only a slot that is not in use, so ttorch ends the subscriber's session, but only once."""
+    primary = cluster.primary()
+    with subprocess.Popen(as_user([postgres_programs() / "pg_recvlogical", "-d", primary.conninfo() + " dbname=shop", "-S", SLOT,
+                                   "--start", "--no-loop", "-f", "/dev/null"]), stderr=subprocess.DEVNULL) as reader:
+        try:
+            of_slot = f"FROM pg_replication_slots WHERE slot_name = '{SLOT}'"
+            cluster.wait(lambda: primary.query(f"SELECT active {of_slot}"), 20, "the subscriber reads")
+            add_slot(cluster)
+            cluster.wait(lambda: primary.query(f"SELECT failover {of_slot}"), 45, "the slot is marked for copies")
+        finally:
+            reader.kill()
+    read_until_ready(cluster)
+
+
+def test_a_subscriber_that_is_away_misses_nothing_in_two_switchovers(shop):
+    """Its slot begins in the middle of transactions that overlap, where decoding needs a saved snapshot."""
+    first = shop.primary()
+    if postgres_copies(shop):
+        adopt_while_it_is_read(shop)
+    early, late = (first.connect(dbname="shop").cursor() for _ in range(2))
+    early.execute("BEGIN; INSERT INTO item VALUES (1001)")
+    first.query("CHECKPOINT")
+    late.execute("BEGIN; INSERT INTO item VALUES (1002)")
+    early.execute("COMMIT")
+    for _ in range(3):
+        first.query("CHECKPOINT")
+        rows(first, "get")
+    in_shop(first, "INSERT INTO item VALUES (1), (2), (3)")
+    late.execute("COMMIT")
+    add_slot(shop)
+    shop.wait(lambda: is_ready(shop), 60, "the slot is ready on every member")
+    in_shop(first, "INSERT INTO item VALUES (4)")
+    second = shop.standbys()[0]
+    switch_to(shop, second)
+    assert rows(second)[-5:] == [1, 2, 3, 1002, 4]  # rows that it has confirmed may come again before these
+    in_shop(second, "INSERT INTO item VALUES (5)")
+    switch_to(shop, first)
+    assert rows(first, "get") == [1, 2, 3, 1002, 4, 5]
+    assert listed(shop)["gap_epoch"] == 0
+    confirmed = f"SELECT confirmed_flush_lsn - '0/0' FROM pg_replication_slots WHERE slot_name = '{SLOT}'"
+    position = first.query(confirmed)
+    read_until_ready(shop)
+    shop.wait(lambda: all((standby.query(confirmed) or 0) >= position for standby in shop.standbys()), 45, "the copies follow")
+
+
+def test_a_planned_change_waits_for_a_subscriber_that_is_behind(shop):
+    """A new clone lacks the WAL that the subscriber still needs."""
+    add_slot(shop)
+    read_until_ready(shop)
+    old, (clone, other) = shop.primary(), shop.standbys()
+    in_shop(old, "INSERT INTO item VALUES (10); SELECT pg_switch_wal()")
+    old.ttorch("reclone", clone.name, "--from", old.name, "--yes")
+    shop.wait_redundant()
+    shop.wait(lambda: shop.row(clone)["slots_not_ready"] == [SLOT], 10, "the slot is not ready on the clone")
+    assert shop.status()["takeover"]["by"] == other.name
+    code, answer = api.get_text(old.socket, "/v1/switchover", 10, "POST", json.dumps({"to": clone.name}))
+    assert code == 409 and f"the slot {SLOT} is not ready on {clone.name}" in answer
+    old.ttorch("switchover", "--yes")
+    shop.wait_redundant()
+    assert shop.primary() is other and rows(other)[-1] == 10
+    api.post(other.socket, "/v1/jobs", {"kind": "switchover", "member": clone.name})
+    shop.wait(lambda: f"waiting for the slot {SLOT} to be ready on {clone.name}" in str(shop.status()), 20, "the job waits")
+    other.ttorch("cancel")
+    read_until_ready(shop)
+    in_shop(other, "INSERT INTO item VALUES (11)")
+    switch_to(shop, clone)
+    assert rows(clone)[-1] == 11 and listed(shop)["gap_epoch"] == 0
+
+
+@pytest.mark.parametrize("durability", ["quorum", "async"])
+def test_a_subscriber_that_is_ahead_of_the_fork_is_reported(shop, durability):
+    """Only PostgreSQL 17 and newer hold a subscriber back, and only while commits wait for standbys."""
+    if durability == "async" and not postgres_copies(shop):
+        pytest.skip("before PostgreSQL 17, durability makes no difference to a subscriber")
+    add_slot(shop)
+    read_until_ready(shop)
+    old, is_held_back = shop.primary(), postgres_copies(shop) and durability == "quorum"
+    if durability == "async":
+        old.ttorch("config", "set", "durability=async", "--yes")
+        shop.wait(lambda: old.query("SHOW synchronous_standby_names") == "", 30, "commits wait for no standby")
+    senders = old.query("SELECT array_agg(pid) FROM pg_stat_replication")
+    processes.send(senders, signal.SIGSTOP)
+    in_shop(old, "SET synchronous_commit = local; INSERT INTO item VALUES (20)")
+    if is_held_back:
+        with pytest.raises(psycopg2.errors.QueryCanceled):
+            rows(old, "get", options="-c statement_timeout=150ms")
+    else:
+        assert rows(old, "get")[-1] == 20
+    old.kill_everything()
+    new = shop.wait_new_primary(old, 30)
+    old.start()
+    if durability == "async":
+        shop.wait(lambda: shop.row(old)["state"] == "streaming", 60, "the old primary follows")
+        new.ttorch("config", "set", "durability=quorum", "--yes")
+    shop.wait_redundant(60)
+    in_shop(new, "INSERT INTO item VALUES (21)")
+    assert rows(new)[-1] == 21, "the slot stays"
+    assert (listed(shop)["gap_epoch"] == 0) == is_held_back
+    if not is_held_back:
+        report, = shop.wait(lambda: problems(shop, "slot_gap"), 20, "the report")
+        assert report["critical"] and f"{SLOT} can have missed rows" in new.ttorch("doctor", check=False).stdout
+        new.ttorch(*report["remedy"].split("ttorch ")[1].split(), "--yes")
+        shop.wait(lambda: not problems(shop, "slot_gap"), 20, "the report ends")
+
+
+def test_commits_that_skip_the_wait_are_reported_with_a_remedy(shop):
+    primary = shop.primary()
+    shop.wait(lambda: "nothing is lost that waited for a standby" in primary.ttorch("status"), 20, "nothing to report yet")
+    primary.query('CREATE DATABASE "Tom\'s"')
+    cursor = primary.connect(dbname="Tom's").cursor()
+    cursor.execute("""CREATE SUBSCRIPTION "Feed" CONNECTION '' PUBLICATION feed WITH (connect = false, slot_name = NONE)""")
+    cursor.execute("""CREATE UNLOGGED TABLE cache (id int);
+        CREATE FUNCTION hurry() RETURNS void LANGUAGE plpgsql AS 'BEGIN SET LOCAL synchronous_commit TO off; END';
+        CREATE FUNCTION harmless() RETURNS int LANGUAGE sql SET synchronous_commit = off AS 'SELECT 1';
+        ALTER ROLE ALL SET synchronous_commit = remote_write""")
+    cursor.execute("BEGIN; SELECT harmless(); SHOW synchronous_commit")
+    assert cursor.fetchone() == ("on",), "the SET clause of a function ends before the commit"
+    cursor.connection.close()
+    expected = "subscription Feed in Tom's, all roles, function public.hurry in Tom's"
+    shop.wait(lambda: shop.status()["unwaited"] == expected, 45, "the status names them")
+    status = primary.ttorch("status")
+    assert "nothing is lost" not in status and "unlogged tables are emptied: public.cache in Tom's" in status
+    remedy = problems(shop, "subscription")[0]["remedy"]
+    subprocess.run(["sh", "-c", f'ttorch() {{ {" ".join(map(str, primary.command("ttorch")))} --config {primary.config} "$@"; }}; '
+                    + remedy], check=True, cwd=shop.directory)
+    shop.wait(lambda: not problems(shop, "subscription"), 20, "the remedy ends the problem")
+    assert "ALTER ROLE ALL RESET synchronous_commit" in shop.status()["unwaited_remedy"]
+    primary.query("ALTER ROLE ALL RESET synchronous_commit")

@@ -1,0 +1,116 @@
+/* When a standby's copy of a slot is ready, and when it may be dropped. */
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+
+#include "pgctl/statements.h"
+#include "tests/unit/pgctl_script.h"
+
+#define SEGMENT  "pg_wal/000000010000000000000000"
+#define SNAPSHOT "pg_logical/snapshots/0-64.snap"
+
+/* The copy restarts at 100, is confirmed up to 200, and needs the catalog from transaction 7 on. */
+#define SERVER        "|logical|900|300|16777216"
+#define COPY(lost)    "feed|t|pgoutput|shop|~|100|200|7|" lost "|0|false|false" SERVER
+#define WITHOUT_SLOTS "~|~|~|~|~|~|~|~|~|~|~|~" SERVER
+
+static void standby_wants_the_slot(uint32_t version) {
+    static const char *const directories[] = {"pg_replslot/feed", "pg_logical", "pg_logical/snapshots"};
+    char path[PATH_MAX];
+    for (unsigned i = 0; i < sizeof directories / sizeof *directories; i++) {
+        snprintf(path, sizeof path, "%s/%s", data, directories[i]);
+        assert_int_equal(mkdir(path, 0700), 0);
+    }
+    pgctl->server_version = version;
+    pgctl->facts.server = SERVER_STANDBY;
+    pgctl->slots.known = true;
+    pgctl->slots.wanted.subscribers_count = 1;
+    pgctl->slots.wanted.subscribers[0] =
+        (Slot){.name = "feed", .logical = true, .plugin = "pgoutput", .database = "shop", .made = true};
+}
+
+static void primary_has(struct primary_slot slot) {
+    slot.exists = true;
+    subscriber_of(pgctl, "feed")->there = slot;
+    pgctl->subscribers.fed_back = 7;
+    pgctl->subscribers.answered_at = time_now();
+}
+
+static bool is_ready(const char *rows) {
+    PGresult *found = make_result(rows);
+    statements_forget(&pgctl->slots);
+    subscribers_judge(pgctl, found);
+    PQclear(found);
+    return pgctl->facts.slots_ready != 0;
+}
+
+static bool drops(const char *rows) {
+    (void)is_ready(rows);
+    return pgctl->slots.statements_count > 0 && strstr(pgctl->slots.statements[0], "pg_drop_replication_slot") != NULL;
+}
+
+static void test_a_copy_needs_its_snapshot(void **state) {
+    (void)state;
+    standby_wants_the_slot(150000);
+    write_file(SEGMENT, "");
+    primary_has((struct primary_slot){.restart_lsn = 100, .catalog_xmin = 7, .snapshot_bytes = 2, .snapshot = "00"});
+    assert_false(is_ready(COPY("f")));
+    primary_has((struct primary_slot){.restart_lsn = 100, .catalog_xmin = 7, .snapshot_bytes = 2, .snapshot = "00ff"});
+    assert_true(is_ready(COPY("f")));
+    assert_true(has_file(SNAPSHOT));
+    subscribers_forget(pgctl);
+    assert_int_equal(pgctl->facts.slots_ready, 1); /* it is known while PostgreSQL restarts */
+}
+
+static void test_a_copy_needs_the_rows_of_the_catalog(void **state) {
+    (void)state;
+    standby_wants_the_slot(150000);
+    write_file(SEGMENT, "");
+    write_file(SNAPSHOT, "");
+    primary_has((struct primary_slot){.restart_lsn = 100, .confirmed_lsn = 200, .catalog_xmin = 8});
+    assert_false(is_ready(COPY("f")));
+    assert_false(drops(COPY("f"))); /* it becomes ready when it is advanced */
+}
+
+static void test_a_copy_without_wal_is_replaced(void **state) {
+    (void)state;
+    standby_wants_the_slot(150000);
+    primary_has((struct primary_slot){.restart_lsn = 100, .catalog_xmin = 7, .state = "00ff"});
+    assert_true(drops(COPY("f")));
+    assert_false(is_ready(WITHOUT_SLOTS));
+    assert_string_equal(pgctl->facts.slot_waits, ""); /* a restart would not help yet */
+}
+
+/* It may be promoted again, as after a crash. */
+static void test_a_former_primary_keeps_its_slot_until_the_subscriber_reads_on(void **state) {
+    (void)state;
+    standby_wants_the_slot(170000);
+    assert_true(is_ready(COPY("f")));
+    primary_has((struct primary_slot){.confirmed_lsn = 200});
+    assert_true(is_ready(COPY("f")));
+    primary_has((struct primary_slot){.confirmed_lsn = 201});
+    assert_true(drops(COPY("f")));
+}
+
+static void test_a_primary_drops_only_what_an_operator_named(void **state) {
+    (void)state;
+    standby_wants_the_slot(150000);
+    pgctl->facts.server = SERVER_PRIMARY;
+    assert_false(drops(COPY("t")));
+    assert_true(pgctl->subscribers.problems.list[0].critical);
+    pgctl->slots.wanted.subscribers[0].dropped = true;
+    assert_true(drops(COPY("t")));
+    assert_false(drops(WITHOUT_SLOTS));
+    assert_false(drops(COPY("f"))); /* the subscriber has created a new one */
+}
+
+int main(void) {
+    const struct CMUnitTest tests[] = {
+        scripted_test(test_a_copy_needs_its_snapshot),
+        scripted_test(test_a_copy_needs_the_rows_of_the_catalog),
+        scripted_test(test_a_copy_without_wal_is_replaced),
+        scripted_test(test_a_former_primary_keeps_its_slot_until_the_subscriber_reads_on),
+        scripted_test(test_a_primary_drops_only_what_an_operator_named),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,110 @@
+/* Which member takes over for the subscribers' sake, and which subscribers are reported afterwards. */
+#include "tests/unit/core_world.h"
+
+#include <string.h>
+
+#define BASE 6000
+
+static void cluster_has_a_slot(uint32_t protocol) {
+    replicated.topology.protocol = protocol;
+    replicated.history.slots_count = 1;
+    replicated.history.slots[0] =
+        (Slot){.name = "feed", .logical = true, .plugin = "pgoutput", .database = "shop", .made = true};
+    snapshot_comes();
+}
+
+static void standby_answers(uint32_t id, uint64_t lsn, bool is_ready, uint32_t version) {
+    says[id] = (Observation){.member = id,
+                             .data = DATA_COMPLETE,
+                             .server = SERVER_STANDBY,
+                             .server_version = version,
+                             .data_id = 1,
+                             .position = {4, lsn},
+                             .slots_ready = is_ready,
+                             .prepared_seal = core.topology.seal_index,
+                             .released_seal = core.topology.seal_index};
+    member_is_heard(id);
+}
+
+static void test_a_failover_reports_who_can_miss_rows(void **state) {
+    static const struct {
+        const char *what;
+        uint32_t version, chosen;
+        uint64_t m3_lsn, shutdown_lsn;
+        bool m2_is_ready, unready, ahead, is_upgrading;
+    } rows[] = {
+        {"the ready one of two equals", .version = 170000, .m3_lsn = BASE, .chosen = 3},
+        {"more WAL counts first", .version = 170000, .m3_lsn = BASE - 1, .chosen = 2, .unready = true},
+        {"PostgreSQL 16 holds nobody back", .version = 160000, .m3_lsn = BASE, .chosen = 3, .ahead = true},
+        {"a clean stop", .version = 160000, .m3_lsn = BASE, .m2_is_ready = true, .shutdown_lsn = BASE - 120,
+         .chosen = 2},
+        {"a clean stop that no standby saw", .version = 160000, .m3_lsn = BASE, .shutdown_lsn = BASE, .chosen = 3,
+         .ahead = true},
+        {"an older release takes part", .version = 160000, .m3_lsn = BASE, .is_upgrading = true, .chosen = 3},
+    };
+    (void)state;
+    for (unsigned i = 0; i < sizeof rows / sizeof *rows; i++) {
+        print_message("%s\n", rows[i].what);
+        witness_coordinates();
+        cluster_has_a_slot(rows[i].is_upgrading ? PROTOCOL_OF_JOBS : PROTOCOL_OF_GRANTS);
+        epoch_is_sealed();
+        if (rows[i].shutdown_lsn != 0) {
+            says[1] = (Observation){.member = 1, .server = SERVER_DOWN, .shutdown = {4, rows[i].shutdown_lsn}};
+            member_is_heard(1);
+        }
+        standby_answers(2, BASE, rows[i].m2_is_ready, rows[i].version);
+        standby_answers(3, rows[i].m3_lsn, true, rows[i].version);
+        const Command *command = proposed(Command_assign_tag);
+        assert_non_null(command);
+        assert_int_equal(command->body.assign.primary.member, rows[i].chosen);
+        proposals_are_applied();
+        const Slot *slot = &core.history.slots[0];
+        assert_int_equal(slot->gap_epoch, rows[i].unready || rows[i].ahead ? 4 : 0);
+        assert_int_equal(slot->gap_unready, rows[i].unready);
+    }
+}
+
+/* Another failover may have happened since the operator read the report. */
+static void test_only_the_report_that_was_read_ends(void **state) {
+    Command resolve = {.version = PROTOCOL_OF_GRANTS,
+                       .which_body = Command_add_slot_tag,
+                       .body.add_slot.slot = {.name = "feed", .gap_epoch = 2}};
+    (void)state;
+    witness_coordinates();
+    cluster_has_a_slot(PROTOCOL_OF_GRANTS);
+    replicated.history.slots[0].gap_epoch = 3;
+    snapshot_comes();
+    assert_int_equal(command_is_applied(&resolve), VOID_COMMAND);
+    resolve.body.add_slot.slot.gap_epoch = 3;
+    assert_int_equal(command_is_applied(&resolve), APPLIED);
+    assert_int_equal(core.history.slots[0].gap_epoch, 0);
+    assert_string_equal(core.history.slots[0].plugin, "pgoutput");
+}
+
+static void test_a_stop_waits_a_while_for_the_slots(void **state) {
+    (void)state;
+    member_starts(1);
+    cluster_has_a_slot(PROTOCOL_OF_GRANTS);
+    facts.slots_ready = 1;
+    primary_serves();
+    member_streams(2);
+    member_streams(3);
+    facts.senders_count = says[1].senders_count;
+    memcpy(facts.senders, says[1].senders, sizeof facts.senders);
+    facts.position.lsn = BASE;
+    pgctl_looks();
+    daemon_is_told_to_stop();
+    assert_null(proposed(Command_set_intent_tag));
+    says[3].slots_ready = 1;
+    member_is_heard(3);
+    assert_non_null(proposed(Command_set_intent_tag));
+}
+
+int main(void) {
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_a_failover_reports_who_can_miss_rows),
+        cmocka_unit_test(test_only_the_report_that_was_read_ends),
+        cmocka_unit_test(test_a_stop_waits_a_while_for_the_slots),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
