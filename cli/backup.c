@@ -5,9 +5,9 @@
 
 #include "base/names.h"
 #include "base/time.h"
+#include "cli/backup_plan.h"
 #include "cli/backup_restore.h"
 #include "cli/backup_run.h"
-#include "cli/backup_settings.h"
 #include "cli/backup_whole.h"
 #include "cli/cli.h"
 #include "cli/moment.h"
@@ -36,7 +36,8 @@ static const struct option options[] = {
     {"KIND", OPTION_TEXT, NULL, "run: full, incremental, drill or clone; only ttorchd uses this", &given.kind},
     {"--repository", OPTION_TEXT, "PLACE", "enable: a directory that all members share, or s3://BUCKET/PATH",
      &given.repository},
-    {"--keep", OPTION_TEXT, "TIME", "enable: how long backups are kept (14d)", &given.keep},
+    {"--keep", OPTION_TEXT, "TIME",
+     "enable: how long backups are kept (default: 14d in an empty repository, or as before)", &given.keep},
     {"--every", OPTION_TEXT, "TIME", "enable: time between two backups (24h)", &given.every},
     {"--settings", OPTION_TEXT, "FILE", "enable: file with more settings of pgBackRest, such as repo1-s3-key=KEY",
      &given.settings},
@@ -111,7 +112,7 @@ static int wait_end(const struct client *client, const json_t *before, bool dril
         if (client_get(client, "/v1/status", &own, NULL) == OK) {
             int64_t now_failed_ms = ended_ms(own, "failed");
             int code = -1;
-            if (ended_ms(own, good) != good_ms)
+            if (ended_ms(own, good) != good_ms && ended_ms(own, good) > 0) /* a new repository has none yet */
                 code = tell_end(last_of(own, good), what);
             else if (!drill && now_failed_ms > 0 && now_failed_ms != failed_ms &&
                      !is_repeated(own, last_of(own, "failed")))
@@ -143,22 +144,48 @@ static int ask(const struct client *client, const char *kind) {
 
 /* ---- enable ---- */
 
-static status make_body(const char *cluster, json_t **ret_body, struct error *error) {
-    struct backup_settings settings;
-    uint64_t keep_s = 14 * 86400, every_s = 86400;
-    if ((given.keep != NULL && !read_time(given.keep, &keep_s)) || keep_s < 86400)
-        return error_set(error, "--keep: expected days, such as 14d");
-    if (given.every != NULL && !read_time(given.every, &every_s))
+static status read_times(unsigned *ret_keep_days, uint64_t *ret_every_s, struct error *error) {
+    uint64_t keep_s = 0;
+    *ret_every_s = 86400;
+    if (given.keep != NULL && (!read_time(given.keep, &keep_s) || keep_s < 86400 || keep_s > KEEP_DAYS_MAX * 86400ull))
+        return error_set(error, "--keep: expected 1 to %d days, such as 14d", KEEP_DAYS_MAX);
+    if (given.every != NULL && !read_time(given.every, ret_every_s))
         return error_set(error, "--every: expected hours or days, such as 24h");
-    if (backup_settings_make(&settings, given.repository, given.settings, error) != OK)
+    *ret_keep_days = (unsigned)((keep_s + 86399) / 86400);
+    return OK;
+}
+
+/* Looks into the repository, and prints the plan. `ret_expires`: it removes backups. */
+static status make_body(const json_t *own, json_t **ret_body, bool *ret_expires, struct error *error) {
+    struct backup_plan plan = {.current = json_object_get(own, "backup"), .now_s = time_wall_ms() / 1000};
+    char other[NAME_MAX_LENGTH + 1];
+    uint64_t every_s;
+    json_t *info = NULL;
+    if (read_times(&plan.keep_days, &every_s, error) != OK ||
+        backup_settings_make(&plan.settings, given.repository, given.stanza, given.settings, error) != OK)
         return FAILED;
-    const char *stanza = given.stanza != NULL             ? given.stanza
-                         : name_is_valid(settings.stanza) ? settings.stanza
-                                                          : cluster;
-    if (!name_is_valid(stanza))
-        return error_set(error, "--stanza: invalid name \"%s\"", stanza);
-    *ret_body = json_pack("{s:s, s:s, s:s, s:I, s:I}", "repository", settings.place, "stanza", stanza, "settings",
-                          settings.lines, "keep_days", (json_int_t)(keep_s / 86400), "every_s", (json_int_t)every_s);
+    plan.stanza = given.stanza != NULL                  ? given.stanza
+                  : name_is_valid(plan.settings.stanza) ? plan.settings.stanza
+                                                        : text_of(own, "cluster");
+    if (!name_is_valid(plan.stanza))
+        return error_set(error, "--stanza: invalid name \"%s\"", plan.stanza);
+    status result = backups_try(cli_settings_file(), plan.stanza, plan.settings.lines, other, &info, error);
+    plan.info = info;
+    if (result == OK)
+        result = backup_plan_make(&plan, error);
+    *ret_expires = result == OK && backup_plan_print(&plan, stdout) > 0;
+    json_decref(info);
+    if (result != OK)
+        return FAILED;
+    if (*other != '\0')
+        printf("The repository also has backups named %s. If this cluster replaces that one, run this again with "
+               "--stanza %s, and then: ttorch backup restore --latest\n",
+               other, other);
+    bool has_days = plan.retention.kind == RETENTION_DAYS && plan.retention.number <= KEEP_DAYS_MAX;
+    *ret_body =
+        json_pack("{s:s, s:s, s:s, s:I, s:I}", "repository", plan.settings.place, "stanza", plan.stanza, "settings",
+                  plan.settings.lines, "keep_days", (json_int_t)(has_days ? plan.retention.number : KEEP_DAYS_MAX),
+                  "every_s", (json_int_t)every_s);
     return *ret_body != NULL ? OK : error_set(error, "the settings for pgBackRest are not valid UTF-8");
 }
 
@@ -194,13 +221,14 @@ static unsigned count_off(const json_t *own, bool mark) {
     return count;
 }
 
-static bool may_restart(json_t *own, bool *ret_restarts) {
+/* One question for the backups that expire, and for the restart. */
+static bool is_confirmed(json_t *own, bool expires, bool *ret_restarts) {
     *ret_restarts = count_off(own, true) > 0;
-    if (!*ret_restarts)
-        return true;
-    puts("PostgreSQL has to restart once before it can archive:");
-    (void)restart_print_plan(own, NULL, true);
-    return given.yes || cli_confirmed();
+    if (*ret_restarts) {
+        puts("PostgreSQL has to restart once before it can archive:");
+        (void)restart_print_plan(own, NULL, true);
+    }
+    return (!expires && !*ret_restarts) || given.yes || cli_confirmed();
 }
 
 /* Members need a moment to read the new settings, and to notice that they need a restart. */
@@ -221,25 +249,18 @@ static int restart_all(const struct client *client) {
 /* Where pgBackRest is in use already, PostgreSQL archives by a command that calls it, and goes on to do so. */
 static int enable(const struct client *client) {
     struct error error;
-    json_t *before, *body, *answer;
-    char other[NAME_MAX_LENGTH + 1] = "";
-    bool restarts = false;
+    json_t *before, *body = NULL, *answer;
+    bool restarts = false, expires = false;
     if (client_get(client, "/v1/status", &before, &error) != OK)
         return cli_failed(&error);
-    status result = make_body(text_of(before, "cluster"), &body, &error);
+    status result = make_body(before, &body, &expires, &error);
     if (result == OK) {
-        result = backups_try(cli_settings_file(), text_of(body, "stanza"), text_of(body, "settings"), other, &error);
-        if (result == OK && *other != '\0')
-            printf("The repository also has backups named %s. If this cluster replaces that one, run this again with "
-                   "--stanza %s, and then: ttorch backup restore --latest\n",
-                   other, other);
-        if (result == OK && !may_restart(before, &restarts)) {
+        if (!is_confirmed(before, expires, &restarts)) {
             json_decref(body);
             json_decref(before);
             return EXIT_FAILED;
         }
-        if (result == OK)
-            result = client_post(client, "/v1/backup", body, &answer, &error);
+        result = client_post(client, "/v1/backup", body, &answer, &error);
         if (result != OK && given.repository == NULL && strstr(error.text, "archive_command") != NULL) {
             json_object_set_new(body, "own_archive", json_true());
             result = client_post(client, "/v1/backup", body, &answer, &error);

@@ -9,9 +9,13 @@ struct backup_settings {
     char lines[1537];                 /* "repo1-path=/srv/backup\n..." */
     char stanza[NAME_MAX_LENGTH + 1]; /* "" = there is none yet */
     char place[128];                  /* for people */
+    bool is_taken_over;               /* from the settings of a pgBackRest that is in use */
 };
 
-/* `repository`: "/srv/backup" or "s3://backups/shop"; NULL = that of the pgBackRest on this host. `file`: more
- * settings; NULL = none. */
-status backup_settings_make(struct backup_settings *ret_settings, const char *repository, const char *file,
-                            struct error *error) must_check;
+/* `repository`: "/srv/backup" or "s3://backups/shop"; NULL = that of the pgBackRest on this host, for `stanza`, or for
+ * its first one if that is NULL. `file`: more settings; NULL = none. A passphrase turns encryption on. */
+status backup_settings_make(struct backup_settings *ret_settings, const char *repository, const char *stanza,
+                            const char *file, struct error *error) must_check;
+/* Replaces an option, or adds it. */
+status backup_settings_put(struct backup_settings *settings, const char *name, const char *value,
+                           struct error *error) must_check;

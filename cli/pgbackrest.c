@@ -130,8 +130,41 @@ static void find_other(const struct backups *backups, char ret_other[static NAME
         ret_other[0] = '\0';
 }
 
+/* pgBackRest only warns of an unknown option in its file, and continues without it. */
+static status check_names(const char *settings, struct error *error) {
+    char name[96], output[16384];
+    for (const char *at = settings; *at != '\0'; at += strcspn(at, "\n") + 1) {
+        snprintf(name, sizeof name, "%.*s", (int)strcspn(at, "=\n"), at);
+        const char *const argv[] = {"pgbackrest", "help", "backup", name, NULL};
+        if (run_and_read_all(argv, output, sizeof output, error) == OK || output[0] == '\0') /* it is not installed */
+            continue;
+        error_set(error, "pgBackRest has no setting \"%s\"", name);
+        return error_hint(error, "Correct the name. \"pgbackrest help backup\" lists them.");
+    }
+    return OK;
+}
+
+static status read_info(const struct backups *backups, json_t **ret_info, struct error *error) {
+    char *output = malloc(INFO_MAX);
+    if (output == NULL)
+        return error_set(error, "out of memory");
+    const char *const options[] = {"--io-timeout=10", "--output=json", NULL};
+    status result = run(backups, "info", options, output, INFO_MAX, error);
+    for (char *at = output; result == OK && *at != '\0'; at++)
+        if (*at < ' ' || *at > '~') /* after a wrong passphrase, its message quotes random bytes */
+            *at = ' ';
+    json_t *stanzas = result == OK ? json_loads(output, 0, NULL) : NULL;
+    *ret_info = json_incref(json_array_get(stanzas, 0));
+    if (result == OK && *ret_info == NULL)
+        result = error_set(error, "pgbackrest info: invalid JSON: %.80s", output);
+    json_decref(stanzas);
+    free(output);
+    return result;
+}
+
 status backups_try(const char *settings_file, const char *stanza, const char *settings,
-                   char ret_other[static NAME_MAX_LENGTH + 1], struct error *error) {
+                   char ret_other[static NAME_MAX_LENGTH + 1], json_t **ret_info, struct error *error) {
+    *ret_info = NULL;
     ret_other[0] = '\0';
     struct config *config = calloc(1, sizeof *config);
     struct backups tried = {.config = config};
@@ -150,7 +183,9 @@ status backups_try(const char *settings_file, const char *stanza, const char *se
     if (result == OK)
         result = file_write(tried.settings, 0600, text, error);
     if (result == OK)
-        result = backups_run(&tried, "info", (const char *const[]){"--io-timeout=10", NULL}, error);
+        result = check_names(settings, error);
+    if (result == OK)
+        result = read_info(&tried, ret_info, error);
     if (result == OK)
         find_other(&tried, ret_other);
     unlink(tried.settings);

@@ -28,9 +28,10 @@ status backups_read(const struct backups *backups, const char *command, const ch
                     size_t size, struct error *error) must_check;
 
 /* Whether pgBackRest can look into a repository, before the cluster uses it. OK also if this host has no member.
- * `ret_other`: a stanza that is there while `stanza` is not; "" = there is none. */
+ * `ret_other`: a stanza that is there while `stanza` is not; "" = there is none. `ret_info`: what `pgbackrest info`
+ * says of the stanza, which the caller frees; NULL if this host has no member. */
 status backups_try(const char *settings_file, const char *stanza, const char *settings,
-                   char ret_other[static NAME_MAX_LENGTH + 1], struct error *error) must_check;
+                   char ret_other[static NAME_MAX_LENGTH + 1], json_t **ret_info, struct error *error) must_check;
 
 /* Whether ttorchd has written these settings on this host: it takes about a second. True if this host has no member. */
 bool backups_are_set(const char *settings_file, const char *stanza, const char *settings);

@@ -17,6 +17,7 @@
 #include "base/log.h"
 #include "base/panic.h"
 #include "base/sparse.h"
+#include "model/backup_options.h"
 #include "orchestrator/backup.h"
 
 #define FIRST_LINE  "# Written by ttorchd for the backups of "
@@ -61,13 +62,8 @@ struct config *backup_config(const struct config *config) {
 
 /* Unless the operator has set that option. */
 static void put_default(FILE *out, const char *settings, const char *name, const char *value) {
-    size_t length = strlen(name);
-    for (const char *line = settings; line != NULL; line = strchr(line, '\n')) {
-        line += *line == '\n';
-        if (strncmp(line, name, length) == 0 && line[length] == '=')
-            return;
-    }
-    fprintf(out, "%s=%s\n", name, value);
+    if (backup_option(settings, name) == NULL)
+        fprintf(out, "%s=%s\n", name, value);
 }
 
 /* When half of the free disk is full of WAL that the repository does not take, pgBackRest gives that up: the primary
@@ -87,11 +83,14 @@ static char *make_text(struct daemon *daemon, const Backup *backup) {
     require(out != NULL);
     if (daemon->backup.queue_max_mb == 0)
         daemon->backup.queue_max_mb = queue_max_mb(config->postgresql.data_directory);
-    snprintf(settings, sizeof settings, "%.*s", (int)backup->settings.size, (const char *)backup->settings.bytes);
+    backup_settings_text(backup, settings);
     fprintf(out, FIRST_LINE "%s\n%s[global]\n", backup->stanza, backup->own_archive ? OWN_ARCHIVE : "");
-    snprintf(value, sizeof value, "%u", backup->keep_days);
-    put_default(out, settings, "repo1-retention-full-type", "time");
-    put_default(out, settings, "repo1-retention-full", value);
+    struct retention retention = retention_of_backup(backup);
+    if (retention.kind == RETENTION_DAYS) { /* otherwise the settings have a count, or nothing expires */
+        snprintf(value, sizeof value, "%u", retention.number);
+        put_default(out, settings, "repo1-retention-full-type", "time");
+        put_default(out, settings, "repo1-retention-full", value);
+    }
     put_default(out, settings, "compress-type", "lz4");
     put_default(out, settings, "repo1-bundle", "y"); /* an object store needs long for each small file */
     put_default(out, settings, "start-fast", "y");

@@ -1,5 +1,7 @@
 #include "orchestrator/backup.h"
 
+#include "model/backup_options.h"
+
 #define CLOCKS_DIFFER_MS 600000 /* hosts whose clocks are so close do not repeat each other's backups */
 
 /* A clock was wrong then, or is wrong now. */
@@ -133,6 +135,12 @@ void backup_problems(const struct core *core, struct problems *problems) {
     if (backup->complete_ms == 0 && backup->last.ended_ms != 0 && !backup->own_archive)
         problem_add(problems, "archive_gap", PROBLEM_CRITICAL, "ttorch backup now",
                     "WAL is missing from the archive: no restore to a later time before the next backup has ended");
+    char settings[BACKUP_SETTINGS_MAX + 1];
+    backup_settings_text(backup, settings);
+    if (backup_misses_encryption(settings))
+        problem_add(problems, "backup_cipher", PROBLEM_WARNING, "ttorch backup --help",
+                    "the backups are not encrypted, although their settings have a passphrase: enable them again, "
+                    "with a new repository");
     if (backup->drill.failure[0] != '\0')
         problem_add(problems, "restore_test", PROBLEM_CRITICAL, "ttorch backup drill",
                     "the restore test of the latest backup failed: %.140s", backup->drill.failure);

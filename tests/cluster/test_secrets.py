@@ -31,7 +31,7 @@ def make():
         member.http_port = port
         member.write_config(http={"listen": "127.0.0.1", "port": port},
                             publish={"hook": hook, "env_file": str(member.directory / "env")},
-                            postgresql={"parameters": {"app.of_host": "hush3", "archive_mode": "on"}})
+                            postgresql={"parameters": {"app.of_host": "hush3"}})
     return cluster
 
 
@@ -85,15 +85,16 @@ def problems(cluster):
 
 def plant_in_settings(cluster, port):
     member, repository, keys = cluster.members[0], cluster.directory / "repository", cluster.directory / "keys.conf"
+    repository.mkdir()
+    give(repository)
+    keys.write_text("repo1-cipher-type=aes-256-cbc\nrepo1-cipher-pass=hush10\n", encoding="utf-8")
+    member.ttorch("backup", "enable", "--yes", "--repository", str(repository), "--settings", str(keys), timeout=120)
+    cluster.wait_redundant(60)
     member.ttorch("config", "set", "--yes", f"alerts.webhook=http://bot:hush4@127.0.0.1:{port}/hooks/hush5?key=hush6")
     member.ttorch("config", "set", "--yes", "archive_command=/bin/true hush7 %p")
     member.ttorch("config", "unset", "--yes", "archive_command")
     member.ttorch("config", "set", "--yes", *(f"{name}=/bin/true hush8" for name in PARAMETERS))
     member.ttorch("config", "set", "--yes", "hba=host all x 192.0.2.0/24 ldap ldapserver=l ldapbasedn=b ldapbindpasswd=hush9")
-    repository.mkdir()
-    give(repository)
-    keys.write_text("repo1-cipher-type=aes-256-cbc\nrepo1-cipher-pass=hush10\n", encoding="utf-8")
-    member.ttorch("backup", "enable", "--yes", "--repository", str(repository), "--settings", str(keys), timeout=120)
 
 
 def plant_in_postgresql(primary):

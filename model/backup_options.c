@@ -1,0 +1,93 @@
+/* Reads the retention and the cipher from pgBackRest's settings: see model/backup_options.h. */
+#include "model/backup_options.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define DEFAULT_KEEP_DAYS 14
+#define OWN_SETTINGS      "/etc/pgbackrest" /* Backup.repository begins so if pgBackRest was in use before */
+
+static const char *next_line(const char *at) {
+    at += strcspn(at, "\n");
+    return at + (*at == '\n');
+}
+
+void backup_settings_text(const Backup *backup, char ret_settings[static BACKUP_SETTINGS_MAX + 1]) {
+    memcpy(ret_settings, backup->settings.bytes, backup->settings.size);
+    ret_settings[backup->settings.size] = '\0';
+}
+
+const char *backup_option(const char *settings, const char *name) {
+    for (const char *at = settings; *at != '\0'; at = next_line(at))
+        if (strncmp(at, name, strlen(name)) == 0 && at[strlen(name)] == '=')
+            return at + strlen(name) + 1;
+    return NULL;
+}
+
+bool backup_option_is(const char *settings, const char *name, const char *value) {
+    const char *found = backup_option(settings, name);
+    return found != NULL && strcspn(found, " \t\r\n") == strlen(value) && strncmp(found, value, strlen(value)) == 0;
+}
+
+/* ---- retention ---- */
+
+struct retention retention_of_settings(const char *settings) {
+    const char *full = backup_option(settings, "repo1-retention-full");
+    if (full == NULL)
+        return (struct retention){RETENTION_UNSET, 0};
+    unsigned long number = strtoul(full, NULL, 10);
+    if (number >= RETENTION_ALL_FULLS)
+        return (struct retention){RETENTION_FOREVER, 0};
+    bool is_time = backup_option_is(settings, "repo1-retention-full-type", "time");
+    return (struct retention){is_time ? RETENTION_DAYS : RETENTION_FULLS, (unsigned)number};
+}
+
+/* Release 0.3 recorded no retention in the settings, and its default where the operator had named none. That default
+ * must not remove the backups of a pgBackRest that kept them all. */
+struct retention retention_of_backup(const Backup *backup) {
+    char settings[BACKUP_SETTINGS_MAX + 1];
+    backup_settings_text(backup, settings);
+    struct retention retention = retention_of_settings(settings);
+    if (retention.kind != RETENTION_UNSET)
+        return retention;
+    bool was_in_use = strncmp(backup->repository, OWN_SETTINGS, strlen(OWN_SETTINGS)) == 0;
+    if ((was_in_use && backup->keep_days == DEFAULT_KEEP_DAYS) ||
+        backup_option_is(settings, "repo1-retention-full-type", "count"))
+        return (struct retention){RETENTION_FOREVER, 0};
+    return (struct retention){RETENTION_DAYS, backup->keep_days};
+}
+
+const char *retention_kind_name(enum retention_kind kind) {
+    return kind == RETENTION_DAYS ? "days" : kind == RETENTION_FULLS ? "full_backups" : "forever";
+}
+
+const char *retention_text(struct retention retention, char ret_text[static RETENTION_TEXT_MAX]) {
+    if (retention.kind == RETENTION_DAYS)
+        snprintf(ret_text, RETENTION_TEXT_MAX, "for %u day%s", retention.number, plural(retention.number));
+    else if (retention.kind == RETENTION_FULLS)
+        snprintf(ret_text, RETENTION_TEXT_MAX, "for %u full backup%s", retention.number, plural(retention.number));
+    else
+        snprintf(ret_text, RETENTION_TEXT_MAX, "forever");
+    return ret_text;
+}
+
+/* ---- encryption ---- */
+
+bool backup_is_encrypted(const char *settings) {
+    return backup_option_is(settings, "repo1-cipher-type", BACKUP_CIPHER);
+}
+
+bool backup_misses_encryption(const char *settings) {
+    char name[64];
+    if (backup_is_encrypted(settings))
+        return false;
+    if (backup_option_is(settings, "repo1-cipher-type", "none"))
+        return backup_option(settings, "repo1-cipher-pass") != NULL;
+    for (const char *at = settings; *at != '\0'; at = next_line(at)) {
+        snprintf(name, sizeof name, "%.*s", (int)strcspn(at, "=\n"), at);
+        if (strstr(name, "ciph") != NULL || strstr(name, "cyph") != NULL || strstr(name, "crypt") != NULL)
+            return true;
+    }
+    return false;
+}
