@@ -24,6 +24,7 @@ class Release:
 
 RELEASES = (
     Release("0.2.0", "98053ae9e68d9fb4ec62b1c2fa875565d5cd34a2", 1),
+    Release("0.3.0", "203060d9d39639537de984d81fad4756471ef41c", 2),
 )
 TARGETS = (*PROGRAMS, "config/settings-table")
 

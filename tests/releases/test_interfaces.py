@@ -16,7 +16,7 @@ def say(program, *words):
 # ---- the command line ----
 
 def verbs(ttorch):
-    listed = say(ttorch, "help").partition("\nVerbs\n")[2].partition("\nOptions\n")[0]
+    listed = say(ttorch, "help").partition("\nOptions\n")[0]
     return re.findall(r"^  ([a-z-]+) ", listed, re.MULTILINE)
 
 
