@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/names.h"
+#include "model/backup_options.h"
 #include "model/judge.h"
 #include "net/token.h"
 
@@ -217,8 +218,6 @@ status read_set_member(const struct http_exchange *exchange, struct api_request 
 
 /* ---- backups ---- */
 
-#define KEEP_DAYS_MAX 3660
-
 static const char *const backup_kinds[] = {"full", "incremental", "drill"};
 
 static status take_backup(json_t *body, Backup *ret_backup, struct error *error) {
@@ -239,6 +238,8 @@ static status take_backup(json_t *body, Backup *ret_backup, struct error *error)
         return error_set(error, "\"stanza\": " NAME_WORDS);
     if (keep_days < 1 || keep_days > KEEP_DAYS_MAX || every_s < 60 || every_s > 7 * 86400)
         return error_set(error, "\"keep_days\": 1 to %d; \"every_s\": a minute to a week", KEEP_DAYS_MAX);
+    if (backup_misses_encryption(settings))
+        return error_set(error, "\"settings\": pgBackRest encrypts only with repo1-cipher-type=" BACKUP_CIPHER);
     ret_backup->settings.size = (pb_size_t)strlen(settings);
     memcpy(ret_backup->settings.bytes, settings, strlen(settings));
     strcpy(ret_backup->repository, repository);

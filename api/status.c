@@ -6,6 +6,7 @@
 
 #include "api/redundancy.h"
 #include "base/redact.h"
+#include "model/backup_options.h"
 #include "model/jobs.h"
 #include "model/slots.h"
 #include "model/successor.h"
@@ -161,13 +162,18 @@ static json_t *backup(const struct view *view) {
     const Backup *backup = &view->history->backup;
     if (backup->settings.size == 0)
         return json_null();
-    return json_pack("{s:o, s:o, s:I, s:I, s:o, s:o, s:o, s:o, s:o, s:b}", "repository", redacted(backup->repository),
-                     "stanza", json_text(backup->stanza), "keep_days", (json_int_t)backup->keep_days, "every_s",
-                     (json_int_t)backup->every_s, "last", backup_run(view, &backup->last), "failed",
-                     backup_run(view, &backup->failed), "drill", backup_run(view, &backup->drill), "full",
-                     backup_run(view, &backup->full), "oldest_ms",
+    char settings[BACKUP_SETTINGS_MAX + 1], kept[RETENTION_TEXT_MAX];
+    backup_settings_text(backup, settings);
+    struct retention retention = retention_of_backup(backup);
+    return json_pack("{s:o, s:o, s:I, s:I, s:o, s:o, s:o, s:o, s:o, s:b, s:s, s:{s:s, s:I, s:s}}", "repository",
+                     redacted(backup->repository), "stanza", json_text(backup->stanza), "keep_days",
+                     (json_int_t)backup->keep_days, "every_s", (json_int_t)backup->every_s, "last",
+                     backup_run(view, &backup->last), "failed", backup_run(view, &backup->failed), "drill",
+                     backup_run(view, &backup->drill), "full", backup_run(view, &backup->full), "oldest_ms",
                      backup->last.oldest_ms != 0 ? json_integer((json_int_t)backup->last.oldest_ms) : json_null(),
-                     "asked", backup->asked != 0);
+                     "asked", backup->asked != 0, "cipher", backup_is_encrypted(settings) ? BACKUP_CIPHER : "none",
+                     "retention", "kind", retention_kind_name(retention.kind), "number", (json_int_t)retention.number,
+                     "text", retention_text(retention, kept));
 }
 
 /* ---- a member ---- */

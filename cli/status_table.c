@@ -330,6 +330,11 @@ static void print_backup(FILE *out, const json_t *status, bool colours) {
              text_duration((uint64_t)(now_ms > ended_ms ? now_ms - ended_ms : 0), age),
              text_bytes((uint64_t)number_of(last, "bytes"), size), text_of(last, "member"),
              text_day(number_of(backup, "oldest_ms"), now_ms, since), clock, test);
+    const char *kept = text_of(json_object_get(backup, "retention"), "text");
+    bool is_encrypted = strcmp(text_of(backup, "cipher"), "none") != 0;
+    if (*kept != '\0') /* an older ttorchd does not say */
+        snprintf(line + strlen(line), sizeof line - strlen(line), "; kept %s; %s%s", kept,
+                 is_encrypted ? "encrypted with " : "not encrypted", is_encrypted ? text_of(backup, "cipher") : "");
     warn(out, colours, PLAIN, line);
 }
 

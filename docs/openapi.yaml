@@ -389,7 +389,7 @@ paths:
       responses: *change
   /v1/backup/done:
     post:
-      summary: "Report the result of a backup (used by `ttorch backup run`)"
+      summary: "Report the result of a backup (used by `ttorch backup run`; needs the admin right)"
       requestBody:
         content:
           application/json:
@@ -880,7 +880,7 @@ components:
           type: object
           nullable: true
           description: "state of the backups; null if they are not enabled"
-          required: [repository, stanza, keep_days, every_s, last, full, failed, drill, oldest_ms, asked]
+          required: [repository, stanza, keep_days, every_s, last, full, failed, drill, oldest_ms, asked, cipher, retention]
           additionalProperties: false
           properties:
             repository: {type: string}
@@ -893,6 +893,16 @@ components:
             drill: {$ref: "#/components/schemas/BackupRun"}
             oldest_ms: {$ref: "#/components/schemas/CountIfKnown"}
             asked: {type: boolean, description: "an operator requested a backup"}
+            cipher: {type: string, enum: [none, aes-256-cbc]}
+            retention:
+              type: object
+              description: "how long backups are kept; keep_days applies only if the kind is days"
+              required: [kind, number, text]
+              additionalProperties: false
+              properties:
+                kind: {type: string, enum: [days, full_backups, forever]}
+                number: {$ref: "#/components/schemas/Count"}
+                text: {type: string}
         takeover:
           type: object
           nullable: true
