@@ -84,10 +84,22 @@ static struct retention choose_retention(const struct backup_plan *plan) {
     return (struct retention){RETENTION_FOREVER, 0};
 }
 
+static status check_retention(const char *settings, struct error *error) {
+    static const char type[] = "repo1-retention-full-type";
+    const char *full = backup_option(settings, "repo1-retention-full");
+    if (full != NULL && (full[strspn(full, "0123456789")] != '\n' || full[strspn(full, "0")] == '\n'))
+        return error_set(error, "repo1-retention-full: expected a number from 1, without a unit, quotes or a comment");
+    if (backup_option(settings, type) != NULL && !backup_option_is(settings, type, "time") &&
+        !backup_option_is(settings, type, "count"))
+        return error_set(error, "%s: expected time or count, without quotes", type);
+    return OK;
+}
+
 /* Both lines are recorded, so that members of every release have the same retention. */
 status backup_plan_make(struct backup_plan *plan, struct error *error) {
     char number[16];
-    if (check_cipher(plan, error) != OK || check_readable(plan, error) != OK)
+    if (check_retention(plan->settings.lines, error) != OK || check_cipher(plan, error) != OK ||
+        check_readable(plan, error) != OK)
         return FAILED;
     plan->retention = choose_retention(plan);
     snprintf(number, sizeof number, "%u",

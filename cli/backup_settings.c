@@ -47,7 +47,7 @@ typedef status entry_visit(void *user, const struct entry *entry, struct error *
 
 static char *trim(char *text) {
     size_t length = strlen(text);
-    while (length > 0 && strchr(" \t\r", text[length - 1]) != NULL)
+    while (length > 0 && strchr(" \t", text[length - 1]) != NULL)
         text[--length] = '\0';
     return text + strspn(text, " \t");
 }
@@ -67,6 +67,13 @@ static status visit_file(const char *path, entry_visit *visit, void *user, struc
     struct entry entry = {.path = path, .section = "global"};
     char *text = file_read(path);
     status result = text != NULL ? OK : error_set(error, "%s: %s", path, strerror(errno));
+    struct stat info;
+    if (result == OK && stat(path, &info) == 0 && (size_t)info.st_size > strlen(text)) {
+        result = error_set(error, "%s has zero bytes, as a file in UTF-16 does", path);
+        error_hint(error, "Save it as UTF-8.");
+    }
+    for (char *at = text; at != NULL && (at = strchr(at, '\r')) != NULL; at++)
+        *at = at[1] == '\n' ? ' ' : '\n';
     char *rest = text != NULL && strncmp(text, BYTE_ORDER_MARK, 3) == 0 ? text + 3 : text;
     for (char *line; result == OK && (line = strsep(&rest, "\n")) != NULL;) {
         line = trim(line);
@@ -86,7 +93,7 @@ static bool is_of_repository(const struct entry *entry) { return strncmp(entry->
 
 /* No message has the value, or a line without a name: either can be a key. */
 static status refuse_entry(const struct entry *entry, struct error *error) {
-    if (entry->value == NULL || strchr(entry->value, '\r') != NULL)
+    if (entry->value == NULL)
         return error_set(error, "%s, line %u: expected NAME=VALUE", entry->path, entry->number);
     error_set(error, "%s, line %u: \"%s\" is no setting of the repository", entry->path, entry->number, entry->name);
     return error_hint(error, "The name of such a setting begins with \"repo1-\", as in repo1-cipher-pass=PASSPHRASE.");
@@ -94,7 +101,7 @@ static status refuse_entry(const struct entry *entry, struct error *error) {
 
 static status add_entry(struct backup_settings *settings, const struct entry *entry, struct error *error) {
     char line[sizeof settings->lines];
-    if (entry->value == NULL || strchr(entry->value, '\r') != NULL || !is_of_repository(entry))
+    if (entry->value == NULL || !is_of_repository(entry))
         return refuse_entry(entry, error);
     snprintf(line, sizeof line, "%s=%s", entry->name, entry->value);
     return add_line(settings, line, strlen(line), error);

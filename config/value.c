@@ -176,7 +176,9 @@ static status parse_url(const struct setting *setting, const char *text, void *b
     bool is_url = strncasecmp(text, "https://", 8) == 0 || strncasecmp(text, "http://", 7) == 0;
     for (const char *at = text; *at != '\0'; at++)
         is_url &= *at > ' ' && *at < 127 && strchr("\"'<>\\^`{|}", *at) == NULL;
-    return text[0] != '\0' && !is_url ? unexpected(setting, text, error) : store_text(setting, text, base, error);
+    if (text[0] != '\0' && !is_url) /* the message leaves the text out, as it is probably a secret */
+        return error_set(error, "expected %s, without spaces or quotes", setting->type->expected);
+    return store_text(setting, text, base, error);
 }
 
 /* One address, or several with commas between them, kept as "10.0.0.1, ::1". */

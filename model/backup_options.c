@@ -86,7 +86,7 @@ bool backup_misses_encryption(const char *settings) {
         return backup_option(settings, "repo1-cipher-pass") != NULL;
     for (const char *at = settings; *at != '\0'; at = next_line(at)) {
         snprintf(name, sizeof name, "%.*s", (int)strcspn(at, "=\n"), at);
-        if (strstr(name, "ciph") != NULL || strstr(name, "cyph") != NULL || strstr(name, "crypt") != NULL)
+        if (strstr(name, "iph") != NULL || strstr(name, "yph") != NULL || strstr(name, "crypt") != NULL)
             return true;
     }
     return false;

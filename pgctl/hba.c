@@ -16,7 +16,7 @@
 #include "pgctl/hosts.h"
 #include "pgctl/text.h"
 
-#define HIDDEN "# ttorch: nobody else, before what is here is known to be part of the cluster's history"
+#define HIDDEN          "# ttorch: nobody else, before what is here is known to be part of the cluster's history"
 #define DEFAULT_COMMENT "# Clients of our own networks, with a password."
 #define DEFAULT_LINE    "host all all samenet scram-sha-256"
 #define REMOVED         "# removed by ttorch config: " /* the line follows, and returns if that change is undone */

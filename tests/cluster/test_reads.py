@@ -263,7 +263,7 @@ def test_what_clients_meet_is_told(served):
     report = replica.connect()
     report.autocommit = False
     try:
-        report.cursor().execute("SELECT count(*) AS long_report FROM note")
+        report.cursor().execute("SELECT count(*) AS long_report, 'password' FROM note")
         primary.query("ALTER TABLE note ADD COLUMN IF NOT EXISTS more text")
         with pytest.raises(psycopg2.OperationalError):
             psycopg2.connect(primary.conninfo().replace("dbname=postgres", "dbname=nowhere"))
@@ -272,7 +272,7 @@ def test_what_clients_meet_is_told(served):
             return {problem["kind"]: problem["text"] for row in served.status()["members"] for problem in row["problems"]}
 
         served.wait(lambda: {"logins", "delayed_replay"} <= problems().keys(), 40, "both are told")
-        assert "long_report" in problems()["delayed_replay"]
+        assert problems()["delayed_replay"].endswith("long_report, ***"), "a string can be a secret"
         checked = served.members[0].ttorch("check", check=False)
         assert checked.returncode in (1, 2) and "PostgreSQL rejected" in checked.stdout
     finally:

@@ -105,6 +105,7 @@ def plant_in_postgresql(primary):
     with (primary.pgdata / "pg_hba.conf").open("a", encoding="utf-8") as file:
         file.write("host a b 192.0.2.1/32 radius radiusservers=192.0.2.1 radiussecrets=hush14\n")
     primary.query("SELECT pg_reload_conf()")
+    primary.query("CREATE SUBSCRIPTION inflow CONNECTION 'password=hush19' PUBLICATION p WITH (connect = false)")
     for _ in range(100):
         with pytest.raises(psycopg2.Error):
             primary.query("CREATE SUBSCRIPTION s CONNECTION 'password hush15 hush16' PUBLICATION p hush17")

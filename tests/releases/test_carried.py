@@ -1,4 +1,4 @@
-"""What operators have recorded with a release since 0.3.0 is still in force after the upgrade: settings, jobs, slots and backups."""
+"""What operators have recorded with release 0.3.0 or later stays in force after the upgrade: settings, jobs, slots and backups."""
 import json
 
 import pytest

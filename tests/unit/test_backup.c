@@ -13,8 +13,8 @@
 static void test_backups_are_due(void **state) {
     static const struct {
         const char *what;
-        uint32_t self;                             /* m1 is the primary, m2 and m3 stream */
-        int64_t full_days, last_days, drill_days;  /* ago; 0 = never */
+        uint32_t self;                            /* m1 is the primary, m2 and m3 stream */
+        int64_t full_days, last_days, drill_days; /* ago; 0 = never */
         bool enabled, asked;
         BackupKind asked_kind;
         bool due;

@@ -29,7 +29,7 @@ static void a_file_gives_the_repository_settings(void **state) {
         {"a misspelt passphrase", "repo1-cipher_pass=a\n", "", "would not encrypt"},
         {"a passphrase of another repository", "repo2-cipher-pass=a\n", "", "would not encrypt"},
         {"a passphrase without a name", "a\n", "", "line 1: expected NAME=VALUE"},
-        {"line ends of an old Mac", "repo1-s3-region=eu\rrepo1-cipher-pass=a\r", "", "line 1: expected NAME=VALUE"},
+        {"line ends of an old Mac", "# ours\rrepo1-s3-region=eu\r", "repo1-s3-region=eu\n", ""},
     };
     (void)state;
     char path[] = "/tmp/test-backup-settings.XXXXXX";
@@ -115,6 +115,18 @@ static void only_what_the_operator_has_set_expires(void **state) {
     fclose(out);
 }
 
+static void a_retention_is_not_guessed(void **state) {
+    static const char *const lines[] = {"repo1-retention-full=14d\n", "repo1-retention-full=0\n",
+                                        "repo1-retention-full=\n",
+                                        "repo1-retention-full=9\nrepo1-retention-full-type=\"time\"\n"};
+    (void)state;
+    for (unsigned i = 0; i < sizeof lines / sizeof *lines; i++) {
+        struct backup_plan plan = {.stanza = "main"};
+        snprintf(plan.settings.lines, sizeof plan.settings.lines, "%s", lines[i]);
+        assert_int_equal(backup_plan_make(&plan, NULL), FAILED);
+    }
+}
+
 static void what_release_0_3_has_recorded_is_safe(void **state) {
     static const struct {
         const char *repository, *settings;
@@ -141,6 +153,7 @@ static void what_release_0_3_has_recorded_is_safe(void **state) {
 int main(void) {
     const struct CMUnitTest tests[] = {cmocka_unit_test(a_file_gives_the_repository_settings),
                                        cmocka_unit_test(only_what_the_operator_has_set_expires),
+                                       cmocka_unit_test(a_retention_is_not_guessed),
                                        cmocka_unit_test(what_release_0_3_has_recorded_is_safe)};
     return run_twice(tests);
 }
