@@ -224,6 +224,12 @@ static status start_server(struct restored *restored, const char *control, int c
                : error_prefix(error, "could not start the restored PostgreSQL");
 }
 
+static bool accepts_sessions(const struct restored *restored) {
+    const char *const keys[] = {"host", "port", "user", "dbname", "connect_timeout", NULL};
+    const char *const values[] = {restored->directory, "5432", restored->superuser, "postgres", "10", NULL};
+    return PQpingParams(keys, values, 0) == PQPING_OK;
+}
+
 /* Answers the requests for WAL until the server accepts sessions. */
 static status replay(const struct restored *restored, struct restored_wal *wal, int channel, struct error *error) {
     while (!interrupted && keeper_is_running(&restored->keeper)) {
@@ -231,12 +237,9 @@ static status replay(const struct restored *restored, struct restored_wal *wal, 
         if (poll(&request, 1, 100) > 0) {
             if (restored_wal_answer(wal, channel, error) != OK)
                 return FAILED;
-            continue;
-        }
-        PGconn *connection = restored_connect(restored, "postgres", error);
-        PQfinish(connection);
-        if (connection != NULL)
+        } else if (accepts_sessions(restored)) {
             return OK;
+        }
     }
     return interrupted ? error_set(error, "interrupted") : tell_log(restored, error);
 }

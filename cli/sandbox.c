@@ -133,12 +133,12 @@ static int allow_unix_streams(scmp_filter_ctx filter, int call) {
                             SCMP_A1(SCMP_CMP_MASKED_EQ, type_mask, SOCK_STREAM));
 }
 
-/* Without truncate(), PostgreSQL only frees the space of a dropped table later. */
+/* PostgreSQL uses truncate() only on files that it is about to remove, so that call may have no effect. */
 static bool add_rules(scmp_filter_ctx filter, int landlock) {
     return (add_calls(filter, SCMP_ACT_ALLOW, allowed_calls) | add_calls(filter, SCMP_ACT_NOTIFY, passed_calls) |
             add_calls(filter, SCMP_ACT_ERRNO(0), ignored_calls) |
             add_calls(filter, SCMP_ACT_ERRNO(EACCES), denied_calls) |
-            add_calls(filter, landlock >= 3 ? SCMP_ACT_ALLOW : SCMP_ACT_ERRNO(EACCES), "truncate truncate64") |
+            add_calls(filter, landlock >= 3 ? SCMP_ACT_ALLOW : SCMP_ACT_ERRNO(0), "truncate truncate64") |
             allow_open(filter, SCMP_SYS(open), 1) | allow_open(filter, SCMP_SYS(openat), 2) |
             allow_unix_streams(filter, SCMP_SYS(socket)) | allow_unix_streams(filter, SCMP_SYS(socketpair)) |
             allow_if(filter, SCMP_SYS(prlimit64), 0, UINT32_MAX, 0)) == 0;

@@ -911,6 +911,22 @@ static void test_restore_of_a_lost_cluster(void **state) {
     assert_int_equal(history.entries[history.entries_count - 1].position.timeline, 0);
 }
 
+/* A copy of the cluster has put high timelines into the archive, and the restored data is above them. */
+static void test_restore_above_foreign_timelines(void **state) {
+    (void)state;
+    to_epoch_one();
+    assert_int_equal(apply(simple(Command_open_tag)), APPLIED);
+    topology.protocol = PROTOCOL_OF_GRANTS;
+    uint32_t offset = topology.timeline_offset;
+    Command restore = {.which_body = Command_restore_tag, .version = PROTOCOL_OF_GRANTS};
+    restore.body.restore = (Restore){.member = 2, .timeline = UINT32_MAX};
+    assert_int_equal(apply(restore), VOID_COMMAND);
+    restore.body.restore.timeline = 5000;
+    assert_int_equal(apply(restore), APPLIED);
+    assert_int_equal(topology.timeline_offset, offset);
+    assert_int_equal(offset + topology.epoch, 5001);
+}
+
 /* One member has restored a backup. Until it is the primary with that, no other data directory counts. */
 static void test_restore(void **state) {
     (void)state;
@@ -1309,6 +1325,7 @@ int main(void) {
         cmocka_unit_test(test_recover),
         cmocka_unit_test(test_restore),
         cmocka_unit_test(test_restore_of_a_lost_cluster),
+        cmocka_unit_test(test_restore_above_foreign_timelines),
         cmocka_unit_test(test_a_backup_is_asked_for_once),
         cmocka_unit_test(test_a_request_for_a_backup_lasts),
         cmocka_unit_test(test_restores_reach_back_to_the_first_backup),

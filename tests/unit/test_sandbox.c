@@ -39,7 +39,6 @@ static int mkdir_outside(void) { return mkdir("../live/new", 0700); }
 static int remove_outside(void) { return unlink("../live/table"); }
 static int move_inside(void) { return rename("../live/table", "table"); }
 static int link_inside(void) { return link("../live/table", "table"); }
-static int truncate_outside(void) { return truncate("../live/table", 0); }
 static int open_and_truncate(void) { return open("../live/table", O_RDONLY | O_TRUNC); }
 static int change_mode(void) { return chmod("../live/table", 0); }
 static int change_time(void) { return utimensat(AT_FDCWD, "../live/table", NULL, 0); }
@@ -50,6 +49,11 @@ static int open_udp(void) { return socket(AF_INET6, SOCK_DGRAM, 0); }
 static int open_datagram(void) { return socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0); }
 static int signal_tester(void) { return kill(tester, 0); }
 static int signal_keeper(void) { return kill(getppid(), 0); }
+
+static int truncate_outside(void) {
+    struct stat table;
+    return truncate("../live/table", 0) == 0 && stat("../live/table", &table) == 0 && table.st_size == 0 ? 0 : -1;
+}
 
 static int connect_outside(void) {
     const struct sockaddr_un address = {.sun_family = AF_UNIX, .sun_path = "../live/socket"};

@@ -1,0 +1,149 @@
+"""A restore harms nothing: not the live files, not a publisher, not the repository, and not the other members."""
+import os
+import pwd
+import subprocess
+
+import psycopg2
+import pytest
+
+from cluster import Cluster, give, postgres_programs
+
+PARAMETERS = {"parameters": {"wal_level": "logical"}}
+
+
+def make_directory(path):
+    path.mkdir()
+    give(path)
+    return path
+
+
+def enable_backups(member, repository, **more):
+    return member.ttorch("backup", "enable", "--yes", "--repository", str(repository), timeout=120, **more)
+
+
+def sql_in(member, database, *statements, role="postgres"):
+    connection = psycopg2.connect(member.conninfo(), dbname=database, user=role)
+    connection.autocommit = True
+    with connection.cursor() as cursor:
+        for statement in statements:
+            cursor.execute(statement)
+    connection.close()
+
+
+def restore_table(member, table, *target):
+    """The rows of a table with one number each, and the finished command."""
+    dump = member.cluster.directory / f"{table}.sql"
+    done = member.ttorch("backup", "restore", *(target or ["--latest"]), "--table", table, "--into", str(dump), "--yes",
+                         timeout=120, check=False)
+    assert done.returncode == 0, done.stderr
+    return sorted(int(line) for line in dump.read_text(encoding="utf-8").splitlines() if line.lstrip("-").isdigit()), done
+
+
+def begin(cluster):
+    """The cluster subscribes to its own database `source`. It has one backup, and a tablespace that is newer."""
+    cluster.bootstrap()
+    member = cluster.members[0]
+    member.query("CREATE DATABASE source")
+    sql_in(member, "source", "CREATE TABLE news (id int); CREATE PUBLICATION news FOR TABLE news",
+           "SELECT pg_create_logical_replication_slot('news', 'pgoutput')")
+    member.query("CREATE TABLE news (id int)")
+    member.query(f"CREATE SUBSCRIPTION news CONNECTION '{member.conninfo()} dbname=source' PUBLICATION news "
+                 "WITH (create_slot = false, copy_data = false)")
+    enable_backups(member, make_directory(cluster.directory / "repository"))
+    cluster.wait(lambda: cluster.status()["backup"]["drill"], 60, "the first restore test has ended")
+    member.query(f"CREATE TABLESPACE fast LOCATION '{make_directory(cluster.directory / 'fast')}'")
+    member.query("CREATE TABLE orders (id int) WITH (autovacuum_enabled = off) TABLESPACE fast")
+    member.query("INSERT INTO orders SELECT generate_series(1, 100)")
+
+
+@pytest.fixture
+def live(of_file, limit):
+    return of_file(lambda: Cluster(1, postgresql=PARAMETERS), begin).members[0]
+
+
+def files_below(directory):
+    return {path: (path.stat().st_mtime_ns, path.read_bytes()) for path in directory.rglob("*") if path.is_file()}
+
+
+@pytest.mark.limit(200)
+def test_new_tablespace_is_restored_beside_the_live_one(live):
+    xid = live.query("INSERT INTO orders VALUES (101) RETURNING pg_current_xact_id()")
+    live.query("DELETE FROM orders WHERE id = 101")
+    live.query("VACUUM orders")
+    live.query("CHECKPOINT")
+    before = files_below(live.cluster.directory / "fast")
+    assert restore_table(live, "orders", "--to-xid", str(xid))[0] == list(range(1, 102))
+    assert "restore test: done" in live.ttorch("backup", "drill", timeout=120)
+    assert files_below(live.cluster.directory / "fast") == before
+    assert not list(live.directory.glob("data.*"))
+
+
+@pytest.mark.limit(200)
+def test_served_copy_reaches_nothing(live):
+    xid = live.query("SELECT pg_current_xact_id()")
+    live.query("ALTER SUBSCRIPTION news DISABLE")
+    live.cluster.wait(lambda: not live.query("SELECT active FROM pg_replication_slots WHERE slot_name = 'news'"), 30,
+                      "the subscription has stopped")
+    sql_in(live, "source", "INSERT INTO news SELECT generate_series(1, 100)")
+    command = live.command("ttorch", "--config", live.config, "backup", "restore", "--to-xid", xid, "--serve")
+    with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as serving:
+        assert any("psql -h" in line for line in serving.stdout)
+
+        def ask(sql):
+            done = subprocess.run([postgres_programs() / "psql", "-XAt", "-h", f"{live.pgdata}.restored", "-p", "5432",
+                                   "-U", "postgres", "-c", sql], capture_output=True, text=True, check=False)
+            return done.stdout.strip() + done.stderr
+
+        assert ask("SELECT subenabled, current_setting('max_worker_processes') FROM pg_subscription") == "t|0"
+        assert "could not connect to the publisher" in ask("ALTER SUBSCRIPTION news REFRESH PUBLICATION")
+        assert "Permission denied" in ask(f"CREATE SUBSCRIPTION local CONNECTION 'host={live.directory} port={live.port}' "
+                                          "PUBLICATION news")
+        assert "Permission denied" in ask(f"COPY orders TO '{live.pgdata}/stray'")
+        serving.kill()
+    live.cluster.wait(lambda: not list(live.directory.glob("data.*")), 30, "the copy of a killed command is gone")
+    live.query("ALTER SUBSCRIPTION news ENABLE")
+    live.cluster.wait(lambda: live.query("SELECT count(*) FROM news") == 100, 30, "the live table has all rows")
+
+
+@pytest.mark.limit(200)
+def test_owners_function_does_not_run_and_the_dump_is_private(live):
+    live.query("CREATE ROLE app LOGIN")
+    live.query("CREATE DATABASE app OWNER app")
+    sql_in(live, "app", "CREATE TABLE carts AS SELECT 7 AS id",
+           "CREATE FUNCTION public.format(text, name, name) RETURNS text LANGUAGE plpgsql "
+           "AS $$BEGIN RAISE 'the function of app ran as %', current_user; END$$",
+           "ALTER DATABASE app SET search_path = public, pg_catalog",
+           "ALTER DATABASE app SET default_transaction_read_only = on", role="app")
+    assert restore_table(live, "carts")[0] == [7]
+    dump = live.cluster.directory / "carts.sql"
+    assert dump.stat().st_mode & 0o777 == 0o600
+    again = live.ttorch("backup", "restore", "--latest", "--table", "orders", "--into", str(dump), check=False)
+    assert again.returncode == 1 and "will replace it" in again.stdout
+    assert "carts" in dump.read_text(encoding="utf-8")
+
+
+@pytest.mark.limit(300)
+def test_restore_stops_when_its_plan_no_longer_fits(make_cluster):
+    """The majority is lost after the plan was printed. The command waits at its question meanwhile."""
+    cluster = make_cluster(2, witness=True)
+    cluster.bootstrap()
+    member, *others = cluster.members
+    cluster.primary().query("CREATE TABLE orders AS SELECT 1 AS id")
+    enable_backups(member, make_directory(cluster.directory / "repository"))
+    old_id = member.status()["cluster_id"]
+    command = [cluster.program("ttorch"), "--config", member.config, "backup", "restore"]  # not as the user postgres
+    with subprocess.Popen([*command, "--latest"], stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE,
+                          text=True) as restoring:
+        assert any("Clients can continue" in line for line in restoring.stdout)
+        for other in others:
+            other.kill_everything()
+        cluster.wait(lambda: member.status()["stranded"], 30, "the majority is lost")
+        errors = restoring.communicate("y\n", timeout=120)[1]
+    assert restoring.returncode == 1 and "lost contact with the majority" in errors and "--continue" in errors
+    assert member.status()["cluster_id"] == old_id
+    member.ttorch("backup", "run", "clean")
+    assert "--continue" in member.ttorch("backup", "restore", "--latest", "--yes", check=False).stderr
+    done = subprocess.run([*command, "--continue", "--yes"], capture_output=True, text=True, timeout=120, check=False)
+    assert done.returncode == 0 and "continues alone" in done.stdout, done
+    assert member.query("SELECT id FROM orders") == 1
+    assert f"{pwd.getpwuid(os.geteuid()).pw_name} took the cluster back" in member.ttorch("history")
