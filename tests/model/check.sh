@@ -89,6 +89,14 @@ fi
 compile wal -DDATA=2
 holds "two members and a witness, three epochs" EPOCHS=3 CHANGES=1
 reaches "the third epoch opens and acknowledges with two members" EPOCHS=3 RESTARTS=0
+compile history
+holds "two failovers, an operator runs PostgreSQL once"
+holds "one failover, an operator runs PostgreSQL twice" EPOCHS=1 HANDS=2
+reaches "a member that was run by hand becomes primary, and acknowledges"
+for safeguard in BYHAND RECEIVED UNVERIFIED AMBIGUOUS REWINDCHK; do without "$safeguard" HANDS=2; done
+if long; then
+    holds "two failovers, an operator runs PostgreSQL twice" HANDS=2
+fi
 compile lease
 holds "three voters, drift, a change of the setting" RESTARTS=0
 holds "three voters, drift, a voter's restart" SETTINGS=0
