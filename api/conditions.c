@@ -43,12 +43,6 @@ static enum severity beyond(int64_t value, unsigned warning, unsigned critical) 
 
 /* ---- of the cluster ---- */
 
-static bool is_degraded(const struct view *view) {
-    const Rule *rule = view_newest_rule(view);
-    return rule != NULL && rule->needed == 0 && topology_data_members(view->topology) > 1 &&
-           view->topology->settings.durability != DURABILITY_ASYNC;
-}
-
 static void find_missing_primary(struct conditions *found, const struct view *view, const struct config *config) {
     struct cure cure = {.remedy = "ttorch why"};
     const struct view_failover *failover = view->failover;
@@ -89,9 +83,9 @@ static void find_missing_successor(struct conditions *found, const struct view *
     struct cure cure = {.remedy = "ttorch member add NAME"};
     struct takeover takeover;
     bool is_known = cure_any(view, config, &cure);
-    if (is_degraded(view) && !is_known && is_cloning(view))
+    if (view_is_degraded(view) && !is_known && is_cloning(view))
         return; /* nobody has to act */
-    if (is_degraded(view))
+    if (view_is_degraded(view))
         find(found, "degraded", "", SEVERITY_CRITICAL, is_known ? cure.remedy : "ttorch why",
              "no standby confirms commits, so there is no automatic failover%s%.90s", is_known ? ": " : "", cure.why);
     else if (view->topology->members_count > 1 && !is_expected(view) && takeover_forecast(view, &takeover) &&

@@ -110,11 +110,7 @@ static double takeover_loss(const struct sample *s) {
     return takeover_forecast(s->view, &takeover) && takeover.by != NULL ? (double)takeover.lost_bytes : 0;
 }
 static double bearable(const struct sample *s) { return redundancy_bearable_failures(s->view); }
-static double degraded(const struct sample *s) {
-    const Rule *rule = view_newest_rule(s->view);
-    return rule != NULL && rule->needed == 0 && topology_data_members(s->view->topology) > 1 &&
-           s->view->topology->settings.durability != DURABILITY_ASYNC;
-}
+static double degraded(const struct sample *s) { return view_is_degraded(s->view); }
 static double write_time(const struct sample *s) { return s->seen->write_us / 1e6; }
 static double sessions(const struct sample *s) { return s->seen->sessions; }
 static double sessions_max(const struct sample *s) { return s->seen->sessions_max; }

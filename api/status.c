@@ -27,13 +27,6 @@ static json_t *rules(const struct view *view) {
     return list;
 }
 
-/* No standby acknowledges commits, although the settings ask for it. */
-static bool is_degraded(const struct view *view) {
-    const Rule *rule = view_newest_rule(view);
-    return rule != NULL && rule->needed == 0 && topology_data_members(view->topology) > 1 &&
-           view->topology->settings.durability != DURABILITY_ASYNC;
-}
-
 /* The primary's newest observation; all zero if the primary is not heard. */
 static const Observation *seen_primary(const struct view *view) {
     static const Observation nothing;
@@ -433,7 +426,7 @@ json_t *status_object(const struct view *view, const struct output *outputs, uns
                   "open", topology->open && !topology->sealed, "fresh", view->fresh);
     json_t *more =
         json_pack("{s:o, s:I, s:o, s:b, s:s, s:I, s:s, s:o, s:o, s:o, s:o}", "since_ms", since_ms(view), "time_ms",
-                  (json_int_t)view->wall_ms, "rules", rules(view), "degraded", is_degraded(view), "durability",
+                  (json_int_t)view->wall_ms, "rules", rules(view), "degraded", view_is_degraded(view), "durability",
                   durability_name(topology->settings.durability), "lease_ms", (json_int_t)topology->settings.lease_ms,
                   "superuser", view->superuser, "switchover", switchover(view), "waiting", json_text(view->waiting),
                   "members", members_status(view), "publishing", publishing(outputs, outputs_count));

@@ -319,6 +319,24 @@ static json_t *wait_for_pending(const struct client *client, unsigned restarts) 
     return client_get(client, "/v1/status", &cluster, &error) == OK ? cluster : NULL;
 }
 
+/* A degraded primary gets its new rule a moment after the setting is recorded. Without a primary nothing commits. */
+static status wait_for_strict(const struct client *client, struct error *error) {
+    for (nsec deadline = time_now() + TRIED_WITHIN; time_now() < deadline; cli_wait()) {
+        json_t *cluster;
+        if (client_get(client, "/v1/status", &cluster, error) != OK)
+            return FAILED;
+        bool applies = strcmp(text_of(cluster, "durability"), "strict") == 0 &&
+                       (!json_is_true(json_object_get(cluster, "open")) ||
+                        (!json_is_true(json_object_get(cluster, "degraded")) &&
+                         json_array_size(json_object_get(cluster, "rules")) == 1));
+        json_decref(cluster);
+        if (applies)
+            return OK;
+    }
+    (void)error_set(error, "durability = strict is recorded, but commits may still return without a standby");
+    return error_hint(error, "Run \"ttorch status\" to see when this ends.");
+}
+
 static int restart(const struct client *client, unsigned restarts, const struct answer *answer) {
     json_t *cluster = wait_for_pending(client, restarts);
     unsigned pending = 0;
@@ -430,6 +448,8 @@ static int run_parts(const struct client *client, const struct config_change *ch
         int code = cli_post(client, "/v1/settings", json_incref(core));
         if (code != EXIT_DONE)
             return code;
+        if (strcmp(text_of(core, "durability"), "strict") == 0 && wait_for_strict(client, &error) != OK)
+            return cli_failed(&error);
     }
     if (restarts > 0)
         return restart(client, restarts, &answer);

@@ -8,14 +8,15 @@
 #include "base/panic.h"
 #include "model/command.h"
 #include "model/jobs.h"
+#include "model/judge.h"
 #include "model/planted.h"
 #include "model/restore.h"
 
 /* ---- rules ---- */
 
 static bool rules_ask_the_same(const Rule *a, const Rule *b) {
-    if (a->needed != b->needed || a->standbys_count != b->standbys_count || !data_id_equal(a->primary, b->primary) ||
-        !(rules_have_the_same_voters(a, b) || planted(EVERYSET)))
+    if (a->needed != b->needed || a->waits != b->waits || a->standbys_count != b->standbys_count ||
+        !data_id_equal(a->primary, b->primary) || !(rules_have_the_same_voters(a, b) || planted(EVERYSET)))
         return false;
     for (unsigned i = 0; i < a->standbys_count; i++)
         if (!rule_names_data(b, a->standbys[i]))
@@ -124,7 +125,9 @@ static enum applied apply_assign(Topology *topology, History *history, uint64_t 
     const Member *primary = topology_member(topology, assign->primary.member);
     if (topology->epoch != 0 && (!topology->sealed || assign->seal_index != topology->seal_index))
         return void_because(why, "decided on answers to another seal");
-    if (assign->epoch != topology->epoch + 1 || assign->rule.generation != topology->generation + 1)
+    bool may_skip = topology->epoch != 0 && command->version >= PROTOCOL_OF_GRANTS && assign->epoch < NUMBER_MAX / 2;
+    if (assign->epoch <= topology->epoch || (assign->epoch != topology->epoch + 1 && !may_skip) ||
+        assign->rule.generation != topology->generation + 1)
         return void_because(why, "decided on an older epoch or rule");
     if (primary == NULL || primary->witness || primary->observer || assign->primary.data_id == 0 ||
         assign->primary.data_id > primary->data_id)
@@ -160,8 +163,11 @@ static enum applied apply_assign(Topology *topology, History *history, uint64_t 
         memmove(&topology->epochs[0], &topology->epochs[1], sizeof(Epoch) * (EPOCHS_MAX - 1));
         topology->epochs_count--;
     }
-    topology->epochs[topology->epochs_count++] =
-        (Epoch){.epoch = assign->epoch, .primary = assign->primary, .timeline = assign->timeline, .base = assign->base};
+    topology->epochs[topology->epochs_count++] = (Epoch){.epoch = assign->epoch,
+                                                         .primary = assign->primary,
+                                                         .timeline = assign->timeline,
+                                                         .base = assign->base,
+                                                         .doubted_base = assign->doubted_base};
 
     HistoryEntry *entry = remember(history, index, command, HISTORY_ASSIGNED, assign->epoch, assign->primary.member);
     entry->position = assign->base;

@@ -46,8 +46,10 @@ struct facts {
     uint64_t system_identifier; /* from pg_control; 0 if unknown */
     uint32_t server_version;    /* of the programs in the bin directory, as 150020 */
     bool standby_signal;
-    bool hidden;            /* pg_hba.conf lets nobody in but ttorch */
-    uint32_t pledged_epoch; /* it never attaches to a primary of this epoch, or an older one, again; on disk */
+    bool doubted;            /* it may have written WAL outside of ttorch's control; see orchestrator/proof.h */
+    uint32_t given_timeline; /* the newest timeline that ttorch let it have; 0 = not recorded */
+    bool hidden;             /* pg_hba.conf lets nobody in but ttorch */
+    uint32_t pledged_epoch;  /* it never attaches to a primary of this epoch, or an older one, again; on disk */
     char refused[REASON_MAX_LENGTH + 1]; /* why data is DATA_REFUSED */
     char damaged[REASON_MAX_LENGTH +
                  1]; /* why the label or the pledge cannot be trusted; "" = both can. Until an operator
@@ -130,12 +132,12 @@ struct facts {
         unwaited[REASON_MAX_LENGTH + 1]; /* primary: "role app, database shop": those with a lower synchronous_commit */
     char unwaited_remedy[REASON_MAX_LENGTH + 1]; /* the command for the first of them */
     char unlogged[100];                          /* primary: "public.cache in shop and 2 more" */
-    Position shutdown; /* where the last record begins of the last clean stop as a primary; zeros = none was seen */
-    uint64_t oldest_lsn;                 /* primary: start of the oldest WAL segment that it has; 0 = unknown */
-    bool archives;                       /* archive_command, or a library, keeps its WAL */
-    bool archive_off;                    /* archive_mode is off: it can archive only after a restart */
-    Position archived; /* as primary: the archive has all WAL before this lsn, and the history files up to this
-                        * timeline; lsn 0 = unknown. Stays when the server has ended */
+    Position shutdown;   /* where the last record begins of the last clean stop as a primary; zeros = none was seen */
+    uint64_t oldest_lsn; /* primary: start of the oldest WAL segment that it has; 0 = unknown */
+    bool archives;       /* archive_command, or a library, keeps its WAL */
+    bool archive_off;    /* archive_mode is off: it can archive only after a restart */
+    Position archived;   /* as primary: the archive has all WAL before this lsn, and the history files up to this
+                          * timeline; lsn 0 = unknown. Stays when the server has ended */
     uint16_t senders_count;
     Sender senders[SENDERS_MAX];
 };

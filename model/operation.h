@@ -5,12 +5,13 @@
 #include "base/time.h"
 #include "model/topology.h"
 
+#define NOBODY_NAME "ttorch_nobody" /* no standby connects under this name */
+
 enum operation_kind {
     OP_NONE,
     OP_INITDB, /* make a new, empty instance and label it `data_id`; it starts as a standby */
     OP_ADOPT,  /* check that nothing runs in the data directory found here, and label it `data_id`; as a standby */
-    OP_CLONE,  /* pg_basebackup from `upstream` into a new directory, labelled `data_id`, which then takes the place of
-                * the old one; the diverged WAL of that one is kept */
+    OP_CLONE,  /* pg_basebackup from `upstream` into a new directory beside the old one, whose diverged WAL is kept */
     OP_REWIND, /* server down: keep the diverged WAL, then pg_rewind from `upstream`. The standby streams from there
                 * under a name that no rule has, until a DETACH */
     OP_START,  /* as a standby of nobody, whatever the settings say: standby.signal and settings are written first */
@@ -30,8 +31,12 @@ enum operation_kind {
     OP_LABEL,      /* write `data_id` and the tickets into the label of the data directory; its server may run */
     OP_RECOVER, /* server down: it recovers in single-user mode, and ends; refuses unless its WAL ends on the timeline
                  * of `base`, at `base` or later. That adds records to the WAL: see orchestrator/alone.h */
-    OP_RESTORE  /* server down: the data directory that was restored beside it takes its place, labelled `data_id`. The
+    OP_RESTORE, /* server down: the data directory that was restored beside it takes its place, labelled `data_id`. The
                  * old one is kept */
+    OP_VERIFY,  /* detached standby: has `upstream` the same WAL before `base`? result.verdict says so. If it has, and
+                 * `timeline` is not 0, the data directory is doubted no more */
+    OP_REPLACE, /* server down: the finished CLONE takes the data directory's place, labelled `data_id` */
+    OP_KINDS
 };
 
 /* synchronous_standby_names as names; needed = 0 writes the empty setting (degraded). */
@@ -62,7 +67,10 @@ struct operation {
     Position base;             /* PROMOTE: refuse unless the position is exactly this. RECOVER: see there; timeline 0 =
                                 * any WAL will do. REWIND, CLONE: where our
                                 * WAL left the primary's history; lsn 0 = that is not known, or it did not */
-    uint32_t timeline;         /* PROMOTE: the timeline that the new primary must get */
+    uint32_t timeline;         /* PROMOTE: the timeline that the new primary must get. Others: the newest one that the
+                                * data directory may have afterwards; 0 = there is no epoch yet */
+    Position answer;           /* VERIFY in a sealed epoch: what `upstream` has answered to the seal */
+    bool keeps_old;            /* CLONE, REPLACE: the old data directory may have commits of its own, and stays */
     Position archived;         /* PROMOTE: how far the last primary was heard to have archived; see struct slots */
     struct rule_setting rule;  /* PROMOTE, RULE */
     bool hidden;               /* START: let nobody in but ttorch, until an ADMIT */
@@ -93,6 +101,8 @@ struct operation_result {
     enum operation_outcome outcome;
     Position position;      /* DETACH. COMPARE: where the lineage left the timeline of the last WAL */
     enum wal_within within; /* COMPARE */
+    WalVerdict verdict;     /* VERIFY */
+    Position fork;          /* DETACH: where its WAL left the timelines that ttorch gave it; lsn 0 = not known to */
     bool must_recover;      /* START */
     uint64_t replay_left;   /* DETACH: bytes of WAL up to `position` that are not replayed yet */
     uint64_t lsn;           /* RULE, PROMOTE. DETACH: start of the oldest WAL segment that is there; 0 = unknown */
@@ -100,7 +110,7 @@ struct operation_result {
         uint64_t bytes;   /* 0 = none was kept */
         uint32_t commits; /* in it; those of ttorch's own probe do not count */
         char path[160];   /* directory that holds it, with a list in transactions.txt */
-    } diverged;           /* REWIND, CLONE */
+    } diverged;           /* REWIND, REPLACE; with `bytes` 0, `path` is the old data directory, if that stays */
     struct error error;
     nsec ended_at; /* older facts tell nothing about what it did; 0 = when the result comes */
 };

@@ -67,6 +67,14 @@ enum planted_bug {
     PLANTED_ALONE,      /* any data directory may recover alone, and adds records to a timeline of others */
     PLANTED_LONGEST,    /* a restarted voter forgets that the lease was raised while the cluster ran */
     PLANTED_LINGERS,    /* a change of the rule is ended 10 s after its standbys have acknowledged */
+    PLANTED_BYHAND,     /* a data directory that an operator let write counts by its numbers */
+    PLANTED_RECEIVED,   /* WAL of a timeline that ttorch did not give to a standby counts by its numbers */
+    PLANTED_UNVERIFIED, /* a doubted member becomes primary without a comparison of the WAL itself */
+    PLANTED_AMBIGUOUS,  /* standbys follow by numbers, although a doubted member has become primary since */
+    PLANTED_REWINDCHK,  /* pg_rewind alone says where two histories part */
+    PLANTED_NEEDED,     /* a member is rewound or replaced while a rule names it */
+    PLANTED_SEALSWAP,   /* a clone goes on in a sealed epoch, and takes the old data's place */
+    PLANTED_LAX,        /* `strict` lets commits return while there is no standby */
     PLANTED_COUNT
 };
 

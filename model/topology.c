@@ -180,6 +180,13 @@ bool rule_names_data(const Rule *rule, DataId data_id) {
     return false;
 }
 
+bool rules_name_data(const Topology *topology, DataId data_id) {
+    for (unsigned i = 0; i < topology->rules_count; i++)
+        if (data_id_equal(topology->rules[i].primary, data_id) || rule_names_data(&topology->rules[i], data_id))
+            return true;
+    return false;
+}
+
 bool rule_names_voter(const Rule *rule, uint64_t raft_id) {
     for (unsigned i = 0; i < rule->voters_count; i++)
         if (rule->voters[i] == raft_id)
@@ -218,7 +225,7 @@ bool topology_is_weakened(const Topology *topology) {
 
 void rule_text(const Topology *topology, const Rule *rule, char *buffer, size_t size) {
     if (rule->needed == 0) {
-        snprintf(buffer, size, "none");
+        snprintf(buffer, size, rule->waits ? "any standby (none yet)" : "none");
         return;
     }
     int length = snprintf(buffer, size, "ANY %u (", rule->needed);

@@ -10,10 +10,10 @@
 
 /* The newest protocol that this ttorchd knows: commands and what they mean, snapshots, and messages between members. A
  * release that adds to any of them raises the number. Every cluster begins with PROTOCOL_FIRST. */
-#define PROTOCOL_FIRST 1     /* release 0.2.0 */
-#define PROTOCOL_OF_JOBS 2   /* release 0.3.0: jobs, pauses, backups, slots and the cluster's settings */
+#define PROTOCOL_FIRST     1 /* release 0.2.0 */
+#define PROTOCOL_OF_JOBS   2 /* release 0.3.0: jobs, pauses, backups, slots and the cluster's settings */
 #define PROTOCOL_OF_GRANTS 3 /* release 0.4.0: histories known by content, and granted replacement of data */
-#ifdef NEXT_PROTOCOL /* for tests: the same source as a later release, with one more command */
+#ifdef NEXT_PROTOCOL         /* for tests: the same source as a later release, with one more command */
 #define PROTOCOL_VERSION 4
 #else
 #define PROTOCOL_VERSION 3
@@ -73,6 +73,8 @@ bool data_id_equal(DataId a, DataId b);
  * cluster knows under that number, or the first one with a newer number. */
 bool topology_may_claim(const Member *member, uint32_t data_id, uint64_t former_ticket, uint64_t ticket);
 bool rule_names_data(const Rule *rule, DataId data_id);
+/* Any rule that stands names it, as its primary or as a standby. */
+bool rules_name_data(const Topology *topology, DataId data_id);
 bool rule_names_voter(const Rule *rule, uint64_t raft_id);
 bool rules_have_the_same_voters(const Rule *a, const Rule *b);
 /* A majority of its voters are members still. The others came back under new Raft ids after they had lost their state,

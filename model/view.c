@@ -26,6 +26,14 @@ const Rule *view_newest_rule(const struct view *view) {
     return topology->rules_count > 0 ? &topology->rules[topology->rules_count - 1] : NULL;
 }
 
+bool view_is_degraded(const struct view *view) {
+    const Rule *rule = view_newest_rule(view);
+    Durability durability = view->topology->settings.durability;
+    if (rule == NULL || rule->needed > 0 || rule->waits || durability == DURABILITY_ASYNC)
+        return false;
+    return durability == DURABILITY_STRICT || topology_data_members(view->topology) > 1;
+}
+
 /* ---- what members told ---- */
 
 static bool is_observer(const struct view *view, uint32_t id) {

@@ -88,6 +88,8 @@ const Member *view_open_primary(const struct view *view);
 int64_t view_middle_clock_ms(const struct view *view);
 /* The rule that the coordinator last wanted; NULL if there is none. */
 const Rule *view_newest_rule(const struct view *view);
+/* Commits return without a standby, although the settings ask for one. */
+bool view_is_degraded(const struct view *view);
 
 /* ---- a member ---- */
 

@@ -10,9 +10,10 @@
 
 #include "model/founding.h"
 #include "model/planted.h"
-#include "model/restore.h"
 #include "model/successor.h"
+#include "orchestrator/answer.h"
 #include "orchestrator/claim.h"
+#include "orchestrator/proof.h"
 #include "orchestrator/reach.h"
 #include "orchestrator/rule.h"
 #include "orchestrator/votes.h"
@@ -26,33 +27,17 @@
 #define CALL_FIRST    msec(FOUNDING_CALL_MS) /* the same, if nobody else votes: see model/founding.h */
 #define YOUNG_AGE     msec(10000) /* a coordinator that has run for longer was not started together with all others */
 
-/* The request of an operator who accepts that this failover loses something; NULL if there is none. */
-static const Intent *accepted_failover(const struct core *core) {
-    const Intent *intent = &core->topology.intent;
-    return core->topology.sealed && intent->kind == INTENT_FAILOVER ? intent : NULL;
+bool candidate_reports(const struct core *core, uint32_t member) {
+    return answer_is_given(core, member) && !core_observation(core, member)->doubted;
 }
 
-/* The answer does not count if the cluster knows by now that another data directory has taken the place of that one, or
- * that it was restored from a backup: it gets a new number, and will never follow or be promoted under the old one. A
- * member that has fallen silent does not count either: it may be gone, and its data directory with it. Nor do
- * observers: no rule names them, so no acknowledged commit is on their disks only. And whoever has WAL of an epoch that
- * this coordinator does not know tells it that it lags: another one leads by now. */
-bool candidate_reports(const struct core *core, uint32_t member) {
-    const Observation *seen = core_observation(core, member);
-    const Member *recorded = topology_member(&core->topology, member);
-    if (member == core->coordinator.passed_over ||
-        (restore_excludes(&core->topology, (DataId){member, seen->data_id}) && accepted_failover(core) == NULL))
-        return false;
-    if (recorded == NULL || ((seen->data_id != recorded->held_data_id || recorded->ticket == 0) && !planted(COPY)))
-        return false;
-    return member_is_full(recorded) && core_has_heard(core, member, HEARD_AGE) && core->topology.sealed &&
-           (seen->prepared_seal == core->topology.seal_index || (planted(TAG) && seen->prepared_seal != 0)) &&
-           seen->data == DATA_COMPLETE && seen->server == SERVER_STANDBY && seen->data_id != 0 &&
-           (seen->position.timeline <= core->topology.timeline_offset + core->topology.epoch || planted(UNIQTL));
+/* How far the member's answer counts; lsn 0 = not at all. */
+static Position counted_end(const struct core *core, uint32_t member) {
+    return answer_is_given(core, member) ? proof_known_end(core_observation(core, member)) : (Position){0};
 }
 
 static bool reports_data(const struct core *core, DataId data_id) {
-    return candidate_reports(core, data_id.member) && !claim_has_less(core, data_id.member) &&
+    return counted_end(core, data_id.member).lsn != 0 && !claim_has_less(core, data_id.member) &&
            (core_observation(core, data_id.member)->data_id == data_id.data_id || planted(COPY));
 }
 
@@ -61,7 +46,8 @@ static bool reports_data(const struct core *core, DataId data_id) {
 static bool has_later_base(const Topology *topology, Position position, uint32_t epoch) {
     for (unsigned i = 0; i < topology->epochs_count; i++) {
         const Epoch *later = &topology->epochs[i];
-        if (later->epoch > epoch && later->base.timeline == position.timeline && later->base.lsn <= position.lsn)
+        if (later->epoch > epoch && !later->doubted_base && later->base.timeline == position.timeline &&
+            later->base.lsn <= position.lsn)
             return true;
     }
     return false;
@@ -73,10 +59,9 @@ static bool later_epoch_reports(const struct core *core, uint32_t epoch) {
     if (planted(DOMIN))
         return false;
     for (unsigned i = 0; i < core->topology.members_count; i++) {
-        uint32_t id = core->topology.members[i].id;
-        if (!candidate_reports(core, id))
+        Position position = counted_end(core, core->topology.members[i].id);
+        if (position.lsn == 0)
             continue;
-        Position position = core_observation(core, id)->position;
         if (position.timeline > core->topology.timeline_offset + epoch)
             return true;
         if (core->coordinator.passed_over != 0 && has_later_base(&core->topology, position, epoch))
@@ -92,12 +77,31 @@ static unsigned rule_reports(const struct core *core, const Rule *rule) {
     return reports;
 }
 
+/* No other member has the commits of this rule. Its primary ran outside of ttorch since, and keeps its place. */
+static bool heir_was_alone(const struct core *core, const Rule *rule) {
+    uint32_t heir = core->coordinator.heir;
+    return rule->needed == 0 && heir == rule->primary.member && core_observation(core, heir)->fork.lsn == 0 &&
+           core_observation(core, heir)->data_id == rule->primary.data_id;
+}
+
 static bool rule_covered(const struct core *core, const Rule *rule) {
-    if (reports_data(core, rule->primary) || later_epoch_reports(core, rule->epoch))
+    if (reports_data(core, rule->primary) || heir_was_alone(core, rule) || later_epoch_reports(core, rule->epoch))
         return true;
     if (planted(WEAKENED) && topology_is_weakened(&core->topology) && rule->needed == 0)
         return true;
     return rule->needed > 0 && rule_reports(core, rule) >= rule->standbys_count - rule->needed + 1;
+}
+
+/* A member of the rule whose answer does not count, because its WAL is doubted; 0 = there is none. */
+static uint32_t doubted_member_of(const struct core *core, const Rule *rule) {
+    for (unsigned i = 0; i <= rule->standbys_count; i++) {
+        DataId named = i == 0 ? rule->primary : rule->standbys[i - 1];
+        const Observation *seen = core_observation(core, named.member);
+        if (seen->doubted && seen->data_id == named.data_id && answer_is_given(core, named.member) &&
+            !reports_data(core, named))
+            return named.member;
+    }
+    return 0;
 }
 
 /* The members that answer have every commit that was acknowledged. Rules of epochs up to `accepted` need not be
@@ -107,6 +111,14 @@ static bool all_rules_covered(const struct core *core, uint32_t accepted, struct
         const Rule *rule = &core->topology.rules[i];
         if (rule_covered(core, rule) || rule->epoch <= accepted)
             continue;
+        uint32_t doubted = doubted_member_of(core, rule);
+        if (doubted != 0) {
+            snprintf(choice->why, sizeof choice->why,
+                     "%s ran outside of ttorch, and may lack acknowledged commits: start the other members, or use "
+                     "\"ttorch failover --to %s\"",
+                     core_member_name(core, doubted), core_member_name(core, doubted));
+            return false;
+        }
         char text[96];
         rule_text(&core->topology, rule, text, sizeof text);
         snprintf(choice->why, sizeof choice->why,
@@ -144,7 +156,7 @@ static bool majority_released(const struct core *core, struct choice *choice) {
 uint32_t candidate_source(const struct core *core) {
     uint32_t source = 0;
     Position highest = {0};
-    if (accepted_failover(core) != NULL && accepted_failover(core)->to != 0)
+    if (answer_accepted_failover(core) != NULL && answer_accepted_failover(core)->to != 0)
         return 0; /* an operator has chosen a member, whatever WAL others have */
     for (unsigned i = 0; i < core->topology.members_count; i++) {
         const Member *member = &core->topology.members[i];
@@ -166,7 +178,7 @@ static bool all_reachable_report(const struct core *core) {
     for (unsigned i = 0; i < core->topology.members_count; i++) {
         const Member *member = &core->topology.members[i];
         if (!member->witness && !member->observer && core_has_heard(core, member->id, ASYNC_WAIT) &&
-            !candidate_reports(core, member->id))
+            !answer_is_given(core, member->id))
             return false;
     }
     return true;
@@ -230,15 +242,18 @@ static void add_loss(struct choice *choice, uint64_t bytes) {
 static void measure_loss(const struct core *core, struct choice *choice) {
     const Topology *topology = &core->topology;
     const Epoch *heard = topology_epoch(topology, core->primary_wal.epoch);
+    if (choice->known.lsn == 0) {
+        choice->loss_unknown = true;
+        return;
+    }
     for (unsigned i = 0; i < topology->rules_count; i++)
         if (!rule_covered(core, &topology->rules[i]) && topology->rules[i].epoch > core->primary_wal.epoch)
             choice->loss_unknown = true;
     if (heard != NULL)
-        add_loss(choice, missing_bytes(topology, choice->base, (Position){heard->timeline, core->primary_wal.lsn}));
+        add_loss(choice, missing_bytes(topology, choice->known, (Position){heard->timeline, core->primary_wal.lsn}));
     for (unsigned i = 0; i < topology->members_count; i++)
-        if (candidate_reports(core, topology->members[i].id))
-            add_loss(choice,
-                     missing_bytes(topology, choice->base, core_observation(core, topology->members[i].id)->position));
+        if (counted_end(core, topology->members[i].id).lsn != 0)
+            add_loss(choice, missing_bytes(topology, choice->known, counted_end(core, topology->members[i].id)));
 }
 
 /* "48 kB of WAL", "an unknown amount of WAL, at least 48 kB" */
@@ -254,19 +269,18 @@ static const char *loss_text(const struct choice *choice, char *buffer, size_t s
     return buffer;
 }
 
-static bool is_highest(const struct core *core, Position position) {
-    for (unsigned i = 0; i < core->topology.members_count; i++) {
-        uint32_t id = core->topology.members[i].id;
-        if (candidate_reports(core, id) && position_compare(core_observation(core, id)->position, position) > 0)
-            return false;
-    }
-    return true;
+/* The chosen member has all that any other answer has. */
+static bool is_highest(const struct core *core, const struct choice *choice) {
+    uint32_t other = proof_highest_answer(core, choice->member);
+    if (core_observation(core, choice->member)->doubted)
+        return choice->member == core->coordinator.heir;
+    return other == 0 || position_compare(counted_end(core, other), choice->base) <= 0;
 }
 
 static bool accepted_loss_suffices(const struct core *core, const Intent *accepted, struct choice *choice) {
     char loss[80], bound[SIZE_TEXT_MAX];
     struct choice unused;
-    if (all_rules_covered(core, 0, &unused) && is_highest(core, choice->base))
+    if (all_rules_covered(core, 0, &unused) && is_highest(core, choice))
         return true; /* a member that has everything has come back meanwhile */
     measure_loss(core, choice);
     if (choice->loss_unknown ? accepted->accept_unknown_loss : choice->lost_bytes <= accepted->accept_loss_bytes)
@@ -278,23 +292,47 @@ static bool accepted_loss_suffices(const struct core *core, const Intent *accept
     return false;
 }
 
+/* False while it still replays. `which` describes the member for people. */
+static bool take_member(const struct core *core, uint32_t member, const char *which, struct choice *choice) {
+    const Observation *seen = core_observation(core, member);
+    char left[SIZE_TEXT_MAX];
+    if (seen->replay_left != 0) {
+        snprintf(choice->why, sizeof choice->why, "waiting for %s, which %s, to replay %s of WAL",
+                 core_member_name(core, member), which, size_text(seen->replay_left, left));
+        return false;
+    }
+    *choice = (struct choice){.member = member, .base = seen->position, .data_id = seen->data_id};
+    choice->known = proof_known_end(seen);
+    if (choice->known.lsn == 0 && seen->verdict == WAL_SAME)
+        choice->known = seen->compared;
+    return true;
+}
+
 /* The member that the operator named, whatever its priority, and however much WAL others have. */
 static bool asked_reporter(const struct core *core, uint32_t to, struct choice *choice) {
-    const Observation *seen = core_observation(core, to);
-    if (!candidate_reports(core, to)) {
-        snprintf(choice->why, sizeof choice->why, "%s does not answer, and an operator chose it as the new primary",
-                 core_member_name(core, to));
-        return false;
+    if (answer_is_given(core, to))
+        return take_member(core, to, "an operator chose as the new primary", choice);
+    snprintf(choice->why, sizeof choice->why, "%s does not answer, and an operator chose it as the new primary",
+             core_member_name(core, to));
+    return false;
+}
+
+/* Any member that answers with doubted WAL; 0 = there is none. */
+static uint32_t doubted_reporter(const struct core *core) {
+    for (unsigned i = 0; i < core->topology.members_count; i++) {
+        uint32_t id = core->topology.members[i].id;
+        if (answer_is_given(core, id) && core_observation(core, id)->doubted)
+            return id;
     }
-    if (seen->replay_left != 0) {
-        char left[SIZE_TEXT_MAX];
-        snprintf(choice->why, sizeof choice->why,
-                 "waiting for %s, which an operator chose as the new primary, to replay %s of WAL",
-                 core_member_name(core, to), size_text(seen->replay_left, left));
-        return false;
-    }
-    *choice = (struct choice){.member = to, .base = seen->position, .data_id = seen->data_id};
-    return true;
+    return 0;
+}
+
+static bool ask_for_a_choice(const struct core *core, uint32_t doubted, struct choice *choice) {
+    snprintf(choice->why, sizeof choice->why,
+             "%s ran outside of ttorch, and no other member is known to have all of its commits; choose the next "
+             "primary with \"ttorch failover --to\"",
+             core_member_name(core, doubted));
+    return false;
 }
 
 /* As it counts in the comparison. */
@@ -305,9 +343,11 @@ static uint64_t replay_left(struct core *core, uint32_t member) {
 
 static bool best_reporter(struct core *core, struct choice *choice) {
     const Topology *topology = &core->topology;
-    const Intent *accepted = accepted_failover(core);
+    const Intent *accepted = answer_accepted_failover(core);
     if (accepted != NULL && accepted->to != 0)
         return asked_reporter(core, accepted->to, choice);
+    if (core->coordinator.heir != 0)
+        return take_member(core, core->coordinator.heir, "has the most WAL", choice);
     bool opened = rule_last_epoch_opened(topology);
     uint32_t source = candidate_source(core);
     struct successor best = {0};
@@ -326,6 +366,8 @@ static bool best_reporter(struct core *core, struct choice *choice) {
         if (member->priority > 0 && (best.member == 0 || successor_compare(&candidate, &best) < 0))
             best = candidate;
     }
+    if (best.member == 0 && source == 0 && doubted_reporter(core) != 0)
+        return ask_for_a_choice(core, doubted_reporter(core), choice);
     if (best.member == 0) {
         if (source != 0)
             snprintf(choice->why, sizeof choice->why,
@@ -335,7 +377,8 @@ static bool best_reporter(struct core *core, struct choice *choice) {
             snprintf(choice->why, sizeof choice->why, "waiting for an eligible standby to report its WAL position");
         return false;
     }
-    bool streams = source != 0 && position_is_prefix(topology, best.position, core_observation(core, source)->position);
+    bool streams = source != 0 && best.position.timeline >= proof_first_clear_timeline(topology) &&
+                   position_is_prefix(topology, best.position, core_observation(core, source)->position);
     if (source != 0 && (streams || accepted == NULL) && !planted(HIGHEST)) {
         snprintf(choice->why, sizeof choice->why,
                  streams ? "%s is fetching missing WAL from %s, whose priority is 0"
@@ -344,26 +387,28 @@ static bool best_reporter(struct core *core, struct choice *choice) {
                  core_member_name(core, best.member), core_member_name(core, source));
         return false;
     }
-    if (core_observation(core, best.member)->replay_left != 0) {
-        char left[SIZE_TEXT_MAX];
-        snprintf(choice->why, sizeof choice->why, "waiting for %s, which has the most WAL, to replay %s of it",
-                 core_member_name(core, best.member),
-                 size_text(core_observation(core, best.member)->replay_left, left));
-        return false;
-    }
-    choice->member = best.member;
-    choice->base = best.position;
-    choice->data_id = core_observation(core, best.member)->data_id;
-    return true;
+    uint32_t highest = proof_highest_answer(core, best.member);
+    if (accepted == NULL && highest != 0 && core_observation(core, highest)->doubted &&
+        position_compare(counted_end(core, highest), best.position) > 0)
+        return ask_for_a_choice(core, highest, choice);
+    return take_member(core, best.member, "has the most WAL", choice);
+}
+
+/* What an operator wrote by hand is kept if that loses nothing else. */
+static bool heir_may_come(struct core *core, struct choice *choice) {
+    uint32_t awaited = proof_awaited_member(core);
+    if (awaited != 0)
+        snprintf(choice->why, sizeof choice->why, "comparing the WAL of %s, which ran outside of ttorch",
+                 core_member_name(core, awaited));
+    return awaited != 0;
 }
 
 /* All members were stopped, and are started again. The last primary has more WAL than the others, if only the record of
  * its last checkpoint. If another member were chosen without it, it would have to be rewound or cloned. */
 static bool old_primary_comes(struct core *core, struct choice *choice) {
     uint32_t id = core->topology.primary.member;
-    if (core->now > core->started_at + YOUNG_AGE || candidate_reports(core, id) ||
-        !core_has_heard(core, id, HEARD_AGE) || !core_observation(core, id)->coming ||
-        core_due(core, core->coordinator.sealed_at + COMING_WAIT))
+    if (core->now > core->started_at + YOUNG_AGE || answer_is_given(core, id) || !core_has_heard(core, id, HEARD_AGE) ||
+        !core_observation(core, id)->coming || core_due(core, core->coordinator.sealed_at + COMING_WAIT))
         return false;
     snprintf(choice->why, sizeof choice->why,
              "waiting for %s, the last primary, which is starting and may have more WAL", core_member_name(core, id));
@@ -415,7 +460,7 @@ static bool others_were_asked(struct core *core, struct choice *choice) {
 static bool primary_restarts(struct core *core, struct choice *choice) {
     const Intent *intent = &core->topology.intent;
     if (intent->kind != INTENT_SWITCHOVER || intent->to != intent->from || intent->epoch != core->topology.epoch ||
-        candidate_reports(core, intent->to))
+        answer_is_given(core, intent->to))
         return false;
     bool is_lost =
         !core_has_heard(core, intent->to, HEARD_AGE) || core_due(core, core->coordinator.sealed_at + IN_PLACE_WAIT);
@@ -440,7 +485,12 @@ static void say_who(const struct core *core, struct choice *choice) {
         snprintf(choice->why, sizeof choice->why,
                  "%s has WAL up to %s on timeline %u; an operator accepted an unknown loss", name, lsn,
                  choice->base.timeline);
-    else if (all_rules_covered(core, 0, &unused) && is_highest(core, choice->base))
+    else if (choice->member == core->coordinator.heir)
+        snprintf(
+            choice->why, sizeof choice->why,
+            "%s has the WAL of all other members that answer, and more from outside of ttorch, up to %s on timeline %u",
+            name, lsn, choice->base.timeline);
+    else if (all_rules_covered(core, 0, &unused) && is_highest(core, choice))
         snprintf(choice->why, sizeof choice->why, "%s has every acknowledged commit, up to %s on timeline %u", name,
                  lsn, choice->base.timeline);
     else
@@ -450,11 +500,14 @@ static void say_who(const struct core *core, struct choice *choice) {
 
 static void choose(struct core *core, struct choice *ret_choice) {
     *ret_choice = (struct choice){0};
-    const Intent *accepted = accepted_failover(core);
+    const Intent *accepted = answer_accepted_failover(core);
     bool async = core->topology.settings.durability == DURABILITY_ASYNC;
-    if (!majority_released(core, ret_choice))
+    if (!majority_released(core, ret_choice) || heir_may_come(core, ret_choice))
         return;
-    if (core->topology.restoring != 0 && accepted == NULL && !candidate_reports(core, core->topology.primary.member)) {
+    core->coordinator.heir = proof_find_heir(core);
+    if (accepted != NULL && accepted->to != 0 && accepted->to != core->coordinator.heir)
+        core->coordinator.heir = 0;
+    if (core->topology.restoring != 0 && accepted == NULL && !answer_is_given(core, core->topology.primary.member)) {
         snprintf(ret_choice->why, sizeof ret_choice->why, "waiting for %s, which has the restored backup",
                  core_member_name(core, core->topology.primary.member));
         return;
@@ -504,7 +557,7 @@ static bool may_pass_over(const struct core *core, uint32_t member) {
     for (unsigned i = 0; i < topology->rules_count; i++)
         if (topology->rules[i].needed == 0 && topology->rules[i].primary.member == member)
             return false;
-    return member != 0 && topology->settings.durability != DURABILITY_ASYNC && accepted_failover(core) == NULL;
+    return member != 0 && topology->settings.durability != DURABILITY_ASYNC && answer_accepted_failover(core) == NULL;
 }
 
 /* Chooses as if `member` were dead: if the others have every acknowledged commit without it. False: they do not, or

@@ -6,6 +6,7 @@ struct choice {
     bool found;
     uint32_t member;
     Position base;
+    Position known; /* how much of the base is known to be the history; all of it, unless the member is doubted */
     uint32_t data_id;
     bool runs;           /* the first primary was one before ttorch came: it is not promoted */
     uint64_t lost_bytes; /* as far as is known */
@@ -21,7 +22,7 @@ bool candidate_was_asked(struct core *core, const Member *member);
 /* The standby to which an open primary hands over, if nobody names one. NULL: there is none, and `ret_why` says what
  * keeps one that streams from it, or is "". */
 const Member *candidate_standby(const struct core *core, bool with_room, char *ret_why, size_t size);
-/* The member has answered the standing seal: its position is final, and its data directory can be started. */
+/* The member has answered the standing seal (answer.h), and its WAL is not doubted. */
 bool candidate_reports(const struct core *core, uint32_t member);
 /* The member with more WAL than all that may become primary, if it may not become primary itself: the others stream
  * that WAL from it first. 0 = there is none. */

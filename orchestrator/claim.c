@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "model/planted.h"
+#include "orchestrator/proof.h"
 #include "orchestrator/rule.h"
 
 #define WAL_PAGE 8192 /* XLOG_BLCKSZ */
@@ -88,6 +89,7 @@ void claim_tell(const struct core *core, Observation *own) {
 bool claim_has_less(const struct core *core, uint32_t member) {
     const Flushed *most = &core->claim.had[member_place(member)];
     const Observation *seen = core_observation(core, member);
+    Position end = proof_known_end(seen);
     return !planted(RESTORED) && most->data_id != 0 && seen->data_id == most->data_id &&
-           seen->position.timeline <= core->topology.timeline_offset + most->epoch && seen->position.lsn < most->lsn;
+           end.timeline <= core->topology.timeline_offset + most->epoch && end.lsn < most->lsn;
 }

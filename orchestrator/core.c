@@ -136,6 +136,9 @@ uint32_t core_running_epoch(const struct core *core) {
     if (!core->facts_known || core->facts.server != SERVER_PRIMARY || core->topology.epoch == 0 ||
         timeline <= core->topology.timeline_offset)
         return 0;
+    bool is_promoting = core->op.running && core->op.operation.kind == OP_PROMOTE;
+    if (core->facts.given_timeline != 0 && timeline > core->facts.given_timeline && !is_promoting && !planted(BYHAND))
+        return 0; /* an operator has promoted it */
     if (planted(UNIQTL)) {
         const Epoch *epoch = topology_epoch_of_timeline(&core->topology, timeline);
         return epoch != NULL ? epoch->epoch : UINT32_MAX;

@@ -89,6 +89,14 @@ struct standby {
         Position position;    /* end of its WAL */
         uint64_t replay_left; /* of that, in bytes: it can be promoted, or follow, when this is 0 */
         uint64_t oldest_lsn;  /* of its WAL */
+        Position fork;        /* where it left the timelines that ttorch gave it; lsn 0 = it did not, or nobody knows */
+        /* proof.c: the last comparison of this WAL with another member's */
+        struct verified {
+            uint32_t epoch;  /* 0 = there was none */
+            uint64_t seal;   /* 0 = that member was the primary of `epoch` */
+            Position answer; /* what the other member had answered to that seal */
+            WalVerdict verdict;
+        } verified;
     } detached;
     uint32_t attached_epoch; /* it follows the primary of this epoch */
     nsec followed_at;        /* since when */
@@ -108,7 +116,15 @@ struct standby {
     bool must_rewind;         /* its WAL was seen to have left the history of the standing epoch */
     bool must_clone;          /* and rewinding does not help */
     Position left_lineage_at; /* with must_rewind: where; lsn 0 = nobody knows any more */
-    uint32_t given_data_id;   /* number that was recorded for the data directory that we are about to make */
+    bool is_unproven;         /* with must_rewind: its WAL may have the numbers of other WAL */
+    bool awaits_grant;        /* a rewind or a finished clone waits for discard.h */
+    /* A finished clone waits beside the data directory for the grant of discard.h. */
+    struct ready_clone {
+        uint32_t timeline;      /* of the epoch in which it began; 0 = there is none */
+        uint32_t primary_epoch; /* it is a copy of this epoch's primary; 0 = of a standby or a backup */
+        bool keeps_old;
+    } clone;
+    uint32_t given_data_id; /* number that was recorded for the data directory that we are about to make */
     struct replay {
         nsec since; /* it has much to replay; 0 = it has not */
         uint64_t lsn;
@@ -169,6 +185,7 @@ struct coordinator {
     nsec chosen_at;       /* since when a member could be assigned, under the standing seal; 0 = none can */
     unsigned unopened;    /* epochs in a row that did not open */
     uint32_t passed_over; /* within candidate_choose: this member counts as if it did not answer */
+    uint32_t heir;        /* within candidate_choose: see proof.h; 0 = there is none */
     uint64_t counted_seal;
     uint64_t awaited_epoch; /* this coordinator assigned it and has not seen it open; 0 = none */
     uint64_t intent_number; /* the standing intent, and since when we know it */

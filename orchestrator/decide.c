@@ -13,6 +13,7 @@
 #include "orchestrator/handover.h"
 #include "orchestrator/jobs.h"
 #include "orchestrator/pause.h"
+#include "orchestrator/proof.h"
 #include "orchestrator/reach.h"
 #include "orchestrator/rule.h"
 #include "orchestrator/slots.h"
@@ -98,14 +99,22 @@ static uint32_t first_primary(struct core *core) {
     return holder != 0 ? holder : empty;
 }
 
+/* With `strict`, commits wait also while there is no standby to wait for. */
+static bool must_wait_for_any(const Topology *topology) {
+    return topology->settings.durability == DURABILITY_STRICT && topology->protocol >= PROTOCOL_OF_GRANTS &&
+           !planted(LAX);
+}
+
 static void assign(struct core *core, Command *command, const struct choice *choice) {
     Topology *topology = &core->topology;
     Assign *body = &command->body.assign;
-    body->epoch = topology->epoch + 1;
+    body->epoch = topology->epoch == 0 ? 1 : proof_next_epoch(core, choice->base);
+    body->doubted_base = topology->epoch != 0 && (core_observation(core, choice->member)->doubted ||
+                                                  choice->base.timeline < proof_first_clear_timeline(topology));
     body->seal_index = topology->seal_index;
     body->primary = (DataId){.member = choice->member, .data_id = choice->data_id};
     body->base = choice->base;
-    body->timeline = topology->epoch == 0 ? choice->base.timeline + 1 : topology->timeline_offset + topology->epoch + 1;
+    body->timeline = topology->epoch == 0 ? choice->base.timeline + 1 : topology->timeline_offset + body->epoch;
     if (choice->runs) { /* it goes on where it is: no timeline comes before the first epoch's */
         body->timeline = choice->base.timeline;
         body->base.timeline = 0;
@@ -149,6 +158,7 @@ static bool decide_first_primary(struct core *core, struct actions *actions) {
     if (command != NULL) {
         struct choice choice = {.member = id, .base = seen->position, .data_id = seen->data_id, .runs = runs};
         assign(core, command, &choice);
+        command->body.assign.rule.waits = must_wait_for_any(&core->topology) && !runs;
         command_set_reason(command, "%s becomes the first primary%s", member->name, runs ? ", as it was before" : "");
     }
     return true;
@@ -294,7 +304,7 @@ static bool decide_disown(struct core *core, struct actions *actions) {
 /* The first rule of the new epoch names the members that can follow at once: their WAL is part of the new primary's,
  * which still has what comes next. Returns how many others can follow soon, once they have replayed what they received.
  */
-static unsigned rule_of_reporters(const struct core *core, Assign *assign) {
+static unsigned rule_of_reporters(const struct core *core, Position known, Assign *assign) {
     bool strict = core->topology.settings.durability == DURABILITY_STRICT;
     unsigned replaying = 0;
     Rule *rule = &assign->rule;
@@ -304,7 +314,7 @@ static unsigned rule_of_reporters(const struct core *core, Assign *assign) {
         const Observation *seen = core_observation(core, id);
         if (id == assign->primary.member || !candidate_reports(core, id))
             continue;
-        if (!position_is_prefix(&core->topology, seen->position, assign->base) || seen->position.lsn < oldest_lsn)
+        if (!position_is_prefix(&core->topology, seen->position, known) || seen->position.lsn < oldest_lsn)
             continue;
         if (seen->replay_left != 0)
             replaying += seen->replay_left <= CATCH_UP_BYTES || strict;
@@ -314,7 +324,7 @@ static unsigned rule_of_reporters(const struct core *core, Assign *assign) {
     return replaying;
 }
 
-/* False until the first standby was cloned: `strict` must not wait for standbys before there are any. */
+/* False for a new, restored or recovered cluster: its standbys have yet to be cloned or rewound, and join later. */
 static bool was_acknowledged_by_standbys(const Topology *topology) {
     for (unsigned i = 0; i < topology->rules_count; i++)
         if (topology->rules[i].needed > 0)
@@ -352,7 +362,7 @@ static bool followers_are_awaited(struct core *core, const struct choice *choice
     Assign trial = {.primary = {.member = choice->member, .data_id = choice->data_id}, .base = choice->base};
     if (topology->settings.durability == DURABILITY_ASYNC)
         return false;
-    unsigned replaying = rule_of_reporters(core, &trial), ready = trial.rule.standbys_count;
+    unsigned replaying = rule_of_reporters(core, choice->known, &trial), ready = trial.rule.standbys_count;
     bool weaker = rule_needed(topology, ready) < rule_needed(topology, ready + replaying);
     return weaker && (topology->settings.durability == DURABILITY_STRICT ||
                       !core_due(core, core->coordinator.chosen_at + FOLLOWERS_WAIT));
@@ -387,11 +397,12 @@ static bool decide_assign(struct core *core, struct actions *actions) {
     Assign *body = &command->body.assign;
     core->coordinator.awaited_epoch = body->epoch;
     if (core->topology.settings.durability != DURABILITY_ASYNC) {
-        rule_of_reporters(core, body);
+        rule_of_reporters(core, choice.known, body);
         if (core->topology.settings.durability == DURABILITY_STRICT && body->rule.standbys_count == 0 &&
             was_acknowledged_by_standbys(&core->topology))
             rule_of_everyone(core, body);
         body->rule.needed = rule_needed(&core->topology, body->rule.standbys_count);
+        body->rule.waits = body->rule.needed == 0 && must_wait_for_any(&core->topology);
     }
     command_set_reason(command, "%s becomes primary: %.140s", core_member_name(core, choice.member), choice.why);
     slots_judge_assignment(core, command);
@@ -435,6 +446,14 @@ static bool stays_in_rule(struct core *core, const Member *member, bool blocking
            core->heard_at[member_place(core->topology.primary.member)] < leaves_at;
 }
 
+/* A production server that ttorch adopted while it ran must keep serving until the first standby has its data. */
+static bool is_being_taken_over(const Topology *topology) {
+    for (unsigned i = 0; i < topology->members_count; i++)
+        if (topology->members[i].id != topology->primary.member && topology->members[i].held_data_id != 0)
+            return false;
+    return topology->epoch == 1 && topology->epochs[0].base.timeline == 0;
+}
+
 /* The rule as it should be now: standbys that stream join, and those that have been absent leave. */
 static void wanted_rule(struct core *core, const Rule *newest, Rule *ret_rule) {
     const Topology *topology = &core->topology;
@@ -462,10 +481,12 @@ static void wanted_rule(struct core *core, const Rule *newest, Rule *ret_rule) {
     }
     ret_rule->needed = rule_needed(topology, ret_rule->standbys_count);
     reach_narrow_rule(core, ret_rule);
+    ret_rule->waits = ret_rule->needed == 0 && must_wait_for_any(topology) && !is_being_taken_over(topology);
 }
 
 static bool asks_the_same(const Rule *a, const Rule *b) {
-    if (a->needed != b->needed || a->standbys_count != b->standbys_count || !rules_have_the_same_voters(a, b))
+    if (a->needed != b->needed || a->waits != b->waits || a->standbys_count != b->standbys_count ||
+        !rules_have_the_same_voters(a, b))
         return false;
     for (unsigned i = 0; i < a->standbys_count; i++)
         if (!rule_names_data(b, a->standbys[i]))
@@ -618,13 +639,20 @@ static uint32_t protocol_of_all(const struct core *core) {
     return protocol;
 }
 
-/* If most voters lost their state, no epoch can open before a newer protocol lets others vote. */
-static bool may_use_protocol(const Topology *topology) {
-    return topology->open || (topology->rules_count > 0 && !rule_has_voters(topology, rule_newest(topology)));
+/* Without an open epoch only if the next one needs it: most voters lost their state, a member's WAL is doubted, or the
+ * first rule of `strict` is due. */
+static bool may_use_protocol(const struct core *core) {
+    const Topology *topology = &core->topology;
+    if (topology->open || (topology->rules_count > 0 && !rule_has_voters(topology, rule_newest(topology))))
+        return true;
+    for (unsigned i = 0; i < topology->members_count; i++)
+        if (core_observation(core, topology->members[i].id)->doubted_seal != 0)
+            return true;
+    return topology->settings.durability == DURABILITY_STRICT && (topology->epoch == 0 || topology->sealed);
 }
 
 static bool decide_protocol(struct core *core, struct actions *actions) {
-    if (!may_use_protocol(&core->topology) || core->config.protocol <= core->topology.protocol)
+    if (!may_use_protocol(core) || core->config.protocol <= core->topology.protocol)
         return false;
     uint32_t protocol = protocol_of_all(core);
     if (protocol <= core->topology.protocol)

@@ -10,6 +10,7 @@
 #include "orchestrator/membership.h"
 #include "orchestrator/pause.h"
 #include "orchestrator/primary.h"
+#include "orchestrator/proof.h"
 #include "orchestrator/room.h"
 #include "orchestrator/voter.h"
 
@@ -172,6 +173,7 @@ static void observe_server(struct core *core, Observation *own) {
     }
     if (is_final && core->topology.sealed && detached->pledged >= core->topology.epoch)
         own->prepared_seal = core->topology.seal_index;
+    proof_tell(core, own);
     own->bootstrap_ready = is_final && own->replay_left == 0 && core->topology.epoch == 0;
 }
 
@@ -224,6 +226,8 @@ static const char *trouble(const struct core *core) {
         return facts->not_reached;
     if (facts->unfenced[0] != '\0')
         return facts->unfenced;
+    if (core->standby.awaits_grant)
+        return "its old data stays until the other members have every acknowledged commit";
     if (core->op.trouble[0] != '\0')
         return core->op.trouble;
     bool taken_back = facts->taken_back_at != 0 && core->now < facts->taken_back_at + TAKEN_BACK_SHOWN;
@@ -278,7 +282,7 @@ static void copy_unurgent(Observation *to, const Observation *from) {
     to->write_us = from->write_us;
     to->commits_wait_ms = from->commits_wait_ms;
     memcpy(to->activity, from->activity, sizeof to->activity);
-    if (to->prepared_seal == from->prepared_seal)
+    if (to->prepared_seal == from->prepared_seal && to->doubted_seal == from->doubted_seal)
         to->position = from->position;
     for (unsigned i = 0; i < to->senders_count && to->senders_count == from->senders_count; i++) {
         to->senders[i].sent_lsn = from->senders[i].sent_lsn;

@@ -234,7 +234,8 @@ struct next_op primary_next_op(struct core *core) {
     if (core_is_primary(core) && !core->topology.sealed && core_running_epoch(core) == core->topology.epoch &&
         core->primary.failed_promotion_epoch != core->topology.epoch)
         return op_while_serving(core);
-    return next_op(OP_KILL, "another primary has replaced it");
+    return next_op(OP_KILL, core_running_epoch(core) == 0 && core->facts.doubted ? "somebody else has promoted it"
+                                                                                 : "another primary has replaced it");
 }
 
 static bool lease_is_armed(const struct core *core) {
@@ -301,6 +302,10 @@ void primary_begins(struct core *core) {
 void primary_done(struct core *core, const struct operation_result *result) {
     const struct operation *operation = &core->op.operation;
     struct primary *primary = &core->primary;
+    if (operation->kind == OP_PROMOTE) {
+        core->facts.doubted = false;
+        core->facts.given_timeline = operation->timeline;
+    }
     if (operation->kind == OP_PROMOTE || operation->kind == OP_RULE) {
         primary->forced_generation = operation->rule.generation;
         primary->forced_lsn = result->lsn;

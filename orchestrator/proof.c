@@ -1,1 +1,202 @@
-#include "orchestrator/core.h"
+#include "orchestrator/proof.h"
+
+#include "model/planted.h"
+#include "orchestrator/answer.h"
+#include "orchestrator/rule.h"
+
+#define HEIR_WAIT   msec(15000) /* after the seal: for a doubted member to start, answer and compare */
+#define SKIPPED_MAX 16          /* timelines; each needs an empty history file */
+
+/* ---- all members ---- */
+
+uint32_t proof_first_clear_timeline(const Topology *topology) {
+    for (unsigned i = topology->epochs_count; i-- > 0 && !planted(AMBIGUOUS);)
+        if (topology->epochs[i].doubted_base)
+            return topology->epochs[i].timeline;
+    return 0;
+}
+
+/* A fork at or after the compared answer claims WAL that the member was then found to lack. */
+Position proof_known_end(const Observation *seen) {
+    if (!seen->doubted)
+        return seen->position;
+    return seen->verdict == WAL_DIFFERS && position_compare(seen->fork, seen->compared) >= 0 ? (Position){0}
+                                                                                             : seen->fork;
+}
+
+static Position known_end_of(const struct core *core, uint32_t member) {
+    return member != 0 ? proof_known_end(core_observation(core, member)) : (Position){0};
+}
+
+uint32_t proof_highest_answer(const struct core *core, uint32_t except) {
+    uint32_t highest = 0;
+    for (unsigned i = 0; i < core->topology.members_count; i++) {
+        uint32_t id = core->topology.members[i].id;
+        if (id != except && answer_is_given(core, id) &&
+            position_compare(known_end_of(core, id), known_end_of(core, highest)) > 0)
+            highest = id;
+    }
+    return highest;
+}
+
+/* A directory without a fork may come from anywhere. Only one that a rule names is known to have been ours. */
+static bool may_inherit(const struct core *core, const Member *member) {
+    const Observation *seen = core_observation(core, member->id);
+    return seen->doubted && member->priority > 0 && member_is_full(member) && !member->leaves &&
+           (seen->fork.lsn != 0 || rules_name_data(&core->topology, (DataId){member->id, seen->data_id}));
+}
+
+enum inheritance { INHERITS, DOES_NOT_INHERIT, NOT_YET_KNOWN };
+
+static enum inheritance judge_heir(struct core *core, uint32_t member) {
+    const Observation *seen = core_observation(core, member);
+    Position other = known_end_of(core, proof_highest_answer(core, member));
+    bool has_fork = seen->fork.lsn != 0;
+    if (!answer_is_given(core, member))
+        return NOT_YET_KNOWN;
+    if (other.lsn == 0 || planted(UNVERIFIED))
+        return INHERITS;
+    if (has_fork && position_compare(seen->fork, other) < 0)
+        return DOES_NOT_INHERIT;
+    bool is_compared = position_compare(seen->compared, other) == 0;
+    if (is_compared && seen->verdict != WAL_UNKNOWN)
+        return seen->verdict == WAL_SAME ? INHERITS : DOES_NOT_INHERIT;
+    if (!is_compared && !core_due(core, core->coordinator.sealed_at + HEIR_WAIT))
+        return NOT_YET_KNOWN;
+    return has_fork ? INHERITS : DOES_NOT_INHERIT; /* the old WAL is gone, and only the history file is left to ask */
+}
+
+/* The standbys of the last primary have at most a part of what that one wrote. */
+static bool inherits_first(const struct core *core, uint32_t a, uint32_t b) {
+    uint32_t last = core->topology.primary.member;
+    if (a == last || b == last)
+        return a == last;
+    return position_compare(core_observation(core, a)->position, core_observation(core, b)->position) > 0;
+}
+
+uint32_t proof_find_heir(struct core *core) {
+    uint32_t heir = 0;
+    for (unsigned i = 0; i < core->topology.members_count; i++) {
+        const Member *member = &core->topology.members[i];
+        if (may_inherit(core, member) && judge_heir(core, member->id) == INHERITS &&
+            (heir == 0 || inherits_first(core, member->id, heir)))
+            heir = member->id;
+    }
+    return heir;
+}
+
+/* Standbys get WAL with a fork from the last primary, whose own ttorchd may not have noticed yet. */
+static bool is_suspected(const struct core *core, uint32_t member) {
+    if (core_observation(core, member)->doubted)
+        return true;
+    for (unsigned i = 0; i < core->topology.members_count && member == core->topology.primary.member; i++)
+        if (core_observation(core, core->topology.members[i].id)->fork.lsn != 0)
+            return true;
+    return false;
+}
+
+uint32_t proof_awaited_member(struct core *core) {
+    for (unsigned i = 0; i < core->topology.members_count; i++) {
+        const Member *member = &core->topology.members[i];
+        const Observation *seen = core_observation(core, member->id);
+        if (!is_suspected(core, member->id) || member->id == core->coordinator.passed_over ||
+            seen->data != DATA_COMPLETE || !core_has_heard(core, member->id, HEARD_AGE) ||
+            core->topology.protocol < PROTOCOL_OF_GRANTS)
+            continue;
+        bool may_be_heir = answer_is_given(core, member->id)
+                               ? may_inherit(core, member) && judge_heir(core, member->id) == NOT_YET_KNOWN
+                               : rules_name_data(&core->topology, (DataId){member->id, member->held_data_id});
+        if (may_be_heir && !core_due(core, core->coordinator.sealed_at + HEIR_WAIT))
+            return member->id;
+    }
+    return 0;
+}
+
+/* The new timeline must be above the base's. Above those of other members it saves them a clone, because pg_rewind
+ * cannot tell two timelines of one number apart. */
+uint32_t proof_next_epoch(const struct core *core, Position base) {
+    const Topology *topology = &core->topology;
+    uint32_t present = topology->timeline_offset + topology->epoch;
+    uint32_t taken = base.timeline > present && !planted(UNIQTL) ? base.timeline : present;
+    for (unsigned i = 0; i < topology->members_count; i++) {
+        const Observation *seen = core_observation(core, topology->members[i].id);
+        if (answer_is_given(core, topology->members[i].id) && seen->fork.lsn != 0 && seen->position.timeline > taken &&
+            seen->position.timeline <= present + SKIPPED_MAX)
+            taken = seen->position.timeline;
+    }
+    return taken - topology->timeline_offset + 1;
+}
+
+/* ---- this member ---- */
+
+static bool was_given(const struct core *core, uint32_t timeline) {
+    return core->facts.given_timeline == 0 || timeline <= core->facts.given_timeline || planted(RECEIVED);
+}
+
+bool proof_is_doubted(const struct core *core) {
+    const struct detached *detached = &core->standby.detached;
+    uint32_t timeline = detached->valid ? detached->position.timeline : core->facts.position.timeline;
+    return core->topology.epoch != 0 && !planted(BYHAND) && (core->facts.doubted || !was_given(core, timeline));
+}
+
+bool proof_is_needed(const struct core *core, uint32_t timeline) {
+    return proof_is_doubted(core) || (!planted(BYHAND) && !was_given(core, timeline)) ||
+           timeline < proof_first_clear_timeline(&core->topology);
+}
+
+bool proof_has_verdict(const struct core *core, WalVerdict *ret_verdict) {
+    const struct verified *verified = &core->standby.detached.verified;
+    *ret_verdict = verified->verdict;
+    return verified->epoch == core->topology.epoch && verified->seal == 0;
+}
+
+bool proof_is_due(const struct core *core) {
+    const struct detached *detached = &core->standby.detached;
+    Position other = known_end_of(core, proof_highest_answer(core, core->self));
+    if (!proof_is_doubted(core) || other.lsn == 0 || core_is_observer(core))
+        return false;
+    return detached->verified.seal != core->topology.seal_index ||
+           position_compare(detached->verified.answer, other) != 0;
+}
+
+/* If all our WAL is found on the other member, within what is known there, the doubt ends. */
+uint32_t proof_fill(const struct core *core, struct operation *operation) {
+    Position own = core->standby.detached.position;
+    uint32_t other = core->topology.sealed ? proof_highest_answer(core, core->self) : core->topology.primary.member;
+    Position answer = core->topology.sealed ? known_end_of(core, other) : (Position){0};
+    bool is_within = !core->topology.sealed || (own.lsn <= answer.lsn && own.timeline <= answer.timeline);
+    operation->answer = answer;
+    operation->base = is_within || own.lsn < answer.lsn ? own : answer;
+    operation->timeline = is_within ? own.timeline : 0;
+    return other;
+}
+
+void proof_done(struct core *core, const struct operation_result *result) {
+    const struct operation *operation = &core->op.operation;
+    bool was_sealed = operation->answer.lsn != 0;
+    if (operation->epoch != core->topology.epoch || was_sealed != core->topology.sealed)
+        return;
+    bool lacks_answer = was_sealed && operation->timeline == 0 && operation->base.lsn < operation->answer.lsn;
+    core->standby.detached.verified = (struct verified){.epoch = operation->epoch,
+                                                        .seal = was_sealed ? core->topology.seal_index : 0,
+                                                        .answer = operation->answer,
+                                                        .verdict = lacks_answer ? WAL_DIFFERS : result->verdict};
+    if (result->verdict != WAL_SAME || operation->timeline == 0)
+        return;
+    core->facts.doubted = false;
+    core->facts.given_timeline = operation->timeline;
+}
+
+void proof_tell(const struct core *core, Observation *own) {
+    const struct detached *detached = &core->standby.detached;
+    own->doubted = proof_is_doubted(core);
+    if (!own->doubted || own->prepared_seal == 0)
+        return;
+    own->doubted_seal = own->prepared_seal;
+    own->prepared_seal = 0;
+    own->fork = detached->fork;
+    if (detached->verified.seal != core->topology.seal_index)
+        return;
+    own->compared = detached->verified.answer;
+    own->verdict = detached->verified.verdict;
+}

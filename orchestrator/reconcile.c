@@ -13,7 +13,8 @@
  * the primary in the first epoch, a standby by DETACH and FOLLOW.
  *
  * Before a START the files are asked whether their WAL is part of the history (COMPARE). If it left the history, it is
- * rewound at once. */
+ * rewound at once. WAL that is doubted is compared by its content before a FOLLOW (VERIFY, proof.h). A CLONE leaves
+ * the new data beside the old, and REPLACE exchanges them; REWIND and REPLACE need the grant of discard.h. */
 #include "orchestrator/reconcile.h"
 
 #include <stdio.h>
@@ -25,11 +26,13 @@
 #include "orchestrator/alone.h"
 #include "orchestrator/candidate.h"
 #include "orchestrator/claim.h"
+#include "orchestrator/discard.h"
 #include "orchestrator/handover.h"
 #include "orchestrator/jobs.h"
 #include "orchestrator/lease.h"
 #include "orchestrator/pause.h"
 #include "orchestrator/primary.h"
+#include "orchestrator/proof.h"
 #include "orchestrator/room.h"
 #include "orchestrator/rule.h"
 #include "orchestrator/standby.h"
@@ -49,7 +52,7 @@ static const uint32_t operation_deadline_ms[] = {
     [OP_PROMOTE] = 8000,   [OP_RULE] = 5000,     [OP_CHECKPOINT] = 60000,
     [OP_PAUSE] = 60000,    [OP_FETCH] = 5000,    [OP_COMPARE] = 10000,
     [OP_ADMIT] = 5000,     [OP_LABEL] = 10000,   [OP_RECOVER] = 3600000,
-    [OP_RESTORE] = 60000,
+    [OP_RESTORE] = 60000,  [OP_VERIFY] = 10000,  [OP_REPLACE] = 60000,
 };
 
 /* ---- which operation is next ---- */
@@ -119,6 +122,8 @@ static struct next_op op_to_break_off(struct core *core) {
         return no_op();
     if (operation->kind == OP_PROMOTE && (core->topology.sealed || core->topology.epoch != operation->epoch))
         return next_op(OP_KILL, "its epoch has ended");
+    if (operation->kind == OP_CLONE && discard_must_answer(core))
+        return next_op(OP_KILL, "the clone is given up, because the failover may need the old data");
     struct next_op next = core->synced && core->facts.server == SERVER_PRIMARY ? primary_next_op(core) : no_op();
     return next.kind == OP_KILL ? next : no_op();
 }
@@ -143,7 +148,7 @@ static unsigned rate_source(const struct core *core, const Member *member) {
 static uint32_t clone_source(const struct core *core) {
     uint32_t best = core->topology.primary.member;
     unsigned rating = 0;
-    if (jobs_clone_source(core) == best || core->op.failures % 2 == 1 ||
+    if (jobs_clone_source(core) == best || discard_judge(core) == DISCARD_BY_CLONE || core->op.failures % 2 == 1 ||
         strcmp(core->config.clone_from, core_member_name(core, best)) == 0)
         return best;
     for (unsigned i = 0; i < core->topology.members_count; i++) {
@@ -164,7 +169,7 @@ static bool clones_from_backup(const struct core *core) {
                      topology_member_named(&core->topology, CLONE_FROM_BACKUP) == NULL;
     return backup->settings.size > 0 && backup->last.ended_ms != 0 &&
            core->op.failures < (is_wanted ? BACKUP_TRIES : 1) && core->topology.open && !core->standby.must_rewind &&
-           !jobs_clone_us(core) &&
+           !jobs_clone_us(core) && discard_judge(core) != DISCARD_BY_CLONE &&
            (is_wanted || (core->config.clone_from[0] == '\0' && clone_source(core) == core->topology.primary.member));
 }
 
@@ -173,9 +178,10 @@ static void fill_upstream(const struct core *core, struct operation *operation) 
     struct upstream *upstream = &operation->upstream;
     application_name(operation->application_name, core->config.name, core->facts.data_id,
                      fetch ? 0 : core->topology.epoch);
-    uint32_t id = fetch                         ? candidate_source(core)
-                  : operation->kind == OP_CLONE ? clone_source(core)
-                                                : core->topology.primary.member;
+    uint32_t id = fetch                          ? candidate_source(core)
+                  : operation->kind == OP_VERIFY ? proof_fill(core, operation)
+                  : operation->kind == OP_CLONE  ? clone_source(core)
+                                                 : core->topology.primary.member;
     const Member *member = topology_member(&core->topology, id);
     if (member == NULL || (operation->kind == OP_CLONE && clones_from_backup(core)))
         return;
@@ -225,6 +231,7 @@ static void fill_operation(const struct core *core, struct operation *operation)
     operation->ticket = core->config.run_id;
     operation->former_ticket = self != NULL ? self->ticket : 0;
     operation->deadline_ms = operation_deadline_ms[operation->kind];
+    operation->timeline = topology->epoch != 0 ? topology->timeline_offset + topology->epoch : 0;
     fill_upstream(core, operation);
     switch (operation->kind) {
     case OP_LABEL:
@@ -254,11 +261,17 @@ static void fill_operation(const struct core *core, struct operation *operation)
         fill_stop(core, operation);
         break;
     case OP_REWIND:
-        operation->base = core->standby.left_lineage_at;
+        if (!core->standby.is_unproven && !proof_is_doubted(core))
+            operation->base = core->standby.left_lineage_at;
         break;
     case OP_CLONE:
         if (core->standby.must_rewind)
             operation->base = core->standby.left_lineage_at;
+        operation->keeps_old = proof_is_doubted(core) && operation->base.lsn == 0;
+        break;
+    case OP_REPLACE:
+        operation->timeline = core->standby.clone.timeline;
+        operation->keeps_old = core->standby.clone.keeps_old;
         break;
     default:
         break;
@@ -393,6 +406,9 @@ static void note_diverged(struct core *core, const struct operation_result *resu
         core_note(core, "%s was %s: %u commit%s (%s of WAL) that no primary has, kept in %s", core->config.name,
                   result->kind == OP_REWIND ? "rewound" : "cloned", diverged->commits,
                   diverged->commits == 1 ? "" : "s", size_text(diverged->bytes, size), diverged->path);
+    else if (diverged->path[0] != '\0')
+        core_note(core, "%s was cloned: its old data may have commits that no primary has, and is kept in %s",
+                  core->config.name, diverged->path);
 }
 
 static void succeeded(struct core *core, struct actions *actions, const struct operation_result *result) {

@@ -70,6 +70,10 @@ void rule_setting(const Topology *topology, const Rule *rule, struct rule_settin
     memset(ret_setting, 0, sizeof *ret_setting);
     ret_setting->generation = rule->generation;
     ret_setting->needed = rule->needed;
+    if (rule->waits) {
+        ret_setting->needed = ret_setting->names_count = 1;
+        snprintf(ret_setting->names[0], sizeof ret_setting->names[0], NOBODY_NAME);
+    }
     for (unsigned i = 0; i < rule->standbys_count; i++) {
         const Member *member = topology_member(topology, rule->standbys[i].member);
         if (member != NULL)

@@ -6,7 +6,9 @@
 #include "model/planted.h"
 #include "orchestrator/alone.h"
 #include "orchestrator/candidate.h"
+#include "orchestrator/discard.h"
 #include "orchestrator/jobs.h"
+#include "orchestrator/proof.h"
 #include "orchestrator/rule.h"
 #include "orchestrator/votes.h"
 
@@ -32,11 +34,6 @@ static bool primary_writes(const struct core *core) {
     return core_has_heard(core, core->topology.primary.member, age) && primary->running_epoch == core->topology.epoch;
 }
 
-static bool opening_needs_us(const struct core *core) {
-    const Rule *rule = rule_newest(&core->topology);
-    return rule_names_data(rule, (DataId){.member = core->self, .data_id = core->facts.data_id});
-}
-
 /* `strict` opens no epoch without a standby, and a member without data becomes a standby only by a clone. Such a member
  * has nothing that a clone could destroy. Nor does a clone destroy more than the rewind that opening needed, and that
  * did not help. */
@@ -44,7 +41,7 @@ static bool opening_needs_a_clone(const struct core *core) {
     const Topology *topology = &core->topology;
     bool has_nothing = core->facts.data == DATA_EMPTY || core->facts.data == DATA_BROKEN;
     return topology->settings.durability == DURABILITY_STRICT && !topology->sealed && !core_is_observer(core) &&
-           (has_nothing || (core->standby.must_clone && opening_needs_us(core))) && primary_writes(core);
+           (has_nothing || (core->standby.must_clone && discard_is_named(core))) && primary_writes(core);
 }
 
 /* ---- detaching ---- */
@@ -143,29 +140,44 @@ static bool wal_is_gone(struct core *core) {
            (detached->valid || has_not_streamed_for(core, STREAMS_BY_NOW));
 }
 
+static struct next_op op_to_follow(struct core *core) {
+    const Topology *topology = &core->topology;
+    struct standby *standby = &core->standby;
+    Position position = standby->detached.position;
+    bool needs_proof = proof_is_needed(core, position.timeline);
+    WalVerdict verdict;
+    bool is_verified = proof_has_verdict(core, &verdict);
+    if (needs_proof && !is_verified)
+        return next_op(OP_VERIFY, "its WAL may come from outside of ttorch");
+    bool is_within = is_verified ? verdict == WAL_SAME : lineage_contains(topology, topology->epoch, position);
+    if (is_within || planted(FOLLOWCHK))
+        return next_op(OP_FOLLOW, "its WAL matches the primary's history");
+    if (!topology->open && !discard_is_named(core) && !planted(NOBROKEN))
+        return no_op(); /* it could not be rewound yet, and the next failover may need its answer */
+    standby->must_rewind = true;
+    standby->is_unproven = needs_proof;
+    standby->left_lineage_at =
+        needs_proof ? standby->detached.fork
+                    : (Position){position.timeline, lineage_end(topology, topology->epoch, position.timeline)};
+    return next_op(OP_STOP, "its WAL has diverged from the primary's: it must be rewound");
+}
+
 struct next_op standby_op_as_follower(struct core *core) {
     const Topology *topology = &core->topology;
     struct standby *standby = &core->standby;
     if (jobs_clone_us(core))
         standby->must_clone = true;
-    if (wal_is_gone(core) && (topology->open || (standby->detached.valid && opening_needs_us(core))))
+    if (wal_is_gone(core) && (topology->open || (standby->detached.valid && discard_is_named(core))))
         standby->must_clone = true;
     if (standby->must_clone && (topology->open || opening_needs_a_clone(core)))
         return next_op(OP_STOP, "it must be cloned again");
-    if (standby->attached_epoch == topology->epoch)
+    if (standby->attached_epoch == topology->epoch && !proof_is_doubted(core))
         return op_while_attached(core);
     if (!standby_is_detached(core))
         return standby_op_to_detach(core, "before following a new primary");
     if (!primary_writes(core) || core->facts.pledged_epoch >= topology->epoch)
         return no_op();
-    if (lineage_contains(topology, topology->epoch, standby->detached.position) || planted(FOLLOWCHK))
-        return next_op(OP_FOLLOW, "its WAL matches the primary's history");
-    if (!topology->open && !opening_needs_us(core) && !planted(NOBROKEN))
-        return no_op(); /* our rewind might destroy the last copy of an acknowledged commit */
-    uint32_t timeline = standby->detached.position.timeline;
-    standby->must_rewind = true;
-    standby->left_lineage_at = (Position){timeline, lineage_end(topology, topology->epoch, timeline)};
-    return next_op(OP_STOP, "its WAL has diverged from the primary's: it must be rewound");
+    return op_to_follow(core);
 }
 
 /* ---- while the cluster goes back to a backup ---- */
@@ -203,7 +215,10 @@ struct next_op standby_op_when_sealed(struct core *core) {
                                                           : next_op(OP_DETACH, "the primary has failed or was stopped");
     if (!standby_is_detached(core))
         return standby_op_to_detach(core, "");
-    if (source != 0 && position_is_prefix(topology, detached->position, core_observation(core, source)->position) &&
+    if (proof_is_due(core))
+        return next_op(OP_VERIFY, "its WAL may come from outside of ttorch");
+    if (source != 0 && !proof_is_needed(core, detached->position.timeline) &&
+        position_is_prefix(topology, detached->position, core_observation(core, source)->position) &&
         detached->position.lsn >= core_observation(core, source)->oldest_lsn &&
         core_due(core, core->standby.fetched_at + FETCH_AGAIN))
         return next_op(OP_FETCH, "a member with priority 0 has more WAL");
@@ -262,6 +277,30 @@ static struct next_op op_of_first_member(struct core *core) {
     return no_op();
 }
 
+static struct next_op wait_for_grant(struct core *core) {
+    core->standby.awaits_grant = true;
+    return no_op();
+}
+
+static struct next_op op_to_rewind(struct core *core, const char *why) {
+    enum discard grant = discard_judge(core);
+    if (grant == DISCARD_LATER)
+        return wait_for_grant(core);
+    if (grant == DISCARD_GRANTED)
+        return next_op(OP_REWIND, why);
+    core->standby.must_clone = true;
+    return next_op(OP_CLONE, "a rewind would leave acknowledged commits on one disk only");
+}
+
+static struct next_op op_to_replace(struct core *core) {
+    enum discard grant = discard_judge(core);
+    if (grant == DISCARD_LATER)
+        return wait_for_grant(core);
+    if (grant == DISCARD_GRANTED || core->standby.clone.primary_epoch == core->topology.epoch)
+        return next_op(OP_REPLACE, "the clone is complete");
+    return next_op(OP_CLONE, "only a copy of the primary has every commit that this member has confirmed");
+}
+
 /* A server that comes back lets nobody in before its WAL is known to be part of the history. Most often its files tell
  * that. If they tell that its WAL left the history, it is rewound without a start. While there is no open epoch to
  * compare with, its answer may be needed to choose the next primary, so it is started, but hidden. */
@@ -281,8 +320,9 @@ static struct next_op op_to_start(struct core *core) {
         return no_op();
     }
     core->standby.must_rewind = true;
+    core->standby.is_unproven = false;
     core->standby.left_lineage_at = comparison->left_at;
-    return next_op(OP_REWIND, "its WAL has diverged from the primary's");
+    return op_to_rewind(core, "its WAL has diverged from the primary's");
 }
 
 /* The other standbys of this rule can tell what was acknowledged by it, without us. */
@@ -335,6 +375,8 @@ struct next_op standby_op_while_down(struct core *core) {
     /* While the epoch is sealed, a complete data directory is neither cloned nor rewound: it may have to tell which
      * commits were acknowledged. */
     bool may_replace = !topology->sealed;
+    if (standby->clone.timeline != 0 && !core_is_primary(core) && !discard_must_answer(core))
+        return op_to_replace(core);
     if (jobs_clone_us(core))
         core->standby.must_clone = true;
     if (core->facts.data == DATA_EMPTY || core->facts.data == DATA_BROKEN || (standby->must_clone && may_replace))
@@ -345,7 +387,7 @@ struct next_op standby_op_while_down(struct core *core) {
     if (core->facts.data_id == 0)
         return next_op(OP_ADOPT, "it holds this cluster's data");
     if (standby->must_rewind && may_replace)
-        return topology->open || opening_needs_us(core) || planted(NOBROKEN) ? next_op(OP_REWIND, "") : no_op();
+        return op_to_rewind(core, "");
     return leaves_machine_to_successor(core) ? no_op() : op_to_start(core);
 }
 
@@ -422,12 +464,24 @@ void standby_gets_data_id(struct core *core, const NewDataId *given) {
 
 void standby_begins(struct core *core) {
     enum operation_kind kind = core->op.operation.kind;
+    core->standby.awaits_grant = false;
     if (kind == OP_START || kind == OP_FETCH)
         core->standby.detached.valid = false;
+    if (kind == OP_START || kind == OP_CLONE || kind == OP_REPLACE)
+        core->standby.clone = (struct ready_clone){0};
     if (kind == OP_FETCH)
         core->standby.fetched_at = core->now;
     if (kind == OP_ADOPT)
         core->standby.was_adopted = true;
+}
+
+/* The primary's epoch may have ended during the clone. */
+static void note_clone(struct core *core, const struct operation *clone) {
+    const Epoch *epoch = topology_epoch(&core->topology, clone->epoch);
+    bool is_of_primary =
+        epoch != NULL && strcmp(clone->upstream.name, core_member_name(core, epoch->primary.member)) == 0;
+    core->standby.clone = (struct ready_clone){
+        .timeline = clone->timeline, .primary_epoch = is_of_primary ? clone->epoch : 0, .keeps_old = clone->keeps_old};
 }
 
 void standby_done(struct core *core, const struct operation_result *result) {
@@ -439,7 +493,8 @@ void standby_done(struct core *core, const struct operation_result *result) {
                                               .pledged = operation->epoch,
                                               .position = result->position,
                                               .replay_left = result->replay_left,
-                                              .oldest_lsn = result->lsn};
+                                              .oldest_lsn = result->lsn,
+                                              .fork = result->fork};
         standby->attached_epoch = 0;
         break;
     case OP_FOLLOW:
@@ -463,7 +518,13 @@ void standby_done(struct core *core, const struct operation_result *result) {
         standby->has_recovered = true;
         standby->comparison.epoch = 0;
         break;
+    case OP_VERIFY:
+        proof_done(core, result);
+        break;
     case OP_CLONE:
+        note_clone(core, operation);
+        break;
+    case OP_REPLACE:
     case OP_ADOPT:
     case OP_RESTORE:
         standby->given_data_id = 0;
@@ -472,6 +533,8 @@ void standby_done(struct core *core, const struct operation_result *result) {
         break;
     case OP_COMPARE:
         standby->comparison = (struct comparison){operation->epoch, result->within, result->position};
+        if (proof_is_needed(core, result->position.timeline))
+            standby->comparison.within = WITHIN_UNKNOWN;
         break;
     default:
         break;

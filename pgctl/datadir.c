@@ -48,8 +48,9 @@ status label_write(const char *path, const char *member, const struct label *lab
     label_path(file, path);
     snprintf(text, sizeof text,
              "member %s\ndata_id %" PRIu32 "\nsystem %" PRIu64 "\nticket %016" PRIx64 "\nformer_ticket %016" PRIx64
-             "\n",
-             member, label->data_id, control.system_identifier, label->ticket, label->former_ticket);
+             "\ncustody %u\ntimeline %" PRIu32 "\n",
+             member, label->data_id, control.system_identifier, label->ticket, label->former_ticket,
+             (unsigned)label->custody.kind, label->custody.timeline);
     return file_write_checked(file, 0600, text, error);
 }
 
@@ -58,20 +59,22 @@ static status label_read(struct label *ret_label, const char *path, const char *
     struct label label = {0};
     char file[PATH_MAX], of[NAME_MAX_LENGTH + 1];
     char *text;
+    unsigned custody = CUSTODY_UNRECORDED;
     label_path(file, path);
     if (file_read_checked(&text, file, error) == FAILED)
         return FAILED;
-    int fields =
-        text == NULL
-            ? 0
-            : sscanf(text,
-                     "member %31s data_id %" SCNu32 " system %" SCNu64 " ticket %" SCNx64 " former_ticket %" SCNx64, of,
-                     &label.data_id, &label.system_identifier, &label.ticket, &label.former_ticket);
-    bool malformed = text != NULL && fields != 5;
+    int fields = text == NULL ? 0
+                              : sscanf(text,
+                                       "member %31s data_id %" SCNu32 " system %" SCNu64 " ticket %" SCNx64
+                                       " former_ticket %" SCNx64 " custody %u timeline %" SCNu32,
+                                       of, &label.data_id, &label.system_identifier, &label.ticket,
+                                       &label.former_ticket, &custody, &label.custody.timeline);
+    bool malformed = text != NULL && fields != 5 && fields != 7; /* releases up to 0.3.0 read and write five */
+    label.custody.kind = custody <= CUSTODY_LOST ? (enum custody_kind)custody : CUSTODY_LOST;
     free(text);
     if (malformed)
         return error_set(error, "%s is malformed", file);
-    *ret_label = fields == 5 && strcmp(of, member) == 0 ? label : (struct label){0};
+    *ret_label = fields >= 5 && strcmp(of, member) == 0 ? label : (struct label){0};
     return OK;
 }
 
@@ -190,6 +193,7 @@ static void check_label(struct datadir *datadir, const char *path, const char *m
     datadir->data_id = label.data_id;
     datadir->ticket = label.ticket;
     datadir->former_ticket = label.former_ticket;
+    datadir->custody = label.custody;
 }
 
 void datadir_look(struct datadir *ret_datadir, const char *path, const char *member, const struct version *version) {
@@ -436,6 +440,28 @@ static status note_highest(void *user, const char *path, uint32_t timeline, bool
     if (real && timeline > *highest)
         *highest = timeline;
     return OK;
+}
+
+uint32_t history_newest(const char *data_directory) {
+    uint32_t highest = 0;
+    return histories(data_directory, 0, note_highest, &highest, NULL) == OK ? highest : 0;
+}
+
+/* Each line names a timeline, and the position at which the next one began. */
+Position history_left_at(const char *data_directory, uint32_t timeline, uint32_t ancestor) {
+    char path[PATH_MAX];
+    Position left = {0};
+    history_path(path, data_directory, timeline);
+    char *text = file_read(path);
+    for (const char *line = text; line != NULL; line = strchr(line + 1, '\n')) {
+        unsigned parent, high, low;
+        if (sscanf(line, " %u %X/%X", &parent, &high, &low) == 3 && parent <= ancestor)
+            left = (Position){.timeline = parent, .lsn = (uint64_t)high << 32 | low};
+        if (*line == '\0')
+            break;
+    }
+    free(text);
+    return left;
 }
 
 static status remove_one(void *user, const char *path, uint32_t timeline, bool real, struct error *error) {

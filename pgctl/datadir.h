@@ -4,6 +4,18 @@
 #include "model/facts.h"
 #include "pgctl/version.h"
 
+/* What ttorch has let a data directory do (custody.h). Labels store these numbers. */
+enum custody_kind {
+    CUSTODY_UNRECORDED = 0, /* the label is of release 0.3.0 or older */
+    CUSTODY_HELD = 1,
+    CUSTODY_STANDBY = 2, /* and it has run as a standby since: its pg_control must say so */
+    CUSTODY_LOST = 3
+};
+struct custody {
+    enum custody_kind kind;
+    uint32_t timeline; /* the newest that it may have; 0 = not recorded */
+};
+
 /* Says which data directory this is. The file `ttorch.label` lies in it, and so moves with it. A backup, a clone and a
  * rewind bring the label of another member, which does not count. */
 struct label {
@@ -11,10 +23,16 @@ struct label {
     uint64_t system_identifier;
     uint64_t ticket;        /* of the daemon that wrote it */
     uint64_t former_ticket; /* the one that was recorded before: if that is still so, it is the same data directory */
+    struct custody custody;
 };
 
 /* global/pg_control. */
-enum control_state { CONTROL_SHUT_DOWN = 1, CONTROL_SHUT_DOWN_IN_RECOVERY = 2, CONTROL_SHUTTING_DOWN = 3 };
+enum control_state {
+    CONTROL_SHUT_DOWN = 1,
+    CONTROL_SHUT_DOWN_IN_RECOVERY = 2,
+    CONTROL_SHUTTING_DOWN = 3,
+    CONTROL_IN_ARCHIVE_RECOVERY = 5
+};
 struct control {
     uint64_t system_identifier;
     uint32_t version;
@@ -28,6 +46,8 @@ struct datadir {
     uint32_t data_id; /* 0 = unlabelled */
     uint64_t ticket, former_ticket;
     uint64_t system_identifier;
+    struct custody custody;
+    bool doubted; /* custody.c sets it */
     bool standby_signal;
     bool shut_down;     /* the server has ended cleanly */
     bool label_damaged; /* nobody knows its data id, so the directory is refused */
@@ -97,6 +117,10 @@ status wal_segment_look(bool *ret_written, const char *path, uint64_t start, str
  * A promoted server takes the first timeline id that has no history file. To have it take the id that the epoch asks
  * for, ttorch makes empty history files for those in between, the placeholders. They stay, as standbys fetch them all.
  * But before a standby starts, those above its highest real timeline must go: it would try to reach them. */
+/* The highest timeline that has a real history file; 0 = none has. */
+uint32_t history_newest(const char *data_directory);
+/* Where the history of `timeline` left the last timeline up to `ancestor`; lsn 0 = its file does not say. */
+Position history_left_at(const char *data_directory, uint32_t timeline, uint32_t ancestor);
 status placeholders_remove_trailing(const char *data_directory, struct error *error) must_check;
 status placeholders_write(const char *data_directory, uint32_t above, uint32_t below, struct error *error) must_check;
 /* Renames the history files of timelines above `above`, which never came to be. `ret_count` is how many there were. */

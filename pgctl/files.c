@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "base/file.h"
+#include "pgctl/custody.h"
 #include "pgctl/hba.h"
 #include "pgctl/internal.h"
 #include "pgctl/main_conf.h"
@@ -175,7 +176,7 @@ status files_prepare_start(struct pgctl *pgctl, struct error *error) {
     bool changed;
     files_remove_spare_socket(pgctl);
     /* standby.signal comes first: by it a primary knows that its epoch is over, even if the start fails. */
-    if (datadir_make_standby(data_directory, error) == FAILED || mend_directory(pgctl, error) == FAILED ||
+    if (custody_before_start(pgctl, error) == FAILED || mend_directory(pgctl, error) == FAILED ||
         unlogged_put_back(data_directory, error) == FAILED || write_conf(pgctl, error) == FAILED ||
         pgconf_clean_auto(data_directory, error) == FAILED || write_hba(pgctl, &changed, error) == FAILED ||
         files_write_pgpass(pgctl, error) == FAILED || placeholders_remove_trailing(data_directory, error) == FAILED)

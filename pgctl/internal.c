@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "pgctl/custody.h"
 #include "pgctl/mounts.h"
 #include "pgctl/room.h"
 
@@ -90,6 +91,7 @@ static void look_at_directory(struct pgctl *pgctl) {
     snprintf(note, sizeof note, "%.*s/postgresql/mount", PATH_MAX - 20, pgctl->config->data_directory);
     const struct mount_files files = {"/proc/self/mounts", "/etc/fstab", note};
     datadir_look(&pgctl->data, directory, pgctl->config->member, pgctl->version);
+    pgctl->data.doubted = custody_is_broken(&pgctl->data, directory);
     pgctl->not_mounted = pgctl->data.state == DATA_EMPTY && mount_is_missing(&files, directory, mount);
     if (pgctl->not_mounted) {
         pgctl->data.state = DATA_REFUSED;
@@ -204,6 +206,10 @@ void pgctl_tell_facts(struct pgctl *pgctl) {
     facts->former_ticket = pgctl->data.former_ticket;
     facts->system_identifier = pgctl->data.system_identifier;
     facts->standby_signal = pgctl->data.standby_signal;
+    if (facts->server == SERVER_DOWN && !pgctl_is_busy(pgctl)) /* an operator may be at work */
+        pgctl->data.doubted = custody_is_broken(&pgctl->data, pgctl->config->postgresql.data_directory);
+    facts->doubted = pgctl->data.doubted;
+    facts->given_timeline = pgctl->data.custody.timeline;
     facts->hidden = pgctl->hidden;
     facts->rehearsing = time_now() < pgctl->rehearsal.awaited_until;
     facts->server_version = pgctl->server_version;

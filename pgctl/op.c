@@ -8,6 +8,7 @@
 #include <string.h>
 #include <time.h>
 
+#include "pgctl/custody.h"
 #include "pgctl/files.h"
 #include "pgctl/internal.h"
 #include "pgctl/main_conf.h"
@@ -387,6 +388,15 @@ void op_begin(struct pgctl *pgctl, const struct operation *operation, const stru
 
 const char *op_database(const struct pgctl *pgctl) { return pgctl->op.spare_database ? "template1" : "postgres"; }
 
+void op_ask_upstream(struct pgctl *pgctl, const char *query) {
+    char program[PATH_MAX], conninfo[CONNINFO_MAX];
+    const char *const argv[] = {
+        pgctl_program(pgctl, "psql", program), "-XAtq", "--no-password", "-d", conninfo, "-c", query, NULL};
+    pgconf_conninfo(conninfo, sizeof conninfo, pgctl->config, pgctl->pgpass_path, &pgctl->op.operation.upstream, NULL,
+                    op_database(pgctl));
+    op_spawn(pgctl, argv, NULL);
+}
+
 bool op_could_ask(struct pgctl *pgctl, const struct child_result *result) {
     struct error error;
     if (child_succeeded(result, &error) == OK)
@@ -414,11 +424,18 @@ status op_need_running(struct pgctl *pgctl) {
     return FAILED;
 }
 
-status op_label(struct pgctl *pgctl, const char *path, struct error *error) {
+status op_label(struct pgctl *pgctl, const char *path, struct custody custody, struct error *error) {
     const struct operation *operation = &pgctl->op.operation;
-    struct label label = {
-        .data_id = operation->data_id, .ticket = operation->ticket, .former_ticket = operation->former_ticket};
+    struct label label = {.data_id = operation->data_id,
+                          .ticket = operation->ticket,
+                          .former_ticket = operation->former_ticket,
+                          .custody = custody};
     return label_write(path, pgctl->config->member, &label, error);
+}
+
+status op_label_known(struct pgctl *pgctl, const char *path, struct error *error) {
+    struct custody custody = {CUSTODY_HELD, pgctl->op.operation.timeline};
+    return custody_sign(path, error) == OK ? op_label(pgctl, path, custody, error) : FAILED;
 }
 
 status op_write_pgconf(struct pgctl *pgctl) {

@@ -33,7 +33,7 @@ struct op_steps {
 };
 extern const struct op_steps initdb_steps, adopt_steps, clone_steps, rewind_steps, start_steps, stop_steps, kill_steps,
     detach_steps, follow_steps, fetch_steps, promote_steps, rule_steps, checkpoint_steps, compare_steps, admit_steps,
-    label_steps, recover_steps, restore_steps;
+    label_steps, recover_steps, restore_steps, verify_steps, replace_steps;
 
 #define WAITED_SENDERS_MAX 64 /* WAL senders that an operation waits for */
 
@@ -104,6 +104,7 @@ struct op {
     bool rewriting;                     /* REWIND: the data directory is not what it was */
     struct label label;                 /* REWIND: of the data directory before */
     char tablespaces[CHILD_OUTPUT_MAX]; /* CLONE: as the upstream lists them */
+    struct datadir cloned_beside;       /* CLONE, for REPLACE: the data directory when the clone began */
     nsec copying_since;                 /* CLONE, REWIND: 0 = not yet */
 };
 
@@ -137,13 +138,17 @@ void op_progress_kb(struct pgctl *pgctl, const char *what, unsigned long long do
 /* Shared by several operations. Those that return FAILED have ended the operation. */
 /* Where programs ask the upstream: postgres, or template1 if that is missing or closed. */
 const char *op_database(const struct pgctl *pgctl);
+/* Asks the upstream with psql, because libpq would block this thread while it resolves the name of the host. */
+void op_ask_upstream(struct pgctl *pgctl, const char *query);
 /* Whether a program could ask there. If not, the step begins again with the other database, or the operation fails. */
 bool op_could_ask(struct pgctl *pgctl, const struct child_result *result);
 status op_need_down(struct pgctl *pgctl) must_check;    /* REFUSED while a server runs */
 status op_need_running(struct pgctl *pgctl) must_check; /* REFUSED while none runs */
 status op_write_pgconf(struct pgctl *pgctl) must_check; /* ttorch's settings, for op_reload */
 /* Writes the label that the operation says into the data directory at `path`. */
-status op_label(struct pgctl *pgctl, const char *path, struct error *error) must_check;
+status op_label(struct pgctl *pgctl, const char *path, struct custody custody, struct error *error) must_check;
+/* The same for a directory whose WAL is known to be the cluster's. It then starts as a standby. */
+status op_label_known(struct pgctl *pgctl, const char *path, struct error *error) must_check;
 status op_reload(struct pgctl *pgctl) must_check;
 /* `enter` and `ended` of a step before each start: read from pg_control how many connections and the like the primary
  * had. A standby that has fewer does not start. pg_controldata may fail: then PostgreSQL will say why. */

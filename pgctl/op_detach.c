@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "pgctl/custody.h"
 #include "pgctl/internal.h"
 #include "pgctl/unblock.h"
 
@@ -245,6 +246,7 @@ static void detach_wal_end_known(struct pgctl *pgctl, const struct child_result 
         return;
     }
     result->replay_left = result->position.lsn - replayed;
+    result->fork = custody_find_fork(pgctl, result->position);
     op_done(pgctl);
 }
 
@@ -292,6 +294,7 @@ static void detach_position(struct pgctl *pgctl) { op_identify(pgctl); }
 
 static void detach_position_known(struct pgctl *pgctl, const PGresult *result) {
     pgctl->op.result.position = (Position){.timeline = (uint32_t)result_number(result, 1), .lsn = pgctl->op.replayed};
+    pgctl->op.result.fork = custody_find_fork(pgctl, pgctl->op.result.position);
     op_done(pgctl);
 }
 
@@ -348,8 +351,13 @@ static status forget_promotion(struct pgctl *pgctl) {
 
 static void follow_write(struct pgctl *pgctl) {
     const struct operation *operation = &pgctl->op.operation;
+    struct error error;
     if (forget_promotion(pgctl) == FAILED)
         return;
+    if (custody_extend(pgctl, operation->timeline, &error) == FAILED) {
+        op_failed(pgctl, &error);
+        return;
+    }
     pgconf_follow(&pgctl->pgconf, pgctl->config, pgctl->pgpass_path, &operation->upstream, operation->application_name);
     pgctl->pgconf.replay_first = operation->kind == OP_FETCH;
     if (op_write_pgconf(pgctl) == OK && op_reload(pgctl) == OK)

@@ -1,4 +1,4 @@
-/* INITDB, ADOPT, CLONE and RESTORE make a data directory of this member. LABEL gives it another label. */
+/* INITDB, ADOPT, CLONE with REPLACE, and RESTORE make a data directory of this member. LABEL gives it another label. */
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -7,6 +7,7 @@
 
 #include "base/companion.h"
 #include "base/file.h"
+#include "pgctl/custody.h"
 #include "pgctl/files.h"
 #include "pgctl/hba.h"
 #include "pgctl/internal.h"
@@ -32,9 +33,21 @@ static void make_cleaned(struct pgctl *pgctl, const struct child_result *result)
     op_enter(pgctl, MAKE_RUN);
 }
 
+/* Moves the data directory to where nothing removes it. */
+static status set_aside(struct pgctl *pgctl, char ret_before[PATH_MAX], struct error *error) {
+    const char *live = pgctl->config->postgresql.data_directory;
+    snprintf(ret_before, PATH_MAX, "%s.before-%u", live, pgctl->op.operation.data_id);
+    if (rename(live, ret_before) != 0 && errno != ENOENT)
+        return error_set(error, "rename %s to %s: %s", live, ret_before, strerror(errno));
+    return OK;
+}
+
 static void swap_in(struct pgctl *pgctl) {
+    bool keeps_old = pgctl->op.operation.keeps_old && pgctl->data.state == DATA_COMPLETE;
+    char before[PATH_MAX];
     struct error error;
-    if (op_label(pgctl, pgctl->fresh_directory, &error) == FAILED ||
+    if (op_label_known(pgctl, pgctl->fresh_directory, &error) == FAILED ||
+        (keeps_old && set_aside(pgctl, before, &error) == FAILED) ||
         datadir_swap(pgctl->config->postgresql.data_directory, pgctl->fresh_directory, &error) == FAILED) {
         op_failed(pgctl, &error);
         return;
@@ -43,6 +56,8 @@ static void swap_in(struct pgctl *pgctl) {
         pgctl_notice(pgctl, "%s: %s", pgctl->old_directory, strerror(errno));
     leftovers_remove(pgctl);
     diverged_tell(pgctl);
+    if (keeps_old)
+        snprintf(pgctl->op.result.diverged.path, sizeof pgctl->op.result.diverged.path, "%.159s", before);
     op_done(pgctl);
 }
 
@@ -77,8 +92,7 @@ static void initdb_run(struct pgctl *pgctl) {
 static void initdb_ended(struct pgctl *pgctl, const struct child_result *result) {
     struct error error;
     (void)result;
-    if (pgconf_hba_default(pgctl->fresh_directory, &error) == FAILED ||
-        datadir_make_standby(pgctl->fresh_directory, &error) == FAILED)
+    if (pgconf_hba_default(pgctl->fresh_directory, &error) == FAILED)
         op_failed(pgctl, &error);
     else
         swap_in(pgctl);
@@ -92,17 +106,25 @@ const struct op_steps initdb_steps = {steps_of_initdb, MAKE_CLEAN, 300000};
 
 /* ---- ADOPT ---- */
 
+/* The first data directory is the cluster's history. Any later one is doubted until its WAL was compared. */
+static status label_adopted(struct pgctl *pgctl, struct error *error) {
+    const char *path = pgctl->config->postgresql.data_directory;
+    if (pgctl->op.operation.epoch == 0)
+        return op_label_known(pgctl, path, error);
+    if (datadir_make_standby(path, error) == FAILED)
+        return FAILED;
+    return op_label(pgctl, path, (struct custody){.kind = CUSTODY_LOST}, error);
+}
+
 /* Its settings stay as they are, as far as ttorch does not need others. A primary waits for no standby before there is
  * a rule. */
 static status write_running(struct pgctl *pgctl, struct error *error) {
-    const char *data_directory = pgctl->config->postgresql.data_directory;
     pgconf_of_nobody(&pgctl->pgconf);
     if (pgctl->facts.server == SERVER_PRIMARY) {
         pgctl->pgconf.primary = true;
         pgctl->pgconf.synchronous_standby_names[0] = '\0';
     }
-    if (files_write_pgconf(pgctl, error) == FAILED || datadir_make_standby(data_directory, error) == FAILED ||
-        op_label(pgctl, data_directory, error) == FAILED)
+    if (files_write_pgconf(pgctl, error) == FAILED || label_adopted(pgctl, error) == FAILED)
         return FAILED;
     pgctl_look_at_data(pgctl);
     pgctl->op.started = true;
@@ -139,8 +161,7 @@ static void adopt(struct pgctl *pgctl) {
         op_refuse(pgctl, "the data directory is %s", data_state_name(pgctl->data.state));
     else if (!datadir_has_settings(pgctl->config->postgresql.data_directory))
         op_refuse(pgctl, "the data directory " DATADIR_LACKS_SETTINGS);
-    else if (datadir_make_standby(pgctl->config->postgresql.data_directory, &error) == FAILED ||
-             op_label(pgctl, pgctl->config->postgresql.data_directory, &error) == FAILED)
+    else if (label_adopted(pgctl, &error) == FAILED)
         op_failed(pgctl, &error);
     else
         op_done(pgctl);
@@ -151,6 +172,17 @@ const struct op_steps adopt_steps = {steps_of_adopt, 0, 60000};
 
 /* ---- LABEL: the server may run ---- */
 
+/* A directory of an older release has no custody yet, and counts as it did there. */
+static status write_label_again(struct pgctl *pgctl, struct error *error) {
+    const char *path = pgctl->config->postgresql.data_directory;
+    struct custody custody = pgctl->data.custody;
+    if (custody.kind == CUSTODY_UNRECORDED && !pgctl->data.doubted)
+        return op_label_known(pgctl, path, error);
+    if (custody.kind == CUSTODY_UNRECORDED)
+        custody.kind = CUSTODY_LOST;
+    return op_label(pgctl, path, custody, error);
+}
+
 static void relabel(struct pgctl *pgctl) {
     struct error error;
     pgctl_look_at_data(pgctl);
@@ -158,7 +190,7 @@ static void relabel(struct pgctl *pgctl) {
         op_refuse(pgctl, "%s", pgctl->data.refused);
     else if (pgctl->data.data_id != pgctl->op.operation.data_id)
         op_refuse(pgctl, "there is another data directory now");
-    else if (op_label(pgctl, pgctl->config->postgresql.data_directory, &error) == FAILED)
+    else if (write_label_again(pgctl, &error) == FAILED)
         op_failed(pgctl, &error);
     else
         op_done(pgctl);
@@ -174,13 +206,10 @@ static status put_in_place(struct pgctl *pgctl, struct error *error) {
     const char *live = pgctl->config->postgresql.data_directory;
     char restored[PATH_MAX], before[PATH_MAX];
     snprintf(restored, sizeof restored, "%s" RESTORED_SUFFIX, live);
-    snprintf(before, sizeof before, "%s.before-%u", live, pgctl->op.operation.data_id);
     if (datadir_is_gone(restored))
         return error_set(error, "%s is missing; run \"ttorch backup restore\" again", restored);
-    if (datadir_make_standby(restored, error) == FAILED || op_label(pgctl, restored, error) == FAILED)
+    if (op_label_known(pgctl, restored, error) == FAILED || set_aside(pgctl, before, error) == FAILED)
         return FAILED;
-    if (rename(live, before) != 0 && errno != ENOENT)
-        return error_set(error, "rename %s to %s: %s", live, before, strerror(errno));
     return datadir_swap(live, restored, error);
 }
 
@@ -200,13 +229,14 @@ static void restore(struct pgctl *pgctl) {
 static const struct step steps_of_restore[] = {{.name = "put in place", .enter = restore}};
 const struct op_steps restore_steps = {steps_of_restore, 0, 60000};
 
-/* ---- CLONE: CLEAN (-> KEEP -> PRUNE -> LIST) -> TABLESPACES -> RUN, then the swap ---- */
+/* ---- CLONE: CLEAN (-> KEEP -> PRUNE -> LIST) -> TABLESPACES -> RUN ---- */
 
 static void clone_begin(struct pgctl *pgctl) {
     struct error error;
     if (op_need_down(pgctl) == FAILED)
         return;
     pgctl_search_data(pgctl);
+    pgctl->op.cloned_beside = pgctl->data;
     if (pgctl->data.state == DATA_REFUSED)
         op_refuse(pgctl, "%s", pgctl->data.refused);
     else if (files_write_pgpass(pgctl, &error) == FAILED)
@@ -398,16 +428,9 @@ static void clone_backup(struct pgctl *pgctl) {
     paths_free(&mappings);
 }
 
-/* If the archive had the WAL that the present data directory lacks, there is no other one. */
 static void clone_ended(struct pgctl *pgctl, const struct child_result *result) {
-    struct error error;
     (void)result;
-    if (!datadir_is_gone(pgctl->fresh_directory))
-        swap_in(pgctl);
-    else if (op_label(pgctl, pgctl->config->postgresql.data_directory, &error) == FAILED)
-        op_failed(pgctl, &error);
-    else
-        op_done(pgctl);
+    op_done(pgctl);
 }
 
 static const struct step steps_of_clone[] = {
@@ -422,3 +445,37 @@ static const struct step steps_of_clone[] = {
     [MAKE_RUN] = {.name = "pg_basebackup", .enter = clone_backup, .ended = clone_ended},
 };
 const struct op_steps clone_steps = {steps_of_clone, MAKE_CLEAN, 24 * 3600 * 1000};
+
+/* ---- REPLACE ---- */
+
+/* Somebody may have put a data directory there during the clone, or mounted its disk. */
+static bool is_what_was_granted(const struct pgctl *pgctl) {
+    const struct datadir *now = &pgctl->data, *then = &pgctl->op.cloned_beside;
+    return now->state == DATA_EMPTY ||
+           (now->state == then->state && now->data_id == then->data_id &&
+            now->system_identifier == then->system_identifier && now->doubted == then->doubted);
+}
+
+/* If the archive had the WAL that the present data directory lacked, the clone has made no other one. */
+static void replace(struct pgctl *pgctl) {
+    const char *live = pgctl->config->postgresql.data_directory;
+    struct error error;
+    if (op_need_down(pgctl) == FAILED)
+        return;
+    pgctl_search_data(pgctl);
+    struct custody custody = pgctl->data.custody;
+    custody.timeline = pgctl->data.doubted ? custody.timeline : pgctl->op.operation.timeline;
+    if (pgctl->data.state == DATA_REFUSED)
+        op_refuse(pgctl, "%s", pgctl->data.refused);
+    else if (!is_what_was_granted(pgctl))
+        op_refuse(pgctl, "the data directory has changed since the clone began");
+    else if (!datadir_is_gone(pgctl->fresh_directory))
+        swap_in(pgctl);
+    else if (op_label(pgctl, live, custody, &error) == FAILED)
+        op_failed(pgctl, &error);
+    else
+        op_done(pgctl);
+}
+
+static const struct step steps_of_replace[] = {{.name = "exchange", .enter = replace}};
+const struct op_steps replace_steps = {steps_of_replace, 0, 60000};

@@ -15,6 +15,7 @@
 #include <string.h>
 
 #include "base/file.h"
+#include "pgctl/custody.h"
 #include "pgctl/files.h"
 #include "pgctl/internal.h"
 #include "pgctl/unblock.h"
@@ -210,7 +211,8 @@ static void promote_loaded(struct pgctl *pgctl, const PGresult *result) {
     struct error error;
     char path[PATH_MAX];
     snprintf(path, sizeof path, "%s/promote", pgctl->config->postgresql.data_directory);
-    if (file_touch(path, &error) == FAILED || guard_signal(pgctl->guard, SIGUSR1, &error) == FAILED)
+    if (custody_before_writing(pgctl, pgctl->op.operation.timeline, &error) == FAILED ||
+        file_touch(path, &error) == FAILED || guard_signal(pgctl->guard, SIGUSR1, &error) == FAILED)
         op_failed(pgctl, &error);
     else
         op_enter(pgctl, PROMOTE_TRIGGER);
@@ -238,7 +240,7 @@ static void promote_triggered(struct pgctl *pgctl, const PGresult *result) {
         return;
     }
     /* From now on it starts as a standby only: in each epoch there is one start as a primary. */
-    if (datadir_make_standby(pgctl->config->postgresql.data_directory, &error) == FAILED ||
+    if (custody_begin(pgctl, (struct custody){CUSTODY_HELD, pgctl->op.operation.timeline}, &error) == FAILED ||
         unlogged_put_back(pgctl->config->postgresql.data_directory, &error) == FAILED) {
         op_failed(pgctl, &error);
         return;

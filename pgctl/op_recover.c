@@ -11,6 +11,7 @@
 
 #include "base/file.h"
 #include "net/sql.h"
+#include "pgctl/custody.h"
 #include "pgctl/files.h"
 
 enum { RECOVER_CHECK, RECOVER_RUN };
@@ -188,6 +189,11 @@ void op_recover_alone(struct pgctl *pgctl, bool repairs) {
     }
     fallback_arguments(pgctl, argv, &count);
     memcpy(argv + count, last, sizeof last);
+    struct error error;
+    if (custody_before_writing(pgctl, 0, &error) == FAILED) {
+        op_failed(pgctl, &error);
+        return;
+    }
     static const char *const signals[] = {"standby.signal", "recovery.signal"}; /* a restore may leave the second one */
     for (unsigned i = 0; i < 2; i++) {
         snprintf(path, sizeof path, "%s/%s", pgctl->config->postgresql.data_directory, signals[i]);
@@ -201,7 +207,7 @@ void op_recover_alone(struct pgctl *pgctl, bool repairs) {
 
 status op_recovered(struct pgctl *pgctl) {
     struct error error;
-    if (datadir_make_standby(pgctl->config->postgresql.data_directory, &error) == OK)
+    if (custody_before_start(pgctl, &error) == OK)
         return OK;
     op_failed(pgctl, &error);
     return FAILED;

@@ -1,13 +1,15 @@
 /* REWIND: the data directory of a server that has WAL outside of the primary's history becomes one of its standby
  * again. The diverged WAL is kept first.
  *
- * CHECK (-> RECOVER) -> SOURCE (-> COMPARE) -> KEEP -> PRUNE -> LIST -> RUN -> SYNC -> OLDEST -> CONTROL -> START
+ * CHECK (-> RECOVER) -> SOURCE (-> COMPARE -> VERIFY) -> KEEP -> PRUNE -> LIST -> RUN -> SYNC -> OLDEST -> CONTROL ->
+ * START
  * (-> OLDEST (-> END))
  *
  * COMPARE and RUN go back to RECOVER, once, if pg_rewind sees no difference.
  *
  * COMPARE finds out where the histories part, if the replicated state does not say so. It is a dry run of pg_rewind,
- * and takes as long as the rewind.
+ * and takes as long as the rewind. pg_rewind goes by the numbers of timelines, which two histories may have used
+ * differently. So VERIFY compares the WAL before that place.
  *
  * What pg_rewind leaves is not consistent before it has replayed WAL that the source wrote meanwhile. So it is started
  * as a standby of the source, under a name that no rule counts. Once it answers it is complete, and could be started
@@ -20,7 +22,9 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "pgctl/custody.h"
 #include "pgctl/internal.h"
+#include "pgctl/op_verify.h"
 #include "pgctl/password.h"
 #include "pgctl/tablespaces.h"
 
@@ -29,6 +33,7 @@ enum {
     REWIND_RECOVER,
     REWIND_SOURCE,
     REWIND_COMPARE,
+    REWIND_VERIFY,
     REWIND_KEEP,
     REWIND_PRUNE,
     REWIND_LIST,
@@ -90,25 +95,17 @@ static void source_conninfo(const struct pgctl *pgctl, char *conninfo, size_t si
                     op_database(pgctl));
 }
 
-/* psql asks, as libpq in this thread would block it while it resolves the name of the host. */
-static void ask_source(struct pgctl *pgctl, const char *query) {
-    char program[PATH_MAX], conninfo[CONNINFO_MAX];
-    const char *const argv[] = {
-        pgctl_program(pgctl, "psql", program), "-XAtq", "--no-password", "-d", conninfo, "-c", query, NULL};
-    source_conninfo(pgctl, conninfo, sizeof conninfo);
-    op_spawn(pgctl, argv, NULL);
-}
-
 /* Finds the database that lets pg_rewind in. Up to PostgreSQL 15, pg_rewind also takes the source's timeline from its
  * last checkpoint. So it would find nothing to do before the first checkpoint after the promotion. */
 static void rewind_source(struct pgctl *pgctl) {
     if (!pgctl->version->rewind_needs_checkpoint) {
-        ask_source(pgctl, "SELECT 'ready'");
+        op_ask_upstream(pgctl, "SELECT 'ready'");
         return;
     }
-    ask_source(pgctl, "SELECT CASE WHEN pg_is_in_recovery() OR (SELECT timeline_id FROM pg_control_checkpoint()) = "
-                      "('x' || substr(pg_walfile_name(pg_current_wal_lsn()), 1, 8))::bit(32)::int "
-                      "THEN 'ready' ELSE 'not yet' END");
+    op_ask_upstream(pgctl,
+                    "SELECT CASE WHEN pg_is_in_recovery() OR (SELECT timeline_id FROM pg_control_checkpoint()) = "
+                    "('x' || substr(pg_walfile_name(pg_current_wal_lsn()), 1, 8))::bit(32)::int "
+                    "THEN 'ready' ELSE 'not yet' END");
 }
 
 static void rewind_source_seen(struct pgctl *pgctl, const struct child_result *result) {
@@ -166,7 +163,19 @@ static void rewind_compared(struct pgctl *pgctl, const struct child_result *resu
     else if (pgctl->op.diverged.lsn == 0)
         op_fail(pgctl, "pg_rewind did not say where the histories part");
     else
+        op_enter(pgctl, REWIND_VERIFY);
+}
+
+static void rewind_verify(struct pgctl *pgctl) { verify_ask(pgctl, pgctl->op.diverged.lsn); }
+
+static void rewind_verified(struct pgctl *pgctl, const struct child_result *result) {
+    WalVerdict verdict;
+    if (!verify_judge(pgctl, result, pgctl->op.diverged.lsn, &verdict))
+        return;
+    if (verdict == WAL_SAME)
         op_enter(pgctl, REWIND_KEEP);
+    else
+        op_refuse(pgctl, verdict == WAL_DIFFERS ? "the histories part earlier than pg_rewind can see" : NO_WAL);
 }
 
 /* ---- keeping the diverged WAL ---- */
@@ -232,8 +241,12 @@ static void rewind_run(struct pgctl *pgctl) {
 /* pg_rewind has copied the label of the source. */
 static status label_again(struct pgctl *pgctl) {
     struct error error;
-    if (label_write(pgctl->config->postgresql.data_directory, pgctl->config->member, &pgctl->op.label, &error) == OK)
+    const char *path = pgctl->config->postgresql.data_directory;
+    pgctl->op.label.custody = (struct custody){CUSTODY_HELD, pgctl->op.operation.timeline};
+    if (custody_sign(path, &error) == OK && label_write(path, pgctl->config->member, &pgctl->op.label, &error) == OK) {
+        pgctl->data.custody = pgctl->op.label.custody;
         return OK;
+    }
     op_failed(pgctl, &error);
     return FAILED;
 }
@@ -281,8 +294,8 @@ static void rewind_synced(struct pgctl *pgctl, const struct child_result *result
 
 /* Where the source's WAL begins: "0000000A000000FF|16777216". By a function that pg_rewind may call, too. */
 static void rewind_oldest(struct pgctl *pgctl) {
-    ask_source(pgctl, "SELECT min(substr(name, 9)), pg_size_bytes(current_setting('wal_segment_size')) "
-                      "FROM pg_ls_dir('pg_wal', false, false) name WHERE name ~ '^[0-9A-F]{24}$'");
+    op_ask_upstream(pgctl, "SELECT min(substr(name, 9)), pg_size_bytes(current_setting('wal_segment_size')) "
+                           "FROM pg_ls_dir('pg_wal', false, false) name WHERE name ~ '^[0-9A-F]{24}$'");
 }
 
 /* If the source does not answer, it is asked again until the server is up. */
@@ -350,6 +363,7 @@ static const struct step steps[] = {
     [REWIND_RECOVER] = {.name = "recover", .enter = rewind_recover, .ended = rewind_recovered},
     [REWIND_SOURCE] = {.name = "source", .enter = rewind_source, .ended = rewind_source_seen, .may_fail = true},
     [REWIND_COMPARE] = {.name = "compare", .enter = rewind_compare, .ended = rewind_compared},
+    [REWIND_VERIFY] = {.name = "compare WAL", .enter = rewind_verify, .ended = rewind_verified, .may_fail = true},
     [REWIND_KEEP] = {.name = "keep the diverged WAL", .enter = rewind_keep, .ended = rewind_kept},
     [REWIND_PRUNE] = {.name = "prune", .enter = rewind_prune, .ended = rewind_list_next, .may_fail = true},
     [REWIND_LIST] = {.name = "list", .enter = rewind_list, .ended = rewind_list_next, .may_fail = true},

@@ -20,6 +20,7 @@
 #include "pgctl/exclusive.h"
 #include "pgctl/files.h"
 #include "pgctl/internal.h"
+#include "pgctl/leftovers.h"
 #include "pgctl/main_conf.h"
 #include "pgctl/mend.h"
 #include "pgctl/op_recover.h"
@@ -56,6 +57,7 @@ static void start_prepare(struct pgctl *pgctl) {
     else if (exclusive_cancel(pgctl, &error) == FAILED)
         op_failed(pgctl, &error);
     else {
+        leftovers_remove(pgctl); /* a clone that was given up */
         pgctl->op.may_recover = pgctl->op.operation.may_recover && recover_wrote_newest_timeline(pgctl);
         op_enter(pgctl, START_CONTROL);
     }

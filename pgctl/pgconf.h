@@ -11,7 +11,7 @@
 #include "config/config.h"
 #include "model/operation.h"
 
-#define NOBODY "ANY 1 (\"ttorch_nobody\")" /* a rule that nobody can acknowledge */
+#define NOBODY "ANY 1 (\"" NOBODY_NAME "\")" /* a rule that nobody can acknowledge */
 
 /* How the logical slots of subscribers come to the standbys. */
 enum slot_copies { COPY_NONE, COPY_BY_TTORCH, COPY_BY_POSTGRESQL };

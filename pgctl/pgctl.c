@@ -28,6 +28,7 @@ static const struct op_steps *const steps_of[] = {
     [OP_PROMOTE] = &promote_steps, [OP_RULE] = &rule_steps,       [OP_CHECKPOINT] = &checkpoint_steps,
     [OP_FETCH] = &fetch_steps,     [OP_COMPARE] = &compare_steps, [OP_ADMIT] = &admit_steps,
     [OP_LABEL] = &label_steps,     [OP_RECOVER] = &recover_steps, [OP_RESTORE] = &restore_steps,
+    [OP_VERIFY] = &verify_steps,   [OP_REPLACE] = &replace_steps,
 };
 
 void pgctl_operate(struct pgctl *pgctl, const struct operation *operation) {

@@ -109,7 +109,7 @@ void check_read(struct world *world, unsigned member) {
     struct modelled_postgres *postgres = &world->members[member].postgres;
     bool writes = postgres->server == SERVER_PRIMARY;
     if ((postgres->server != SERVER_STANDBY && !writes) || postgres->frozen > 0 || postgres->hidden ||
-        world->members[member].left_behind || planted(UNIQTL))
+        postgres->by_hand || world->members[member].left_behind || planted(UNIQTL))
         return;
     unsigned replayed = postgres->length > postgres->unreplayed ? postgres->length - postgres->unreplayed : 0;
     unsigned shown = writes ? postgres->waiting_from : replayed < postgres->flushed ? replayed : postgres->flushed;
@@ -153,6 +153,8 @@ void check_acknowledged(struct world *world, unsigned member, uint32_t content, 
     bool has_granted = !exposed || weakness_is_recorded(world, member);
     world->acknowledged[content & ~COMMIT_BIT] = has_granted ? PROMISED : EXPOSED;
     world->acknowledged_count++;
+    if (world->was_always_strict && !exposed && !world->members[member].postgres.commits_wait)
+        violated(world, "I22: with strict, m%u acknowledged a commit without a standby", member + 1);
     check_served(world);
     if (!granted(world) || world->topology.epoch == 0 || !has_granted)
         return;
@@ -185,7 +187,7 @@ static bool is_calm(const struct world *world) {
     for (unsigned i = 0; i < world->members_count; i++)
         troubles += world->members[i].late_proposals + world->members[i].promotions_fail + world->members[i].firewalls +
                     (world->plan.priorities[i] == 0);
-    return troubles == 0 && !primary->closed && primary->disk_busy == 0;
+    return troubles == 0 && !hands_were_at_work(world) && !primary->closed && primary->disk_busy == 0;
 }
 
 static bool is_sound(const struct world *world, unsigned member) {
@@ -440,7 +442,7 @@ static void check_change(struct world *world) {
 /* Without its guard, or with a clock that left out a pause, only cut and cover protect the data. */
 static bool writes(const struct world *world, unsigned member) {
     const struct modelled_postgres *postgres = &world->members[member].postgres;
-    return postgres->server == SERVER_PRIMARY && !postgres->closed && postgres->frozen == 0 &&
+    return postgres->server == SERVER_PRIMARY && !postgres->by_hand && !postgres->closed && postgres->frozen == 0 &&
            postgres->guard_frozen == 0 && world->now >= world->members[member].clock_wrong_until;
 }
 
@@ -525,6 +527,10 @@ void check_committed(struct world *world, const Command *command, enum applied a
             violated(world, "I3: epoch %u after %u, timeline %u after %u", epochs[1].epoch, epochs[0].epoch,
                      epochs[1].timeline, epochs[0].timeline);
     }
+    if (command->which_body == Command_assign_tag && topology->epoch == 1)
+        world->was_always_strict = topology->protocol >= PROTOCOL_OF_GRANTS;
+    if (topology->epoch > 0 && topology->settings.durability != DURABILITY_STRICT)
+        world->was_always_strict = false;
     if (command->which_body == Command_weakened_tag) {
         world->weakened = true;
         grant_exposed(world, host_of(world, topology->primary.member));
@@ -556,9 +562,10 @@ void check_chosen(struct world *world, unsigned coordinator) {
         const struct modelled_member *member = &world->members[i];
         const Observation *seen = &core->seen[member_place(id_of(world, i))];
         const Flushed *heard = &core->claim.had[member_place(id_of(world, i))];
+        uint64_t end = seen->doubted ? seen->fork.lsn : seen->position.lsn;
         bool counted = member->shrunk.data_id != 0 && seen->data_id == member->shrunk.data_id &&
-                       seen->prepared_seal != 0 && seen->prepared_seal == core->topology.seal_index;
-        if (!counted || (heard->data_id == seen->data_id && heard->lsn > seen->position.lsn))
+                       seen->prepared_seal + seen->doubted_seal == core->topology.seal_index && end != 0;
+        if (!counted || (heard->data_id == seen->data_id && heard->lsn > end))
             continue;
         tell(world, -1, "nobody knows that m%u had more", i + 1);
         world->untold = true;
@@ -601,9 +608,40 @@ static void check_clone(struct world *world, unsigned member) {
     const struct modelled_postgres *source = &world->members[host_of(world, world->topology.primary.member)].postgres;
     bool lacks_wal = self->postgres.length < postgres_oldest(world, source);
     bool cannot_be_rewound = self->rewinds_fail_since != 0 && world->now >= self->rewinds_fail_since + REWINDS_FAIL_FOR;
+    bool is_last_standby = world->topology.settings.durability == DURABILITY_STRICT &&
+                           wal_common_length(&self->postgres, source) < self->postgres.length;
     if (self->postgres.data == DATA_COMPLETE && !has_a_job(world, id_of(world, member)) && !lacks_wal &&
-        !cannot_be_rewound && !self->cloned_in_vain)
+        !self->rewind_refused && !is_last_standby && !cannot_be_rewound && !self->cloned_in_vain)
         violated(world, "I14: m%u is cloned, and could go on with what it has", member + 1);
+}
+
+/* ---- I21: no data directory is discarded while the cluster needs it ---- */
+
+static bool is_elsewhere(const struct world *world, unsigned member, const struct laid_aside *next, unsigned at) {
+    uint32_t content = world->members[member].postgres.wal[at].content;
+    unsigned copies = next != NULL && at < next->length && next->wal[at].content == content;
+    for (unsigned i = 0; i < world->members_count; i++) {
+        const struct modelled_postgres *other = &world->members[i].postgres;
+        copies +=
+            i != member && other->data == DATA_COMPLETE && at < other->length && other->wal[at].content == content;
+    }
+    return copies >= 2;
+}
+
+void check_discard(struct world *world, unsigned member, const struct laid_aside *next) {
+    const struct modelled_member *self = &world->members[member];
+    const struct modelled_postgres *postgres = &self->postgres;
+    const Topology *known = &self->core.topology;
+    if (postgres->data != DATA_COMPLETE || self->left_behind || planted(NOBROKEN))
+        return;
+    if (!known->open || known->epoch != self->operation.epoch ||
+        !rules_name_data(known, (DataId){id_of(world, member), postgres->data_id}) || !granted(world))
+        return;
+    for (unsigned i = 0; i < postgres->length; i++)
+        if (world->acknowledged[postgres->wal[i].content & ~COMMIT_BIT] == PROMISED &&
+            !is_elsewhere(world, member, next, i))
+            violated(world, "I21: m%u discards commit %u, which a rule needs there", member + 1,
+                     postgres->wal[i].content & ~COMMIT_BIT);
 }
 
 /* ---- I20: who is recorded as a member goes on ----
@@ -625,7 +663,8 @@ void check_operation(struct world *world, unsigned member, const struct operatio
         return; /* it has a log of its own */
     if (topology_is_paused(&world->members[member].core.topology) &&
         (operation->kind == OP_STOP || operation->kind == OP_KILL || operation->kind == OP_START ||
-         operation->kind == OP_PROMOTE || operation->kind == OP_CLONE || operation->kind == OP_REWIND))
+         operation->kind == OP_PROMOTE || operation->kind == OP_CLONE || operation->kind == OP_REWIND ||
+         operation->kind == OP_REPLACE))
         violated(world, "I18: m%u begins %s, and the cluster is paused", member + 1,
                  operation_kind_name(operation->kind));
     if (operation->epoch > topology->epoch)
@@ -635,6 +674,10 @@ void check_operation(struct world *world, unsigned member, const struct operatio
         topology->primary.member != id_of(world, member))
         violated(world, "I3: m%u begins to promote for epoch %u of m%u", member + 1, operation->epoch,
                  topology->primary.member);
+    if ((operation->kind == OP_REPLACE || operation->kind == OP_REWIND) &&
+        world->members[member].core.topology.sealed && world->members[member].postgres.data == DATA_COMPLETE &&
+        !planted(NOBROKEN))
+        violated(world, "I21: m%u discards its data in a sealed epoch", member + 1);
     check_claim(world, member);
     if (operation->kind == OP_CLONE && judges_time)
         check_clone(world, member);

@@ -17,7 +17,7 @@ static bool may_be_its_own(const Member *recorded, const struct modelled_member 
 static bool is_intact(const struct world *world, DataId data_id) {
     const struct modelled_member *member = &world->members[host_of(world, data_id.member)];
     return member->postgres.data == DATA_COMPLETE && member->postgres.data_id == data_id.data_id &&
-           member->shrunk.data_id != data_id.data_id &&
+           member->shrunk.data_id != data_id.data_id && !member->postgres.custody.doubted &&
            may_be_its_own(topology_member(&world->topology, data_id.member), member);
 }
 
@@ -201,6 +201,7 @@ void directory_copy(struct world *world, unsigned member) {
         return;
     host_stop(world, member);
     self->aside.length = postgres->length;
+    self->aside.custody = postgres->custody;
     self->aside.data_id = postgres->data_id;
     self->aside.ticket = postgres->ticket;
     self->aside.former_ticket = postgres->former_ticket;
@@ -216,6 +217,7 @@ void directory_put_back(struct world *world, unsigned member) {
     host_stop(world, member);
     shrink(world, member, self->aside.length);
     memcpy(postgres->wal, self->aside.wal, sizeof *postgres->wal * self->aside.length);
+    postgres->custody = self->aside.custody;
     postgres->data_id = self->aside.data_id;
     postgres->ticket = self->aside.ticket;
     postgres->former_ticket = self->aside.former_ticket;

@@ -52,6 +52,9 @@ const struct fault_usual fault_usual[FAULT_KINDS] = {
     [FAULT_SETTINGS] = {"settings change", 3, 0},
     [FAULT_BEGUN_ANEW] = {"the cluster is begun anew", 6, 0},
     [FAULT_FORGOTTEN] = {"ttorchd's directory is lost", 4, 4000},
+    [FAULT_PROMOTED] = {"pg_promote() by hand", 3, 0},
+    [FAULT_RUN_BY_HAND] = {"PostgreSQL is run by hand", 4, 0},
+    [FAULT_RECLONE] = {"an operator asks for a clone", 2, 0},
     [FAULT_REPAIRED] = {"ends early", 0, 0},
 };
 
@@ -200,6 +203,15 @@ void fault_begin(struct world *world, const struct fault *fault) {
         break;
     case FAULT_JOB:
         operator_asks_for_job(world, member);
+        break;
+    case FAULT_PROMOTED:
+        hand_promotes(world, member);
+        break;
+    case FAULT_RUN_BY_HAND:
+        hand_runs(world, member);
+        break;
+    case FAULT_RECLONE:
+        operator_reclones(world, member);
         break;
     case FAULT_PAUSE:
         operator_pauses(world);

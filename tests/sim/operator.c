@@ -25,6 +25,12 @@ void operator_asks_for_job(struct world *world, unsigned member) {
     ask(world, &event);
 }
 
+void operator_reclones(struct world *world, unsigned member) {
+    struct event event = {.request = {.kind = REQUEST_KIND_JOB, .job = {.kind = JOB_RECLONE}}};
+    strcpy(event.request.to, world->members[member].config.name);
+    ask(world, &event);
+}
+
 void operator_pauses(struct world *world) {
     struct event event = {.request = {.kind = REQUEST_KIND_JOB}};
     event.request.job = (Job){.kind = JOB_PAUSE, .duration_s = 1 + (uint32_t)draw(world, PAUSE_S)};

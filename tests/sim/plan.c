@@ -6,13 +6,14 @@
 #include "tests/sim/world.h"
 
 static const char *const planted_names[PLANTED_COUNT] = {
-    "CUT",      "JOINT",     "UNIQTL",    "BARRIER",   "PLEDGE",     "TAG",       "VOIDSEAL", "HIGHEST",   "FOLLOWCHK",
-    "NAMES",    "COPY",      "BASECHK",   "NOBROKEN",  "STANDBYRST", "SENDERS",   "DEFINED",  "ACKNEW",    "DOMIN",
-    "RETRY",    "PRESEAL",   "AMNESIA",   "STALETOPO", "MIXED",      "DEADREP",   "DRIFT",    "REPLYTIME", "EARLY",
-    "UNOPENED", "UNFLUSHED", "REPLAYED",  "SHOWN",     "HASTE",      "UNWRITTEN", "TICKET",   "RESTORED",  "CLOSED",
-    "WEAKENED", "OUTDATED",  "UNANIMOUS", "IMPATIENT", "LATEJOIN",   "EVERYSET",  "HELD",     "NEWESTSET", "GUARDSAYS",
-    "ABLE",     "ORDER",     "ASKFIRST",  "LINE",      "FAR",        "WHO",       "ONECOPY",  "NAMED",     "HALF",
-    "NEWER",    "PROVEN",    "FORMER",    "ENDLESS",   "UNPAUSED",   "ALONE",     "LONGEST",  "LINGERS"};
+    "CUT",      "JOINT",      "UNIQTL",    "BARRIER",   "PLEDGE",     "TAG",       "VOIDSEAL", "HIGHEST",   "FOLLOWCHK",
+    "NAMES",    "COPY",       "BASECHK",   "NOBROKEN",  "STANDBYRST", "SENDERS",   "DEFINED",  "ACKNEW",    "DOMIN",
+    "RETRY",    "PRESEAL",    "AMNESIA",   "STALETOPO", "MIXED",      "DEADREP",   "DRIFT",    "REPLYTIME", "EARLY",
+    "UNOPENED", "UNFLUSHED",  "REPLAYED",  "SHOWN",     "HASTE",      "UNWRITTEN", "TICKET",   "RESTORED",  "CLOSED",
+    "WEAKENED", "OUTDATED",   "UNANIMOUS", "IMPATIENT", "LATEJOIN",   "EVERYSET",  "HELD",     "NEWESTSET", "GUARDSAYS",
+    "ABLE",     "ORDER",      "ASKFIRST",  "LINE",      "FAR",        "WHO",       "ONECOPY",  "NAMED",     "HALF",
+    "NEWER",    "PROVEN",     "FORMER",    "ENDLESS",   "UNPAUSED",   "ALONE",     "LONGEST",  "LINGERS",   "BYHAND",
+    "RECEIVED", "UNVERIFIED", "AMBIGUOUS", "REWINDCHK", "NEEDED",     "SEALSWAP",  "LAX"};
 const char *planted_name(unsigned bug) { return planted_names[bug]; }
 
 /* The faults in which a planted bug shows. */
@@ -76,6 +77,11 @@ static const unsigned long favoured[PLANTED_COUNT] = {
     [PLANTED_LONGEST] = F(SETTINGS) | F(DAEMON_KILL) | F(ISOLATE),
     [PLANTED_LINGERS] = F(POSTGRES_KILL) | F(LEADER_CHANGE),
     [PLANTED_ALONE] = F(POSTGRES_KILL) | F(HOST_KILL) | F(ISOLATE),
+    [PLANTED_BYHAND] = F(PROMOTED) | F(RUN_BY_HAND) | F(POSTGRES_KILL) | F(PAUSE),
+    [PLANTED_UNVERIFIED] = F(RUN_BY_HAND) | F(POSTGRES_KILL) | F(CUT_PAIR),
+    [PLANTED_REWINDCHK] = F(RUN_BY_HAND) | F(PROMOTED) | F(DAEMON_KILL) | F(POSTGRES_KILL),
+    [PLANTED_NEEDED] = F(PROMOTED) | F(RECLONE) | F(CUT_PAIR),
+    [PLANTED_LAX] = F(POSTGRES_KILL),
 };
 
 /* ---- drawing ---- */
@@ -185,6 +191,8 @@ void plan_draw(struct plan *plan, uint64_t seed, int bug) {
         plan->durability = DURABILITY_ASYNC;
     else if (durability < 15)
         plan->durability = DURABILITY_STRICT;
+    if (bug == PLANTED_LAX)
+        plan->durability = DURABILITY_STRICT;
     if (roll(&dice, 100) < 20 && plan->members > 2)
         plan->witnesses = 1;
     plan->lease_ms = leases[roll(&dice, 4)];
@@ -220,7 +228,7 @@ void plan_draw(struct plan *plan, uint64_t seed, int bug) {
     plan->no_rewinds = bug < 0 && roll(&dice, 8) == 0;
     if (bug < 0 && roll(&dice, 8) == 0 && !plan->only_busy) /* slots keep it */
         plan->keeps = 10 + (unsigned)roll(&dice, 200);
-    plan->modern = roll(&dice, 2) == 0 || bug == PLANTED_ENDLESS || bug == PLANTED_UNPAUSED;
+    plan->modern = roll(&dice, 2) == 0 || bug == PLANTED_ENDLESS || bug == PLANTED_UNPAUSED || bug >= PLANTED_BYHAND;
     plan->spare |= bug < 0 && plan->members > 3 && plan->witnesses + plan->observers == 0 && roll(&dice, 2) == 0;
     plan->lone_recoveries = bug == PLANTED_ALONE || (bug < 0 && roll(&dice, 4) == 0);
     if (bug < 0 && !plan->only_busy && roll(&dice, 8) == 0)

@@ -474,6 +474,7 @@ void postgres_stop(struct world *world, unsigned member) {
         detach(world, member);
     end_senders(world, member);
     postgres->server = SERVER_DOWN;
+    postgres->by_hand = false;
     postgres->lacks = false; /* from the next start on it has as much as its primary */
     postgres->frozen = 0;
     postgres->dying = false;
@@ -546,6 +547,19 @@ static void start_primary(struct world *world, unsigned member) {
     postgres->durable_seen = false;
     world->timers[member][TIMER_CLIENT] = world->now + draw_time(world, msec(20));
     world->timers[member][TIMER_DURABLE] = world->now + draw_time(world, msec(5));
+    facts_changed(world, member);
+}
+
+/* It writes nothing more: its commits would wait for ever. */
+void postgres_runs_by_hand(struct world *world, unsigned member) {
+    struct modelled_postgres *postgres = postgres_of(world, member);
+    detach(world, member);
+    end_senders(world, member);
+    postgres->server = SERVER_PRIMARY;
+    postgres->by_hand = true;
+    postgres->lacks = postgres->durable_seen = false;
+    postgres->waiting_from = postgres->acknowledged = postgres->length;
+    world->timers[member][TIMER_REPLAY] = NSEC_NEVER;
     facts_changed(world, member);
 }
 
@@ -723,6 +737,8 @@ void pgctl_tell(struct world *world, unsigned member) {
     facts->former_ticket = postgres->former_ticket;
     facts->system_identifier = system_of(postgres);
     facts->standby_signal = postgres->standby_signal;
+    facts->doubted = postgres->data == DATA_COMPLETE && postgres->custody.doubted;
+    facts->given_timeline = postgres->custody.timeline;
     if (postgres->frozen == 0) /* else it would be told beside what the server was before */
         facts->hidden = postgres->hidden;
     facts->pledged_epoch = planted(PLEDGE) ? 0 : postgres->pledged;
@@ -765,7 +781,8 @@ static nsec usual_time(struct world *world, enum operation_kind kind) {
         [OP_INITDB] = 500, [OP_ADOPT] = 10,      [OP_CLONE] = 2000,  [OP_REWIND] = 800, [OP_START] = 300,
         [OP_STOP] = 200,   [OP_KILL] = 10,       [OP_DETACH] = 30,   [OP_FOLLOW] = 10,  [OP_PROMOTE] = 80,
         [OP_RULE] = 5,     [OP_CHECKPOINT] = 50, [OP_PAUSE] = 100,   [OP_FETCH] = 10,   [OP_COMPARE] = 10,
-        [OP_ADMIT] = 10,   [OP_LABEL] = 10,      [OP_RECOVER] = 500, [OP_RESTORE] = 10};
+        [OP_ADMIT] = 10,   [OP_LABEL] = 10,      [OP_RECOVER] = 500, [OP_RESTORE] = 10, [OP_VERIFY] = 60,
+        [OP_REPLACE] = 10};
     bool copies = (kind == OP_CLONE || kind == OP_REWIND) && world->plan.cloning_ms > 0;
     if (kind == OP_START && world->plan.recovery_ms > 0)
         return msec(world->plan.recovery_ms);
@@ -773,44 +790,85 @@ static nsec usual_time(struct world *world, enum operation_kind kind) {
            (copies ? draw(world, msec(world->plan.cloning_ms)) : 0);
 }
 
-static unsigned common_length(const struct modelled_postgres *a, const struct modelled_postgres *b) {
-    unsigned length = a->length < b->length ? a->length : b->length;
-    while (length > 0 && a->wal[length - 1].content != b->wal[length - 1].content)
-        length--;
-    return length;
-}
-
-/* A standby can be cloned, too; pg_rewind wants a primary. */
+/* A standby can be cloned and asked, too; pg_rewind wants a primary. */
 static struct modelled_postgres *source_of(struct world *world, unsigned member, const struct operation *operation) {
     int source = member_named(world, operation->upstream.name);
     if (source < 0 || !connected(world, member, (unsigned)source) || world->members[source].firewalls > 0 ||
         world->members[source].port != operation->upstream.port)
         return NULL;
     struct modelled_postgres *from = postgres_of(world, (unsigned)source);
-    bool is_there = from->server == SERVER_PRIMARY || (from->server == SERVER_STANDBY && operation->kind == OP_CLONE);
+    bool is_there = from->server == SERVER_PRIMARY || (from->server == SERVER_STANDBY && operation->kind != OP_REWIND);
     return is_there && postgres_serves(from) ? from : NULL;
 }
 
-/* pg_basebackup streams WAL, so it gets only what the source has flushed. pg_rewind copies files, with all that a
- * primary has written. */
-static bool copy_from(struct world *world, unsigned member, const struct operation *operation) {
-    struct modelled_postgres *to = postgres_of(world, member), *from = source_of(world, member, operation);
-    if (from == NULL || to->server != SERVER_DOWN)
-        return false;
-    memcpy(to->wal, from->wal, sizeof to->wal[0] * from->length);
-    to->length = to->flushed = operation->kind == OP_CLONE ? from->flushed : from->length; /* and flushed here */
+static void take_wal(struct modelled_postgres *to, const struct wal_record *wal, unsigned length, uint32_t timeline) {
+    memcpy(to->wal, wal, sizeof *wal * length);
+    to->length = to->flushed = length;
     to->unreplayed = 0;
     to->data = DATA_COMPLETE;
     to->standby_signal = true;
+    to->custody = (struct modelled_custody){.timeline = timeline};
+}
+
+/* pg_basebackup streams WAL, so it gets only what the source has flushed. */
+static bool clone_from(struct world *world, unsigned member, const struct operation *operation) {
+    const struct modelled_postgres *from = source_of(world, member, operation);
+    struct laid_aside *clone = &world->members[member].clone;
+    if (from == NULL || postgres_of(world, member)->server != SERVER_DOWN)
+        return false;
+    memcpy(clone->wal, from->wal, sizeof *from->wal * from->flushed);
+    clone->length = from->flushed;
+    clone->custody = postgres_of(world, member)->custody;
+    return true;
+}
+
+static bool replace(struct world *world, unsigned member, const struct operation *operation) {
+    struct modelled_postgres *postgres = postgres_of(world, member);
+    struct laid_aside *clone = &world->members[member].clone;
+    if (clone->length == 0 || postgres->server != SERVER_DOWN)
+        return false;
+    check_discard(world, member, clone);
+    take_wal(postgres, clone->wal, clone->length, operation->timeline);
+    clone->length = 0;
+    return true;
+}
+
+/* pg_rewind copies files, with all that a primary has written. */
+static bool end_rewind(struct world *world, unsigned member, const struct operation *operation) {
+    struct modelled_postgres *to = postgres_of(world, member), *from = source_of(world, member, operation);
+    if (from == NULL || to->server != SERVER_DOWN || (to->data != DATA_BROKEN && !planted(NOBROKEN)))
+        return false;
+    take_wal(to, from->wal, from->length, operation->timeline);
     return true;
 }
 
 static void begin_rewind(struct world *world, unsigned member, const struct operation *operation) {
     struct modelled_postgres *to = postgres_of(world, member), *from = source_of(world, member, operation);
+    world->members[member].rewind_refused = false;
     if (from == NULL || to->data != DATA_COMPLETE || to->server != SERVER_DOWN || world->plan.no_rewinds)
         return;
-    to->length = to->flushed = planted(NOBROKEN) ? 1 : common_length(to, from);
+    unsigned common = wal_common_length(to, from), seen = wal_common_by_numbers(to, from);
+    bool sees_nothing = seen == to->length || position_of(to).timeline == position_of(from).timeline;
+    if (seen > common && (sees_nothing || (operation->base.lsn == 0 && !planted(REWINDCHK)))) {
+        world->members[member].rewind_refused = true;
+        return;
+    }
+    if (seen > common)
+        violated(world, "I2: pg_rewind leaves changes on m%u that no primary has made", member + 1);
+    check_discard(world, member, NULL);
+    to->length = to->flushed = planted(NOBROKEN) ? 1 : common;
     to->data = planted(NOBROKEN) ? DATA_COMPLETE : DATA_BROKEN;
+}
+
+static bool verify(struct world *world, unsigned member, struct operation_result *result) {
+    const struct operation *operation = &world->members[member].operation;
+    struct modelled_postgres *postgres = postgres_of(world, member), *other = source_of(world, member, operation);
+    if (other == NULL || postgres->server != SERVER_STANDBY)
+        return false;
+    result->verdict = wal_compare(world, postgres, other, operation->base.lsn);
+    if (result->verdict == WAL_SAME && operation->timeline != 0)
+        postgres->custody = (struct modelled_custody){.timeline = operation->timeline};
+    return true;
 }
 
 void pgctl_begin(struct world *world, unsigned member, const struct operation *operation) {
@@ -856,6 +914,8 @@ static void promote(struct world *world, unsigned member, struct operation_resul
     detach(world, member);
     end_senders(world, member);
     start_primary(world, member);
+    if (!postgres->custody.doubted || !fails)
+        postgres->custody = (struct modelled_custody){.timeline = operation->timeline};
     check_promoted(world, member, operation->epoch, operation->timeline);
     append(world, member, operation->timeline, false); /* the end-of-recovery record */
     flushed(world, member);
@@ -937,6 +997,9 @@ static void start_of(struct world *world, unsigned member, int source, const cha
     postgres->name = parse_name(name);
     snprintf(postgres->name_text, sizeof postgres->name_text, "%s", name);
     postgres->standby_signal = true;
+    if (postgres->custody.doubted && wal_fork(postgres).lsn == 0)
+        postgres->custody.timeline = 0;
+    world->members[member].clone.length = 0;
     postgres->hidden = world->members[member].operation.kind == OP_START && world->members[member].operation.hidden;
     postgres->overridden = false; /* pgctl writes the settings before it starts PostgreSQL */
     setting_write(world, member, NULL);
@@ -991,13 +1054,16 @@ static bool carry_out(struct world *world, unsigned member, struct operation_res
             postgres->wal[0] = (struct wal_record){1, ++world->next_content};
             postgres->data = DATA_COMPLETE;
             label(postgres, operation);
+            postgres->custody = (struct modelled_custody){0};
             postgres->standby_signal = true;
         }
         break;
     case OP_ADOPT:
         done = postgres->data == DATA_COMPLETE && postgres->server == SERVER_DOWN;
-        if (done)
+        if (done) {
             label(postgres, operation);
+            postgres->custody = (struct modelled_custody){.doubted = operation->epoch != 0};
+        }
         break;
     case OP_LABEL:
         done = postgres->data == DATA_COMPLETE && postgres->data_id == operation->data_id;
@@ -1005,12 +1071,22 @@ static bool carry_out(struct world *world, unsigned member, struct operation_res
             label(postgres, operation);
         break;
     case OP_CLONE:
-        done = copy_from(world, member, operation);
+        done = clone_from(world, member, operation);
+        break;
+    case OP_VERIFY:
+        done = verify(world, member, result);
+        break;
+    case OP_REPLACE:
+        done = replace(world, member, operation);
         if (done)
             label(postgres, operation);
         break;
     case OP_REWIND:
-        done = (postgres->data == DATA_BROKEN || planted(NOBROKEN)) && copy_from(world, member, operation);
+        if (self->rewind_refused) {
+            result->outcome = OUTCOME_REFUSED;
+            break;
+        }
+        done = end_rewind(world, member, operation);
         if (done) {
             label(postgres, operation);
             start_of(world, member, member_named(world, operation->upstream.name), "ttorch_rewind");
@@ -1066,6 +1142,7 @@ static bool carry_out(struct world *world, unsigned member, struct operation_res
         result->position = planted(REPLAYED) ? replayed_position(postgres) : position_of(postgres);
         result->replay_left = planted(REPLAYED) ? 0 : 8 * (uint64_t)postgres->unreplayed;
         result->lsn = LSN_OF(postgres_oldest(world, postgres));
+        result->fork = wal_fork(postgres);
         break;
     case OP_FOLLOW:
     case OP_FETCH:
@@ -1074,6 +1151,8 @@ static bool carry_out(struct world *world, unsigned member, struct operation_res
         if (!done)
             break;
         detach(world, member);
+        if (!postgres->custody.doubted && operation->timeline > postgres->custody.timeline)
+            postgres->custody.timeline = operation->timeline;
         postgres->source = member_named(world, operation->upstream.name);
         postgres->source_port = operation->upstream.port;
         postgres->name = parse_name(operation->application_name);
@@ -1157,10 +1236,10 @@ void pgctl_end(struct world *world, unsigned member) {
         return;
     else if (fails)
         result.outcome = OUTCOME_FAILED; /* with effect */
-    if (self->operation.kind == OP_CLONE)
+    if (self->operation.kind == OP_REPLACE)
         self->cloned_in_vain = fails || (self->cloned_in_vain && result.outcome != OUTCOME_DONE);
     self->operating = false;
-    if (result.outcome == OUTCOME_DONE && (self->operation.kind == OP_REWIND || self->operation.kind == OP_CLONE))
+    if (result.outcome == OUTCOME_DONE && (self->operation.kind == OP_REWIND || self->operation.kind == OP_REPLACE))
         self->rewinds_fail_since = 0;
     else if (self->operation.kind == OP_REWIND && self->rewinds_fail_since == 0)
         self->rewinds_fail_since = world->now;

@@ -442,6 +442,27 @@ static const struct scene_fault scenes[PLANTED_COUNT][SCENE_FAULTS_MAX] = {
           .what = Command_rule_done_tag}},
     /* Whoever follows the primary looks for it where nobody is. */
     [PLANTED_PROVEN] = {{.kind = FAULT_MISTYPED, .victim = VICTIM_PRIMARY, .jitter_ms = 10, .lasts_ms = 11000}},
+    /* One standby, whose daemon is away, follows the primary to a timeline that an operator began. The next epoch gets
+       the same number. */
+    [PLANTED_RECEIVED] =
+        {{.kind = FAULT_DAEMON_KILL, .victim = VICTIM_NEXT, .jitter_ms = 10, .lasts_ms = 5000, .pick = 1},
+         {.kind = FAULT_CUT_PAIR, .victim = VICTIM_PRIMARY, .jitter_ms = 10, .lasts_ms = 900, .other = 2},
+         {.kind = FAULT_CUT_PAIR, .victim = VICTIM_PRIMARY, .jitter_ms = 10, .lasts_ms = 900, .other = 3},
+         {.kind = FAULT_CUT_PAIR, .victim = VICTIM_PRIMARY, .jitter_ms = 10, .lasts_ms = 900, .other = 4},
+         {.kind = FAULT_RUN_BY_HAND, .victim = VICTIM_PRIMARY, .at_ms = 50, .jitter_ms = 10},
+         {.kind = FAULT_HOST_KILL, .victim = VICTIM_PRIMARY, .at_ms = 61, .jitter_ms = 1, .lasts_ms = 7000}},
+    /* The isolated primary and a standby that an operator runs both go on with one timeline. The standby is chosen. */
+    [PLANTED_AMBIGUOUS] =
+        {{.kind = FAULT_ISOLATE, .victim = VICTIM_PRIMARY, .jitter_ms = 10, .lasts_ms = 4000},
+         {.kind = FAULT_RUN_BY_HAND, .victim = VICTIM_NEXT, .at_ms = 200, .jitter_ms = 100, .pick = 1}},
+    /* The primary is lost while a standby is cloned from the other one. */
+    [PLANTED_SEALSWAP] = {{.kind = FAULT_RECLONE, .victim = VICTIM_NEXT, .jitter_ms = 10, .pick = 1},
+                          {.kind = FAULT_HOST_KILL,
+                           .victim = VICTIM_PRIMARY,
+                           .jitter_ms = 1,
+                           .lasts_ms = 6000,
+                           .cue = CUE_OPERATION,
+                           .what = OP_CLONE}},
 };
 
 /* The cluster in which the scene is played: three members, if nothing else is said. */
@@ -453,6 +474,8 @@ static const struct stage {
 } stages[PLANTED_COUNT] = {
     [PLANTED_SENDERS] = {.members = 5},
     [PLANTED_ABLE] = {.members = 5},
+    [PLANTED_RECEIVED] = {.members = 5},
+    [PLANTED_AMBIGUOUS] = {.members = 5},
     [PLANTED_ASKFIRST] = {.members = 2},
     [PLANTED_LINE] = {.members = 2},
     [PLANTED_FAR] = {.members = 2},

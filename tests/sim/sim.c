@@ -12,6 +12,8 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "orchestrator/answer.h"
+#include "orchestrator/proof.h"
 #include "tests/sim/world.h"
 
 #define HEALS_WITHIN msec(120000) /* after the last fault has ended: I8 */
@@ -97,9 +99,17 @@ static bool waits_for_help(void) {
     return false;
 }
 
-/* Most voters have lost their state. Only a newer protocol lets others vote, and some member does not know it yet. */
+/* Operators have run PostgreSQL by hand, and nobody can show which member has every commit. */
+static bool waits_for_a_choice(void) {
+    return world->topology.sealed && (hands_were_at_work(world) || proof_first_clear_timeline(&world->topology) != 0);
+}
+
+/* Most voters have lost their state, or a member's WAL is doubted. Only a newer protocol helps, and some member does
+ * not know it yet. */
 static bool waits_for_an_upgrade(void) {
     const Topology *topology = &world->topology;
+    if (topology->protocol < PROTOCOL_OF_GRANTS && waits_for_a_choice())
+        return true;
     return topology->protocol < 2 && topology->rules_count > 0 &&
            !rule_has_voters(topology, &topology->rules[topology->rules_count - 1]);
 }
@@ -127,6 +137,18 @@ static bool operator_upgrades(void) {
     return world_run(world, world_is_redundant, HEALS_WITHIN);
 }
 
+/* The member that answers with the longest WAL. */
+static void choose_by_hand(const struct core *core, char ret_name[NAME_MAX_LENGTH + 1]) {
+    uint64_t longest = 0;
+    for (unsigned i = 0; i < core->topology.members_count; i++) {
+        const Member *member = &core->topology.members[i];
+        if (!answer_is_given(core, member->id) || core_observation(core, member->id)->position.lsn <= longest)
+            continue;
+        longest = core_observation(core, member->id)->position.lsn;
+        memcpy(ret_name, member->name, sizeof member->name);
+    }
+}
+
 /* Then an operator accepts the loss, and it has to go on. */
 static bool operator_helps(void) {
     for (unsigned i = 0; i < world->members_count; i++) {
@@ -134,8 +156,11 @@ static bool operator_helps(void) {
         event.request.kind = REQUEST_KIND_FAILOVER;
         event.request.accept_unknown_loss = true;
         event.request.accept_loss_bytes = UINT64_MAX;
-        if (daemon_runs(world, i) && world->members[i].core.leader)
-            give(world, i, &event);
+        if (!daemon_runs(world, i) || !world->members[i].core.leader)
+            continue;
+        if (waits_for_a_choice())
+            choose_by_hand(&world->members[i].core, event.request.to);
+        give(world, i, &event);
     }
     return world_run(world, world_is_redundant, HEALS_WITHIN);
 }
@@ -148,16 +173,16 @@ static bool run(const struct plan *plan, bool trace, struct totals *totals) {
     world_advance(world, plan->ends - world->now);
     if (world->violation[0] == '\0' && !world_run(world, world_is_redundant, HEALS_WITHIN) &&
         world->violation[0] == '\0') {
-        if (waits_for_help()) {
+        if (waits_for_an_upgrade()) {
+            printf("# seed %llu waits for an upgrade\n", (unsigned long long)plan->seed);
+            totals->waiting++;
+            if (!operator_upgrades() && world->violation[0] == '\0' && !(waits_for_a_choice() && operator_helps()))
+                violated(world, "I8: it does not heal although every member was upgraded");
+        } else if (waits_for_help() || waits_for_a_choice()) {
             printf("# seed %llu waits for help\n", (unsigned long long)plan->seed);
             totals->waiting++;
             if (!operator_helps() && world->violation[0] == '\0')
                 violated(world, "I8: it does not heal although an operator accepts any loss");
-        } else if (waits_for_an_upgrade()) {
-            printf("# seed %llu waits for an upgrade\n", (unsigned long long)plan->seed);
-            totals->waiting++;
-            if (!operator_upgrades() && world->violation[0] == '\0')
-                violated(world, "I8: it does not heal although every member was upgraded");
         } else if (directory_in_question() >= 0) {
             printf("# seed %llu waits for the choice of a data directory\n", (unsigned long long)plan->seed);
             totals->waiting++;

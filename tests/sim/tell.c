@@ -46,13 +46,13 @@ void tell_operation(struct world *world, unsigned member, const struct operation
             operation->hidden ? ", hidden" : "");
     if (is_one_of(kind, OF(DETACH) | OF(FOLLOW) | OF(PROMOTE)))
         fprintf(out, ", epoch %u", operation->epoch);
-    if (is_one_of(kind, OF(INITDB) | OF(ADOPT) | OF(CLONE) | OF(LABEL)))
+    if (is_one_of(kind, OF(INITDB) | OF(ADOPT) | OF(REPLACE) | OF(LABEL)))
         fprintf(out, ", data directory %u", operation->data_id);
-    if (is_one_of(kind, OF(CLONE) | OF(REWIND) | OF(FOLLOW) | OF(FETCH)))
+    if (is_one_of(kind, OF(CLONE) | OF(REWIND) | OF(FOLLOW) | OF(FETCH) | OF(VERIFY)))
         fprintf(out, ", from %s at %s:%u", upstream->name, upstream->host, upstream->port);
     if (is_one_of(kind, OF(FOLLOW) | OF(FETCH)))
         fprintf(out, " as %s", operation->application_name);
-    if (is_one_of(kind, OF(PROMOTE) | OF(REWIND) | OF(CLONE)))
+    if (is_one_of(kind, OF(PROMOTE) | OF(REWIND) | OF(CLONE) | OF(VERIFY)))
         fprintf(out, ", base %s on timeline %u", lsn_text(operation->base.lsn, lsn), operation->base.timeline);
     if (kind == OP_PROMOTE)
         fprintf(out, ", timeline %u", operation->timeline);

@@ -11,7 +11,8 @@
  *   plan.c      settings and faults of a run         sim.c       many seeds, one transcript, one verdict
  *   scenes.c    faults in a certain order            faults.c    what each fault does, with directories.c
  *   stories.c   some runs, word by word              tell.c      the transcript
- *   former.c    hosts that forget that they were members */
+ *   former.c    hosts that forget that they were members
+ *   hands.c     operators who run PostgreSQL behind the back of ttorch */
 #pragma once
 #include <stdio.h>
 
@@ -80,6 +81,9 @@ enum fault_kind {
     FAULT_FIREWALL,    /* its PostgreSQL accepts no new connections of other hosts, which may notice that */
     FAULT_BEGUN_ANEW,  /* `ttorch recover` on the one that is left of two; in scenes only */
     FAULT_FORGOTTEN,   /* the host loses ttorchd's own directory, and begins as one that was never a member */
+    FAULT_PROMOTED,    /* an operator promotes the running standby */
+    FAULT_RUN_BY_HAND, /* an operator runs PostgreSQL as a primary for a while, maybe from a backup */
+    FAULT_RECLONE,     /* an operator has the member cloned again */
     FAULT_REPAIRED,    /* all faults of the member, or of everybody, end now; in scenes only */
     FAULT_KINDS
 };
@@ -172,8 +176,15 @@ struct sender {
     uint32_t uses;    /* version of the setting */
 };
 
+/* What the label and standby.signal show: pgctl/custody.h. */
+struct modelled_custody {
+    bool doubted;
+    uint32_t timeline;
+};
+
 /* A data directory that lies somewhere else. */
 struct laid_aside {
+    struct modelled_custody custody;
     unsigned length;
     uint32_t data_id;
     uint64_t ticket, former_ticket;
@@ -186,6 +197,8 @@ struct modelled_postgres {
     uint64_t ticket, former_ticket; /* in its label, too */
     uint64_t lost_data_ids;         /* data directories that faults took: bits of 1 << data_id */
     uint32_t pledged;
+    struct modelled_custody custody;
+    bool by_hand;  /* it runs as a primary, because an operator promoted it */
     bool hidden;   /* it lets no readers in */
     bool own_read; /* since its start readers have seen what it wrote itself */
     unsigned read; /* records before this were seen while it stood in the rule */
@@ -307,8 +320,9 @@ struct modelled_member {
         uint32_t data_id;
         unsigned length;
     } shrunk;
-    struct laid_aside aside;
-    struct core core; /* last: of an earlier run until its daemon starts */
+    bool rewind_refused;            /* pg_rewind cannot repair this data directory */
+    struct laid_aside aside, clone; /* the second one waits for its REPLACE; length 0 = there is none */
+    struct core core;               /* last: of an earlier run until its daemon starts */
 };
 
 enum occasion_kind {
@@ -393,7 +407,8 @@ struct world {
     /* contents and what was promised about them */
     uint32_t next_content, next_session, next_ticket, moves;
     uint8_t acknowledged[WORLD_CONTENTS]; /* PROMISED, or EXPOSED: while the rule was overridden, not recorded yet */
-    bool votes_were_heard;                /* a majority of the newest rule's voters, when it was recorded */
+    bool was_always_strict;
+    bool votes_were_heard;        /* a majority of the newest rule's voters, when it was recorded */
     bool weakened;                /* the log says that the rule was overridden, and not yet that it holds again */
     uint8_t seen[WORLD_CONTENTS]; /* PROMISED: by readers, where it is promised that it stays */
     uint32_t acknowledged_count;
@@ -421,8 +436,8 @@ struct world {
 
     uint64_t core_steps, events;
     unsigned failovers, opened;
-    unsigned operations[OP_RESTORE + 1]; /* that were begun, by kind */
-    FILE *trace;                         /* what happens is told there; NULL = nowhere */
+    unsigned operations[OP_KINDS]; /* that were begun, by kind */
+    FILE *trace;                   /* what happens is told there; NULL = nowhere */
 
     /* from here on nothing is read before it is written: a new run need not clear it */
     struct actions actions;
@@ -527,6 +542,7 @@ void postgres_replay(struct world *world, unsigned member); /* a record, or all 
 void postgres_disk(struct world *world, unsigned member, bool hangs);
 void postgres_override(struct world *world, unsigned member);
 void postgres_restarts(struct world *world, unsigned member);
+void postgres_runs_by_hand(struct world *world, unsigned member);
 void pgctl_begin(struct world *world, unsigned member, const struct operation *operation);
 void pgctl_end(struct world *world, unsigned member);
 void pgctl_die(struct world *world, unsigned member);  /* with their daemon */
@@ -543,6 +559,8 @@ void check_address(struct world *world, unsigned proposer, const Command *comman
 void check_committed(struct world *world, const Command *command, enum applied applied, const char *why);
 void check_applied(struct world *world, unsigned member);
 void check_operation(struct world *world, unsigned member, const struct operation *operation);
+/* I21: the member's data directory is about to give way to `next`; NULL = to nothing yet. */
+void check_discard(struct world *world, unsigned member, const struct laid_aside *next);
 void check_exit(struct world *world, unsigned member, const struct action *action);
 void check_chosen(struct world *world, unsigned coordinator);
 void check_accepted(struct world *world, unsigned member);
@@ -591,10 +609,22 @@ void former_judges(struct world *world, unsigned member);
 
 /* ---- operator.c ---- */
 void operator_asks_for_job(struct world *world, unsigned member);
+void operator_reclones(struct world *world, unsigned member);
 void operator_pauses(struct world *world);
 void operator_resumes(struct world *world);
 void operator_sets(struct world *world);
 void operator_tidies(struct world *world);
+
+/* ---- hands.c ---- */
+void hand_promotes(struct world *world, unsigned member);
+void hand_runs(struct world *world, unsigned member);
+bool hands_were_at_work(const struct world *world); /* some data directory is doubted */
+/* Records that two servers have in common: in truth, and as pg_rewind sees it. */
+unsigned wal_common_length(const struct modelled_postgres *a, const struct modelled_postgres *b);
+unsigned wal_common_by_numbers(const struct modelled_postgres *a, const struct modelled_postgres *b);
+Position wal_fork(const struct modelled_postgres *postgres);
+WalVerdict wal_compare(const struct world *world, const struct modelled_postgres *a, const struct modelled_postgres *b,
+                       uint64_t lsn);
 
 /* ---- directories.c: faults of data directories ---- */
 /* A member whose Raft log is older than before, or gone, may rejoin. */

@@ -50,6 +50,8 @@ unit_tests = {
   'test_operator': [core_world_dep],
   'test_document': [model_dep],
   'test_data_directory': [core_world_dep],
+  'test_discard': [core_world_dep],
+  'test_proof': [core_world_dep],
   'test_handover': [core_world_dep],
   'test_flows': [world_dep],
   'test_publish': [publish_world_dep],

@@ -196,7 +196,7 @@ bool has_result(const struct host *host) { return host->results_count > 0; }
 static bool is_told(const struct host *host) { return host->told; }
 
 /* Runs an operation to its end and until facts tell what it did; prints how long it took. */
-struct operation_result run(struct host *host, struct operation operation) {
+static struct operation_result run_one(struct host *host, struct operation operation) {
     nsec begun = time_now();
     operation.serial = ++host->serial;
     host->results_count = 0;
@@ -210,6 +210,15 @@ struct operation_result run(struct host *host, struct operation operation) {
     assert_int_equal(host->results[0].serial, operation.serial);
     assert_int_equal(host->results[0].kind, operation.kind);
     return host->results[0];
+}
+
+/* A clone gets its grant at once here. */
+struct operation_result run(struct host *host, struct operation operation) {
+    struct operation_result result = run_one(host, operation);
+    if (operation.kind != OP_CLONE || result.outcome != OUTCOME_DONE)
+        return result;
+    operation.kind = OP_REPLACE;
+    return run_one(host, operation);
 }
 
 struct operation_result must(struct host *host, struct operation operation) {

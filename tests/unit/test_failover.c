@@ -239,7 +239,7 @@ static void test_a_short_replay_is_awaited(void **state) {
     all_are_heard();
     time_passes(499);
     assert_string_equal(core.coordinator.why,
-                        "no primary yet: waiting for m2, which has the most WAL, to replay 1.0 kB of it");
+                        "no primary yet: waiting for m2, which has the most WAL, to replay 1.0 kB of WAL");
     time_passes(2);
     assert_string_equal(core.coordinator.why, "m3 can take over, and waits for a standby that is still replaying WAL");
 }

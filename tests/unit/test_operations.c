@@ -212,7 +212,7 @@ static void must_fail(struct host *host, struct operation operation, const char 
 static void an_upstream_of_somebody_else_is_taken_back(void) {
     include_line(&b, "primary_conninfo = 'host=127.0.0.1 port=1'\n");
     must_fail(&b, detach(2), "something overrides primary_conninfo");
-    expected = "reverted primary_conninfo = 'host=127.0.0.1 port=1' (extra.conf, line 1): ttorch sets it";
+    expected = "reverted primary_conninfo = '***' (extra.conf, line 1): ttorch sets it";
     until(has_taken_back, &b, "says nothing of it");
     must(&b, detach(2));
     assert_string_equal(sql(&b, "SHOW primary_conninfo"), "");
@@ -467,7 +467,7 @@ static void closed(void) {
                                              "a: reverted synchronous_commit = 'local' (ALTER SYSTEM)",
                                              "a: reverted synchronous_standby_names = '' (ALTER SYSTEM)", NULL});
     must_tell_only(&b,
-                   (const char *const[]){"b: reverted primary_conninfo = 'host=127.0.0.1 port=1' (extra.conf, line 1)",
+                   (const char *const[]){"b: reverted primary_conninfo = '***' (extra.conf, line 1)",
                                          "parameter max_connections waits for a restart of PostgreSQL",
                                          "PostgreSQL must restart for max_connections", "postmaster.pid",
                                          "which ttorch did not start (process ", " has stopped; this member continues",

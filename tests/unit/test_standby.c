@@ -53,8 +53,9 @@ static void files_are_compared(enum wal_within within) {
 static void it_is_within(void) { files_are_compared(WITHIN_YES); }
 static void nobody_remembers_its_timeline(void) { files_are_compared(WITHIN_UNKNOWN); }
 static void it_has_left(void) {
-    primary_is_heard();
+    rule_names_m3_only();
     files_are_compared(WITHIN_NO);
+    primary_is_heard();
 }
 static void it_has_left_and_m1_is_silent(void) { files_are_compared(WITHIN_NO); }
 static void it_has_left_and_no_epoch_is_open(void) {
@@ -409,7 +410,10 @@ static void further_and_needed_to_open(void) {
 static void it_was_stopped_to_be_rewound(void) {
     it_is_one_byte_further();
     operation_ends((struct operation_result){0});
+    if (replicated.topology.open)
+        rule_names_m3_only();
     server_is_down();
+    primary_is_heard();
 }
 static void then_the_epoch_is_sealed(void) {
     it_is_one_byte_further();

@@ -1,0 +1,34 @@
+#include "orchestrator/answer.h"
+
+#include "model/planted.h"
+#include "model/restore.h"
+
+const Intent *answer_accepted_failover(const struct core *core) {
+    const Intent *intent = &core->topology.intent;
+    return core->topology.sealed && intent->kind == INTENT_FAILOVER ? intent : NULL;
+}
+
+bool answer_is_given(const struct core *core, uint32_t member) {
+    const Topology *topology = &core->topology;
+    const Observation *seen = core_observation(core, member);
+    const Member *recorded = topology_member(topology, member);
+    uint64_t seal = seen->doubted ? seen->doubted_seal : seen->prepared_seal;
+    if (recorded == NULL || !topology->sealed || member == core->coordinator.passed_over)
+        return false;
+    if (!member_is_full(recorded))
+        return false; /* no rule names an observer, so no acknowledged commit is on its disk only */
+    if (restore_excludes(topology, (DataId){member, seen->data_id}) && answer_accepted_failover(core) == NULL)
+        return false;
+    if ((seen->data_id != recorded->held_data_id || recorded->ticket == 0) && !planted(COPY))
+        return false; /* another data directory has taken its place, or it was restored from a backup */
+    if (!core_has_heard(core, member, HEARD_AGE))
+        return false; /* the member may be gone, and its data directory with it */
+    if (seal != topology->seal_index && !(planted(TAG) && seal != 0))
+        return false;
+    if (seen->data != DATA_COMPLETE || seen->server != SERVER_STANDBY || seen->data_id == 0)
+        return false;
+    if (seen->doubted)
+        return topology->protocol >= PROTOCOL_OF_GRANTS;
+    /* WAL of an epoch that this coordinator does not know shows that another one leads by now. */
+    return seen->position.timeline <= topology->timeline_offset + topology->epoch || planted(UNIQTL);
+}

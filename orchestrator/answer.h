@@ -1,0 +1,8 @@
+/* Which members have answered the standing seal. */
+#pragma once
+#include "orchestrator/core.h"
+
+/* The request of an operator who accepts that this failover loses something; NULL if there is none. */
+const Intent *answer_accepted_failover(const struct core *core);
+/* The member's position is final, and its data directory can be started. Its WAL may be doubted (proof.h). */
+bool answer_is_given(const struct core *core, uint32_t member);

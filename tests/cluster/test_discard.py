@@ -1,0 +1,33 @@
+"""A data directory is rewound or replaced only when no rule needs it."""
+import os
+import signal
+
+import pytest
+
+
+@pytest.mark.limit(120)
+def test_the_primary_is_lost_during_a_reclone(make_cluster):
+    """The last commits are on the primary, and on the member that is being cloned from a standby that lacks them."""
+    cluster = make_cluster(3, replication={"clone_rate": "50MB"}).bootstrap()
+    primary, (behind, cloned) = cluster.primary(), cluster.standbys()
+    cloned.write_config(replication={"clone_rate": "1MB"})
+    cloned.signal(signal.SIGHUP)
+    sender = primary.query("SELECT pid FROM pg_stat_replication WHERE application_name LIKE %s", f"{behind}_%")
+    os.kill(sender, signal.SIGSTOP)
+    primary.query("CREATE TABLE last_commits AS SELECT generate_series(1, 100)")
+    behind.ttorch("reclone", cloned.name, "--yes", "--timeout", "1", check=False)
+    cluster.wait((cloned.directory / "data.new" / "backup_label").exists, 10, "the clone begins")
+    primary.kill_everything()
+    assert cluster.wait_new_primary(primary, 30).query("SELECT count(*) FROM last_commits") == 100
+    assert "the clone is given up" in cloned.log()
+
+
+def test_a_promoted_standby_is_rewound_only_after_it_has_left_the_rule(trio, ledger):
+    standby = trio.standbys()[0]
+    before = len(standby.log())
+    standby.query("SELECT pg_promote(wait => false)")
+    trio.wait(lambda: "rewind done" in standby.log()[before:], 40, f"{standby} is rewound")
+    log = standby.log()[before:]
+    assert f"commits now wait for ANY 1 ({trio.standbys()[1]})" in log[:log.index("rewind done")]
+    trio.wait_redundant(60)
+    trio.check_ledger(ledger)

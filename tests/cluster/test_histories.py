@@ -1,0 +1,142 @@
+"""Operators promote PostgreSQL by hand, or start it as a primary. Its WAL then has numbers that the cluster uses, too."""
+import contextlib
+import signal
+
+import pytest
+
+from byhand import run
+from cluster import Cluster, postgres_programs
+
+
+@pytest.fixture
+def pair(of_file, limit):
+    """Two members with data and a witness: each commit depends on the one standby."""
+    cluster = of_file(lambda: Cluster(2, witness=True), Cluster.start)
+    cluster.wait_redundant(60)
+    return cluster
+
+
+def pg_ctl(member, *words):
+    """Without ttorch's settings, so its commits wait for no standby."""
+    run(member, postgres_programs() / "pg_ctl", "-D", member.pgdata, "-w", "-l", member.directory / "by-hand.log", "-o",
+        f"-p {member.port} -c listen_addresses=127.0.0.1 -k {member.directory} -c max_connections=50", *words)
+
+
+def write_alone(member, table):
+    member.query(f"SET synchronous_commit = local; CREATE TABLE {table} AS SELECT generate_series(1, 20000)")
+
+
+def has_table(member, table):
+    return member.query("SELECT to_regclass(%s) IS NOT NULL", table)
+
+
+def notes(cluster):
+    return "\n".join(entry["reason"] for entry in cluster.primary().get("/v1/history")["history"])
+
+
+@contextlib.contextmanager
+def daemon_away(member):
+    """Its ttorchd sees nothing of what happens meanwhile; PostgreSQL runs on."""
+    member.signal(signal.SIGUSR1)
+    member.wait_exit()
+    yield
+    member.start()
+
+
+def check_standby_takes_over(cluster, table):
+    """What the standby confirms, it must have."""
+    cluster.wait_redundant(60)
+    old = cluster.primary()
+    old.query(f"CREATE TABLE {table} AS SELECT generate_series(1, 100)")
+    old.kill_everything()
+    assert cluster.wait_new_primary(old).query(f"SELECT count(*) FROM {table}") == 100
+    old.start()
+    cluster.wait_redundant(60)
+
+
+def test_a_promoted_standby_has_the_timeline_of_the_next_epoch(pair):
+    """The primary begins a new epoch while the standby's ttorchd is away, so both write timeline n + 1."""
+    primary, standby = pair.primary(), pair.standbys()[0]
+    with daemon_away(standby):
+        standby.query("SELECT pg_promote()")
+        write_alone(standby, "by_hand")
+        epoch = pair.epoch()
+        primary.kill_postgres()
+        assert pair.wait_new_epoch(epoch, 30) is primary
+        timeline = "SELECT left(pg_walfile_name(pg_current_wal_lsn()), 8)"
+        assert standby.query(timeline) == primary.query(timeline)
+    check_standby_takes_over(pair, "after_collision")
+    assert not has_table(standby, "by_hand") and f"{standby} was cloned: " in notes(pair)
+
+
+def test_a_standby_has_run_as_a_primary_on_the_same_timeline(pair):
+    """No history file shows it. The whole data directory stays, because nobody knows where its own WAL begins."""
+    standby = pair.standbys()[0]
+    standby.stop()
+    signal_file = standby.pgdata / "standby.signal"
+    signal_file.rename(standby.directory / "standby.signal")
+    pg_ctl(standby, "start")
+    write_alone(standby, "same_timeline")
+    pg_ctl(standby, "stop")
+    (standby.directory / "standby.signal").rename(signal_file)
+    pair.primary().query("CREATE TABLE longer AS SELECT generate_series(1, 100000)")
+    standby.start()
+    check_standby_takes_over(pair, "after_own_wal")
+    assert not has_table(standby, "same_timeline") and has_table(standby, "longer")
+    kept, = standby.directory.glob("data.before-*")
+    assert f"is kept in {kept}" in notes(pair)
+
+
+def test_a_doubt_without_own_wal_costs_no_clone(pair):
+    standby = pair.standbys()[0]
+    standby.stop()
+    before = (standby.pgdata / "global" / "pg_control").stat().st_ino
+    (standby.pgdata / "standby.signal").write_text("", encoding="utf-8")
+    standby.start()
+    pair.wait_redundant(60)
+    assert "verify done" in standby.log() and (standby.pgdata / "global" / "pg_control").stat().st_ino == before
+
+
+def test_a_standby_promoted_in_a_pause_keeps_its_commits(pair):
+    """The primary was stopped cleanly, so the standby has everything, and the operator's choice stands."""
+    primary, standby = pair.primary(), pair.standbys()[0]
+    primary.ttorch("pause", "10min")
+    pg_ctl(primary, "stop")
+    standby.query("SELECT pg_promote()")
+    write_alone(standby, "in_the_pause")
+    primary.ttorch("resume", "--yes", check=False)
+    assert pair.wait(lambda: (now := pair.primary()) is standby and not pair.status().get("pause") and now, 40, "it is chosen")
+    check_standby_takes_over(pair, "after_the_pause")
+    assert has_table(primary, "in_the_pause")
+
+
+def test_a_standby_promoted_in_a_pause_lacks_commits(pair):
+    """The primary went on without it. Its commits are set aside by a rewind."""
+    primary, standby = pair.primary(), pair.standbys()[0]
+    primary.ttorch("pause", "10min")
+    standby.query("SELECT pg_promote()")
+    write_alone(standby, "too_early")
+    primary.query("CREATE TABLE went_on ()")
+    primary.kill_postgres()
+    primary.ttorch("resume", "--yes", check=False)
+    check_standby_takes_over(pair, "after_the_rewind")
+    assert has_table(standby, "went_on") and not has_table(standby, "too_early")
+    assert f"{standby} was rewound: " in notes(pair)
+
+
+def test_the_primary_is_restarted_and_promoted_in_a_pause(trio):
+    """Its standbys follow it to a timeline that no epoch has, and confirm commits there."""
+    primary, epoch = trio.primary(), trio.epoch()
+    primary.ttorch("pause", "10min")
+    control = (postgres_programs() / "pg_ctl", "-D", primary.pgdata, "-w", "-l", primary.directory / "by-hand.log")
+    run(primary, *control, "restart")
+    run(primary, *control, "promote")
+    primary.query("CREATE TABLE promoted_by_hand ()")
+    run(primary, *control, "stop")
+    primary.ttorch("resume", "--yes", check=False)
+    assert trio.wait_new_epoch(epoch, 40) is primary
+    trio.wait_redundant(60)
+    for member in trio.members:
+        assert has_table(member, "promoted_by_hand")
+        assert "verify done" in member.log() or member is primary
+    primary.query("DROP TABLE promoted_by_hand")

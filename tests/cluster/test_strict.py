@@ -1,0 +1,56 @@
+"""With `durability: strict` no commit returns without a standby, whatever came before."""
+import threading
+
+import pytest
+
+from cluster import give
+
+WAITS = "SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'SyncRep' AND query LIKE 'CREATE TABLE%%'"
+
+
+def commit_waits(cluster, table):
+    """Begins a commit, and returns its thread once PostgreSQL shows that it waits for a standby."""
+    primary = cluster.wait(cluster.primary, 30, "a primary")
+    commit = threading.Thread(target=primary.query, args=(f"CREATE TABLE {table} ()",), daemon=True)
+    commit.start()
+    cluster.wait(lambda: not commit.is_alive() or primary.query(WAITS), 10, "the commit waits or returns")
+    assert commit.is_alive(), "a commit was acknowledged without a standby"
+    return commit
+
+
+def check_returns(cluster, commit):
+    cluster.wait_redundant(60)
+    cluster.wait(lambda: not commit.is_alive(), 10, "the commit returns")
+
+
+@pytest.mark.limit(180)
+def test_strict_from_the_first_commit_on_and_after_a_restore(make_cluster):
+    cluster = make_cluster(1, durability="strict").start()
+    commit = commit_waits(cluster, "before_the_first_standby")
+    first, second = cluster.members[0], cluster.join("m2")
+    check_returns(cluster, commit)
+
+    repository = cluster.directory / "repository"
+    repository.mkdir()
+    give(repository)
+    first.ttorch("backup", "enable", "--repository", str(repository), "--yes", timeout=180)
+    cluster.wait_redundant(60)
+    primary = cluster.primary()
+    standby = second if primary is first else first
+    standby.kill_everything()
+    primary.ttorch("backup", "restore", "--latest", "--yes", timeout=180)
+    commit = commit_waits(cluster, "after_the_restore")
+    standby.start()
+    check_returns(cluster, commit)
+
+
+def test_strict_is_chosen_while_no_standby_is_left(make_cluster):
+    cluster = make_cluster(2, witness=True).bootstrap()
+    primary, standby = cluster.primary(), cluster.standbys()[0]
+    standby.kill_everything()
+    cluster.wait(lambda: cluster.status()["degraded"], 20, "commits wait for no standby")
+    primary.ttorch("config", "set", "durability=strict", "--yes")
+    commit = commit_waits(cluster, "after_the_change")
+    assert not cluster.status()["degraded"]
+    standby.start()
+    check_returns(cluster, commit)

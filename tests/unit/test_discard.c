@@ -1,0 +1,95 @@
+/* When a member may rewind its data directory, or replace it by a clone (orchestrator/discard.h). */
+#include "tests/unit/core_world.h"
+
+static void rule_names_m3_only(void) {
+    Rule *rule = &replicated.topology.rules[0];
+    rule->standbys[0] = (DataId){3, 1};
+    rule->standbys_count = 1;
+    snapshot_comes();
+}
+
+/* m2 is down, and its WAL has left the history. */
+static void m2_has_diverged(Durability durability) {
+    member_starts(2);
+    replicated.topology.settings.durability = durability;
+    snapshot_comes();
+    server_is_down();
+    primary_is_heard();
+    operation_ends((struct operation_result){.within = WITHIN_NO, .position = {3, 5000}});
+    pgctl_looks();
+}
+
+static void m2_is_being_cloned(void) {
+    m2_has_diverged(DURABILITY_STRICT);
+    proposals_are_applied(); /* a number for the new data directory */
+    assert_int_equal(operation(), OP_CLONE);
+}
+
+static void test_a_rewind_waits_until_no_rule_names_the_member(void **state) {
+    (void)state;
+    m2_has_diverged(DURABILITY_QUORUM);
+    time_passes(20000);
+    assert_int_equal(operation(), OP_NONE);
+    rule_names_m3_only();
+    assert_int_equal(operation(), OP_REWIND);
+}
+
+static void test_it_waits_for_rules_that_the_primary_knows(void **state) {
+    (void)state;
+    m2_has_diverged(DURABILITY_QUORUM);
+    says[1].applied_index = replicated.topology.index + 1;
+    member_is_heard(1);
+    rule_names_m3_only();
+    assert_int_equal(operation(), OP_NONE);
+}
+
+static void test_the_last_standby_of_strict_is_cloned_from_the_primary(void **state) {
+    (void)state;
+    m2_is_being_cloned();
+    assert_string_equal(operation_begun()->upstream.name, "m1");
+    operation_is_done();
+    assert_int_equal(operation(), OP_REPLACE);
+}
+
+static void test_a_finished_clone_waits_while_another_standby_can_take_over_the_rule(void **state) {
+    (void)state;
+    m2_is_being_cloned();
+    member_streams(3);
+    operation_is_done();
+    assert_int_equal(operation(), OP_NONE);
+    rule_names_m3_only();
+    assert_int_equal(operation(), OP_REPLACE);
+}
+
+static void test_a_seal_ends_a_clone_whose_old_data_a_rule_names(void **state) {
+    (void)state;
+    m2_is_being_cloned();
+    epoch_is_sealed();
+    assert_int_equal(operation(), OP_KILL);
+    operation_is_done();
+    assert_int_equal(operation(), OP_START);
+}
+
+static void test_nothing_is_replaced_in_a_sealed_epoch(void **state) {
+    (void)state;
+    m2_is_being_cloned();
+    rule_names_m3_only();
+    epoch_is_sealed();
+    assert_int_equal(operation(), OP_CLONE); /* the failover does not need its old data */
+    operation_is_done();
+    assert_int_equal(operation(), OP_NONE);
+    time_passes(10000); /* there is still no primary, so an operator may want that data */
+    assert_int_equal(operation(), OP_START);
+}
+
+int main(void) {
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_a_rewind_waits_until_no_rule_names_the_member),
+        cmocka_unit_test(test_it_waits_for_rules_that_the_primary_knows),
+        cmocka_unit_test(test_the_last_standby_of_strict_is_cloned_from_the_primary),
+        cmocka_unit_test(test_a_finished_clone_waits_while_another_standby_can_take_over_the_rule),
+        cmocka_unit_test(test_a_seal_ends_a_clone_whose_old_data_a_rule_names),
+        cmocka_unit_test(test_nothing_is_replaced_in_a_sealed_epoch),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,74 @@
+/* Whom the coordinator chooses when operators have run PostgreSQL by hand (orchestrator/proof.h). */
+#include "tests/unit/core_world.h"
+
+struct answer {
+    Position position; /* lsn 0 = it does not answer */
+    bool doubted;
+    Position fork, compared;
+    WalVerdict verdict;
+};
+
+static void member_gives(uint32_t id, const struct answer *answer) {
+    Observation *seen = &says[id];
+    if (answer->position.lsn == 0)
+        return;
+    member_answers(id, answer->position);
+    if (!answer->doubted)
+        return;
+    seen->doubted = true;
+    seen->doubted_seal = seen->prepared_seal;
+    seen->prepared_seal = 0;
+    seen->fork = answer->fork;
+    seen->compared = answer->compared;
+    seen->verdict = answer->verdict;
+    member_is_heard(id);
+}
+
+static void test_choices(void **state) {
+    static const struct {
+        const char *what;
+        struct answer m1, m2, m3;
+        uint32_t chosen, timeline; /* 0 = nobody, not even after 20 s */
+    } rows[] = {
+        {"a promoted standby that contains the other one", .m2 = {{5, 9000}, true, {4, 7000}, {4, 7000}, WAL_SAME},
+         .m3 = {{4, 7000}}, .chosen = 2, .timeline = 6},
+        {"a promoted standby that lacks commits", .m2 = {{5, 9000}, true, {4, 6000}, {4, 7000}, WAL_DIFFERS},
+         .m3 = {{4, 7000}}, .chosen = 3, .timeline = 6},
+        {"its history file claims WAL that it lacks", .m2 = {{5, 9000}, true, {4, 8000}, {4, 7000}, WAL_DIFFERS},
+         .m3 = {{4, 7000}}},
+        {"a standby that wrote on the same timeline covers nothing", .m2 = {{4, 9000}, true, {0}, {4, 7000}, WAL_SAME},
+         .m3 = {{4, 7000}}},
+        {"the primary went on by hand", .m1 = {{4, 9000}, true, {0}, {4, 7000}, WAL_SAME}, .m2 = {{4, 7000}},
+         .m3 = {{4, 6000}}, .chosen = 1, .timeline = 5},
+        {"an older state of the primary went on by hand", .m1 = {{4, 9000}, true, {0}, {4, 7000}, WAL_DIFFERS},
+         .m2 = {{4, 7000}}, .m3 = {{4, 6000}}, .chosen = 2, .timeline = 5},
+        {"the primary went on by hand, and no standby can show what it had", .m1 = {{4, 9000}, true}},
+    };
+    (void)state;
+    for (unsigned i = 0; i < sizeof rows / sizeof *rows; i++) {
+        witness_coordinates();
+        replicated.topology.protocol = PROTOCOL_OF_GRANTS;
+        snapshot_comes();
+        epoch_is_sealed();
+        for (uint32_t id = 1; id <= 3; id++) { /* their grants have expired */
+            says[id].released_seal = replicated.topology.seal_index;
+            member_is_heard(id);
+        }
+        const struct answer *answers[] = {&rows[i].m1, &rows[i].m2, &rows[i].m3};
+        for (uint32_t id = 1; id <= 3; id++) {
+            member_gives(id, answers[id - 1]);
+            proposals_are_lost(); /* what was decided on a part of the answers */
+        }
+        time_passes(20000);
+        const Command *command = proposed(Command_assign_tag);
+        Assign assign = command != NULL ? command->body.assign : (Assign){0};
+        if (assign.primary.member != rows[i].chosen || assign.timeline != rows[i].timeline)
+            fail_msg("%s: m%u on timeline %u (%s)", rows[i].what, assign.primary.member, assign.timeline,
+                     core.coordinator.why);
+    }
+}
+
+int main(void) {
+    const struct CMUnitTest tests[] = {cmocka_unit_test(test_choices)};
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
