@@ -83,8 +83,10 @@ static bool keep_physical(struct pgctl *pgctl, const Slot *slot, const PGresult 
                        "SELECT pg_replication_slot_advance(slot_name, '%s') FROM pg_replication_slots "
                        "WHERE slot_name = '%s' AND NOT active",
                        lsn_text(to, lsn), slot->name);
+    uint64_t segment_size = found_number(found, 0, FOUND_SEGMENT_SIZE);
+    uint64_t kept_from = segment_size != 0 ? here - here % segment_size : here;
     return slot_has_mark(data_of(pgctl), slot->name, MARK_READY) ||
-           (there->exists && (here <= there->restart_lsn || there->restart_lsn == 0));
+           (there->exists && (kept_from <= there->restart_lsn || there->restart_lsn == 0));
 }
 
 /* ---- logical slots before PostgreSQL 17 ---- */

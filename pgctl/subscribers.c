@@ -201,7 +201,7 @@ static bool drop_slot(struct pgctl *pgctl, const Slot *slot, const PGresult *fou
     int row = found_row(found, slot->name);
     known->sql[0] = '\0';
     known->failed_at = 0;
-    known->was_unready = false;
+    known->was_unready = known->installs = false;
     known->was_gone |= row < 0;
     if (row >= 0 && known->was_gone)
         set_mark(pgctl, slot, MARK_NEW, true);

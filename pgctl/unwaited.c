@@ -43,6 +43,7 @@ enum database_column { FUNCTIONS, FUNCTION_NAME, FUNCTION_REMEDY, TABLES, TABLE_
 
 /* The SET clause of a function ends when the function returns, before the commit. Only a SET in its body lasts. */
 static const char database_sql[] =
+    "SET statement_timeout = '8s'; "
     "SELECT f.count, 'function ' || f.name || ' in ' || current_database(), "
     REMEDY("current_database()", "'\\sf ' || f.signature") ", t.count, t.name || ' in ' || current_database() "
     "FROM (SELECT count(*), min(oid)::regproc::text AS name, min(oid)::regprocedure::text AS signature FROM pg_proc "
@@ -96,15 +97,16 @@ static void read_finding(struct finding *finding, const PGresult *result, int co
     snprintf(finding->name, sizeof finding->name, "%s", PQgetvalue(result, 0, name));
 }
 
-/* A database that cannot be searched keeps what was found last. It may have been dropped just now. */
+/* A database that cannot be searched keeps what was found last. It is not tried again sooner than others: if its
+ * catalog is locked, each attempt leaves a process that waits. */
 static void on_searched(void *user, const PGresult *result, const struct error *error) {
     struct pgctl *pgctl = user;
     struct unwaited *unwaited = &pgctl->unwaited;
     struct searched_database *database = &unwaited->databases[unwaited->at++];
     (void)error;
     database->searched_at = time_now();
+    database->searched_changes = database->changes;
     if (result != NULL) {
-        database->searched_changes = database->changes;
         read_finding(&database->functions, result, FUNCTIONS, FUNCTION_NAME);
         read_finding(&database->unlogged, result, TABLES, TABLE_NAME);
         copy_remedy(database->functions.remedy, sizeof database->functions.remedy,

@@ -25,6 +25,7 @@ tests:
       - {series: 'ttorch_member_heard{scope="shop",name="m4",member="m1"}', values: '0x60'}
       - {series: 'ttorch_member_maintenance{scope="shop",name="m1",member="m2"}', values: '1x60'}
       - {series: 'ttorch_slot_wal_bytes{scope="shop",name="m1",slot="debezium",active="0"}', values: '6e9x80'}
+      - {series: 'ttorch_member_problem{scope="shop",name="m1",member="m1",kind="slot_gap"}', values: '1x80'}
       - {series: 'ttorch_slot_wal_limit_bytes{scope="shop",name="m1"}', values: '1e10x80'}
       # The clock of m1 is 5 s behind those of m2 and m3: that is one alert, and not one for each pair.
       - {series: 'ttorch_member_clock_ahead_seconds{scope="shop",name="m1",member="m1"}', values: '0x80'}
@@ -77,6 +78,14 @@ tests:
             exp_annotations:
               summary: The slot debezium of m1 retains 60% of the WAL that postgresql.slot_keep allows
               command: ttorch slot drop debezium
+              documentation: /usr/share/doc/ttorch/docs/MONITORING.md#slot
+      - eval_time: 10s
+        alertname: TtorchSubscriberMissesRows
+        exp_alerts:
+          - exp_labels: {severity: critical, scope: shop, member: m1}
+            exp_annotations:
+              summary: A subscriber of m1 can have missed rows
+              command: ttorch slot list
               documentation: /usr/share/doc/ttorch/docs/MONITORING.md#slot
       - {eval_time: 50s, alertname: TtorchNoPrimary, exp_alerts: []}
       - eval_time: 90s

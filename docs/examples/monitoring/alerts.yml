@@ -152,6 +152,14 @@ groups:
           summary: "The slot {{ $labels.slot }} of {{ $labels.name }} retains {{ $value | humanizePercentage }} of the WAL that postgresql.slot_keep allows"
           command: "ttorch slot drop {{ $labels.slot }}"
           documentation: /usr/share/doc/ttorch/docs/MONITORING.md#slot
+      - alert: TtorchSubscriberMissesRows
+        expr: >-
+          max by (scope, member) (ttorch_member_problem{kind="slot_gap"}) == 1
+        labels: {severity: critical}
+        annotations:
+          summary: "A subscriber of {{ $labels.member }} can have missed rows"
+          command: "ttorch slot list"
+          documentation: /usr/share/doc/ttorch/docs/MONITORING.md#slot
       - alert: TtorchDiskNearlyFull
         expr: >-
           ttorch_disk_left_bytes / (ttorch_disk_size_bytes > 0) < 0.1
@@ -194,7 +202,7 @@ groups:
           documentation: /usr/share/doc/ttorch/docs/MONITORING.md#backup
       - alert: TtorchProblem
         expr: >-
-          max by (scope, member, kind) (ttorch_member_problem{kind!~"backup|restore_test|archive|archive_gap|archive_off|certificate|publishing|disk|slot|logins|errors|sessions|slow_query|delayed_replay|replay_paused"}) == 1
+          max by (scope, member, kind) (ttorch_member_problem{kind!~"backup|restore_test|archive|archive_gap|archive_off|certificate|publishing|disk|slot|slot_gap|logins|errors|sessions|slow_query|delayed_replay|replay_paused"}) == 1
           unless on (scope, member) max by (scope, member) (ttorch_member_maintenance) == 1
         for: 1m
         labels: {severity: warning}
