@@ -22,6 +22,8 @@ struct api_request {
         REQUEST_JOB,
         REQUEST_CANCEL,
         REQUEST_RESUME,
+        REQUEST_STOP,
+        REQUEST_START,
         REQUEST_END_MAINTENANCE,
         REQUEST_SETTINGS,
         REQUEST_SET_BACKUP,

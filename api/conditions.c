@@ -43,12 +43,21 @@ static enum severity beyond(int64_t value, unsigned warning, unsigned critical) 
 
 /* ---- of the cluster ---- */
 
+/* During a pause the epoch stays open, whatever becomes of its primary. */
+static bool primary_is_stopped(const struct view *view) {
+    const Member *primary = view_primary(view);
+    const Observation *seen = primary != NULL ? view_observation(view, primary->id) : NULL;
+    return topology_is_paused(view->topology) && seen != NULL && seen->server != SERVER_PRIMARY &&
+           seen->server != SERVER_UNKNOWN;
+}
+
 static void find_missing_primary(struct conditions *found, const struct view *view, const struct config *config) {
     struct cure cure = {.remedy = "ttorch why"};
     const struct view_failover *failover = view->failover;
     bool is_known = cure_any(view, config, &cure);
+    bool is_stopped = primary_is_stopped(view) && cure_member(view, view_primary(view), config, &cure);
     if (topology_is_paused(view->topology))
-        find(found, "no_primary", "", SEVERITY_CRITICAL, "ttorch resume",
+        find(found, "no_primary", "", SEVERITY_CRITICAL, is_stopped ? cure.remedy : "ttorch resume",
              "there is no primary, and the cluster is paused: clients cannot write");
     else if (!is_known && failover != NULL && failover->to != 0)
         find(found, "no_primary", "", SEVERITY_CRITICAL, "ttorch failover",
@@ -115,7 +124,7 @@ static void find_of_cluster(struct conditions *found, const struct view *view, c
         find(found, "no_majority", "", SEVERITY_CRITICAL, cure.remedy,
              "%s has no contact with a majority of the members, so clients cannot write there%s%.90s", view->name,
              is_known ? ": " : "", cure.why);
-    } else if (view_open_primary(view) == NULL) {
+    } else if (view_open_primary(view) == NULL || primary_is_stopped(view)) {
         find_missing_primary(found, view, config);
     } else {
         find_missing_successor(found, view, config);
@@ -189,13 +198,16 @@ static void find_of_server(struct conditions *found, const struct view *view, co
         return; /* it is being made, which `ttorch status` shows; what keeps it from that is a problem */
     bool fails = seen->server == SERVER_DOWN || seen->server == SERVER_HUNG ||
                  (seen->server == SERVER_STARTING && seen->trouble[0] != '\0');
+    if (primary_is_stopped(view) && seen->server == SERVER_STANDBY)
+        return; /* it has no primary to follow, which has its own alert */
     if (fails && cure_member(view, member, config, &cure))
         find(found, "down", member->name, SEVERITY_CRITICAL, cure.remedy, "%s", cure.why);
     else if (member != view_primary(view) && strcmp(view_state(view, member), "streaming") != 0)
         find(found, "not_streaming", member->name, SEVERITY_WARNING,
              cure_member(view, member, config, &cure) ? cure.remedy : "ttorch why",
              "%s does not follow the primary; its state is \"%s\"", member->name, view_state(view, member));
-    find_lag(found, view, member, seen, config);
+    if (!fails || !topology_is_paused(view->topology))
+        find_lag(found, view, member, seen, config);
     find_slow_response(found, view, member, seen, config);
 }
 

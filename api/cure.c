@@ -35,6 +35,21 @@ static const Problem *worst_problem(const Observation *seen) {
     return found;
 }
 
+/* An operator may have stopped it on purpose. */
+static bool cure_in_pause(const struct view *view, const Member *member, const Observation *seen, struct cure *cure) {
+    char remedy[REMEDY_MAX] = "ttorch resume";
+    bool is_hung = seen->server == SERVER_HUNG;
+    if (view->topology->protocol >= PROTOCOL_OF_GRANTS && (is_hung || seen->server == SERVER_DOWN))
+        snprintf(remedy, sizeof remedy, "ttorch %s %s", is_hung ? "stop" : "start", member->name);
+    if (seen->hand == HAND_SERVER)
+        return fill(cure, remedy, "PostgreSQL on %s was started by hand, so ttorch does not use it", member->name);
+    if (is_hung)
+        return fill(cure, remedy, "the PostgreSQL of %s does not answer", member->name);
+    if (seen->server == SERVER_DOWN)
+        return fill(cure, remedy, "PostgreSQL on %s is not running, and the cluster is paused", member->name);
+    return fill(cure, remedy, "%s does not stream, and the cluster is paused", member->name);
+}
+
 bool cure_member(const struct view *view, const Member *member, const struct config *config, struct cure *ret_cure) {
     const Observation *seen = view_observation(view, member->id);
     char remedy[REMEDY_MAX];
@@ -48,9 +63,14 @@ bool cure_member(const struct view *view, const Member *member, const struct con
     }
     if (member->witness || seen->cloning || seen->data == DATA_EMPTY)
         return false;
+    bool works = view_is_streaming(view, member) || strcmp(view_state(view, member), "running") == 0;
+    if (topology_is_paused(view->topology) && !works)
+        return cure_in_pause(view, member, seen, ret_cure);
     const Problem *problem = worst_problem(seen);
     if (problem != NULL)
         return fill(ret_cure, problem->remedy, "%s: %.150s", member->name, problem->text);
+    if (seen->hand != HAND_NONE)
+        return fill(ret_cure, "ttorch status", "%s waits for another program in its data directory", member->name);
     snprintf(remedy, sizeof remedy, "ttorch reclone %s", member->name);
     if (seen->server == SERVER_DOWN || (seen->server == SERVER_STARTING && seen->trouble[0] != '\0')) /* once more */
         return fill(ret_cure, remedy, "PostgreSQL on %s is not running%s%.100s", member->name,

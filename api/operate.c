@@ -79,26 +79,49 @@ status read_cancel(const struct http_exchange *exchange, struct api_request *ret
     return result;
 }
 
+/* {"switched_off": "m1"}, or anything else: earlier releases did not read the body. */
 status read_resume(const struct http_exchange *exchange, struct api_request *ret_request, struct error *error) {
-    (void)exchange, (void)error; /* there is nothing to say */
+    json_error_t mistake;
+    json_t *body = body_of(exchange, &mistake);
+    const json_t *off = json_object_get(body, "switched_off");
+    status result = OK;
     *ret_request = (struct api_request){.kind = REQUEST_RESUME};
-    return OK;
+    if (off != NULL && json_string_length(off) == 0)
+        result = error_set(error, "\"switched_off\": the name of the primary");
+    else if (off != NULL)
+        result = take_name("switched_off", json_string_value(off), ret_request->to, error);
+    json_decref(body);
+    return result;
 }
 
 /* {"member": "m2"} */
-status read_end_maintenance(const struct http_exchange *exchange, struct api_request *ret_request,
-                            struct error *error) {
+static status read_member(const struct http_exchange *exchange, struct api_request *request, struct error *error) {
     json_error_t mistake;
     json_t *body = body_of(exchange, &mistake);
     const char *member;
-    *ret_request = (struct api_request){.kind = REQUEST_END_MAINTENANCE};
     status result = OK;
     if (body == NULL || json_unpack_ex(body, &mistake, JSON_STRICT, "{s:s}", "member", &member) != 0)
         result = error_set(error, "the body must be {\"member\": \"MEMBER\"}: %s", mistake.text);
     else
-        result = take_name("member", member, ret_request->to, error);
+        result = take_name("member", member, request->to, error);
     json_decref(body);
     return result;
+}
+
+status read_stop(const struct http_exchange *exchange, struct api_request *ret_request, struct error *error) {
+    *ret_request = (struct api_request){.kind = REQUEST_STOP};
+    return read_member(exchange, ret_request, error);
+}
+
+status read_start(const struct http_exchange *exchange, struct api_request *ret_request, struct error *error) {
+    *ret_request = (struct api_request){.kind = REQUEST_START};
+    return read_member(exchange, ret_request, error);
+}
+
+status read_end_maintenance(const struct http_exchange *exchange, struct api_request *ret_request,
+                            struct error *error) {
+    *ret_request = (struct api_request){.kind = REQUEST_END_MAINTENANCE};
+    return read_member(exchange, ret_request, error);
 }
 
 static status take_durability(const char *name, struct api_request *request, struct error *error) {

@@ -2,4 +2,4 @@
 #pragma once
 #include "api/requests.h"
 
-request_reader read_job, read_cancel, read_resume, read_end_maintenance, read_settings;
+request_reader read_job, read_cancel, read_resume, read_stop, read_start, read_end_maintenance, read_settings;

@@ -361,6 +361,8 @@ static const struct route table[] = {
     {"POST", "/v1/jobs", RIGHT_OPERATE, .read = read_job},
     {"POST", "/v1/jobs/cancel", RIGHT_OPERATE, .read = read_cancel},
     {"POST", "/v1/resume", RIGHT_OPERATE, .read = read_resume}, /* ends a pause */
+    {"POST", "/v1/stop", RIGHT_OPERATE, .read = read_stop},     /* a member's PostgreSQL, during a pause */
+    {"POST", "/v1/start", RIGHT_OPERATE, .read = read_start},
     {"POST", "/v1/maintenance/end", RIGHT_OPERATE, .read = read_end_maintenance},
     /* settings that all members have in common; they may tell secrets, and can run programs */
     {"GET", "/v1/config", RIGHT_ADMIN, .json = document_json},

@@ -103,9 +103,17 @@ static json_t *jobs(const struct view *view) {
 
 static json_t *paused(const struct view *view) {
     const Pause *pause = &view->topology->pause;
-    return pause->number == 0 ? json_null()
-                              : json_pack("{s:I, s:b, s:I}", "until_ms", (json_int_t)pause->until_ms, "ends",
-                                          pause->ends, "number", (json_int_t)pause->number);
+    if (pause->number == 0)
+        return json_null();
+    json_t *orders = json_array();
+    for (unsigned i = 0; i < pause->orders_count; i++) {
+        const Member *member = topology_member(view->topology, pause->orders[i].member);
+        json_array_append_new(orders, json_pack("{s:o, s:s}", "member", json_text(member != NULL ? member->name : ""),
+                                                "kind", pause->orders[i].starts ? "start" : "stop"));
+    }
+    uint64_t latest_ms = pause->latest_ms > pause->until_ms ? pause->latest_ms : pause->until_ms;
+    return json_pack("{s:I, s:I, s:b, s:I, s:o}", "until_ms", (json_int_t)pause->until_ms, "latest_ms",
+                     (json_int_t)latest_ms, "ends", pause->ends, "number", (json_int_t)pause->number, "orders", orders);
 }
 
 static json_t *takeover(const struct view *view) {

@@ -31,6 +31,8 @@ extern const struct program verb_restart;
 extern const struct program verb_maintenance;
 extern const struct program verb_reclone;
 extern const struct program verb_pause;
+extern const struct program verb_stop;
+extern const struct program verb_start;
 extern const struct program verb_resume;
 extern const struct program verb_cancel;
 extern const struct program verb_backup;

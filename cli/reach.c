@@ -144,3 +144,20 @@ void reach_from_members(const char *settings_file) {
                json_string_value(name), text_of(self, "host"), (int)number_of(self, "port"));
     json_decref(cluster);
 }
+
+static bool is_loopback(const char *host) {
+    return strcmp(host, "localhost") == 0 || strcmp(host, "::1") == 0 || strncmp(host, "127.", strlen("127.")) == 0;
+}
+
+bool reach_host_answers(const char *host, uint16_t port) {
+    struct attempts attempts = {.count = 0};
+    nsec deadline = time_now() + 2 * PATIENCE;
+    begin(&attempts, "", "", host, port);
+    while (look(&attempts) > 0 && time_now() < deadline)
+        (void)poll(attempts.polled, attempts.count, (int)msec_between(time_now(), deadline) + 1);
+    if (attempts.count == 0)
+        return false;
+    if (attempts.polled[0].fd >= 0)
+        close(attempts.polled[0].fd);
+    return attempts.list[0].error == 0 || (attempts.list[0].error == ECONNREFUSED && !is_loopback(host));
+}

@@ -7,3 +7,6 @@
 /* Waits until the other members have tried to connect to this one's PostgreSQL, and says which of them cannot. */
 void reach_from_members(const char *settings_file);
 void reach_members(const struct config *config);
+/* Whether a running host is at this address: it accepts the connection, or rejects it. On a loopback address only a
+ * server counts, as this machine rejects connections to every member that is off. */
+bool reach_host_answers(const char *host, uint16_t port);

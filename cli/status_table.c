@@ -74,15 +74,17 @@ static void print_doubts(FILE *out, const json_t *status, bool colours) {
         warn(out, colours, RED, "degraded: no standby confirms commits, so there is no automatic failover");
 }
 
-static bool is_primary_up(const json_t *status) {
+static const char *primary_state(const json_t *status) {
     size_t i;
     const json_t *member;
     json_array_foreach(json_object_get(status, "members"), i, member) {
         if (strcmp(text_of(member, "name"), text_of(status, "primary")) == 0)
-            return strcmp(text_of(member, "state"), "running") == 0;
+            return text_of(member, "state");
     }
-    return false;
+    return "unknown";
 }
+
+static bool is_primary_up(const json_t *status) { return strcmp(primary_state(status), "running") == 0; }
 
 /* A pause that somebody has forgotten is worse than none. */
 static void print_pause(FILE *out, const json_t *status, bool colours) {
@@ -90,14 +92,23 @@ static void print_pause(FILE *out, const json_t *status, bool colours) {
     char line[LINE_MAX_LENGTH], when[TEXT_MAX];
     if (!json_is_object(paused))
         return;
-    text_time(number_of(paused, "until_ms"), number_of(status, "time_ms"), when);
-    if (json_is_true(json_object_get(paused, "ends")))
+    const char *state = primary_state(status);
+    bool is_silent = strcmp(state, "unreachable") == 0 || strcmp(state, "unknown") == 0;
+    bool ends_later = is_silent && number_of(paused, "latest_ms") > 0;
+    text_time(number_of(paused, ends_later ? "latest_ms" : "until_ms"), number_of(status, "time_ms"), when);
+    if (is_silent)
+        snprintf(line, sizeof line,
+                 "PAUSED until %s, AND THE PRIMARY IS LOST: no member takes over before the pause ends. If its host is "
+                 "off: ttorch resume --primary-is-off",
+                 when);
+    else if (json_is_true(json_object_get(paused, "ends")))
         snprintf(line, sizeof line, "PAUSED: the pause ends when the lease of %s is active again, or at %s",
                  text_of(status, "primary"), when);
     else if (!is_primary_up(status))
         snprintf(line, sizeof line,
-                 "PAUSED until %s, AND THE PRIMARY IS LOST: no member takes over before the pause ends: ttorch resume",
-                 when);
+                 "PAUSED until %s, AND THE PRIMARY IS OUT OF SERVICE: no member takes over. Run ttorch start %s, or "
+                 "ttorch resume",
+                 when, text_of(status, "primary"));
     else
         snprintf(line, sizeof line,
                  "PAUSED until %s: if %s fails, no member takes over. Nothing is repaired. To end it: ttorch resume",

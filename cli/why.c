@@ -154,8 +154,8 @@ static int print_findings(const json_t *cluster, const json_t *conditions) {
         {"Member", false}, {"Finding", false}, {"Weight", false}, {"Remedy", false}, {NULL, false}};
     struct table *table = table_new(columns);
     unsigned found = list_conditions(table, conditions);
-    if (found == 0)
-        found = list_weaknesses(table, cluster);
+    if (found == 0 || json_is_object(json_object_get(cluster, "paused")))
+        found += list_weaknesses(table, cluster);
     if (found > 0)
         table_print(table, stdout, text_colours(stdout));
     else

@@ -438,6 +438,8 @@ static void on_request(void *user, const struct api_request *request, api_answer
                                               [REQUEST_JOB] = REQUEST_KIND_JOB,
                                               [REQUEST_CANCEL] = REQUEST_KIND_CANCEL,
                                               [REQUEST_RESUME] = REQUEST_KIND_RESUME,
+                                              [REQUEST_STOP] = REQUEST_KIND_STOP,
+                                              [REQUEST_START] = REQUEST_KIND_START,
                                               [REQUEST_END_MAINTENANCE] = REQUEST_KIND_END_MAINTENANCE,
                                               [REQUEST_SETTINGS] = REQUEST_KIND_SETTINGS,
                                               [REQUEST_SET_BACKUP] = REQUEST_KIND_SET_BACKUP,

@@ -111,7 +111,42 @@ paths:
       requestBody:
         content:
           application/json:
-            schema: {type: object}
+            schema:
+              type: object
+              properties:
+                switched_off: {type: string, description: "the primary, if you have switched off its host; refused while a member has contact with it"}
+      responses:
+        "202": {description: recorded, content: {application/json: {schema: {type: object, properties: {number: {type: integer}}}}}}
+        "400": {$ref: "#/components/responses/Error"}
+        "401": {$ref: "#/components/responses/Error"}
+        "403": {$ref: "#/components/responses/Error"}
+        "404": {$ref: "#/components/responses/Error"}
+        "409": {$ref: "#/components/responses/Error"}
+        "429": {$ref: "#/components/responses/Error"}
+        "503": {$ref: "#/components/responses/Error"}
+  /v1/stop:
+    post:
+      summary: "Stop a member's PostgreSQL during a pause"
+      requestBody:
+        content:
+          application/json:
+            schema: {type: object, required: [member], additionalProperties: false, properties: {member: {type: string}}}
+      responses:
+        "202": {description: recorded, content: {application/json: {schema: {type: object, properties: {number: {type: integer}}}}}}
+        "400": {$ref: "#/components/responses/Error"}
+        "401": {$ref: "#/components/responses/Error"}
+        "403": {$ref: "#/components/responses/Error"}
+        "404": {$ref: "#/components/responses/Error"}
+        "409": {$ref: "#/components/responses/Error"}
+        "429": {$ref: "#/components/responses/Error"}
+        "503": {$ref: "#/components/responses/Error"}
+  /v1/start:
+    post:
+      summary: "Start a member's PostgreSQL during a pause"
+      requestBody:
+        content:
+          application/json:
+            schema: {type: object, required: [member], additionalProperties: false, properties: {member: {type: string}}}
       responses:
         "202": {description: recorded, content: {application/json: {schema: {type: object, properties: {number: {type: integer}}}}}}
         "400": {$ref: "#/components/responses/Error"}
@@ -586,7 +621,7 @@ components:
     MemberState:
       type: string
       enum: [adopting, broken, catching up, cloning, creating, down, empty, former primary, hidden, hung, invited, not streaming, promoting, refused,
-             rewinding, running, starting, stopping, streaming, unknown, unreachable]
+             rewinding, running, started by hand, starting, stopping, streaming, unknown, unreachable]
     Severity: {type: string, enum: [ok, warning, critical]}
     Topology:
       type: object
@@ -825,6 +860,11 @@ components:
           additionalProperties: false
           properties:
             until_ms: {type: integer}
+            latest_ms: {type: integer, description: "when the pause ends if the primary does not answer"}
+            orders:
+              type: array
+              description: servers that are being stopped or started
+              items: {type: object, required: [member, kind], additionalProperties: false, properties: {member: {type: string}, kind: {type: string, enum: [stop, start]}}}
             ends: {type: boolean, description: "ttorch resume was run, and the pause is ending"}
             number: {type: integer}
         weakened: {type: boolean, description: "the latest commits may be only on the primary's disk"}

@@ -9,6 +9,7 @@
 #include "model/command.h"
 #include "model/jobs.h"
 #include "model/judge.h"
+#include "model/pause.h"
 #include "model/planted.h"
 #include "model/restore.h"
 
@@ -101,21 +102,25 @@ static enum applied apply_started(Topology *topology, const Command *command, st
     return APPLIED;
 }
 
+static void seal(Topology *topology, History *history, uint64_t index, const Command *command) {
+    topology->rule_may_go = false;
+    topology->sealed = true;
+    topology->open = false;
+    topology->seal_index = index;
+    remember(history, index, command, HISTORY_SEALED, topology->epoch, topology->primary.member);
+}
+
 static enum applied apply_seal(Topology *topology, History *history, uint64_t index, const Command *command,
                                struct error *why) {
     if (topology->epoch == 0 || topology->sealed)
         return void_because(why, "there is no epoch to end");
     if (topology->intent.kind == INTENT_RELEASE) /* its primary goes on without a lease */
         return void_because(why, "the cluster is being released");
-    if (topology_is_paused(topology)) /* its primary may write without a lease */
+    if (pause_keeps_epoch(&topology->pause)) /* its primary may write without a lease */
         return void_because(why, "the cluster is paused");
     if (command->body.seal.unwritten && topology->rule_may_go)
         topology->rules_count--;
-    topology->rule_may_go = false;
-    topology->sealed = true;
-    topology->open = false;
-    topology->seal_index = index;
-    remember(history, index, command, HISTORY_SEALED, topology->epoch, topology->primary.member);
+    seal(topology, history, index, command);
     return APPLIED;
 }
 
@@ -350,7 +355,11 @@ static enum applied apply_change_pause(Topology *topology, History *history, uin
                                        struct error *why) {
     if (pause_change(topology, index, command, why) != APPLIED)
         return VOID_COMMAND;
-    remember(history, index, command, HISTORY_NOTE, topology->epoch, topology->primary.member);
+    PauseStep step = command->body.change_pause.step;
+    if (step == PAUSE_ABANDONED && !topology->sealed) /* should the host return, its late deadline is of no use */
+        seal(topology, history, index, command);
+    else if (step != PAUSE_LASTS)
+        remember(history, index, command, HISTORY_NOTE, topology->epoch, topology->primary.member);
     return APPLIED;
 }
 

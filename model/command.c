@@ -169,6 +169,12 @@ status command_check(const Command *command, struct error *error) {
 
 /* ---- who may propose it ---- */
 
+static uint32_t only_proposer_of_pause(const Topology *topology, const ChangePause *change) {
+    if (change->step == PAUSE_BEGINS || change->step == PAUSE_YIELDS || change->step == PAUSE_HOLDS)
+        return topology->primary.member;
+    return change->step == PAUSE_ORDER_DONE ? change->order.member : 0;
+}
+
 /* The only member that may propose this command, as it speaks about itself; 0 = any member may. */
 static uint32_t only_proposer(const Topology *topology, const Command *command) {
     switch (command->which_body) {
@@ -189,7 +195,7 @@ static uint32_t only_proposer(const Topology *topology, const Command *command) 
     case Command_weakened_tag:
         return topology->primary.member;
     case Command_change_pause_tag:
-        return command->body.change_pause.step == PAUSE_BEGINS ? topology->primary.member : 0;
+        return only_proposer_of_pause(topology, &command->body.change_pause);
     default:
         return 0;
     }

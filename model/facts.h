@@ -55,6 +55,10 @@ struct facts {
                  1]; /* why the label or the pledge cannot be trusted; "" = both can. Until an operator
                       * gives it up, `data` is refused, or `pledged_epoch` as high as can be */
 
+    Hand hand;                /* what somebody else runs in it; `data` is refused meanwhile */
+    uint64_t hand_started_ms; /* HAND_SERVER: when it started, by this host's wall clock */
+    char hand_command[160];   /* HAND_SERVER: stops it, when root types it */
+
     char stranger_at_boot[REASON_MAX_LENGTH +
                           1]; /* what will be in the way of PostgreSQL after the next boot; "" = nothing */
 

@@ -122,38 +122,10 @@ enum applied jobs_change(Topology *topology, uint64_t index, const ChangeJob *ch
     return APPLIED;
 }
 
-/* ---- pause ---- */
-
-static enum applied begin_pause(Topology *topology, uint64_t index, const Command *command, struct error *why) {
-    if (!topology->open || topology->sealed || topology->intent.kind != INTENT_NONE || topology->rules_count != 1)
-        return void_because(why, "there is no primary that accepts writes, or a change is in progress");
-    if (topology_is_paused(topology))
-        return void_because(why, "the cluster is already paused");
-    uint32_t duration_s = command->body.change_pause.duration_s;
-    topology->pause =
-        (Pause){.number = index, .duration_s = duration_s, .until_ms = command->wall_ms + (uint64_t)duration_s * 1000};
+void jobs_remove_pause(Topology *topology) {
     for (unsigned i = topology->jobs_count; i-- > 0;)
         if (topology->jobs[i].kind == JOB_PAUSE)
             job_remove(topology, &topology->jobs[i]);
-    return APPLIED;
-}
-
-/* The primary may write without a lease for as long as the pause was meant to last. So a pause is over only once that
- * permission is, and until then no epoch ends. */
-enum applied pause_change(Topology *topology, uint64_t index, const Command *command, struct error *why) {
-    const ChangePause *change = &command->body.change_pause;
-    if (change->step == PAUSE_BEGINS)
-        return command->epoch == topology->epoch ? begin_pause(topology, index, command, why)
-                                                 : void_because(why, "decided on another epoch");
-    if (!topology_is_paused(topology) || change->number != topology->pause.number)
-        return void_because(why, "the cluster is not paused");
-    if (change->step == PAUSE_OVER || planted(ENDLESS))
-        memset(&topology->pause, 0, sizeof topology->pause);
-    else if (topology->pause.ends)
-        return void_because(why, "the pause is already ending");
-    else
-        topology->pause.ends = true;
-    return APPLIED;
 }
 
 /* ---- maintenance ---- */

@@ -1,4 +1,4 @@
-/* What operators ask for and what outlives a command: jobs, a pause, maintenance, settings of the running cluster. Each
+/* What operators ask for and what outlives a command: jobs, maintenance, settings of the running cluster. Each
  * function applies one command; `topology_apply` has checked its version and its form. */
 #pragma once
 #include "model/apply.h"
@@ -15,7 +15,8 @@ const char *job_kind_name(JobKind kind); /* "restart" */
 const char *job_text(const Topology *topology, const Job *job, char *buffer);
 
 enum applied jobs_change(Topology *topology, uint64_t index, const ChangeJob *change, struct error *why);
-enum applied pause_change(Topology *topology, uint64_t index, const Command *command, struct error *why);
+/* The pause has begun, so the request for it has ended. */
+void jobs_remove_pause(Topology *topology);
 enum applied maintenance_change(Topology *topology, const Maintain *maintain, struct error *why);
 enum applied settings_change(Topology *topology, const ChangeSettings *change, struct error *why);
 /* A member in maintenance keeps priority 0, and gets the new one afterwards. */

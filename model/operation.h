@@ -29,6 +29,7 @@ enum operation_kind {
     OP_ADMIT,      /* a server that was started hidden lets everybody in; a reload, no restart */
     OP_COMPARE,    /* server down: does its WAL go on where `lineage` left its timeline? result.within says so */
     OP_LABEL,      /* write `data_id` and the tickets into the label of the data directory; its server may run */
+    OP_TAKE_BACK,  /* server down: stop the PostgreSQL that an operator has started in the data directory */
     OP_RECOVER, /* server down: it recovers in single-user mode, and ends; refuses unless its WAL ends on the timeline
                  * of `base`, at `base` or later. That adds records to the WAL: see orchestrator/alone.h */
     OP_RESTORE, /* server down: the data directory that was restored beside it takes its place, labelled `data_id`. The

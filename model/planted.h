@@ -75,6 +75,14 @@ enum planted_bug {
     PLANTED_NEEDED,     /* a member is rewound or replaced while a rule names it */
     PLANTED_SEALSWAP,   /* a clone goes on in a sealed epoch, and takes the old data's place */
     PLANTED_LAX,        /* `strict` lets commits return while there is no standby */
+    PLANTED_YIELDS,     /* a primary gives up the late deadline of a pause while its PostgreSQL runs */
+    PLANTED_LATEARM,    /* a restarted primary takes the late deadline before that is recorded again */
+    PLANTED_ANYBODY,    /* another member takes over during a pause */
+    PLANTED_UNGUARDED,  /* a pause ends while a server runs by hand on the primary's host */
+    PLANTED_LEFTOVER,   /* a server that was started by hand runs on after the pause */
+    PLANTED_OVERTIME,   /* restarted daemons count the time of a pause from the beginning */
+    PLANTED_UNDERTIME,  /* less time of a pause is recorded than is left */
+    PLANTED_ANSWERS,    /* an operator ends a pause for a primary whose host still answers */
     PLANTED_COUNT
 };
 

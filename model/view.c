@@ -107,6 +107,8 @@ static const char *down_state(const Observation *seen) {
     for (unsigned i = 0; i < sizeof under_way / sizeof *under_way; i++)
         if (strncmp(seen->activity, under_way[i].activity, strlen(under_way[i].activity)) == 0)
             return under_way[i].state;
+    if (seen->hand == HAND_SERVER)
+        return "started by hand";
     switch (seen->data) {
     case DATA_EMPTY:
     case DATA_BROKEN:

@@ -13,6 +13,7 @@
 #include "model/successor.h"
 #include "orchestrator/answer.h"
 #include "orchestrator/claim.h"
+#include "orchestrator/pause.h"
 #include "orchestrator/proof.h"
 #include "orchestrator/reach.h"
 #include "orchestrator/rule.h"
@@ -163,9 +164,9 @@ uint32_t candidate_source(const struct core *core) {
         if (!candidate_reports(core, member->id))
             continue;
         int order = position_compare(core_observation(core, member->id)->position, highest);
-        if (order > 0 || (order == 0 && member->priority > 0)) {
+        if (order > 0 || (order == 0 && pause_may_promote(core, member))) {
             highest = core_observation(core, member->id)->position;
-            source = member->priority > 0 ? 0 : member->id;
+            source = pause_may_promote(core, member) ? 0 : member->id;
         }
     }
     return source;
@@ -363,13 +364,16 @@ static bool best_reporter(struct core *core, struct choice *choice) {
         candidate.replay_left = replay_left(core, member->id);
         if (planted(RETRY) && candidate.failed_last)
             continue;
-        if (member->priority > 0 && (best.member == 0 || successor_compare(&candidate, &best) < 0))
+        if (pause_may_promote(core, member) && (best.member == 0 || successor_compare(&candidate, &best) < 0))
             best = candidate;
     }
     if (best.member == 0 && source == 0 && doubted_reporter(core) != 0)
         return ask_for_a_choice(core, doubted_reporter(core), choice);
     if (best.member == 0) {
-        if (source != 0)
+        if (core_is_paused(core))
+            snprintf(choice->why, sizeof choice->why, "the cluster is paused, and waits for PostgreSQL on %s",
+                     core_member_name(core, topology->primary.member));
+        else if (source != 0)
             snprintf(choice->why, sizeof choice->why,
                      "only %s answers, and its priority is 0; to make it the primary, use \"ttorch failover --to %s\"",
                      core_member_name(core, source), core_member_name(core, source));

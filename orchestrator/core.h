@@ -44,9 +44,20 @@ struct lease {
 /* ---- pause.c: while nothing fails over ---- */
 
 struct pause {
-    uint64_t number;
-    nsec known_since; /* this daemon has known of that pause */
-    nsec until;       /* as the primary: the long deadline of our guard; 0 = it has none */
+    uint64_t term;    /* see model/pause.h */
+    nsec known_since; /* this daemon has known of that term */
+    nsec passed_at;   /* by then its late deadline has certainly passed */
+    nsec until;       /* as the primary: the late deadline that this daemon has proposed; 0 = it has not */
+};
+
+/* ---- hand.c: an operator's work during a pause ---- */
+
+struct hand {
+    uint64_t order;                      /* number of this member's last order */
+    nsec known_since;                    /* this daemon has known of it */
+    bool ended;                          /* it was carried out, or has failed: */
+    char failure[REASON_MAX_LENGTH + 1]; /* why; "" = it has not */
+    bool was_paused;                     /* what runs by hand now has done so since a pause */
 };
 
 /* ---- claim.c: data directories ---- */
@@ -222,7 +233,7 @@ struct request {
     uint64_t serial;                /* 0 = there is none */
     pb_size_t body;                 /* the command that it became */
     uint32_t to;                    /* of an intent, or the member that it is about */
-    uint64_t number;                /* of the job or pause that it ends */
+    uint64_t number;                /* of the job that it ends, or the step of a pause */
     char name[NAME_MAX_LENGTH + 1]; /* of a new member */
     Token token;                    /* added, or revoked */
     char slot[64];                  /* added, or dropped */
@@ -270,6 +281,7 @@ struct core {
     struct voter voter;
     struct lease lease;
     struct pause pause;
+    struct hand hand;
     struct claim claim;
     struct server server;
     struct op op;

@@ -722,6 +722,9 @@ void decide_step(struct core *core, struct actions *actions) {
     configuration_step(core, actions);
     if (core_is_paused(core)) {
         pause_decide(core, actions);
+        if (core->topology.pause.leased && (decide_seal(core, actions) || decide_disown(core, actions) ||
+                                            decide_assign(core, actions) || decide_open(core, actions)))
+            return;
         if (!decide_rule_done(core, actions))
             (void)decide_rule_begin(core, actions);
         return;

@@ -40,7 +40,9 @@ enum request_kind {
     REQUEST_KIND_RESTORE,
     REQUEST_KIND_JOB, /* from here on: operator.c */
     REQUEST_KIND_CANCEL,
-    REQUEST_KIND_RESUME,
+    REQUEST_KIND_RESUME, /* with `to`: an operator has switched off the host of that primary */
+    REQUEST_KIND_STOP,
+    REQUEST_KIND_START,
     REQUEST_KIND_END_MAINTENANCE,
     REQUEST_KIND_SETTINGS
 };

@@ -6,6 +6,7 @@
 #include "model/planted.h"
 #include "orchestrator/backup.h"
 #include "orchestrator/claim.h"
+#include "orchestrator/hand.h"
 #include "orchestrator/lease.h"
 #include "orchestrator/membership.h"
 #include "orchestrator/pause.h"
@@ -340,6 +341,7 @@ void observe_step(struct core *core, struct actions *actions) {
     own.heard_lsn = core->primary_wal.lsn;
     claim_tell(core, &own);
     observe_texts(core, &own);
+    hand_observe(core, &own);
     core->seen[member_place(core->self)] = own;
     core->heard_at[member_place(core->self)] = core->now;
     voter_relinquished(core, core->self, own.relinquished_epoch);

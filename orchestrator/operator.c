@@ -5,6 +5,8 @@
 #include <string.h>
 
 #include "model/jobs.h"
+#include "model/pause.h"
+#include "orchestrator/pause.h"
 
 /* ---- refusals ---- */
 
@@ -57,6 +59,30 @@ static const Job *job_to_cancel(const struct core *core, const struct event *eve
     return topology->jobs_count > 0 ? &topology->jobs[0] : NULL;
 }
 
+static int refuses_in_pause(const struct core *core, const struct event *event, struct error *ret_why) {
+    const Topology *topology = &core->topology;
+    const Member *member = topology_member_named(topology, event->request.to);
+    bool resumes = event->request.kind == REQUEST_KIND_RESUME;
+    if (!topology_is_paused(topology))
+        return refuse(ret_why, 409, "the cluster is not paused%s", resumes ? "" : "; run \"ttorch pause\" first");
+    if (resumes && event->request.to[0] == '\0')
+        return 0;
+    if (topology->protocol < PROTOCOL_OF_GRANTS)
+        return refuse(ret_why, 409, "a member ran an older ttorchd when the pause began; run \"ttorch resume\"");
+    if (member == NULL)
+        return refuse(ret_why, 404, "member \"%s\" does not exist", event->request.to);
+    if (resumes && member->id != topology->primary.member)
+        return refuse(ret_why, 409, "%s is not the primary", member->name);
+    if (resumes && pause_hears_primary(core) != NULL)
+        return refuse(ret_why, 409, "%s has had contact with %s in the last seconds; switch that host off first",
+                      pause_hears_primary(core), member->name);
+    if (!resumes && member->witness)
+        return refuse(ret_why, 409, "%s is a witness: it has no PostgreSQL", member->name);
+    if (!resumes && !core_has_heard(core, member->id, HEARD_AGE_SELDOM))
+        return refuse(ret_why, 409, "%s does not answer; start its ttorchd first", member->name);
+    return 0;
+}
+
 int operator_refuses(const struct core *core, const struct event *event, struct error *ret_why) {
     const Topology *topology = &core->topology;
     const Member *member = topology_member_named(topology, event->request.to);
@@ -73,7 +99,9 @@ int operator_refuses(const struct core *core, const struct event *event, struct 
                           (unsigned long long)event->request.number);
         return job_to_cancel(core, event) != NULL ? 0 : refuse(ret_why, 409, "no request is in progress or scheduled");
     case REQUEST_KIND_RESUME:
-        return topology_is_paused(topology) ? 0 : refuse(ret_why, 409, "the cluster is not paused");
+    case REQUEST_KIND_STOP:
+    case REQUEST_KIND_START:
+        return refuses_in_pause(core, event, ret_why);
     case REQUEST_KIND_END_MAINTENANCE:
         if (member == NULL)
             return refuse(ret_why, 404, "member \"%s\" does not exist", event->request.to);
@@ -88,10 +116,11 @@ int operator_refuses(const struct core *core, const struct event *event, struct 
 /* ---- commands ---- */
 
 pb_size_t operator_body(enum request_kind kind) {
-    return kind == REQUEST_KIND_RESUME            ? Command_change_pause_tag
-           : kind == REQUEST_KIND_END_MAINTENANCE ? Command_maintain_tag
-           : kind == REQUEST_KIND_SETTINGS        ? Command_change_settings_tag
-                                                  : Command_change_job_tag;
+    if (kind == REQUEST_KIND_RESUME || kind == REQUEST_KIND_STOP || kind == REQUEST_KIND_START)
+        return Command_change_pause_tag;
+    return kind == REQUEST_KIND_END_MAINTENANCE ? Command_maintain_tag
+           : kind == REQUEST_KIND_SETTINGS      ? Command_change_settings_tag
+                                                : Command_change_job_tag;
 }
 
 static uint32_t id_named(const Topology *topology, const char *name) {
@@ -126,6 +155,22 @@ static void fill_settings(const struct core *core, const struct event *event, co
     command_set_reason(command, "%s changed settings: %s%s", who, undoes, text[0] != '\0' ? text + 2 : "nothing new");
 }
 
+static void fill_pause(const Topology *topology, const struct event *event, const char *who, Command *command) {
+    ChangePause *change = &command->body.change_pause;
+    const char *name = event->request.to;
+    if (event->request.kind != REQUEST_KIND_RESUME) {
+        PauseOrder order = {.member = id_named(topology, name), .starts = event->request.kind == REQUEST_KIND_START};
+        *change = (ChangePause){.step = PAUSE_ORDER, .number = topology->pause.number, .order = order};
+        command_set_reason(command, "%s asked to %s PostgreSQL on %s", who, order.starts ? "start" : "stop", name);
+    } else if (name[0] != '\0') {
+        *change = (ChangePause){.step = PAUSE_ABANDONED, .number = pause_term(&topology->pause)};
+        command_set_reason(command, "the pause ends: %s has switched off the host of %s", who, name);
+    } else {
+        *change = (ChangePause){.step = PAUSE_ENDS, .number = topology->pause.number};
+        command_set_reason(command, "%s ends the pause", who);
+    }
+}
+
 void operator_fill(const struct core *core, const struct event *event, const char *who, Command *command) {
     const Topology *topology = &core->topology;
     char text[JOB_TEXT_MAX];
@@ -145,8 +190,9 @@ void operator_fill(const struct core *core, const struct event *event, const cha
         command_set_reason(command, "%s cancelled: %s", who, job_text(topology, cancelled, text));
         break;
     case REQUEST_KIND_RESUME:
-        command->body.change_pause = (ChangePause){.step = PAUSE_ENDS, .number = topology->pause.number};
-        command_set_reason(command, "%s ends the pause", who);
+    case REQUEST_KIND_STOP:
+    case REQUEST_KIND_START:
+        fill_pause(topology, event, who, command);
         break;
     case REQUEST_KIND_END_MAINTENANCE:
         command->body.maintain = (Maintain){.member = id_named(topology, event->request.to)};
@@ -162,5 +208,8 @@ bool operator_asked_for(const struct core *core, const Command *command) {
     const ChangeJob *change = &command->body.change_job;
     if (command->which_body == Command_change_job_tag)
         return change->number == core->request.number && (change->number != 0 || change->job.kind == core->request.to);
-    return command->which_body != Command_change_pause_tag || command->body.change_pause.step == PAUSE_ENDS;
+    if (command->which_body != Command_change_pause_tag)
+        return true;
+    const ChangePause *pause = &command->body.change_pause;
+    return pause->step == core->request.number && pause->order.member == core->request.to;
 }

@@ -2,6 +2,7 @@
 
 #include "model/planted.h"
 #include "orchestrator/answer.h"
+#include "orchestrator/pause.h"
 #include "orchestrator/rule.h"
 
 #define HEIR_WAIT   msec(15000) /* after the seal: for a doubted member to start, answer and compare */
@@ -42,7 +43,7 @@ uint32_t proof_highest_answer(const struct core *core, uint32_t except) {
 /* A directory without a fork may come from anywhere. Only one that a rule names is known to have been ours. */
 static bool may_inherit(const struct core *core, const Member *member) {
     const Observation *seen = core_observation(core, member->id);
-    return seen->doubted && member->priority > 0 && member_is_full(member) && !member->leaves &&
+    return seen->doubted && pause_may_promote(core, member) && member_is_full(member) && !member->leaves &&
            (seen->fork.lsn != 0 || rules_name_data(&core->topology, (DataId){member->id, seen->data_id}));
 }
 

@@ -27,6 +27,7 @@
 #include "orchestrator/candidate.h"
 #include "orchestrator/claim.h"
 #include "orchestrator/discard.h"
+#include "orchestrator/hand.h"
 #include "orchestrator/handover.h"
 #include "orchestrator/jobs.h"
 #include "orchestrator/lease.h"
@@ -46,13 +47,14 @@
 
 /* How long pgctl may take for each operation, in ms. */
 static const uint32_t operation_deadline_ms[] = {
-    [OP_INITDB] = 120000,  [OP_ADOPT] = 10000,   [OP_CLONE] = 24u * 3600 * 1000,
-    [OP_REWIND] = 3600000, [OP_START] = 3600000, [OP_STOP] = 10000,
-    [OP_KILL] = 10000,     [OP_DETACH] = 60000,  [OP_FOLLOW] = 5000,
-    [OP_PROMOTE] = 8000,   [OP_RULE] = 5000,     [OP_CHECKPOINT] = 60000,
-    [OP_PAUSE] = 60000,    [OP_FETCH] = 5000,    [OP_COMPARE] = 10000,
-    [OP_ADMIT] = 5000,     [OP_LABEL] = 10000,   [OP_RECOVER] = 3600000,
-    [OP_RESTORE] = 60000,  [OP_VERIFY] = 10000,  [OP_REPLACE] = 60000,
+    [OP_INITDB] = 120000,  [OP_ADOPT] = 10000,     [OP_CLONE] = 24u * 3600 * 1000,
+    [OP_REWIND] = 3600000, [OP_START] = 3600000,   [OP_STOP] = 10000,
+    [OP_KILL] = 10000,     [OP_DETACH] = 60000,    [OP_FOLLOW] = 5000,
+    [OP_PROMOTE] = 8000,   [OP_RULE] = 5000,       [OP_CHECKPOINT] = 60000,
+    [OP_PAUSE] = 60000,    [OP_FETCH] = 5000,      [OP_COMPARE] = 10000,
+    [OP_ADMIT] = 5000,     [OP_LABEL] = 10000,     [OP_RECOVER] = 3600000,
+    [OP_RESTORE] = 60000,  [OP_TAKE_BACK] = 60000, [OP_VERIFY] = 10000,
+    [OP_REPLACE] = 60000,
 };
 
 /* ---- which operation is next ---- */
@@ -205,7 +207,7 @@ static void fill_receivers(const struct core *core, struct rule_setting *receive
 
 static void fill_stop(const struct core *core, struct operation *operation) {
     fill_receivers(core, &operation->rule);
-    if (core->handover.stopping && !(core_is_primary(core) && handover_successor_stays(core)))
+    if (hand_stops(core) || (core->handover.stopping && !(core_is_primary(core) && handover_successor_stays(core))))
         operation->deadline_ms = LAST_STOP_MS;
 }
 
@@ -340,6 +342,7 @@ static void propose_note(struct core *core, struct actions *actions) {
 /* This member has one proposal under way at most, so the first of these that is needed goes first. */
 static void propose(struct core *core, struct actions *actions) {
     pause_propose(core, actions);
+    hand_propose(core, actions);
     claim_propose(core, actions);
     primary_propose_weakened(core, actions);
     handover_propose(core, actions);
@@ -363,15 +366,13 @@ void reconcile_step(struct core *core, struct actions *actions) {
     }
     if (core->op.running) {
         struct next_op kill = op_to_break_off(core);
-        if (kill.kind != OP_NONE && pause_allows(core, kill.kind))
+        if (kill.kind != OP_NONE && hand_allows(core, kill.kind))
             begin(core, actions, kill);
         return;
     }
     if (core_facts_are_old(core))
         return;
-    struct next_op next = next_op_now(core);
-    if (!pause_allows(core, next.kind))
-        next = no_op();
+    struct next_op next = hand_next_op(core, next_op_now(core));
     bool is_urgent = next.kind == OP_KILL || next.kind == OP_STOP;
     if (!is_urgent && claim_needs_label(core) && may_try(core, OP_LABEL))
         next = next_op(OP_LABEL, "this ttorchd now owns the data directory");

@@ -322,6 +322,10 @@ static void request_operation(struct core *core, struct actions *actions, const 
     bool is_job = command->which_body == Command_change_job_tag;
     core->request.to = is_job ? command->body.change_job.job.kind : 0;
     core->request.number = is_job ? command->body.change_job.number : 0;
+    if (command->which_body == Command_change_pause_tag) {
+        core->request.to = command->body.change_pause.order.member;
+        core->request.number = command->body.change_pause.step;
+    }
 }
 
 /* ---- backups ---- */

@@ -107,9 +107,8 @@ static void absorb_applied(struct core *core, struct actions *actions, const str
         decide_sealed(core);
     if (command->which_body == Command_weakened_tag && applied == APPLIED)
         primary_was_weakened(core);
-    if (command->which_body == Command_change_pause_tag && applied == APPLIED &&
-        command->body.change_pause.step == PAUSE_BEGINS)
-        pause_began(core, actions, &command->body.change_pause);
+    if (command->which_body == Command_change_pause_tag && applied == APPLIED)
+        pause_changed(core, actions, &command->body.change_pause);
     if (core->topology.settings.lease_ms < lease_ms_before)
         voter_keeps_longer_lease(core, lease_ms_before);
     if (command->which_body == Command_new_data_id_tag && applied == APPLIED)

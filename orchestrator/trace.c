@@ -2,11 +2,14 @@
 
 #include <stdio.h>
 
+#include "model/pause.h"
 #include "orchestrator/candidate.h"
 
 void trace_step(struct core *core) {
     struct trace *trace = &core->coordinator.trace;
     const Topology *topology = &core->topology;
+    if (pause_keeps_epoch(&topology->pause)) /* an operator may end this epoch without a suspicion */
+        *trace = (struct trace){0};
     if (topology->open)
         return;
     for (unsigned i = 0; topology->sealed && i < topology->members_count; i++) {

@@ -67,21 +67,26 @@ static void look_for_stranger(struct pgctl *pgctl, bool thorough) {
     struct stranger *stranger = &pgctl->stranger;
     const char *directory = pgctl->config->postgresql.data_directory;
     pid_t before = stranger->pid;
-    stranger->pid = 0;
+    *stranger = (struct stranger){.pid = 0};
     if (pgctl->guard_state.connected && pgctl->guard_state.server == GUARD_DOWN)
         stranger_in_directory(stranger, directory, pgctl->config->postgresql.bin_directory, thorough || before != 0);
-    if (stranger->pid != 0) {
+    bool is_tool = strncmp(stranger->name, "pg_", strlen("pg_")) == 0;
+    if (stranger->pid != 0)
         pgctl->data.state = DATA_REFUSED;
+    if (is_tool)
+        snprintf(pgctl->data.refused, sizeof pgctl->data.refused,
+                 "%s (process %d) works in it; PostgreSQL can start when that has ended", stranger->name,
+                 (int)stranger->pid);
+    else if (stranger->pid != 0)
         snprintf(pgctl->data.refused, sizeof pgctl->data.refused,
                  "PostgreSQL %d runs in it, which ttorch did not start; %.130s", (int)stranger->pid, stranger->command);
-    }
-    if (stranger->pid != 0 && stranger->pid != before)
+    if (stranger->pid != 0 && stranger->pid != before && !is_tool)
         pgctl_notice(
             pgctl,
             "another PostgreSQL runs in %s, which ttorch did not start (process %d%s%s); waiting until you stop it: %s",
             directory, (int)stranger->pid, stranger->unit[0] != '\0' ? ", " : "", stranger->unit, stranger->command);
     else if (stranger->pid == 0 && before != 0)
-        pgctl_notice(pgctl, "the other PostgreSQL in %s has stopped; this member continues", directory);
+        pgctl_notice(pgctl, "the other process in %s has stopped; this member continues", directory);
 }
 
 /* An empty directory where a disk should be mounted is no place for a clone. */
@@ -215,6 +220,9 @@ void pgctl_tell_facts(struct pgctl *pgctl) {
     facts->server_version = pgctl->server_version;
     facts->pledged_epoch = pgctl->pledged;
     memcpy(facts->refused, pgctl->data.refused, sizeof facts->refused);
+    facts->hand = pgctl->stranger.hand;
+    facts->hand_started_ms = pgctl->stranger.started_ms;
+    memcpy(facts->hand_command, pgctl->stranger.command, sizeof facts->hand_command);
     tell_damage(pgctl);
     tell_problems(pgctl);
     if (time_now() >= pgctl->room_looked_at + msec(ROOM_EVERY_MS)) {

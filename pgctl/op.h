@@ -33,7 +33,7 @@ struct op_steps {
 };
 extern const struct op_steps initdb_steps, adopt_steps, clone_steps, rewind_steps, start_steps, stop_steps, kill_steps,
     detach_steps, follow_steps, fetch_steps, promote_steps, rule_steps, checkpoint_steps, compare_steps, admit_steps,
-    label_steps, recover_steps, restore_steps, verify_steps, replace_steps;
+    label_steps, take_back_steps, recover_steps, restore_steps, verify_steps, replace_steps;
 
 #define WAITED_SENDERS_MAX 64 /* WAL senders that an operation waits for */
 

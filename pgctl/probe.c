@@ -486,12 +486,23 @@ static bool stranger_has_ended(struct pgctl *pgctl) {
     return *since != 0 && msec_between(*since, time_now()) >= STRANGER_MS;
 }
 
-/* Notices that an operator has moved the data directory away, or has ended a foreign PostgreSQL in it. A directory that
- * somebody is filling is not looked at before an operation needs it. */
+/* During a pause no operation comes that would find it. */
+static bool stranger_has_come(const struct pgctl *pgctl) {
+    const struct config *config = pgctl->config;
+    struct stranger stranger;
+    if (pgctl->stranger.hand == HAND_SERVER || !pgctl->guard_state.connected || pgctl->guard_state.server != GUARD_DOWN)
+        return false;
+    stranger_in_directory(&stranger, config->postgresql.data_directory, config->postgresql.bin_directory, false);
+    return stranger.hand == HAND_SERVER;
+}
+
+/* Notices that an operator has moved the data directory away, or has started or ended a PostgreSQL in it. A directory
+ * that somebody is filling is not looked at before an operation needs it. */
 static void look_whether_gone(struct pgctl *pgctl) {
     bool ended = stranger_has_ended(pgctl);
     if (!pgctl_is_busy(pgctl) && pgctl->data.state != DATA_EMPTY &&
-        (ended || pgctl->not_mounted || datadir_is_gone(pgctl->config->postgresql.data_directory)))
+        (ended || pgctl->not_mounted || datadir_is_gone(pgctl->config->postgresql.data_directory) ||
+         stranger_has_come(pgctl)))
         pgctl_look_at_data(pgctl);
 }
 

@@ -7,6 +7,7 @@
 #include <inttypes.h>
 #include <limits.h>
 #include <netdb.h>
+#include <pwd.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -18,6 +19,8 @@
 #include "base/file.h"
 #include "guard/process.h"
 #include "model/topology.h"
+
+#define NEEDS_QUOTES " \t\n\"'\\$`&|;<>()*?[]{}!#~"
 
 /* ---- who it is ---- */
 
@@ -49,6 +52,19 @@ static bool unit_is_of_postgres(const char *unit) {
 /* A generator makes Debian's units anew at each boot, so `disable` does nothing to them. */
 static bool unit_is_debians(const char *unit) { return strncmp(unit, "postgresql@", strlen("postgresql@")) == 0; }
 
+/* pg_ctl refuses to run as root. False: the command would be too long for a message, or would need quotes. */
+static bool name_pg_ctl(struct stranger *stranger, const char *data_directory, const char *bin_directory) {
+    struct stat directory;
+    struct passwd entry, *owner = NULL;
+    char texts[1024];
+    if (stat(data_directory, &directory) != 0 || strpbrk(data_directory, NEEDS_QUOTES) != NULL ||
+        strpbrk(bin_directory, NEEDS_QUOTES) != NULL ||
+        getpwuid_r(directory.st_uid, &entry, texts, sizeof texts, &owner) != 0 || owner == NULL)
+        return false;
+    return snprintf(stranger->command, sizeof stranger->command, "runuser -u %s -- %s/pg_ctl -D %s stop",
+                    owner->pw_name, bin_directory, data_directory) < 120;
+}
+
 static void describe(struct stranger *stranger, pid_t pid, const char *data_directory, const char *bin_directory) {
     struct process process = {.name = "?"};
     char control_groups[PROCESS_PATH_MAX];
@@ -61,8 +77,7 @@ static void describe(struct stranger *stranger, pid_t pid, const char *data_dire
         snprintf(stranger->command, sizeof stranger->command, "systemctl %s --now %.*s",
                  unit_is_debians(stranger->unit) ? "mask" : "disable",
                  (int)(strlen(stranger->unit) - strlen(".service")), stranger->unit);
-    else if (data_directory == NULL || snprintf(stranger->command, sizeof stranger->command, "%s/pg_ctl -D %s stop",
-                                                bin_directory, data_directory) >= 120)
+    else if (data_directory == NULL || !name_pg_ctl(stranger, data_directory, bin_directory))
         snprintf(stranger->command, sizeof stranger->command, "kill -INT %d", (int)pid); /* a fast stop */
 }
 
@@ -93,8 +108,49 @@ static bool is_server_in(pid_t pid, const struct stat *directory, bool hidden) {
     return parent != 0 && parent != getpid() && process_is_postgres(pid) && works_in(pid, directory, hidden);
 }
 
+/* Notes whether the lock file is that of a postmaster, and when that started. Its lines are the process, the data
+ * directory and the time. */
+static void read_lock_file(struct stranger *stranger, const char *path) {
+    char *text = file_read(path);
+    const char *second = text != NULL && text[0] != '-' ? strchr(text, '\n') : NULL;
+    const char *third = second != NULL ? strchr(second + 1, '\n') : NULL;
+    if (third != NULL) {
+        stranger->hand = HAND_SERVER;
+        stranger->started_ms = strtoull(third + 1, NULL, 10) * 1000;
+    }
+    free(text);
+}
+
+static bool has_open_below(pid_t pid, const char *directory) {
+    char path[PROCESS_PATH_MAX], target[PATH_MAX];
+    size_t length = strlen(directory);
+    const struct dirent *entry;
+    bool found = false;
+    snprintf(path, sizeof path, "/proc/%d/fd", (int)pid);
+    DIR *descriptors = opendir(path);
+    while (descriptors != NULL && !found && (entry = readdir(descriptors)) != NULL)
+        found = readlinkat(dirfd(descriptors), entry->d_name, target, sizeof target) > (ssize_t)length &&
+                memcmp(target, directory, length) == 0 && target[length] == '/';
+    if (descriptors != NULL)
+        closedir(descriptors);
+    return found;
+}
+
+/* These programs change the files of a stopped server, and have no lock file that would keep it from starting. */
+static bool is_program_in(pid_t pid, const struct stat *directory, const char *real_path) {
+    static const char *const names[] = {"pg_checksums", "pg_resetwal", "pg_upgrade"};
+    struct process process;
+    if (process_look(&process, pid) != OK || process.parent == getpid())
+        return false;
+    for (size_t i = 0; i < sizeof names / sizeof *names; i++)
+        if (strcmp(process.name, names[i]) == 0)
+            return works_in(pid, directory, false) || has_open_below(pid, real_path);
+    return false;
+}
+
 struct search {
     struct stat directory;
+    char real_path[PATH_MAX];
     pid_t found;
 };
 
@@ -104,7 +160,7 @@ static void server_visit(void *user, pid_t pid) {
     struct stat at;
     snprintf(path, sizeof path, "/proc/%d", (int)pid);
     if (search->found == 0 && stat(path, &at) == 0 && at.st_uid == search->directory.st_uid &&
-        is_server_in(pid, &search->directory, false))
+        (is_server_in(pid, &search->directory, false) || is_program_in(pid, &search->directory, search->real_path)))
         search->found = pid;
 }
 
@@ -119,10 +175,14 @@ void stranger_in_directory(struct stranger *ret_stranger, const char *data_direc
     pid_t locked = lock_file_pid(path);
     if (locked != 0 && is_server_in(locked, &search.directory, true))
         search.found = locked;
-    if (search.found == 0 && thorough)
+    if (search.found == 0 && thorough && realpath(data_directory, search.real_path) != NULL)
         processes_visit(server_visit, &search);
-    if (search.found != 0)
-        describe(ret_stranger, search.found, search.found == locked ? data_directory : NULL, bin_directory);
+    if (search.found == 0)
+        return;
+    describe(ret_stranger, search.found, search.found == locked ? data_directory : NULL, bin_directory);
+    ret_stranger->hand = HAND_PROGRAM;
+    if (search.found == locked)
+        read_lock_file(ret_stranger, path);
 }
 
 /* ---- lock files that name somebody else ---- */

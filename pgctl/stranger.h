@@ -6,19 +6,22 @@
 #include <sys/types.h>
 
 #include "base/error.h"
+#include "ttorch.pb.h"
 
 struct stranger {
-    pid_t pid;         /* 0 = there is none */
-    char name[16];     /* of its program */
-    char unit[96];     /* the systemd unit that it runs in; "" = none, or a login's */
-    char command[256]; /* that ends it, for a shell */
+    pid_t pid;           /* 0 = there is none */
+    char name[16];       /* of its program */
+    char unit[96];       /* the systemd unit that it runs in; "" = none, or a login's */
+    char command[160];   /* that ends it, for the shell of root */
+    Hand hand;           /* in the data directory: what it is */
+    uint64_t started_ms; /* HAND_SERVER: by the wall clock, rounded down to a second */
 };
 
 /* The systemd unit in which a process runs, by its file /proc/PID/cgroup; "" = none, or a login's. */
 void stranger_unit(char *ret_unit, size_t size, const char *control_groups);
 
 /* Who runs PostgreSQL in `data_directory`. `thorough` looks at all processes: a server may have lost its lock file, or
- * its postmaster. `bin_directory` is where an operator finds pg_ctl. */
+ * its postmaster, and pg_checksums has none. `bin_directory` is where an operator finds pg_ctl. */
 void stranger_in_directory(struct stranger *ret_stranger, const char *data_directory, const char *bin_directory,
                            bool thorough);
 

@@ -104,7 +104,7 @@ def test_nothing_happens_in_a_pause(trio, ledger):
         told = old.ttorch(*words, check=False)
         assert "majority" not in told.stdout + told.stderr, words  # it still hears all members
     assert "ttorch resume" in standby.ttorch("failover", check=False).stderr
-    assert "another member takes over" in old.ttorch("resume", "--yes")
+    assert "ttorch chooses a primary" in old.ttorch("resume", "--yes")
     trio.wait_new_epoch(epoch, 30)
     trio.wait_redundant(60)
     trio.check_ledger(ledger)

@@ -11,7 +11,7 @@ import pytest
 
 import byhand
 import processes
-from cluster import as_user, postgres_programs
+from cluster import postgres_programs
 
 
 def ctl(member, data):
@@ -31,7 +31,10 @@ def trouble(member):
 def type_what_it_says(cluster, member, pattern):
     """Runs the command that the member's trouble ends with; returns the whole sentence."""
     said = cluster.wait(lambda: (found := re.search(pattern, trouble(member))) and found, 30, f"{member} says {pattern}")
-    subprocess.run(as_user(shlex.split(said["command"])), check=True, stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL)
+    words = shlex.split(said["command"])
+    if os.geteuid() != 0 and words[0] == "runuser":  # the command is for root
+        words = words[words.index("--") + 1:]
+    subprocess.run(words, cwd="/", check=True, stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL)
     return said.string
 
 
@@ -58,7 +61,8 @@ def test_a_server_in_the_data_directory(make_cluster):
     assert pid_in(member.pgdata) == production and processes.is_alive(production)
     assert str(member.pgdata) in member.log() and f"process {production}" in member.log()
 
-    type_what_it_says(cluster, member, rf"PostgreSQL {production} runs .*; (?P<command>\S*/pg_ctl .* stop)$")
+    stops = r"runuser -u \S+ -- \S*/pg_ctl .* stop|kill -INT \d+"  # the second one if the paths are long
+    type_what_it_says(cluster, member, rf"PostgreSQL {production} runs .*; (?P<command>{stops})$")
     cluster.wait_redundant(60)
     assert cluster.primary() is member
     assert cluster["m1"].query("SELECT count(*) FROM kept") == 1000

@@ -452,6 +452,7 @@ void check_step(struct world *world) {
         writers += writes(world, i);
     if (writers > 1)
         violated(world, "I2: two PostgreSQLs write");
+    check_pause(world);
     if (!judges_time || world->now < world->looked_at + LOOK_EVERY)
         return;
     world->looked_at = world->now;
@@ -661,12 +662,7 @@ void check_operation(struct world *world, unsigned member, const struct operatio
     const Topology *topology = &world->topology;
     if (world->members[member].left_behind)
         return; /* it has a log of its own */
-    if (topology_is_paused(&world->members[member].core.topology) &&
-        (operation->kind == OP_STOP || operation->kind == OP_KILL || operation->kind == OP_START ||
-         operation->kind == OP_PROMOTE || operation->kind == OP_CLONE || operation->kind == OP_REWIND ||
-         operation->kind == OP_REPLACE))
-        violated(world, "I18: m%u begins %s, and the cluster is paused", member + 1,
-                 operation_kind_name(operation->kind));
+    check_paused_operation(world, member, operation->kind);
     if (operation->epoch > topology->epoch)
         violated(world, "I5: m%u begins %s for epoch %u, and only %u is committed", member + 1,
                  operation_kind_name(operation->kind), operation->epoch, topology->epoch);

@@ -35,6 +35,7 @@ void operator_pauses(struct world *world) {
     struct event event = {.request = {.kind = REQUEST_KIND_JOB}};
     event.request.job = (Job){.kind = JOB_PAUSE, .duration_s = 1 + (uint32_t)draw(world, PAUSE_S)};
     ask(world, &event);
+    pause_is_asked_for(world);
 }
 
 /* What is not asked of a member: a priority, a change of the document that may come too late, and fewer connections. */
@@ -70,7 +71,7 @@ void operator_resumes(struct world *world) {
     const Pause *pause = &world->topology.pause;
     Command command = {.which_body = Command_change_pause_tag};
     command.body.change_pause = (ChangePause){.step = PAUSE_ENDS, .number = pause->number};
-    if (pause->number != 0 && !pause->ends)
+    if (pause->number != 0 && !pause->ends && (!world->pause.runs_out || world->quiet))
         (void)log_commit(world, &command);
 }
 

@@ -13,7 +13,8 @@ static const char *const planted_names[PLANTED_COUNT] = {
     "WEAKENED", "OUTDATED",   "UNANIMOUS", "IMPATIENT", "LATEJOIN",   "EVERYSET",  "HELD",     "NEWESTSET", "GUARDSAYS",
     "ABLE",     "ORDER",      "ASKFIRST",  "LINE",      "FAR",        "WHO",       "ONECOPY",  "NAMED",     "HALF",
     "NEWER",    "PROVEN",     "FORMER",    "ENDLESS",   "UNPAUSED",   "ALONE",     "LONGEST",  "LINGERS",   "BYHAND",
-    "RECEIVED", "UNVERIFIED", "AMBIGUOUS", "REWINDCHK", "NEEDED",     "SEALSWAP",  "LAX"};
+    "RECEIVED", "UNVERIFIED", "AMBIGUOUS", "REWINDCHK", "NEEDED",     "SEALSWAP",  "LAX",      "YIELDS",    "LATEARM",
+    "ANYBODY",  "UNGUARDED",  "LEFTOVER",  "OVERTIME",  "UNDERTIME",  "ANSWERS"};
 const char *planted_name(unsigned bug) { return planted_names[bug]; }
 
 /* The faults in which a planted bug shows. */
@@ -74,6 +75,14 @@ static const unsigned long favoured[PLANTED_COUNT] = {
     [PLANTED_PROVEN] = F(MISTYPED) | F(POSTGRES_KILL),
     [PLANTED_ENDLESS] = F(PAUSE) | F(ISOLATE),
     [PLANTED_UNPAUSED] = F(PAUSE) | F(POSTGRES_KILL),
+    [PLANTED_YIELDS] = F(PAUSE),
+    [PLANTED_LATEARM] = F(PAUSE),
+    [PLANTED_ANYBODY] = F(PAUSE),
+    [PLANTED_UNGUARDED] = F(PAUSE),
+    [PLANTED_LEFTOVER] = F(PAUSE),
+    [PLANTED_OVERTIME] = F(PAUSE),
+    [PLANTED_UNDERTIME] = F(PAUSE),
+    [PLANTED_ANSWERS] = F(PAUSE),
     [PLANTED_LONGEST] = F(SETTINGS) | F(DAEMON_KILL) | F(ISOLATE),
     [PLANTED_LINGERS] = F(POSTGRES_KILL) | F(LEADER_CHANGE),
     [PLANTED_ALONE] = F(POSTGRES_KILL) | F(HOST_KILL) | F(ISOLATE),

@@ -510,7 +510,7 @@ void postgres_kill(struct world *world, unsigned member, nsec restart_within) {
 
 void host_stop(struct world *world, unsigned member) {
     daemon_kill(world, member);
-    world->members[member].operating = false;
+    world->members[member].operating = world->members[member].runs_by_hand = false;
     postgres_kill(world, member, 0);
 }
 
@@ -732,6 +732,7 @@ void pgctl_tell(struct world *world, unsigned member) {
     struct facts *facts = &self->facts;
     look_for_override(world, member);
     facts->data = postgres->data;
+    pause_fill_facts(world, member, facts);
     facts->data_id = postgres->data_id;
     facts->ticket = postgres->ticket;
     facts->former_ticket = postgres->former_ticket;
@@ -781,8 +782,8 @@ static nsec usual_time(struct world *world, enum operation_kind kind) {
         [OP_INITDB] = 500, [OP_ADOPT] = 10,      [OP_CLONE] = 2000,  [OP_REWIND] = 800, [OP_START] = 300,
         [OP_STOP] = 200,   [OP_KILL] = 10,       [OP_DETACH] = 30,   [OP_FOLLOW] = 10,  [OP_PROMOTE] = 80,
         [OP_RULE] = 5,     [OP_CHECKPOINT] = 50, [OP_PAUSE] = 100,   [OP_FETCH] = 10,   [OP_COMPARE] = 10,
-        [OP_ADMIT] = 10,   [OP_LABEL] = 10,      [OP_RECOVER] = 500, [OP_RESTORE] = 10, [OP_VERIFY] = 60,
-        [OP_REPLACE] = 10};
+        [OP_ADMIT] = 10,   [OP_LABEL] = 10,      [OP_RECOVER] = 500, [OP_RESTORE] = 10, [OP_TAKE_BACK] = 300,
+        [OP_VERIFY] = 60,  [OP_REPLACE] = 10};
     bool copies = (kind == OP_CLONE || kind == OP_REWIND) && world->plan.cloning_ms > 0;
     if (kind == OP_START && world->plan.recovery_ms > 0)
         return msec(world->plan.recovery_ms);
@@ -1046,6 +1047,8 @@ static bool carry_out(struct world *world, unsigned member, struct operation_res
     struct modelled_postgres *postgres = &self->postgres;
     const struct operation *operation = &self->operation;
     bool done = true;
+    if (pause_carries_out(world, member, result))
+        return true;
     switch (operation->kind) {
     case OP_INITDB:
         done = postgres->data == DATA_EMPTY;

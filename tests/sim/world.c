@@ -446,6 +446,9 @@ static void on_occasion(struct world *world, struct occasion occasion) {
     case OCCASION_FAULT_ENDS:
         fault_end(world, (enum fault_kind)occasion.a, occasion.from, occasion.to, occasion.b);
         break;
+    case OCCASION_WORKS:
+        pause_work(world);
+        break;
     case OCCASION_TIDIES:
         operator_tidies(world);
         break;

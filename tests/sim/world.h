@@ -314,6 +314,7 @@ struct modelled_member {
     uint32_t slots_told; /* in the transcript */
     nsec postgres_restart_at;
     bool restart_as_primary;
+    bool runs_by_hand; /* a PostgreSQL that an operator has started during a pause; see pauses.c */
     struct modelled_postgres postgres;
     /* Restored, and since then it has less under its number than it had; 0 = not so. */
     struct {
@@ -336,6 +337,7 @@ enum occasion_kind {
     OCCASION_TOLD,   /* a member hears that it was left behind */
     OCCASION_FOUNDS, /* a member without a Raft log asks itself whether it may begin a cluster */
     OCCASION_TIDIES, /* an operator ends what he has begun */
+    OCCASION_WORKS,  /* an operator does something during a pause */
     OCCASION_VOID    /* a fault that was mended before its time */
 };
 
@@ -363,6 +365,17 @@ struct proposal_slot {
 };
 
 enum { PROMISED = 1, EXPOSED = 2 };
+
+struct pause_watch {
+    bool is_worked_in, runs_out; /* an operator is at work; he will not resume */
+    nsec asked_at;
+    uint64_t number, term; /* of the pause that was last seen */
+    uint32_t primary;
+    nsec safe_until;     /* its time is certainly not over before */
+    bool hand_was_known; /* the primary's daemon knew of a server that runs by hand, when the end was asked for */
+    uint64_t raft_term;
+    nsec steady_since, looked_at, counted; /* how long it has lasted with a coordinator that could record that */
+};
 
 struct world {
     struct plan plan;
@@ -403,6 +416,7 @@ struct world {
     unsigned busy, fixed;
     bool quiet; /* no fault is under way or to come */
     nsec quiet_since;
+    struct pause_watch pause;
 
     /* contents and what was promised about them */
     uint32_t next_content, next_session, next_ticket, moves;
@@ -625,6 +639,15 @@ unsigned wal_common_by_numbers(const struct modelled_postgres *a, const struct m
 Position wal_fork(const struct modelled_postgres *postgres);
 WalVerdict wal_compare(const struct world *world, const struct modelled_postgres *a, const struct modelled_postgres *b,
                        uint64_t lsn);
+
+/* ---- pauses.c: work during a pause ---- */
+void pause_is_asked_for(struct world *world);
+void pause_work(struct world *world);
+void pause_fill_facts(struct world *world, unsigned member, struct facts *facts);
+/* True if the operation is about a server that runs by hand, or is refused because of one. */
+bool pause_carries_out(struct world *world, unsigned member, struct operation_result *result);
+void check_paused_operation(struct world *world, unsigned member, enum operation_kind kind);
+void check_pause(struct world *world);
 
 /* ---- directories.c: faults of data directories ---- */
 /* A member whose Raft log is older than before, or gone, may rejoin. */

@@ -253,6 +253,30 @@ static void test_a_pause_that_is_learned_late_lasts_as_long(void **state) {
     }
 }
 
+static void test_a_restarted_daemon_counts_from_the_recorded_time(void **state) {
+    (void)state;
+    member_of_0_3_starts(2);
+    replicated.topology.pause = (Pause){.number = 60, .duration_s = 7 * 86400, .left_ms = 100000};
+    replicated.topology.index++;
+    snapshot_comes();
+    time_passes(101900);
+    assert_int_equal(tells()->pause_over, 0);
+    time_passes(700);
+    assert_int_equal(tells()->pause_over, 60);
+}
+
+/* Release 0.3.0 would take each of these steps for the request to end the pause. */
+static void test_new_steps_of_a_pause_need_their_protocol(void **state) {
+    (void)state;
+    m1_is_paused_for(3600);
+    for (PauseStep step = PAUSE_LASTS; step <= PAUSE_ABANDONED; step++) {
+        Command command = {.version = 2, .epoch = 3, .which_body = Command_change_pause_tag};
+        command.body.change_pause =
+            (ChangePause){.step = step, .number = core.topology.pause.number, .left_ms = 1, .order.member = 1};
+        assert_int_equal(command_is_applied(&command), VOID_COMMAND);
+    }
+}
+
 static void test_a_stopped_daemon_leaves_postgres_in_a_pause(void **state) {
     (void)state;
     m1_is_paused_for(3600);
@@ -278,6 +302,8 @@ int main(void) {
         cmocka_unit_test(test_nothing_is_sealed_or_started_in_a_pause),
         cmocka_unit_test(test_a_pause_is_over_after_its_time),
         cmocka_unit_test(test_a_pause_that_is_learned_late_lasts_as_long),
+        cmocka_unit_test(test_a_restarted_daemon_counts_from_the_recorded_time),
+        cmocka_unit_test(test_new_steps_of_a_pause_need_their_protocol),
         cmocka_unit_test(test_a_stopped_daemon_leaves_postgres_in_a_pause),
     };
     return run_twice(tests);
