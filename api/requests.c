@@ -255,7 +255,12 @@ static status take_backup(json_t *body, Backup *ret_backup, struct error *error)
 status read_set_backup(const struct http_exchange *exchange, struct api_request *ret_request, struct error *error) {
     json_t *body = json_loadb(exchange->body, exchange->body_length, JSON_REJECT_DUPLICATES, NULL);
     *ret_request = (struct api_request){.kind = REQUEST_SET_BACKUP};
-    status result = take_backup(body, &ret_request->backup, error);
+    status result = OK;
+    int read_only;
+    if (json_unpack(body, "{s:b !}", "read_only", &read_only) == 0)
+        ret_request->backup.access = read_only ? ACCESS_READ_ONLY : ACCESS_CLAIMED;
+    else
+        result = take_backup(body, &ret_request->backup, error);
     json_decref(body);
     return result;
 }

@@ -6,6 +6,7 @@
 
 #include "api/redundancy.h"
 #include "base/redact.h"
+#include "model/backup_access.h"
 #include "model/backup_options.h"
 #include "model/jobs.h"
 #include "model/slots.h"
@@ -159,6 +160,22 @@ static json_t *backup_run(const struct view *view, const BackupRun *run) {
 }
 
 /* Not the settings: they hold the secrets of the repository. */
+/* Where the cluster's recent timelines began. Those up to the offset are of data that another cluster's backup has
+ * replaced. */
+static json_t *timelines(const Topology *topology) {
+    json_t *list = json_array();
+    for (unsigned i = 0; i < topology->epochs_count; i++) {
+        const Epoch *epoch = &topology->epochs[i];
+        char lsn[LSN_TEXT_MAX];
+        if (epoch->timeline > topology->timeline_offset && epoch->base.timeline != 0 &&
+            epoch->base.timeline < epoch->timeline)
+            json_array_append_new(list, json_pack("{s:I, s:I, s:s}", "timeline", (json_int_t)epoch->timeline, "parent",
+                                                  (json_int_t)epoch->base.timeline, "lsn",
+                                                  lsn_json_text(epoch->base.lsn, lsn)));
+    }
+    return list;
+}
+
 static json_t *backup(const struct view *view) {
     const Backup *backup = &view->history->backup;
     if (backup->settings.size == 0)
@@ -166,15 +183,21 @@ static json_t *backup(const struct view *view) {
     char settings[BACKUP_SETTINGS_MAX + 1], kept[RETENTION_TEXT_MAX];
     backup_settings_text(backup, settings);
     struct retention retention = retention_of_backup(backup);
-    return json_pack("{s:o, s:o, s:I, s:I, s:o, s:o, s:o, s:o, s:o, s:b, s:s, s:{s:s, s:I, s:s}}", "repository",
-                     redacted(backup->repository), "stanza", json_text(backup->stanza), "keep_days",
-                     (json_int_t)backup->keep_days, "every_s", (json_int_t)backup->every_s, "last",
-                     backup_run(view, &backup->last), "failed", backup_run(view, &backup->failed), "drill",
-                     backup_run(view, &backup->drill), "full", backup_run(view, &backup->full), "oldest_ms",
-                     backup->last.oldest_ms != 0 ? json_integer((json_int_t)backup->last.oldest_ms) : json_null(),
-                     "asked", backup->asked != 0, "cipher", backup_is_encrypted(settings) ? BACKUP_CIPHER : "none",
-                     "retention", "kind", retention_kind_name(retention.kind), "number", (json_int_t)retention.number,
-                     "text", retention_text(retention, kept));
+    json_t *json =
+        json_pack("{s:o, s:o, s:I, s:I, s:o, s:o, s:o, s:o, s:o, s:b, s:s, s:{s:s, s:I, s:s}}", "repository",
+                  redacted(backup->repository), "stanza", json_text(backup->stanza), "keep_days",
+                  (json_int_t)backup->keep_days, "every_s", (json_int_t)backup->every_s, "last",
+                  backup_run(view, &backup->last), "failed", backup_run(view, &backup->failed), "drill",
+                  backup_run(view, &backup->drill), "full", backup_run(view, &backup->full), "oldest_ms",
+                  backup->last.oldest_ms != 0 ? json_integer((json_int_t)backup->last.oldest_ms) : json_null(), "asked",
+                  backup->asked != 0, "cipher", backup_is_encrypted(settings) ? BACKUP_CIPHER : "none", "retention",
+                  "kind", retention_kind_name(retention.kind), "number", (json_int_t)retention.number, "text",
+                  retention_text(retention, kept));
+    json_object_set_new(json, "read_only", json_boolean(backup_is_read_only(backup)));
+    json_object_set_new(json, "system_identifier",
+                        json_sprintf("%llu", (unsigned long long)view->topology->system_identifier));
+    json_object_set_new(json, "timelines", timelines(view->topology));
+    return json;
 }
 
 /* ---- a member ---- */

@@ -29,10 +29,11 @@ static struct {
 
 #define PENDING_WITHIN msec(30000)
 
-static const char *const actions[] = {"enable", "now", "list", "restore", "drill", "disable", "run", NULL};
+static const char *const actions[] = {"enable", "now", "list", "restore", "drill", "claim", "disable", "run", NULL};
 
 static const struct option options[] = {
-    {"ACTION", OPTION_CHOICE, NULL, "enable, now, list, restore, drill or disable", &given.action, .choices = actions},
+    {"ACTION", OPTION_CHOICE, NULL, "enable, now, list, restore, drill, claim or disable", &given.action,
+     .choices = actions},
     {"KIND", OPTION_TEXT, NULL, "run: full, incremental, drill or clone; only ttorchd uses this", &given.kind},
     {"--repository", OPTION_TEXT, "PLACE", "enable: a directory that all members share, or s3://BUCKET/PATH",
      &given.repository},
@@ -59,8 +60,9 @@ static const struct option options[] = {
     {"--serve", OPTION_FLAG, NULL,
      "restore: start a temporary PostgreSQL with the restored data, until you press Enter", &given.serve,
      .excludes = 2},
-    {"--yes", OPTION_FLAG, NULL, "enable, disable, restore: do not ask for confirmation", &given.yes, .letter = 'y'},
-    {"--timeout", OPTION_SECONDS, "SECONDS", "enable, now, drill: how long to wait for the end", &given.timeout},
+    {"--yes", OPTION_FLAG, NULL, "enable, claim, disable, restore: do not ask for confirmation", &given.yes,
+     .letter = 'y'},
+    {"--timeout", OPTION_SECONDS, "SECONDS", "enable, now, drill, claim: how long to wait for the end", &given.timeout},
     {0}};
 
 static int complain(const char *what) { return program_complain(&verb_backup, "%s", what); }
@@ -199,6 +201,15 @@ static bool has_backup(const struct client *client) {
     return has;
 }
 
+static bool is_read_only(const struct client *client) {
+    json_t *own;
+    if (client_get(client, "/v1/status", &own, NULL) != OK)
+        return false;
+    bool is = json_is_true(last_of(own, "read_only"));
+    json_decref(own);
+    return is;
+}
+
 static bool is_up(const json_t *member) {
     const char *state = text_of(member, "state");
     return strcmp(state, "running") == 0 || strcmp(state, "streaming") == 0;
@@ -278,6 +289,12 @@ static int enable(const struct client *client) {
             json_decref(before);
             return EXIT_FAILED;
         }
+        if (is_read_only(client)) {
+            json_decref(before);
+            return cli_failed(&(struct error){
+                "the settings are recorded, but this cluster writes nothing to the repository of another cluster",
+                "Name another repository. Or, if the other cluster is gone for good, run: ttorch backup claim"});
+        }
         if (has_backup(client)) {
             json_decref(before);
             puts("The settings are changed. They are in force from the next backup on.");
@@ -347,6 +364,29 @@ static int disable(const struct client *client) {
     return cli_post(client, "/v1/backup", json_object());
 }
 
+/* ---- claim ---- */
+
+static int claim(const struct client *client) {
+    json_t *own = cli_status();
+    if (own == NULL)
+        return EXIT_FAILED;
+    int code = EXIT_FAILED;
+    if (!json_is_true(last_of(own, "read_only"))) {
+        (void)cli_failed(&(struct error){"there is nothing to claim: this cluster uses no other cluster's repository"});
+    } else {
+        printf(
+            "This cluster will archive and back up into %s, and expire the backups there. Do this only if the cluster "
+            "that made them is gone for good.\n",
+            text_of(json_object_get(own, "backup"), "repository"));
+        if (given.yes || cli_confirmed())
+            code = cli_post(client, "/v1/backup", json_pack("{s:b}", "read_only", false));
+    }
+    if (code == EXIT_DONE)
+        code = wait_end(client, own, false);
+    json_decref(own);
+    return code;
+}
+
 /* ---- restore ---- */
 
 /* Both become values in a settings file. */
@@ -404,6 +444,8 @@ static int run(void) {
         return backup_run(&client, given.kind);
     if (strcmp(action, "enable") == 0)
         return enable(&client);
+    if (strcmp(action, "claim") == 0)
+        return claim(&client);
     if (strcmp(action, "disable") == 0)
         return disable(&client);
     return ask(&client, strcmp(action, "drill") == 0 ? "drill" : given.full ? "full" : "incremental");
@@ -419,6 +461,7 @@ const struct program verb_backup = {
                "ttorch backup restore --to-time TIME --table orders --into orders.dump\n"
                "ttorch backup restore --to-time TIME      (the whole cluster)\n"
                "ttorch backup drill\n"
+               "ttorch backup claim                       (after a restore of another cluster's backup)\n"
                "ttorch backup disable\n\n"
                "pgBackRest makes the backups, on a standby's host if one streams. `drill` restores the latest one on a "
                "standby's host, checks it and removes it. ttorch also does this once a week.",

@@ -67,6 +67,10 @@ static status make_backup(const struct client *client, const struct backups *bac
     if (client_get(client, "/v1/status", &own, error) != OK)
         return FAILED;
     const char *primary = text_of(own, "primary");
+    if (json_is_true(json_object_get(json_object_get(own, "backup"), "read_only"))) {
+        json_decref(own);
+        return error_set(error, "the repository belongs to another cluster");
+    }
     status result = *primary == '\0'                                       ? error_set(error, "there is no primary now")
                     : backup_try_repository(backups, primary, error) != OK ? FAILED
                     : strcmp(primary, backups->config->member) == 0

@@ -21,9 +21,11 @@
 #include "cli/restore_kept.h"
 #include "cli/run.h"
 #include "cli/text.h"
+#include "model/backup_access.h"
 #include "model/topology.h"
 
-#define TIMELINES_FREE 50 /* for primaries that follow each other while the backup is restored; see model/restore.c */
+#define SETTINGS_TRIES 100 /* of cli_wait() */
+#define TIMELINES_FREE 50  /* for primaries that follow each other while the backup is restored; see model/restore.c */
 
 /* ---- before ---- */
 
@@ -52,7 +54,8 @@ static void print_plan(const json_t *own, const struct kept *kept, const struct 
     if (stranded)
         printf("No majority of the voters answers, so %s continues alone, as after \"ttorch recover\".\n", self);
     if (kept->is_foreign)
-        puts("The backup is of another cluster, which may still run. The restored subscriptions are disabled.");
+        puts("The backup is of another cluster, which may still run. This cluster writes nothing to the repository "
+             "until you run \"ttorch backup claim\", and the restored subscriptions are disabled.");
     puts("Clients can continue to work until the backup is restored. Then their sessions end.");
 }
 
@@ -286,6 +289,21 @@ static status post(const struct client *client, const char *path, json_t *body, 
     return result;
 }
 
+/* PostgreSQL must have lost its archive_command before it has the other cluster's data, and so could use it. */
+static status stop_writing(const struct client *client, const struct backups *backups, struct error *error) {
+    if (post(client, "/v1/backup", json_pack("{s:b}", "read_only", true), error) != OK)
+        return FAILED;
+    for (unsigned i = 0; i < SETTINGS_TRIES; i++) {
+        char *text = file_read(backups->settings);
+        bool is_written = text != NULL && strstr(text, BACKUP_READ_ONLY_LINE) != NULL;
+        free(text);
+        if (is_written)
+            return OK;
+        cli_wait();
+    }
+    return error_set(error, "ttorchd has not stopped archiving into the other cluster's repository");
+}
+
 /* The requests are sent with the operator's own rights, so that the history has that name. */
 static status replace(const struct client *client, const struct backups *backups, const json_t *planned,
                       const struct kept *kept, struct error *error) {
@@ -301,7 +319,8 @@ static status replace(const struct client *client, const struct backups *backups
     puts("The backup is restored. It now replaces the data.");
     fflush(stdout);
     run_as_root();
-    if (is_stranded(planned) && go_on_alone(client, planned, error) != OK)
+    if ((is_stranded(planned) && go_on_alone(client, planned, error) != OK) ||
+        (kept->is_foreign && stop_writing(client, backups, error) != OK))
         return FAILED;
     return post(client, "/v1/backup/restore",
                 json_pack("{s:I, s:I}", "timeline", (json_int_t)kept->timeline, "system_identifier",
@@ -361,7 +380,11 @@ static int finish(const struct client *client, const struct backups *backups, co
         (void)kept_hint(backups, kept, &error);
         return cli_failed(&error);
     }
-    return watch(client);
+    int code = watch(client);
+    if (kept->is_foreign)
+        puts("This cluster makes no backups and archives no WAL. If the other cluster is gone for good, run: ttorch "
+             "backup claim");
+    return code;
 }
 
 static int restore_anew(const struct client *client, const struct backups *backups, const json_t *own,

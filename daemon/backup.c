@@ -17,8 +17,10 @@
 #include "base/log.h"
 #include "base/panic.h"
 #include "base/sparse.h"
+#include "model/backup_access.h"
 #include "model/backup_options.h"
 #include "orchestrator/backup.h"
+#include "pgctl/main_conf.h"
 
 #define FIRST_LINE  "# Written by ttorchd for the backups of "
 #define OWN_ARCHIVE "# PostgreSQL archives by a command of its own\n"
@@ -44,12 +46,29 @@ static void add_parameter(struct config_parameters *list, const char *name, cons
     snprintf(parameter->value, sizeof parameter->value, "%s", value);
 }
 
+/* The user's own command may write to the same repository, so it is replaced too. */
+static void archive_nothing(struct config *config) {
+    struct config_parameters *lists[] = {&config->postgresql.all, &config->postgresql.primary,
+                                         &config->postgresql.standby};
+    for (unsigned i = 0; i < sizeof lists / sizeof(struct config_parameters *); i++)
+        for (unsigned j = 0; j < lists[i]->count; j++) {
+            struct config_parameter *parameter = &lists[i]->list[j];
+            if (strcasecmp(parameter->name, "archive_command") == 0)
+                snprintf(parameter->value, sizeof parameter->value, ARCHIVE_NOOP);
+            if (strcasecmp(parameter->name, "archive_library") == 0)
+                parameter->value[0] = '\0';
+        }
+    add_parameter(&config->postgresql.all, "archive_command", ARCHIVE_NOOP);
+}
+
 struct config *backup_config(const struct config *config) {
     char path[PATH_MAX], stanza[NAME_MAX_LENGTH + 1], command[PATH_MAX + 128];
     struct config *copy = sparse_clone(config, sizeof *config);
     settings_path(config, path);
     char *text = file_read(path);
-    if (text != NULL && sscanf(text, FIRST_LINE "%31s", stanza) == 1 && strstr(text, OWN_ARCHIVE) == NULL) {
+    if (text != NULL && strstr(text, BACKUP_READ_ONLY_LINE) != NULL) {
+        archive_nothing(copy);
+    } else if (text != NULL && sscanf(text, FIRST_LINE "%31s", stanza) == 1 && strstr(text, OWN_ARCHIVE) == NULL) {
         snprintf(command, sizeof command, "pgbackrest --config=%s --stanza=%s archive-push %%p", path, stanza);
         add_parameter(&copy->postgresql.all, "archive_command", command);
         add_parameter(&copy->postgresql.all, "archive_timeout", "60");
@@ -84,7 +103,8 @@ static char *make_text(struct daemon *daemon, const Backup *backup) {
     if (daemon->backup.queue_max_mb == 0)
         daemon->backup.queue_max_mb = queue_max_mb(config->postgresql.data_directory);
     backup_settings_text(backup, settings);
-    fprintf(out, FIRST_LINE "%s\n%s[global]\n", backup->stanza, backup->own_archive ? OWN_ARCHIVE : "");
+    fprintf(out, FIRST_LINE "%s\n%s%s[global]\n", backup->stanza, backup->own_archive ? OWN_ARCHIVE : "",
+            backup_is_read_only(backup) ? BACKUP_READ_ONLY_LINE : "");
     struct retention retention = retention_of_backup(backup);
     if (retention.kind == RETENTION_DAYS) { /* otherwise the settings have a count, or nothing expires */
         snprintf(value, sizeof value, "%u", retention.number);

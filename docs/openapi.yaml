@@ -408,6 +408,7 @@ paths:
                 keep_days: {type: integer, minimum: 1}
                 every_s: {type: integer, minimum: 60}
                 own_archive: {type: boolean, description: "PostgreSQL already archives with its own command"}
+                read_only: {type: boolean, description: "alone in the body: true stops all writes to the repository, false claims it for this cluster"}
               additionalProperties: false
       responses: *change
   /v1/backup/run:
@@ -932,6 +933,19 @@ components:
             failed: {$ref: "#/components/schemas/BackupRun"}
             drill: {$ref: "#/components/schemas/BackupRun"}
             oldest_ms: {$ref: "#/components/schemas/CountIfKnown"}
+            read_only: {type: boolean, description: "the repository belongs to another cluster, so nothing is written to it"}
+            system_identifier: {type: string, description: "PostgreSQL's identifier of this cluster's data"}
+            timelines:
+              type: array
+              description: "where the cluster's recent timelines began, oldest first"
+              items:
+                type: object
+                required: [timeline, parent, lsn]
+                properties:
+                  timeline: {type: integer}
+                  parent: {type: integer}
+                  lsn: {type: string}
+                additionalProperties: false
             asked: {type: boolean, description: "an operator requested a backup"}
             cipher: {type: string, enum: [none, aes-256-cbc]}
             retention:

@@ -3,7 +3,22 @@
 
 #include <string.h>
 
+#include "model/backup_access.h"
 #include "model/restore.h"
+
+/* WAL was not archived while the repository was read-only, so a claim needs a full backup. */
+static enum applied set_access(Backup *backup, BackupAccess access, uint64_t index, struct error *why) {
+    if (access == ACCESS_READ_ONLY) {
+        backup_set_read_only(backup);
+        return APPLIED;
+    }
+    if (!backup_is_read_only(backup))
+        return void_because(why, "this cluster already writes to its repository");
+    backup->foreign_place = 0;
+    backup->asked = index;
+    backup->asked_kind = BACKUP_FULL;
+    return APPLIED;
+}
 
 /* What is known of the backups in a repository stays as long as that is the same. */
 enum applied apply_set_backup(Topology *topology, History *history, uint64_t index, const Command *command,
@@ -11,13 +26,21 @@ enum applied apply_set_backup(Topology *topology, History *history, uint64_t ind
     Backup *backup = &history->backup, wanted = command->body.set_backup;
     if (wanted.settings.size == 0 && backup->settings.size == 0)
         return void_because(why, "backups are not enabled");
+    if (wanted.access != ACCESS_UNCHANGED) {
+        if (set_access(backup, wanted.access, index, why) != APPLIED)
+            return VOID_COMMAND;
+        remember(history, index, command, HISTORY_NOTE, topology->epoch, 0);
+        return APPLIED;
+    }
+    wanted.foreign_place = backup->foreign_place;
     if (strcmp(wanted.repository, backup->repository) == 0 && strcmp(wanted.stanza, backup->stanza) == 0) {
         wanted.last = backup->last;
         wanted.full = backup->full;
         wanted.drill = backup->drill;
         wanted.complete_ms = backup->complete_ms;
     }
-    if (wanted.settings.size > 0 && wanted.last.ended_ms == 0) { /* also if the first one has just failed */
+    if (wanted.settings.size > 0 && wanted.last.ended_ms == 0 &&
+        !backup_is_read_only(&wanted)) { /* also if the first one has just failed */
         wanted.asked = index;
         wanted.asked_kind = BACKUP_FULL;
     }
@@ -72,7 +95,9 @@ enum applied apply_restore(Topology *topology, History *history, uint64_t index,
     bool is_foreign = restore_is_foreign(topology, &command->body.restore);
     if (restore_apply(topology, index, &command->body.restore, why) != APPLIED)
         return VOID_COMMAND;
-    if (history->backup.settings.size > 0) {
+    if (is_foreign && topology->protocol >= PROTOCOL_OF_GRANTS && history->backup.settings.size > 0)
+        backup_set_read_only(&history->backup);
+    if (history->backup.settings.size > 0 && !backup_is_read_only(&history->backup)) {
         memset(&history->backup.failed, 0, sizeof history->backup.failed); /* of the data that is replaced */
         history->backup.asked = index;
         history->backup.asked_kind = BACKUP_FULL;
@@ -88,6 +113,10 @@ enum applied apply_ask_backup(History *history, uint64_t index, const Command *c
     Backup *backup = &history->backup;
     if (backup->settings.size == 0)
         return void_because(why, "backups are not enabled; run \"ttorch backup enable\"");
+    if (backup_is_read_only(backup))
+        return void_because(why,
+                            "the repository belongs to another cluster; if that one is gone for good, run \"ttorch "
+                            "backup claim\"");
     backup->asked = index;
     backup->asked_kind = command->body.ask_backup.kind;
     if (command->body.ask_backup.archive_has_gap)

@@ -1,5 +1,6 @@
 #include "orchestrator/backup.h"
 
+#include "model/backup_access.h"
 #include "model/backup_options.h"
 
 #define CLOCKS_DIFFER_MS 600000 /* hosts whose clocks are so close do not repeat each other's backups */
@@ -90,7 +91,8 @@ static bool drill_is_due(const struct core *core) {
 
 bool backup_is_due(const struct core *core, BackupKind *ret_kind) {
     const Backup *backup = &core->history.backup;
-    if (!may_work(core) || !has_archive(core) || another_backs_up(core) || job_is_under_way(core))
+    if (!may_work(core) || backup_is_read_only(backup) || !has_archive(core) || another_backs_up(core) ||
+        job_is_under_way(core))
         return false;
     bool is_asked = backup->asked != 0 && backup->asked_kind != BACKUP_DRILL;
     bool is_full =
@@ -115,6 +117,12 @@ void backup_problems(const struct core *core, struct problems *problems) {
     const Backup *backup = &core->history.backup;
     if (!core_is_primary(core) || !may_work(core))
         return;
+    if (backup_is_read_only(backup)) {
+        problem_add(problems, "backup_read_only", PROBLEM_CRITICAL, "ttorch backup claim",
+                    "this cluster makes no backups, because the repository belongs to the cluster that it was restored "
+                    "from; if that one is gone for good");
+        return;
+    }
     if (core->facts.archive_off)
         problem_add(problems, "archive_off", PROBLEM_CRITICAL, "ttorch restart --pending",
                     "backups begin after a restart: PostgreSQL runs without archive_mode");

@@ -336,6 +336,9 @@ static bool backup_refused(struct core *core, struct actions *actions, const str
     const char *why = NULL;
     if (core->topology.protocol < 2)
         why = "a member still runs ttorch 0.2; upgrade it first";
+    else if (event->request.kind == REQUEST_KIND_SET_BACKUP && wanted->access != ACCESS_UNCHANGED &&
+             core->topology.protocol < PROTOCOL_OF_GRANTS)
+        why = "a member still runs ttorch 0.3; upgrade it first";
     else if (event->request.kind == REQUEST_KIND_SET_BACKUP && wanted->settings.size > 0 && !wanted->own_archive &&
              backup->settings.size == 0 && core->archived.lsn != 0 && !core->archives_nothing)
         why = "PostgreSQL already archives its WAL with your own archive_command; remove it from postgresql.parameters "
@@ -357,7 +360,14 @@ static void request_backup(struct core *core, struct actions *actions, const str
     Command *command = propose(core, actions, event->request.serial, bodies[kind]);
     if (command == NULL)
         return;
-    if (kind == REQUEST_KIND_SET_BACKUP) {
+    if (kind == REQUEST_KIND_SET_BACKUP && event->request.backup.access != ACCESS_UNCHANGED) {
+        command->body.set_backup = event->request.backup;
+        command_set_reason(command,
+                           event->request.backup.access == ACCESS_CLAIMED
+                               ? "%s claimed the repository %s for this cluster"
+                               : "%s made the repository %s read-only, because it belongs to another cluster",
+                           asker(event), core->history.backup.repository);
+    } else if (kind == REQUEST_KIND_SET_BACKUP) {
         command->body.set_backup = event->request.backup;
         command_set_reason(
             command, event->request.backup.settings.size > 0 ? "%s enabled backups in %s" : "%s disabled backups%s",

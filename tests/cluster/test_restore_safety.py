@@ -122,6 +122,49 @@ def test_owners_function_does_not_run_and_the_dump_is_private(live):
     assert "carts" in dump.read_text(encoding="utf-8")
 
 
+def names_in(repository):
+    """Its backups, its history files, and the timelines of its WAL."""
+    return {path.name for path in [*repository.glob("backup/*/*"), *repository.glob("archive/*/*/*")]}
+
+
+def rehearse(spare, repository):
+    """The steps of "After the loss of all hosts", while the other cluster runs."""
+    before = names_in(repository)
+    assert "of an earlier cluster" in enable_backups(spare, repository, check=False).stderr
+    assert "ttorch backup claim" in spare.ttorch("backup", "restore", "--latest", "--yes", timeout=180)
+    assert spare.query("SELECT subenabled FROM pg_subscription") is False
+    spare.query("INSERT INTO orders VALUES (-1)")
+    done = spare.pgdata / "pg_wal" / "archive_status" / f"{spare.query('SELECT pg_walfile_name(pg_switch_wal())')}.done"
+    spare.cluster.wait(done.exists, 60, "the archiver has passed that WAL")
+    assert "another cluster" in spare.ttorch("backup", "now", check=False).stderr
+    spare.ttorch("backup", "disable", "--yes")
+    assert "ttorch backup claim" in enable_backups(spare, f"{repository}/", check=False).stderr
+    spare.cluster.wait(lambda: "ttorch backup claim" in spare.ttorch("status", check=False).stdout, 10, "status warns")
+    assert names_in(repository) == before
+
+
+@pytest.mark.limit(400)
+def test_rehearsal_stays_out_of_the_history(live, make_cluster):
+    """This one is last, because it restores the shared cluster."""
+    repository = live.cluster.directory / "repository"
+    live.query("SELECT pg_switch_wal()")
+    other = make_cluster(1, postgresql=PARAMETERS)
+    other.bootstrap()
+    spare = other.members[0]
+    rehearse(spare, repository)
+    assert "backup: done" in spare.ttorch("backup", "claim", "--yes", timeout=120)  # by mistake
+    assert (next(repository.glob("archive/*/*-1")) / f"{other.status()['timeline']:08X}.history").exists()
+    spare.stop()
+    live.query("INSERT INTO orders VALUES (200)")
+    rows, done = restore_table(live, "orders")
+    assert rows == [*range(1, 101), 200]
+    assert "not part of this cluster's history" in done.stderr
+    said = live.ttorch("backup", "restore", "--latest", "--yes", timeout=180)
+    assert "The restored tablespaces are in" in said
+    assert live.query("SELECT array_agg(id ORDER BY id) FROM orders") == rows
+    assert "backup: done" in live.ttorch("backup", "now", timeout=120), "no timeline collides with one in the archive"
+
+
 @pytest.mark.limit(300)
 def test_restore_stops_when_its_plan_no_longer_fits(make_cluster):
     """The majority is lost after the plan was printed. The command waits at its question meanwhile."""

@@ -10,6 +10,7 @@
 #include <cmocka.h>
 
 #include "model/apply.h"
+#include "model/backup_access.h"
 #include "model/codec.h"
 #include "model/command.h"
 #include "model/founding.h"
@@ -1016,6 +1017,33 @@ static void test_a_request_for_a_backup_lasts(void **state) {
     }
 }
 
+/* The repository of another cluster stays read-only until it is claimed, whatever else the operator does. */
+static void test_repository_of_another_cluster(void **state) {
+    (void)state;
+    to_epoch_one();
+    topology.protocol = PROTOCOL_OF_GRANTS;
+    Command enable = {.which_body = Command_set_backup_tag, .version = PROTOCOL_OF_GRANTS}, disable = enable;
+    Command claim = enable, restore = {.which_body = Command_restore_tag, .version = PROTOCOL_OF_GRANTS};
+    enable.body.set_backup = (Backup){.settings = {1, "x"}, .repository = "/srv/old", .stanza = "shop", .every_s = 60};
+    claim.body.set_backup.access = ACCESS_CLAIMED;
+    restore.body.restore = (Restore){.member = 2, .timeline = 200, .system_identifier = 88};
+    for (unsigned i = 0; i < topology.members_count; i++)
+        topology.members[i].witness = topology.members[i].id != 2;
+    assert_int_equal(apply(enable), APPLIED);
+    assert_int_equal(apply(claim), VOID_COMMAND);
+    assert_int_equal(apply(restore), APPLIED);
+    assert_true(backup_is_read_only(&history.backup));
+    Command other = enable;
+    strcpy(other.body.set_backup.repository, "/srv/new");
+    assert_int_equal(apply(other), APPLIED);
+    assert_false(backup_is_read_only(&history.backup));
+    assert_int_equal(apply(disable), APPLIED);
+    assert_int_equal(apply(enable), APPLIED);
+    assert_true(backup_is_read_only(&history.backup) && history.backup.asked == 0);
+    assert_int_equal(apply(claim), APPLIED);
+    assert_true(!backup_is_read_only(&history.backup) && history.backup.asked != 0);
+}
+
 /* The archive may have gaps before backups were enabled, whatever is in the repository. */
 static void test_restores_reach_back_to_the_first_backup(void **state) {
     (void)state;
@@ -1324,6 +1352,7 @@ int main(void) {
         cmocka_unit_test(test_unwritten_epochs_leave_no_rule),
         cmocka_unit_test(test_recover),
         cmocka_unit_test(test_restore),
+        cmocka_unit_test(test_repository_of_another_cluster),
         cmocka_unit_test(test_restore_of_a_lost_cluster),
         cmocka_unit_test(test_restore_above_foreign_timelines),
         cmocka_unit_test(test_a_backup_is_asked_for_once),

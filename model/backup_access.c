@@ -1,0 +1,19 @@
+#include "model/backup_access.h"
+
+/* FNV-1a. Slashes are left out, because "/srv/backup/" is the same place as "/srv/backup". */
+static uint64_t add_text(uint64_t hash, const char *text) {
+    for (; *text != '\0'; text++)
+        if (*text != '/')
+            hash = (hash ^ (unsigned char)*text) * 0x100000001b3u;
+    return hash;
+}
+
+static uint64_t hash_place(const Backup *backup) {
+    return add_text(add_text(add_text(0xcbf29ce484222325u, backup->repository), "\n"), backup->stanza) | 1;
+}
+
+bool backup_is_read_only(const Backup *backup) {
+    return backup->settings.size > 0 && backup->foreign_place == hash_place(backup);
+}
+
+void backup_set_read_only(Backup *backup) { backup->foreign_place = hash_place(backup); }

@@ -1,0 +1,12 @@
+/* Whether the cluster may write to its repository. After a restore of another cluster's backup it has that cluster's
+ * system identifier, so pgBackRest would accept its WAL and backups, and expire the other cluster's. The repository
+ * then stays read-only until an operator claims it, also if backups are disabled and enabled again. */
+#pragma once
+#include "model/topology.h"
+
+/* ttorchd writes this line into pgBackRest's settings file while the repository is read-only. */
+#define BACKUP_READ_ONLY_LINE "# The repository belongs to another cluster: nothing is written to it\n"
+
+bool backup_is_read_only(const Backup *backup);
+/* Marks the present repository and stanza as another cluster's. */
+void backup_set_read_only(Backup *backup);
