@@ -53,6 +53,28 @@ static void say_primary_is_off(struct world *world, unsigned asked) {
         ask(world, asked, REQUEST_KIND_RESUME, primary);
 }
 
+static void switch_off_primary(struct world *world, nsec lasts) {
+    struct fault off = {.kind = FAULT_HOST_KILL, .victim = VICTIM_PRIMARY, .lasts = lasts};
+    if (world->members[primary_host(world)].up)
+        fault_begin(world, &off);
+}
+
+static void stop_by_hand(struct world *world, unsigned member) {
+    if (world->members[member].postgres.disk_hangs == 0 && world->members[member].postgres.frozen == 0)
+        postgres_kill(world, member, 0);
+}
+
+/* Some operators do one thing only, which the next step of the others would undo. */
+static void persist(struct world *world) {
+    if (world->pause.runs_out) {
+        switch_off_primary(world, OFF_FOR);
+        restart_daemons(world);
+    } else {
+        stop_by_hand(world, primary_host(world));
+        start_by_hand(world, primary_host(world));
+    }
+}
+
 static void work(struct world *world) {
     unsigned asked = (unsigned)draw(world, world->members_count), primary = primary_host(world);
     unsigned member = chance(world, 500) ? primary : (unsigned)draw(world, world->members_count);
@@ -62,16 +84,13 @@ static void work(struct world *world) {
     } else if (what < 7) {
         ask(world, asked, REQUEST_KIND_START, member);
     } else if (what < 9) {
-        if (world->members[member].postgres.disk_hangs == 0 && world->members[member].postgres.frozen == 0)
-            postgres_kill(world, member, 0);
+        stop_by_hand(world, member);
         if (what == 8)
             start_by_hand(world, member);
     } else if (what < 10) {
         restart_daemons(world);
-    } else if (what < 11 && world->members[primary].up && chance(world, 400)) {
-        struct fault off = {
-            .kind = FAULT_HOST_KILL, .victim = VICTIM_PRIMARY, .lasts = msec(10) + draw(world, OFF_FOR)};
-        fault_begin(world, &off);
+    } else if (what < 11 && chance(world, 400)) {
+        switch_off_primary(world, msec(10) + draw(world, OFF_FOR));
     } else if (!world->pause.runs_out) {
         say_primary_is_off(world, asked);
     } else {
@@ -94,7 +113,9 @@ void pause_work(struct world *world) {
         world->pause.is_worked_in = world->pause.runs_out = false;
         return;
     }
-    if (is_paused)
+    if (is_paused && world->topology.pause.number % 3 == 0)
+        persist(world);
+    else if (is_paused)
         work(world);
     occasion_add(world, (struct occasion){.at = world->now + draw(world, WORKS_EVERY * (world->pause.runs_out ? 3 : 1)),
                                           .kind = OCCASION_WORKS});
