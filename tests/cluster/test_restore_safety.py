@@ -153,7 +153,8 @@ def test_rehearsal_stays_out_of_the_history(live, make_cluster):
     spare = other.members[0]
     rehearse(spare, repository)
     assert "backup: done" in spare.ttorch("backup", "claim", "--yes", timeout=120)  # by mistake
-    assert (next(repository.glob("archive/*/*-1")) / f"{other.status()['timeline']:08X}.history").exists()
+    other_timeline = other.status()["timeline"]
+    assert list(repository.glob(f"archive/*/*/{other_timeline:08X}.history"))
     spare.stop()
     live.query("INSERT INTO orders VALUES (200)")
     rows, done = restore_table(live, "orders")
@@ -162,7 +163,10 @@ def test_rehearsal_stays_out_of_the_history(live, make_cluster):
     said = live.ttorch("backup", "restore", "--latest", "--yes", timeout=180)
     assert "The restored tablespaces are in" in said
     assert live.query("SELECT array_agg(id ORDER BY id) FROM orders") == rows
-    assert "backup: done" in live.ttorch("backup", "now", timeout=120), "no timeline collides with one in the archive"
+    assert live.status()["timeline"] > other_timeline
+    for archived in repository.glob("archive/*/*/*.history"):  # another file of the same name would stop the archiver
+        own = live.pgdata / "pg_wal" / archived.name
+        assert not own.exists() or own.read_bytes() == archived.read_bytes()
 
 
 @pytest.mark.limit(300)
