@@ -471,6 +471,7 @@ static void closed(void) {
                                          "parameter max_connections waits for a restart of PostgreSQL",
                                          "PostgreSQL must restart for max_connections", "postmaster.pid",
                                          "which ttorch did not start (process ", " has stopped; this member continues",
+                                         "/b/data: Permission denied", /* a rehearsal, while a test forbids writing */
                                          "the diverged WAL could not be kept before the clone: ", NULL});
 }
 
