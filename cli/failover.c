@@ -96,6 +96,23 @@ static bool confirmed(const char *to, const json_t *loss) {
     return cli_confirmed();
 }
 
+/* The operator has confirmed this loss in this failover, whatever more --accept-loss would allow. */
+static status keep_to_confirmed(const struct client *client, int64_t epoch, const json_t *loss,
+                                struct acceptance *accepted, struct error *error) {
+    json_t *cluster;
+    if (!is_unknown(loss) && (uint64_t)number_of(loss, "lost_bytes") <= accepted->bytes)
+        *accepted =
+            (struct acceptance){.to = accepted->to, .given = true, .bytes = (uint64_t)number_of(loss, "lost_bytes")};
+    if (client_get(client, "/v1/status", &cluster, error) != OK)
+        return FAILED;
+    bool is_same = number_of(cluster, "epoch") == epoch;
+    json_decref(cluster);
+    if (is_same)
+        return OK;
+    (void)error_set(error, "the cluster has chosen a primary since the question was asked; nothing was changed");
+    return error_hint(error, "Run \"ttorch status\".");
+}
+
 /* Without --accept-loss: what to type. */
 static int say_what_to_type(const char *to, const json_t *loss) {
     char size[TEXT_MAX];
@@ -175,6 +192,8 @@ static int check_and_fail_over(const struct client *client, struct acceptance *a
             code = EXIT_FAILED;
         else if (!accepted->given)
             code = say_what_to_type(to, loss);
+        else if (!yes && keep_to_confirmed(client, epoch, loss, accepted, &error) != OK)
+            code = cli_failed(&error);
     }
     json_decref(cluster);
     return code >= 0 ? code : fail_over(client, accepted, to, epoch, timeout);

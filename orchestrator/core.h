@@ -128,6 +128,7 @@ struct standby {
     bool must_clone;          /* and rewinding does not help */
     Position left_lineage_at; /* with must_rewind: where; lsn 0 = nobody knows any more */
     bool is_unproven;         /* with must_rewind: its WAL may have the numbers of other WAL */
+    bool is_recloned;         /* only an operator's job asks for the clone */
     bool awaits_grant;        /* a rewind or a finished clone waits for discard.h */
     /* A finished clone waits beside the data directory for the grant of discard.h. */
     struct ready_clone {

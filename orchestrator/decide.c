@@ -514,6 +514,22 @@ static bool decide_rule_done(struct core *core, struct actions *actions) {
     return true;
 }
 
+/* With `strict`, commits wait either way, and a standby that the rule names can take over when it is back. So the rule
+ * gives up its last standbys only if an operator removes them. */
+static bool keeps_last_standbys(const Topology *topology, const Rule *wanted) {
+    const Rule *newest = rule_newest(topology);
+    if (is_handing_over(topology))
+        return true;
+    if (topology->settings.durability != DURABILITY_STRICT)
+        return false;
+    for (unsigned i = 0; i < newest->standbys_count; i++) {
+        const Member *standby = topology_member(topology, newest->standbys[i].member);
+        if (standby != NULL && !standby->leaves)
+            return true;
+    }
+    return !wanted->waits;
+}
+
 /* While all members are being stopped, no rule is changed for those that stop first: the last one would become the only
  * one that has all commits, and every other member would have to wait for it after the start. The same holds for a
  * primary that hands over: its standbys stop streaming before its last process ends. */
@@ -536,8 +552,7 @@ static bool decide_rule_begin(struct core *core, struct actions *actions) {
     Rule wanted;
     wanted_rule(core, newest, &wanted);
     if (asks_the_same(newest, &wanted) || (hangs && wanted.standbys_count <= newest->standbys_count) ||
-        (wanted.needed == 0 && newest->needed > 0 &&
-         (topology->settings.durability == DURABILITY_STRICT || is_handing_over(topology))))
+        (wanted.needed == 0 && newest->needed > 0 && keeps_last_standbys(topology, &wanted)))
         return false;
     Command *command = decide(core, actions, Command_rule_begin_tag);
     if (command != NULL) {

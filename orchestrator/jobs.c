@@ -342,6 +342,8 @@ bool jobs_clone_us(const struct core *core) {
     return !is_cloned && has_turn(core);
 }
 
+bool jobs_still_clone_us(const struct core *core) { return job_of(core, core->self, JOB_RECLONE) != NULL; }
+
 uint32_t jobs_clone_source(const struct core *core) {
     const Job *job = job_of(core, core->self, JOB_RECLONE);
     return job != NULL ? job->source : 0;

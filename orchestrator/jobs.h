@@ -13,6 +13,7 @@ bool jobs_step(struct core *core, struct actions *actions);
 bool jobs_restart_us(const struct core *core);
 /* Our data directory is to be replaced by a copy. */
 bool jobs_clone_us(const struct core *core);
+bool jobs_still_clone_us(const struct core *core); /* the job has not ended, and was not cancelled */
 /* The member that an operator wants us to copy; 0 = no one in particular. */
 uint32_t jobs_clone_source(const struct core *core);
 /* This standby stops soon, or may be switched off: commits must not wait for it. */

@@ -47,6 +47,8 @@ void membership_recover(const Topology *topology, DataId survivor, uint64_t clus
 const Member *membership_ahead(const struct core *core) {
     for (unsigned i = 0; core->self != 0 && i < core->topology.members_count; i++) {
         const Member *member = &core->topology.members[i];
+        if (core_observation(core, member->id)->doubted)
+            continue; /* its numbers may stand for WAL that an operator wrote */
         if (member->id != core->self && !member->observer && core_has_heard(core, member->id, HEARD_AGE_SELDOM) &&
             position_compare(core_observation(core, member->id)->position,
                              core_observation(core, core->self)->position) > 0)

@@ -124,6 +124,8 @@ static struct next_op op_to_break_off(struct core *core) {
         return no_op();
     if (operation->kind == OP_PROMOTE && (core->topology.sealed || core->topology.epoch != operation->epoch))
         return next_op(OP_KILL, "its epoch has ended");
+    if (operation->kind == OP_CLONE && standby_reclone_is_cancelled(core))
+        return next_op(OP_KILL, "the clone was cancelled");
     if (operation->kind == OP_CLONE && discard_must_answer(core))
         return next_op(OP_KILL, "the clone is given up, because the failover may need the old data");
     struct next_op next = core->synced && core->facts.server == SERVER_PRIMARY ? primary_next_op(core) : no_op();

@@ -44,6 +44,21 @@ static bool opening_needs_a_clone(const struct core *core) {
            (has_nothing || (core->standby.must_clone && discard_is_named(core))) && primary_writes(core);
 }
 
+/* An operator's job asks for a clone, or has stopped asking. */
+static void follow_reclone_job(struct core *core) {
+    struct standby *standby = &core->standby;
+    if (standby_reclone_is_cancelled(core)) {
+        standby->must_clone = standby->is_recloned = false;
+        standby->clone = (struct ready_clone){0};
+    }
+    if (jobs_clone_us(core) && !standby->must_clone)
+        standby->must_clone = standby->is_recloned = true;
+}
+
+bool standby_reclone_is_cancelled(const struct core *core) {
+    return core->standby.is_recloned && !jobs_still_clone_us(core) && core->facts.data == DATA_COMPLETE;
+}
+
 /* ---- detaching ---- */
 
 bool standby_is_detached(const struct core *core) {
@@ -165,8 +180,7 @@ static struct next_op op_to_follow(struct core *core) {
 struct next_op standby_op_as_follower(struct core *core) {
     const Topology *topology = &core->topology;
     struct standby *standby = &core->standby;
-    if (jobs_clone_us(core))
-        standby->must_clone = true;
+    follow_reclone_job(core);
     if (wal_is_gone(core) && (topology->open || (standby->detached.valid && discard_is_named(core))))
         standby->must_clone = true;
     if (standby->must_clone && (topology->open || opening_needs_a_clone(core)))
@@ -375,10 +389,9 @@ struct next_op standby_op_while_down(struct core *core) {
     /* While the epoch is sealed, a complete data directory is neither cloned nor rewound: it may have to tell which
      * commits were acknowledged. */
     bool may_replace = !topology->sealed;
+    follow_reclone_job(core);
     if (standby->clone.timeline != 0 && !core_is_primary(core) && !discard_must_answer(core))
         return op_to_replace(core);
-    if (jobs_clone_us(core))
-        core->standby.must_clone = true;
     if (core->facts.data == DATA_EMPTY || core->facts.data == DATA_BROKEN || (standby->must_clone && may_replace))
         return !core_is_primary(core) && (topology->open || opening_needs_a_clone(core)) ? next_op(OP_CLONE, "")
                                                                                          : no_op();
@@ -528,7 +541,7 @@ void standby_done(struct core *core, const struct operation_result *result) {
     case OP_ADOPT:
     case OP_RESTORE:
         standby->given_data_id = 0;
-        standby->must_rewind = standby->must_clone = false;
+        standby->must_rewind = standby->must_clone = standby->is_recloned = false;
         standby->comparison.epoch = 0;
         break;
     case OP_COMPARE:

@@ -22,6 +22,22 @@ def test_the_primary_is_lost_during_a_reclone(make_cluster):
     assert "the clone is given up" in cloned.log()
 
 
+def test_a_cancelled_reclone_keeps_the_data(trio):
+    primary, cloned = trio.primary(), trio.standbys()[0]
+    before = (cloned.pgdata / "global" / "pg_control").stat().st_ino
+    cloned.write_config(replication={"clone_rate": "1MB"})
+    cloned.signal(signal.SIGHUP)
+    primary.ttorch("reclone", cloned.name, "--yes", "--timeout", "1", check=False)
+    trio.wait((cloned.directory / "data.new" / "backup_label").exists, 10, "the clone begins")
+    primary.ttorch("cancel")
+    trio.wait(cloned.postmaster, 10, f"{cloned} starts again")
+    cloned.write_config()
+    cloned.signal(signal.SIGHUP)
+    trio.wait_redundant(60)
+    assert (cloned.pgdata / "global" / "pg_control").stat().st_ino == before
+    trio.wait(lambda: not (cloned.directory / "data.new").exists(), 10, "the unfinished copy is removed")
+
+
 def test_a_promoted_standby_is_rewound_only_after_it_has_left_the_rule(trio, ledger):
     standby = trio.standbys()[0]
     before = len(standby.log())

@@ -54,3 +54,8 @@ def test_strict_is_chosen_while_no_standby_is_left(make_cluster):
     assert not cluster.status()["degraded"]
     standby.start()
     check_returns(cluster, commit)
+
+    cluster.lose(standby)  # the rule names it, and it is replaced
+    commit = commit_waits(cluster, "without_the_last_standby")
+    cluster.join(standby.name, action="replace")
+    check_returns(cluster, commit)
