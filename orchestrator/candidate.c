@@ -37,9 +37,14 @@ static Position counted_end(const struct core *core, uint32_t member) {
     return answer_is_given(core, member) ? proof_known_end(core_observation(core, member)) : (Position){0};
 }
 
-static bool reports_data(const struct core *core, DataId data_id) {
+/* A doubted member may have commits of this rule after its fork, if ttorch has promoted it since. */
+static bool reports_data(const struct core *core, const Rule *rule, DataId data_id) {
+    const Observation *seen = core_observation(core, data_id.member);
+    if (seen->doubted && seen->fork.timeline < core->topology.timeline_offset + rule->epoch &&
+        data_id_equal(data_id, rule->primary) && topology_epoch(&core->topology, rule->epoch) != NULL)
+        return false;
     return counted_end(core, data_id.member).lsn != 0 && !claim_has_less(core, data_id.member) &&
-           (core_observation(core, data_id.member)->data_id == data_id.data_id || planted(COPY));
+           (seen->data_id == data_id.data_id || planted(COPY));
 }
 
 /* The WAL reaches the base of an epoch after `epoch`. This lets a standby take the place of a member whose promotion
@@ -74,19 +79,23 @@ static bool later_epoch_reports(const struct core *core, uint32_t epoch) {
 static unsigned rule_reports(const struct core *core, const Rule *rule) {
     unsigned reports = 0;
     for (unsigned i = 0; i < rule->standbys_count; i++)
-        reports += reports_data(core, rule->standbys[i]);
+        reports += reports_data(core, rule, rule->standbys[i]);
     return reports;
 }
 
 /* No other member has the commits of this rule. Its primary ran outside of ttorch since, and keeps its place. */
 static bool heir_was_alone(const struct core *core, const Rule *rule) {
     uint32_t heir = core->coordinator.heir;
-    return rule->needed == 0 && heir == rule->primary.member && core_observation(core, heir)->fork.lsn == 0 &&
-           core_observation(core, heir)->data_id == rule->primary.data_id;
+    if (rule->needed != 0 || heir != rule->primary.member)
+        return false;
+    const Observation *seen = core_observation(core, heir);
+    bool was_restored =
+        seen->fork.timeline == core->topology.timeline_offset + rule->epoch && claim_has_less(core, heir);
+    return seen->data_id == rule->primary.data_id && !was_restored;
 }
 
 static bool rule_covered(const struct core *core, const Rule *rule) {
-    if (reports_data(core, rule->primary) || heir_was_alone(core, rule) || later_epoch_reports(core, rule->epoch))
+    if (reports_data(core, rule, rule->primary) || heir_was_alone(core, rule) || later_epoch_reports(core, rule->epoch))
         return true;
     if (planted(WEAKENED) && topology_is_weakened(&core->topology) && rule->needed == 0)
         return true;
@@ -99,7 +108,7 @@ static uint32_t doubted_member_of(const struct core *core, const Rule *rule) {
         DataId named = i == 0 ? rule->primary : rule->standbys[i - 1];
         const Observation *seen = core_observation(core, named.member);
         if (seen->doubted && seen->data_id == named.data_id && answer_is_given(core, named.member) &&
-            !reports_data(core, named))
+            !reports_data(core, rule, named))
             return named.member;
     }
     return 0;
@@ -141,7 +150,7 @@ static bool has_released(const struct core *core, const Member *member) {
 /* The voters that could release the epoch exist no more, as they lost their state. But the last primary's own data
  * directory answers the seal as a standby, so nobody writes to it. */
 static bool primary_releases(const struct core *core) {
-    return votes_are_lost(&core->topology) && reports_data(core, core->topology.primary);
+    return votes_are_lost(&core->topology) && reports_data(core, rule_newest(&core->topology), core->topology.primary);
 }
 
 static bool majority_released(const struct core *core, struct choice *choice) {

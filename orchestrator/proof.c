@@ -47,6 +47,18 @@ static bool may_inherit(const struct core *core, const Member *member) {
            (seen->fork.lsn != 0 || rules_name_data(&core->topology, (DataId){member->id, seen->data_id}));
 }
 
+/* A standby that does not answer was heard to have more than this. It may still point to the last primary, and
+ * PostgreSQL would let it continue with other WAL of the same timeline. */
+static bool some_standby_has_more(const struct core *core, Position position) {
+    for (unsigned i = 0; i < core->topology.members_count; i++) {
+        uint32_t id = core->topology.members[i].id;
+        const Flushed *had = &core->claim.had[member_place(id)];
+        if (id != core->topology.primary.member && had->epoch == core->topology.epoch && had->lsn > position.lsn)
+            return true;
+    }
+    return false;
+}
+
 enum inheritance { INHERITS, DOES_NOT_INHERIT, NOT_YET_KNOWN };
 
 static enum inheritance judge_heir(struct core *core, uint32_t member) {
@@ -58,6 +70,8 @@ static enum inheritance judge_heir(struct core *core, uint32_t member) {
     if (other.lsn == 0 || planted(UNVERIFIED))
         return INHERITS;
     if (has_fork && position_compare(seen->fork, other) < 0)
+        return DOES_NOT_INHERIT;
+    if (!has_fork && member == core->topology.primary.member && some_standby_has_more(core, other))
         return DOES_NOT_INHERIT;
     bool is_compared = position_compare(seen->compared, other) == 0;
     if (is_compared && seen->verdict != WAL_UNKNOWN)
@@ -160,14 +174,16 @@ bool proof_is_due(const struct core *core) {
            position_compare(detached->verified.answer, other) != 0;
 }
 
-/* If all our WAL is found on the other member, within what is known there, the doubt ends. */
+/* If all our WAL is found on the other member, within what is known there, the doubt ends. Beyond that, the other
+ * server may be one that an operator has promoted. */
 uint32_t proof_fill(const struct core *core, struct operation *operation) {
     Position own = core->standby.detached.position;
     uint32_t other = core->topology.sealed ? proof_highest_answer(core, core->self) : core->topology.primary.member;
     Position answer = core->topology.sealed ? known_end_of(core, other) : (Position){0};
-    bool is_within = !core->topology.sealed || (own.lsn <= answer.lsn && own.timeline <= answer.timeline);
+    bool is_within = core->topology.sealed ? own.lsn <= answer.lsn && own.timeline <= answer.timeline
+                                           : own.timeline <= core->topology.timeline_offset + core->topology.epoch;
     operation->answer = answer;
-    operation->base = is_within || own.lsn < answer.lsn ? own : answer;
+    operation->base = core->topology.sealed && answer.lsn < own.lsn ? answer : own;
     operation->timeline = is_within ? own.timeline : 0;
     return other;
 }
@@ -177,11 +193,11 @@ void proof_done(struct core *core, const struct operation_result *result) {
     bool was_sealed = operation->answer.lsn != 0;
     if (operation->epoch != core->topology.epoch || was_sealed != core->topology.sealed)
         return;
-    bool lacks_answer = was_sealed && operation->timeline == 0 && operation->base.lsn < operation->answer.lsn;
+    bool is_beyond = operation->timeline == 0 && operation->base.lsn != operation->answer.lsn;
     core->standby.detached.verified = (struct verified){.epoch = operation->epoch,
                                                         .seal = was_sealed ? core->topology.seal_index : 0,
                                                         .answer = operation->answer,
-                                                        .verdict = lacks_answer ? WAL_DIFFERS : result->verdict};
+                                                        .verdict = is_beyond ? WAL_DIFFERS : result->verdict};
     if (result->verdict != WAL_SAME || operation->timeline == 0)
         return;
     core->facts.doubted = false;

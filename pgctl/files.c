@@ -75,8 +75,10 @@ status files_write_pgpass(struct pgctl *pgctl, struct error *error) {
 
 static status write_hba(struct pgctl *pgctl, bool *ret_changed, struct error *error) {
     const struct slots *slots = pgctl->slots.known ? &pgctl->slots.wanted : NULL;
-    return pgconf_hba(pgctl->config, slots, &pgctl->slots.hosts, pgctl->hidden, pgctl->pgconf.primary, ret_changed,
-                      error);
+    /* The standbys of a former primary may still point here, and would take its own WAL for the cluster's. */
+    bool withholds_wal = pgctl->data.doubted && pgctl->data.data_id != 0 && !pgctl->pgconf.primary;
+    return pgconf_hba(pgctl->config, slots, &pgctl->slots.hosts, pgctl->hidden, withholds_wal, pgctl->pgconf.primary,
+                      ret_changed, error);
 }
 
 /* Nothing is written into a directory that was removed: else it would not be empty, and nobody would clone into it. */

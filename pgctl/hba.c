@@ -16,6 +16,7 @@
 #include "pgctl/hosts.h"
 #include "pgctl/text.h"
 
+#define WITHHELD        "# ttorch: no WAL for other members, because this server may have written some of its own"
 #define HIDDEN          "# ttorch: nobody else, before what is here is known to be part of the cluster's history"
 #define DEFAULT_COMMENT "# Clients of our own networks, with a password."
 #define DEFAULT_LINE    "host all all samenet scram-sha-256"
@@ -157,7 +158,7 @@ static void print_rest(FILE *out, const char *text, const char *removed, const c
 
 /* The whole of pg_hba.conf: ttorch's block, and then what else the file had `before`. NULL when out of memory. */
 static char *hba_text(const struct config *config, const struct slots *slots, const struct hosts *hosts, bool hidden,
-                      bool primary, const char *before) {
+                      bool withholds_wal, bool primary, const char *before) {
     char *text = NULL, *removed = read_list(config, HBA_REMOVED_LIST, primary), *exempt = exempt_lines(config, before);
     char *lines = removed != NULL ? users_lines(config, removed, primary) : NULL;
     char *rest = text_without(before, MANAGED_BEGIN, MANAGED_END, MANAGED_LINE);
@@ -166,6 +167,8 @@ static char *hba_text(const struct config *config, const struct slots *slots, co
     if (out != NULL) {
         fputs(MANAGED_BEGIN ": written by ttorchd, changes up to the end mark are lost\n", out);
         fprintf(out, "local all,replication \"%s\" peer map=ttorch\n", config->postgresql.superuser);
+        if (withholds_wal)
+            fputs(WITHHELD "\nhost replication all all reject\n", out);
         hba_members(out, config, slots, hosts);
         fprintf(out, "%s%s", hidden ? "" : lines, exempt);
         print_rejections(out, hidden ? "" : lines, exempt, false);
@@ -241,15 +244,16 @@ static status end_trial(const char *path, bool *changed, struct error *error) {
 }
 
 status pgconf_hba(const struct config *config, const struct slots *slots, const struct hosts *hosts, bool hidden,
-                  bool primary, bool *ret_changed, struct error *error) {
+                  bool withholds_wal, bool primary, bool *ret_changed, struct error *error) {
     char path[PATH_MAX];
     bool changed = false;
     snprintf(path, sizeof path, "%s/pg_hba.conf", config->postgresql.data_directory);
     if (put_ident(config, primary, &changed, error) == FAILED || end_trial(path, &changed, error) == FAILED)
         return FAILED;
-    if (slots != NULL || !has_line(path, MANAGED_BEGIN) || has_line(path, HIDDEN) != hidden) {
+    if (slots != NULL || !has_line(path, MANAGED_BEGIN) || has_line(path, HIDDEN) != hidden ||
+        has_line(path, WITHHELD) != withholds_wal) {
         char *before = text_read(path);
-        char *text = before != NULL ? hba_text(config, slots, hosts, hidden, primary, before) : NULL;
+        char *text = before != NULL ? hba_text(config, slots, hosts, hidden, withholds_wal, primary, before) : NULL;
         status result = text != NULL ? text_rewrite(path, before, (const char *const[3]){text, "", ""}, &changed, error)
                                      : error_set(error, "%s: %s", path, strerror(errno));
         free(before);

@@ -5,11 +5,12 @@
 
 /* Writes the marked blocks of pg_hba.conf and pg_ident.conf. `slots` says which hosts may connect. NULL: they are not
  * known yet, and an older block stays. `hosts` has the addresses of those that are known by a name; it may be NULL.
- * `hidden`: no client may connect, only ttorch and other members. `primary`: which of the cluster's lines count.
+ * `hidden`: no client may connect, only ttorch and other members. `withholds_wal`: no member may stream from it.
+ * `primary`: which of the cluster's lines count.
  * `ret_changed`: PostgreSQL has to reload. */
 struct hosts;
 status pgconf_hba(const struct config *config, const struct slots *slots, const struct hosts *hosts, bool hidden,
-                  bool primary, bool *ret_changed, struct error *error) must_check;
+                  bool withholds_wal, bool primary, bool *ret_changed, struct error *error) must_check;
 #define TRIAL_BEGIN MANAGED_BEGIN ": on trial" /* lines that are there for a moment: see trial_server.c */
 bool pgconf_hba_is_hidden(const char *data_directory);
 /* After initdb: lets clients from the networks of this host in, with a password. */

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "pgctl/custody.h"
+#include "pgctl/files.h"
 #include "pgctl/internal.h"
 #include "pgctl/wal_digest.h"
 
@@ -60,7 +61,8 @@ static void verified(struct pgctl *pgctl, const struct child_result *result) {
         op_done(pgctl);
     else if (pgctl->facts.server != SERVER_STANDBY)
         op_refuse(pgctl, "not a standby");
-    else if (custody_begin(pgctl, (struct custody){CUSTODY_STANDBY, operation->timeline}, &error) == FAILED)
+    else if (custody_begin(pgctl, (struct custody){CUSTODY_STANDBY, operation->timeline}, &error) == FAILED ||
+             files_write_hba(pgctl, &error) == FAILED)
         op_failed(pgctl, &error);
     else
         op_done(pgctl);

@@ -3,13 +3,14 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
-#include <gnutls/crypto.h>
 #include <inttypes.h>
 #include <limits.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
+#include "net/token.h"
 #include "pgctl/datadir.h"
 
 #define PART_MAX (4u << 20)
@@ -58,38 +59,29 @@ static status open_segment(int *ret_fd, const char *data_directory, uint64_t seg
     return *ret_fd >= 0 || errno == ENOENT ? OK : error_set(error, "%s: %s", path, strerror(errno));
 }
 
-static bool hash_part(gnutls_hash_hd_t hash, int fd, uint64_t at, uint64_t length) {
-    char buffer[32768];
-    while (length > 0) {
-        ssize_t count = pread(fd, buffer, length < sizeof buffer ? length : sizeof buffer, (off_t)at);
-        if (count <= 0 || gnutls_hash(hash, buffer, (size_t)count) != 0)
-            return false;
-        at += (uint64_t)count;
-        length -= (uint64_t)count;
+static bool hash_extent(char ret_digest[WAL_DIGEST_TEXT], int fd, const struct extent *extent) {
+    uint8_t hash[TOKEN_HASH_BYTES];
+    char *bytes = malloc(extent->head + extent->tail);
+    bool is_read = bytes != NULL && pread(fd, bytes, extent->head, 0) == (ssize_t)extent->head &&
+                   pread(fd, bytes + extent->head, extent->tail, (off_t)extent->tail_at) == (ssize_t)extent->tail;
+    if (is_read) {
+        token_hash(bytes, extent->head + extent->tail, hash); /* SHA-256 */
+        token_hash_write(hash, ret_digest);
     }
-    return true;
+    free(bytes);
+    return is_read;
 }
 
 status wal_digest_read(char ret_digest[WAL_DIGEST_TEXT], const char *data_directory, uint64_t lsn,
                        uint64_t segment_size, struct error *error) {
     struct extent extent = find_extent(lsn, segment_size);
-    unsigned char bytes[WAL_DIGEST_TEXT / 2];
-    gnutls_hash_hd_t hash;
     int fd = -1;
     if (open_segment(&fd, data_directory, extent.segment, segment_size, error) == FAILED)
         return FAILED;
     ret_digest[0] = '\0';
     if (fd < 0)
         return OK;
-    bool is_read = gnutls_hash_init(&hash, GNUTLS_DIG_SHA256) == 0;
-    if (is_read) {
-        is_read = hash_part(hash, fd, 0, extent.head) && hash_part(hash, fd, extent.tail_at, extent.tail);
-        gnutls_hash_deinit(hash, bytes);
-    }
+    bool is_read = hash_extent(ret_digest, fd, &extent);
     close(fd);
-    if (!is_read)
-        return error_set(error, "could not read a WAL segment in %s", data_directory);
-    for (size_t i = 0; i < sizeof bytes; i++)
-        snprintf(ret_digest + 2 * i, 3, "%02x", bytes[i]);
-    return OK;
+    return is_read ? OK : error_set(error, "could not read a WAL segment in %s", data_directory);
 }

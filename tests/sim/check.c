@@ -578,6 +578,8 @@ void check_chosen(struct world *world, unsigned coordinator) {
 void check_told(struct world *world, unsigned member, const Observation *told) {
     if (told->prepared_seal == 0 || told->prepared_seal != world->topology.seal_index || !world->topology.sealed)
         return;
+    if (world->members[member].postgres.custody.doubted)
+        return; /* an operator has just run it, and its daemon has not looked yet */
     if (told->data_id == 0)
         return; /* a data directory without a number counts for nothing */
     world->claimed[member].seal = told->prepared_seal;

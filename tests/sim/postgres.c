@@ -425,6 +425,11 @@ static void stream(struct world *world, unsigned member) {
         world->timers[member][TIMER_RECEIVER] = world->now + 50000 + draw(world, 500000);
 }
 
+/* By its pg_hba.conf. */
+static bool withholds_wal(const struct modelled_postgres *postgres) {
+    return postgres->custody.doubted && postgres->server == SERVER_STANDBY;
+}
+
 void postgres_receive(struct world *world, unsigned member) {
     struct modelled_postgres *postgres = postgres_of(world, member);
     if (postgres->server != SERVER_STANDBY || postgres->source < 0 || postgres->source == (int)member)
@@ -441,7 +446,7 @@ void postgres_receive(struct world *world, unsigned member) {
     bool reached = connected(world, member, (unsigned)postgres->source) &&
                    world->members[postgres->source].port == postgres->source_port;
     if (!postgres->attached) { /* PostgreSQL asks for more only once it has replayed what it has */
-        if (reached && postgres_serves(source) && postgres->unreplayed == 0 &&
+        if (reached && postgres_serves(source) && postgres->unreplayed == 0 && !withholds_wal(source) &&
             world->members[postgres->source].firewalls == 0)
             attach(world, member);
         else
@@ -815,7 +820,7 @@ static void take_wal(struct modelled_postgres *to, const struct wal_record *wal,
 static bool clone_from(struct world *world, unsigned member, const struct operation *operation) {
     const struct modelled_postgres *from = source_of(world, member, operation);
     struct laid_aside *clone = &world->members[member].clone;
-    if (from == NULL || postgres_of(world, member)->server != SERVER_DOWN)
+    if (from == NULL || withholds_wal(from) || postgres_of(world, member)->server != SERVER_DOWN)
         return false;
     memcpy(clone->wal, from->wal, sizeof *from->wal * from->flushed);
     clone->length = from->flushed;

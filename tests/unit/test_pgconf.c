@@ -217,7 +217,7 @@ static void names_become_addresses(void **state) {
                "hostssl replication \"ttorch\" 10.0.0.2/32 scram-sha-256 # db2.invalid.\n"
                "hostssl postgres \"ttorch\" 10.0.0.2/32 scram-sha-256 # db2.invalid.\n"
                "hostssl replication \"ttorch\" fd00::2/128 scram-sha-256 # db2.invalid.\n");
-    assert_int_equal(pgconf_hba(config, &slots, hosts, false, false, &changed, &error), OK);
+    assert_int_equal(pgconf_hba(config, &slots, hosts, false, false, false, &changed, &error), OK);
     char *text = file_read(path);
     assert_non_null(strstr(text, " 10.0.0.2/32 scram-sha-256 # db2.invalid.\n"));
     assert_non_null(strstr(text, " fd00::2/128 scram-sha-256 # db2.invalid.\n"));
@@ -243,11 +243,11 @@ static void lines_of_the_user_stay(void **state) {
     assert_int_equal(file_write(path, 0600, "host shop web 10.0.0.0/8 scram-sha-256\n", &error), OK);
     for (unsigned i = 0; i < 3; i++) {
         slots.list[0].host[0] = (char)('1' + i);
-        assert_int_equal(pgconf_hba(config, &slots, NULL, i == 1, false, &changed, &error), OK);
+        assert_int_equal(pgconf_hba(config, &slots, NULL, i == 1, false, false, &changed, &error), OK);
         assert_true(changed);
         assert_int_equal(pgconf_hba_is_hidden(top), i == 1);
     }
-    assert_int_equal(pgconf_hba(config, &slots, NULL, false, false, &changed, &error), OK);
+    assert_int_equal(pgconf_hba(config, &slots, NULL, false, false, false, &changed, &error), OK);
     assert_false(changed);
     char *text = file_read(path);
     const char *user = strstr(text, "host shop web 10.0.0.0/8 scram-sha-256\n");
