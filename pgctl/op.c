@@ -372,6 +372,8 @@ void op_begin(struct pgctl *pgctl, const struct operation *operation, const stru
     struct op *op = &pgctl->op;
     if (operation->kind == OP_KILL && pgctl_is_busy(pgctl))
         cancel(pgctl);
+    if (operation->kind == OP_RESTORE || operation->kind == OP_REWIND || operation->kind == OP_REPLACE)
+        subscribers_cancel_install(pgctl);
     op->operation = *operation;
     find_address(pgctl, &op->operation.upstream);
     op->steps = steps;

@@ -292,6 +292,11 @@ enum slot_copies subscribers_copies(const struct pgctl *pgctl) {
 
 void subscribers_install(struct pgctl *pgctl) { copies_install(pgctl); }
 
+void subscribers_cancel_install(struct pgctl *pgctl) {
+    for (unsigned i = 0; i < SUBSCRIBERS_MAX; i++)
+        pgctl->subscribers.list[i].installs = false;
+}
+
 void subscribers_forget(struct pgctl *pgctl) {
     struct subscribers *all = &pgctl->subscribers;
     child_cancel(&all->child);

@@ -25,5 +25,7 @@ bool subscribers_wait(const struct pgctl *pgctl);
 enum slot_copies subscribers_copies(const struct pgctl *pgctl);
 /* Before a start, as a standby: writes the logical slots that wait for it. */
 void subscribers_install(struct pgctl *pgctl);
+/* The data directory gets other WAL. The slots that wait for a start may point into WAL that it will not have. */
+void subscribers_cancel_install(struct pgctl *pgctl);
 /* The server has gone, or is another one. */
 void subscribers_forget(struct pgctl *pgctl);

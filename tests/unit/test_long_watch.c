@@ -102,6 +102,21 @@ static void test_a_copied_slot_is_installed_once(void **state) {
     assert_false(has_file("pg_replslot/copied"));
 }
 
+/* Its positions belong to WAL that a restore gives up. PostgreSQL could never decode from there. */
+static void test_a_copied_slot_is_not_installed_in_other_data(void **state) {
+    static const enum operation_kind kinds[] = {OP_RESTORE, OP_REWIND, OP_REPLACE};
+    (void)state;
+    want_subscriber("copied");
+    for (unsigned i = 0; i < sizeof kinds / sizeof *kinds; i++) {
+        pgctl->subscribers.list[0] = (struct subscriber){.name = "copied", .there.state = "00ff", .installs = true};
+        pgctl->subscribers.answered_at = time_now();
+        operate((struct operation){.kind = kinds[i]});
+        until(results_count > i);
+        subscribers_install(pgctl);
+        assert_false(has_file("pg_replslot/copied"));
+    }
+}
+
 /* A failover would lose it, so the warning stays until the operator has added the slot. */
 static void test_a_slot_that_is_not_kept_is_reported_until_it_is(void **state) {
     const struct problems *problems = &pgctl->subscribers.problems;
@@ -336,6 +351,7 @@ int main(void) {
         scripted_test(test_a_setting_is_taken_back_once_the_guard_answers),
         scripted_test(test_each_logical_slot_is_made),
         scripted_test(test_a_copied_slot_is_installed_once),
+        scripted_test(test_a_copied_slot_is_not_installed_in_other_data),
         scripted_test(test_a_slot_that_is_not_kept_is_reported_until_it_is),
         scripted_test(test_wrong_programs_are_reported_until_they_are_replaced),
         scripted_test(test_a_refused_login_counts_for_a_minute),
