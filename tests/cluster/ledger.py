@@ -100,6 +100,10 @@ class Reader:
         with self._seen_lock:
             return dict(self._seen)
 
+    def forget(self, is_given_up):
+        with self._seen_lock:
+            self._seen = {number: where for number, where in self._seen.items() if not is_given_up(number)}
+
     def _run(self):
         connection = None
         while not self._stop.wait(READ_PAUSE):

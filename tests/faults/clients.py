@@ -4,6 +4,7 @@ Each acknowledgement has the timeline on which the row was written, which tells 
 and answer on this machine's monotonic clock. So it can be said afterwards whether two servers acknowledged at the
 same time. A reader on each server keeps the rows that it saw there: none of them may disappear.
 """
+import threading
 import time
 
 from ledger import UNSURE, WRITE_TIMEOUT, Ledger, finish, rows, vanished
@@ -29,6 +30,8 @@ class Client(Ledger):
         super().__init__([server.conninfo()], pause=0.05)
         self.server, self.number = server, number
         self.tenures = {}
+        self.written = {}  # number: its timeline, and when it was sent
+        self._recording = threading.Lock()
         self._enter, self._namespace = enter, namespace
 
     def _run(self):
@@ -48,7 +51,20 @@ class Client(Ledger):
 
     def record(self, number, timeline, sent, received):
         self.tenure(timeline).add(sent, received)
-        self.acknowledged.append((number, received))
+        with self._recording:
+            self.written[number] = timeline, sent
+            self.acknowledged.append((number, received))
+
+    def forget(self, is_given_up):
+        """Takes back acknowledgements after a restore. `is_given_up` gets a row's number and timeline."""
+        with self._recording:
+            self.written = {number: row for number, row in self.written.items() if not is_given_up(number, row[0])}
+            self.acknowledged = [entry for entry in self.acknowledged if entry[0] in self.written]
+
+    def first_number_on(self, timeline):
+        """The lowest number that was acknowledged on this timeline or a later one."""
+        with self._recording:
+            return min((number for number, row in self.written.items() if row[0] >= timeline), default=float("inf"))
 
     def tenure(self, timeline):
         return self.tenures.setdefault(timeline, Tenure())

@@ -1,6 +1,7 @@
 """./dev soak: random mixes of real faults, as long as wanted. One JSON line a fault, one a violation, and at the end
-`N faults, N violations`. In every second round people and tools are at work (people.py), and then the primary's host is lost:
-if `status` promised that another member takes over, one has to. A seed gives the plan of every round; what the machine's timing
+`N faults, N violations`. In every fourth round people and tools are at work (people.py), and then the primary's host is lost:
+if `status` promised that another member takes over, one has to. In every second round the faults strike during an operator's
+chore (staffed.py). A seed gives the plan of every round; what the machine's timing
 adds it cannot repeat.
 Before it, a whole machine (machine.py) loses its power, and another one is taken down by its watchdog. Meanwhile the
 simulator runs beside it; what it found is the line before the last.
@@ -18,12 +19,17 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
 
 import machine  # noqa: E402
 import people  # noqa: E402
-from hosts import Hosts  # noqa: E402
+from staffed import CHORES, StaffedHosts  # noqa: E402
+from backups import BACKUP_CHORES, Backups  # noqa: E402
+from hands import HAND_CHORES, PAUSE_CHORES  # noqa: E402
+from reclones import RECLONE_CHORES  # noqa: E402
 from cluster import BUILD  # noqa: E402
 from faults import ALONE, FAULTS, SITUATIONS, comes  # noqa: E402
 
 HEALED = 90  # seconds, from the last healing until every member streams
-ROUNDS_A_CLUSTER = 12
+ROUNDS_A_CLUSTER = 20
+WITH_FEEDS, WITH_BACKUPS = 0.75, 0.6  # of all clusters
+SLOT_READY = 5  # seconds that a round waits for the standbys to get the slot
 TAKES_OVER = 30  # seconds that a promised failover may take beyond what was promised: hosts here share two processors
 SHAPES = [({}, 6), ({"data": 2, "witness": True}, 3), ({"durability": "strict"}, 2), ({"data": 5}, 1)]
 
@@ -61,6 +67,22 @@ def plan_round(rng):
     return situation, [blow(rng.choice(names), rng.choice(targets), rng.uniform(0, 2) * (i > 0)) for i in range(count)]
 
 
+def plan_wave(rng, without):
+    blows = []
+    while not blows:
+        blows = [blow for blow in plan_round(rng)[1] if blow.name not in without]
+    return blows
+
+
+def plan_chore(rng, has_backups):
+    """Its name, and the faults that strike while it is under way."""
+    kinds = [RECLONE_CHORES, HAND_CHORES, PAUSE_CHORES, PAUSE_CHORES, *([BACKUP_CHORES] * 4 + [["whole restore"]]) * has_backups]
+    first, second = plan_wave(rng, ALONE), plan_wave(rng, [*ALONE, "member removed"])
+    for blow in second:  # most chores last longer than one wave
+        blow.at += max(earlier.at + earlier.hold for earlier in first) + 0.5
+    return rng.choice(rng.choice(kinds)), first + second
+
+
 def published_primary(cluster):
     return cluster.published.get(max(cluster.published, default=0))
 
@@ -80,6 +102,8 @@ def choose(cluster, target, rng):
 def strike(cluster, blows, rng):
     """Strikes and heals each at its time; returns those that struck."""
     begun, struck = time.monotonic(), []
+    if cluster.backups:  # a restore to a time goes by the clocks of the primaries
+        blows = [blow for blow in blows if not blow.name.startswith("clock")]
     coming = sorted(blows, key=lambda blow: blow.at)
     healing = []
     while coming or healing:
@@ -146,16 +170,40 @@ class Soak:
     def bootstrap(self, number, rng):
         """A new cluster, with a fault during its bootstrap."""
         shape = dict(rng.choices([shape for shape, _ in SHAPES], [weight for _, weight in SHAPES])[0])
-        self.say({"cluster": shape, "round": number})
-        self.cluster = Hosts(shape.pop("data", 3), shape.pop("witness", False), **shape).start()
+        shape["has_feeds"], has_backups = rng.random() < WITH_FEEDS, rng.random() < WITH_BACKUPS
+        self.say({"cluster": shape, "backups": has_backups, "round": number})
+        self.cluster = StaffedHosts(shape.pop("data", 3), shape.pop("witness", False), **shape).start()
         time.sleep(rng.uniform(0, 6))
         _, blows = plan_round(rng)
         blows = [blow for blow in blows if blow.name not in ALONE]
         struck = strike(self.cluster, blows, rng)
         healed = self.heal()
-        self.cluster.begin_clients()
-        people.prepare(self.cluster)
         self.report(number, "bootstrap", struck, healed, 0)
+        self.equip(has_backups)
+
+    def equip(self, has_backups):
+        cluster = self.cluster
+        cluster.begin_clients()
+        people.prepare(cluster)
+        if has_backups:
+            cluster.backups = Backups(cluster)
+            self.heal()
+        if cluster.has_feeds:
+            cluster.begin_feeds()
+        self.check("at the start")
+
+    def check(self, when):
+        """After each round. Then the operator prepares the next one."""
+        cluster = self.cluster
+        cluster.wait_writes()
+        found = cluster.violations()
+        assert not found, f"{when}: {'; '.join(found)}"
+        cluster.remove_old_data()
+        if cluster.backups:
+            cluster.backups.mark()
+        if cluster.feeds:
+            cluster.feeds.make_ready(SLOT_READY)
+            self.heal()
 
     def round(self, number, rng):
         cluster, clients = self.cluster, self.cluster.clients
@@ -171,8 +219,25 @@ class Soak:
             cause.host, cause.duty = under_way.host, "cause" if under_way.came else "cause, moment missed"
             struck.append(cause)
         self.report(number, situation, struck, healed, clients.outage(begun))
-        found = cluster.violations()
-        assert not found, "; ".join(found)
+        self.check(situation)
+
+    def chore_round(self, number, rng, name, blows):
+        cluster, begun = self.cluster, time.monotonic()
+        chore = CHORES[name](cluster, rng)
+        struck = strike(cluster, blows, rng)
+        chore.end()
+        outcome = "failed"
+        try:
+            healed = self.heal()
+            outage = cluster.clients.outage(begun)
+            outcome = chore.settle()
+            self.heal()
+        finally:
+            self.faults += 1
+            self.say({"fault": name, "host": chore.host.name, "duty": "cause" if chore.came else "cause, moment missed",
+                      "with": [blow.name for blow in struck], "round": number, **({"outcome": outcome} if outcome else {})})
+        self.report(number, name, struck, healed, outage)
+        self.check(name)
 
     def people_round(self, number, rng):
         """Somebody changes something, and then the primary's host is lost."""
@@ -196,8 +261,7 @@ class Soak:
         healed = self.heal()
         cluster.wait_writes()
         self.report(number, "people at work", struck, healed, cluster.clients.outage(begun))
-        found = cluster.violations()
-        assert not found, f"{[blow.name for blow in struck]}: {'; '.join(found)}"
+        self.check([blow.name for blow in struck])
 
     def lose(self, primary, names):
         """The host loses its power. Whom the status has promised, or another one, is primary after that."""
@@ -236,6 +300,8 @@ class Soak:
                     self.end()
                     self.bootstrap(number, rng)
                 elif number % 2:
+                    self.chore_round(number, rng, *plan_chore(rng, self.cluster.backups is not None))
+                elif number % 4:
                     self.people_round(number, rng)
                 else:
                     self.round(number, rng)
@@ -247,6 +313,8 @@ class Soak:
     def end(self):
         cluster, self.cluster = self.cluster, None
         if cluster is not None:
+            if cluster.feeds:
+                self.say({"subscriber": cluster.feeds.counts})
             cluster.close()
 
 
