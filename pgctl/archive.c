@@ -188,7 +188,8 @@ struct marking {
     uint64_t first; /* where the first segment begins that the archive lacks and that is there */
 };
 
-/* The last segment of a timeline is seldom full. PostgreSQL archives it as a part of the next one. */
+/* The last segment of a timeline is seldom full. PostgreSQL archives it as a part of the next one. Without a
+ * mark, a promotion renames it to NAME.partial. A standby that is two timelines behind could then not read it. */
 static status mark_file(struct marking *marking, const char *name, struct error *error) {
     uint32_t timeline;
     uint64_t number;
@@ -200,9 +201,10 @@ static status mark_file(struct marking *marking, const char *name, struct error 
     if (!wal_is_segment(name, marking->segment_size, &timeline, &number))
         return OK;
     uint64_t begins = number * marking->segment_size, ends = begins + marking->segment_size;
+    Position base = marking->lineage.ends[0];
+    bool is_unused = timeline > base.timeline || (timeline == base.timeline && begins >= base.lsn);
     if (ends > end_of(&marking->lineage, timeline))
-        return set_mark(marking->data_directory, name,
-                        timeline < marking->lineage.ends[0].timeline ? MARK_NEVER : MARK_NONE, error);
+        return set_mark(marking->data_directory, name, is_unused ? MARK_NONE : MARK_NEVER, error);
     if (ends <= marking->archived.lsn && timeline <= marking->archived.timeline)
         return set_mark(marking->data_directory, name, MARK_DONE, error);
     if (marking->first == 0 || begins < marking->first)

@@ -45,6 +45,22 @@ def test_a_switchover_does_not_wait_for_the_archive(cluster):
     wait_archived(cluster, segment)
 
 
+def test_a_standby_follows_after_two_promotions_in_one_segment(cluster):
+    """It reads the end of its timeline from the next timeline's segment, which PostgreSQL would rename to .partial."""
+    primary, away = cluster.primary(), cluster.standbys()[0]
+    away.stop()
+    for _ in range(2):
+        epoch = cluster.wait(cluster.epoch, 10, "a member tells the epoch")
+        primary.kill_postgres()  # a clean stop would fill the segment
+        primary = cluster.wait_new_epoch(epoch, 30)
+    away.start()
+
+    def is_refused():
+        return "has already been removed" in (away.directory / "ttorch" / "postgresql" / "postgresql.log").read_text(encoding="utf-8")
+    cluster.wait(lambda: is_refused() or cluster.is_redundant(), 40, f"{away} follows the primary")
+    assert not is_refused()
+
+
 def test_a_restore_gets_past_skipped_timelines(cluster):
     """`ttorch recover` skips a hundred of them. PostgreSQL looks for the latest one by counting until a file is missing."""
     old, (other, survivor) = cluster.primary(), cluster.standbys()

@@ -141,7 +141,7 @@ static void what_the_archive_lacks_is_marked(void **state) {
         {"000000020000000000000006", "", "done"},
         {"000000030000000000000004", "done", "ready"},
         {"000000030000000000000005", "", "ready"},
-        {"000000030000000000000006", "", ""},      /* it is not full */
+        {"000000030000000000000006", "", "done"},  /* it is not full, and must keep its name */
         {"000000030000000000000007", "ready", ""}, /* prepared for later */
         {"00000002.history", "ready", "done"},
         {"00000003.history", "done", "ready"},
