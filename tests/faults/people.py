@@ -222,13 +222,17 @@ def asking(name, *words, undone=()):
             return None
         process = command(host, words)
 
+        def was_never_done(complaint):
+            status = host.cluster.status()
+            return "does not set" in complaint or "not in maintenance" in complaint and status and not status["jobs"]
+
         def undo():
             """The request may have been lost with its coordinator: then there is nothing to take back."""
             process.kill()
             process.wait()
             taken_back = command(host, undone) if undone else None
             try:
-                return taken_back is None or "does not set" in taken_back.communicate(timeout=20)[1] or taken_back.returncode == 0
+                return taken_back is None or was_never_done(taken_back.communicate(timeout=20)[1]) or taken_back.returncode == 0
             except subprocess.TimeoutExpired:
                 taken_back.kill()
                 taken_back.communicate()
