@@ -205,8 +205,8 @@ static status visit_theirs(void *user, const struct entry *entry, struct error *
 }
 
 /* With expire-auto=n, pgBackRest removes nothing by itself, whatever the retention. */
-static void remove_retention(struct backup_settings *settings) {
-    for (char *at = settings->lines; *at != '\0';) {
+static void remove_retention(char *lines) {
+    for (char *at = lines; *at != '\0';) {
         char *next = at + strcspn(at, "\n") + 1;
         if (strncmp(at, "repo1-retention-", strlen("repo1-retention-")) == 0)
             memmove(at, next, strlen(next) + 1);
@@ -215,20 +215,23 @@ static void remove_retention(struct backup_settings *settings) {
     }
 }
 
-/* Where pgBackRest looks. */
+/* Looks where pgBackRest looks. It reads conf.d in addition to the main file, whichever of the two that is. */
 static void find_files(glob_t *ret_found) {
-    static const char *const patterns[] = {"/etc/pgbackrest/pgbackrest.conf", "/etc/pgbackrest/conf.d/*.conf",
-                                           "/etc/pgbackrest.conf"};
     const char *named = getenv("PGBACKREST_CONFIG");
-    if (named != NULL)
+    if (named != NULL) {
         (void)!glob(named, GLOB_NOCHECK, NULL, ret_found);
-    for (unsigned i = 0; named == NULL && i < 3 && (i < 2 || ret_found->gl_pathc == 0); i++)
-        (void)!glob(patterns[i], i > 0 ? GLOB_APPEND : 0, NULL, ret_found);
+        return;
+    }
+    if (glob("/etc/pgbackrest/pgbackrest.conf", 0, NULL, ret_found) != 0)
+        (void)!glob("/etc/pgbackrest.conf", GLOB_APPEND, NULL, ret_found);
+    (void)!glob("/etc/pgbackrest/conf.d/*.conf", GLOB_APPEND, NULL, ret_found);
 }
 
-/* The file that comes with Debian's package has no stanza: nobody has set anything there. */
+/* The file that comes with Debian's package has no stanza: nobody has set anything there. The lines that
+ * `settings` already has outrank those of the files. */
 static status add_existing(struct backup_settings *settings, const char *stanza, struct error *error) {
     struct takeover takeover = {.settings = settings, .wanted = stanza, .expires = true};
+    size_t given = strlen(settings->lines);
     glob_t found = {0};
     status result = OK;
     find_files(&found);
@@ -240,7 +243,7 @@ static status add_existing(struct backup_settings *settings, const char *stanza,
             result = visit_file(found.gl_pathv[i], visit_theirs, &takeover, error);
     }
     if (!takeover.expires)
-        remove_retention(settings);
+        remove_retention(settings->lines + given);
     if (result == OK && found.gl_pathc > 0)
         snprintf(settings->place, sizeof settings->place, "%.120s", found.gl_pathv[0]);
     settings->is_taken_over = true;
@@ -283,10 +286,10 @@ status backup_settings_make(struct backup_settings *ret_settings, const char *re
         snprintf(ret_settings->place, sizeof ret_settings->place, "%.120s", repository);
         if (add_repository(ret_settings, repository, error) != OK)
             return FAILED;
-    } else if (add_existing(ret_settings, stanza, error) != OK) {
-        return FAILED;
     }
     if (file != NULL && visit_file(file, visit_ours, ret_settings, error) != OK)
+        return FAILED;
+    if (repository == NULL && add_existing(ret_settings, stanza, error) != OK)
         return FAILED;
     if (strstr(ret_settings->lines, "repo1-host=") == NULL)
         return add_ciphers(ret_settings, error);

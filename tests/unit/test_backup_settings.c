@@ -115,6 +115,27 @@ static void only_what_the_operator_has_set_expires(void **state) {
     fclose(out);
 }
 
+static void the_given_file_outranks_those_of_pgbackrest(void **state) {
+    static const char *const theirs[] = {"[main]\nrepo1-retention-full=1\n",
+                                         "[main]\nrepo1-retention-full=1\nexpire-auto=n\n"};
+    char their_path[] = "/tmp/test-backup-settings.XXXXXX", our_path[] = "/tmp/test-backup-settings.XXXXXX";
+    struct backup_settings settings;
+    struct error error;
+    (void)state;
+    close(mkstemp(their_path));
+    close(mkstemp(our_path));
+    setenv("PGBACKREST_CONFIG", their_path, 1);
+    assert_int_equal(file_write(our_path, 0600, "repo1-retention-full=9\nrepo1-path=/b\n", &error), OK);
+    for (unsigned i = 0; i < sizeof theirs / sizeof *theirs; i++) {
+        assert_int_equal(file_write(their_path, 0600, theirs[i], &error), OK);
+        assert_int_equal(backup_settings_make(&settings, NULL, NULL, our_path, &error), OK);
+        assert_string_equal(settings.lines, "repo1-retention-full=9\nrepo1-path=/b\n");
+    }
+    unsetenv("PGBACKREST_CONFIG");
+    unlink(their_path);
+    unlink(our_path);
+}
+
 static void a_retention_is_not_guessed(void **state) {
     static const char *const lines[] = {"repo1-retention-full=14d\n", "repo1-retention-full=0\n",
                                         "repo1-retention-full=\n",
@@ -153,6 +174,7 @@ static void what_release_0_3_has_recorded_is_safe(void **state) {
 int main(void) {
     const struct CMUnitTest tests[] = {cmocka_unit_test(a_file_gives_the_repository_settings),
                                        cmocka_unit_test(only_what_the_operator_has_set_expires),
+                                       cmocka_unit_test(the_given_file_outranks_those_of_pgbackrest),
                                        cmocka_unit_test(a_retention_is_not_guessed),
                                        cmocka_unit_test(what_release_0_3_has_recorded_is_safe)};
     return run_twice(tests);
