@@ -16,6 +16,7 @@
 #include "cli/host.h"
 #include "cli/run.h"
 #include "guard/process.h"
+#include "model/backup_access.h"
 
 #define PATH_SIZE (PATH_MAX_LENGTH + 256)
 
@@ -188,6 +189,7 @@ static const char limits_question[] =
     "setting FROM pg_file_settings WHERE name IN ('max_connections', 'max_worker_processes', 'max_wal_senders', "
     "'max_prepared_transactions', 'max_locks_per_transaction', 'max_replication_slots', 'wal_level', "
     "'archive_mode', 'archive_command', 'archive_library', 'archive_timeout') "
+    "AND NOT starts_with(setting, '" ARCHIVE_ONLY_AS_STANDBY "pgbackrest --config=') "
     "ORDER BY name, seqno DESC) last";
 
 static char *settings_in_force(const struct running *running, const struct config *config, const struct home *home,

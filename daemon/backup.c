@@ -33,17 +33,19 @@ static void settings_path(const struct config *config, char *path) {
 
 /* ---- how PostgreSQL archives ---- */
 
-static void add_parameter(struct config_parameters *list, const char *name, const char *value) {
+/* Returns false if the list keeps a value of the user's, or has no room. */
+static bool add_parameter(struct config_parameters *list, const char *name, const char *value) {
     for (unsigned i = 0; i < list->count; i++)
         if (strcasecmp(list->list[i].name, name) == 0)
-            return;
+            return false;
     if (list->count == CONFIG_LIST_MAX || strlen(value) >= sizeof list->list[0].value) {
         log_error("%s = '%s' does not fit among postgresql.parameters: no WAL is archived", name, value);
-        return;
+        return false;
     }
     struct config_parameter *parameter = &list->list[list->count++];
     snprintf(parameter->name, sizeof parameter->name, "%s", name);
     snprintf(parameter->value, sizeof parameter->value, "%s", value);
+    return true;
 }
 
 /* The user's own command may write to the same repository, so it is replaced too. */
@@ -61,17 +63,26 @@ static void archive_nothing(struct config *config) {
     add_parameter(&config->postgresql.all, "archive_command", ARCHIVE_NOOP);
 }
 
+/* A standby that somebody promotes by hand takes a timeline number that the cluster can use later. Its WAL would then
+ * have the names of the cluster's WAL in the archive, and restores would replay it. */
+static void archive_by_pgbackrest(struct config *config, const char *path, const char *stanza) {
+    char command[PATH_MAX + 160];
+    snprintf(command, sizeof command, ARCHIVE_ONLY_AS_STANDBY "pgbackrest --config=%s --stanza=%s archive-push %%p",
+             path, stanza);
+    if (add_parameter(&config->postgresql.all, "archive_command", command + strlen(ARCHIVE_ONLY_AS_STANDBY)))
+        add_parameter(&config->postgresql.standby, "archive_command", command);
+    add_parameter(&config->postgresql.all, "archive_timeout", "60");
+}
+
 struct config *backup_config(const struct config *config) {
-    char path[PATH_MAX], stanza[NAME_MAX_LENGTH + 1], command[PATH_MAX + 128];
+    char path[PATH_MAX], stanza[NAME_MAX_LENGTH + 1];
     struct config *copy = sparse_clone(config, sizeof *config);
     settings_path(config, path);
     char *text = file_read(path);
     if (text != NULL && strstr(text, BACKUP_READ_ONLY_LINE) != NULL) {
         archive_nothing(copy);
     } else if (text != NULL && sscanf(text, FIRST_LINE "%31s", stanza) == 1 && strstr(text, OWN_ARCHIVE) == NULL) {
-        snprintf(command, sizeof command, "pgbackrest --config=%s --stanza=%s archive-push %%p", path, stanza);
-        add_parameter(&copy->postgresql.all, "archive_command", command);
-        add_parameter(&copy->postgresql.all, "archive_timeout", "60");
+        archive_by_pgbackrest(copy, path, stanza);
     }
     free(text);
     return copy;

@@ -7,6 +7,10 @@
 /* ttorchd writes this line into pgBackRest's settings file while the repository is read-only. */
 #define BACKUP_READ_ONLY_LINE "# The repository belongs to another cluster: nothing is written to it\n"
 
+/* Begins the archive_command of the backups on a standby. It fails once PostgreSQL has left recovery, unless ttorchd
+ * has loaded a primary's settings before. */
+#define ARCHIVE_ONLY_AS_STANDBY "test -e standby.signal && "
+
 bool backup_is_read_only(const Backup *backup);
 /* Marks the present repository and stanza as another cluster's. */
 void backup_set_read_only(Backup *backup);
