@@ -95,7 +95,7 @@ static status archive_as_primary(const struct backups *backups, struct error *er
             cli_wait();
     }
     status result = *sql == '\0' ? error_set(error, "%s", PQerrorMessage(connection))
-                    : waits      ? error_set(error, "the archive is slow")
+                    : waits      ? error_set(error, "archive_command fails, or is slow")
                                  : OK;
     PQfinish(connection);
     return result;
@@ -103,10 +103,15 @@ static status archive_as_primary(const struct backups *backups, struct error *er
 
 void backup_archive_now(const struct backups *backups, const char *primary) {
     struct error error;
-    if (*primary != '\0')
-        (void)!(strcmp(primary, backups->config->member) == 0
-                    ? archive_as_primary(backups, &error)
-                    : backup_remote_ask(backups->config, primary, "archive", &error));
+    if (*primary == '\0')
+        return;
+    status result = strcmp(primary, backups->config->member) == 0
+                        ? archive_as_primary(backups, &error)
+                        : backup_remote_ask(backups->config, primary, "archive", &error);
+    if (result != OK)
+        fprintf(stderr,
+                "ttorch: warning: %s has not archived its latest WAL, so the archive can lack recent commits: %.*s\n",
+                primary, (int)strcspn(error.text, "\n"), error.text);
 }
 
 int backup_help_standby(const struct backups *backups, const char *what) {

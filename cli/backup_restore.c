@@ -43,14 +43,32 @@ static status tell_choice(const char *table, const PGresult *found, struct error
                       PQgetvalue(found, 1, 1));
 }
 
+/* True if the name has characters that the encoding lacks. */
+static bool is_untranslatable(const PGresult *result) {
+    const char *state = PQresultErrorField(result, PG_DIAG_SQLSTATE);
+    return state != NULL && (strcmp(state, "22P05") == 0 || strcmp(state, "22021") == 0);
+}
+
+/* Reads the name as UTF-8, or else in the database's encoding. Afterwards the session has the encoding that pg_dump
+ * will have. */
+static PGresult *find_roots(PGconn *connection, const char *table) {
+    PQclear(PQexec(connection, "SET client_encoding = 'UTF8'"));
+    PGresult *found = PQexecParams(connection, roots, 1, NULL, &table, NULL, NULL, 0);
+    PQclear(PQexec(connection, "RESET client_encoding"));
+    if (!is_untranslatable(found))
+        return found;
+    PQclear(found);
+    return PQexecParams(connection, roots, 1, NULL, &table, NULL, NULL, 0);
+}
+
 static status look_into(const struct restored *restored, const char *database, const char *table, struct tables *tables,
                         struct error *error) {
     PGconn *connection = restored_connect(restored, database, error);
     if (connection == NULL)
         return FAILED;
-    PGresult *found = PQexecParams(connection, roots, 1, NULL, &table, NULL, NULL, 0);
+    PGresult *found = find_roots(connection, table);
     status result = OK;
-    if (PQresultStatus(found) != PGRES_TUPLES_OK) {
+    if (PQresultStatus(found) != PGRES_TUPLES_OK && !is_untranslatable(found)) {
         result = error_set(error, "%s: %s", database, PQresultErrorMessage(found));
     } else if (PQntuples(found) > 1) {
         result = tell_choice(table, found, error);
@@ -67,18 +85,18 @@ static status look_into(const struct restored *restored, const char *database, c
     return result;
 }
 
-/* In the given database, or in the one that has such a table. */
+/* In the given database, or in the one that has such a table. A connection limit of -2 marks a database that was
+ * being dropped. */
 static status find_tables(const struct restored *restored, const struct restore_words *words, struct tables *ret_tables,
                           struct error *error) {
     PGconn *connection = restored_connect(restored, "postgres", error);
     if (connection == NULL)
         return FAILED;
     const char *only = words->database;
-    PGresult *names =
-        PQexecParams(connection,
-                     "SELECT datname FROM pg_database WHERE datallowconn AND datname = coalesce($1::text, "
-                     "datname) ORDER BY datname",
-                     1, NULL, &only, NULL, NULL, 0);
+    PGresult *names = PQexecParams(connection,
+                                   "SELECT datname FROM pg_database WHERE datallowconn AND datconnlimit <> -2 "
+                                   "AND datname = coalesce($1::text, datname) ORDER BY datname",
+                                   1, NULL, &only, NULL, NULL, 0);
     int count = PQntuples(names);
     status result = OK;
     if (count == 0) {
@@ -153,7 +171,9 @@ static status dump(const struct restored *restored, const struct restore_words *
     bool is_sql = end != NULL && strcmp(end, ".sql") == 0;
     struct tables tables = {.names = NULL};
     snprintf(tables.database, sizeof tables.database, "%s", words->database != NULL ? words->database : "");
-    status result = find_tables(restored, words, &tables, error);
+    status result = restored_roll_back_prepared(restored, error);
+    if (result == OK)
+        result = find_tables(restored, words, &tables, error);
     if (result == OK)
         result = write_dump(restored, &tables, file, is_sql, error);
     PQclear(tables.names);

@@ -115,7 +115,9 @@ static status drill(const struct client *client, const struct backups *backups, 
     restore_plan_free(&plan);
     if (result != OK)
         return FAILED;
-    result = check_contents(&restored, error);
+    result = restored_roll_back_prepared(&restored, error);
+    if (result == OK)
+        result = check_contents(&restored, error);
     if (result == OK)
         result = restored_stop(&restored, error);
     if (result == OK)

@@ -11,12 +11,15 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "base/file.h"
 #include "base/time.h"
 #include "cli/backup_primary.h"
 #include "cli/cli.h"
+#include "cli/job.h"
 #include "cli/place.h"
 #include "cli/restore_kept.h"
 #include "cli/run.h"
@@ -35,6 +38,15 @@ static bool is_self(const json_t *own, const json_t *member) {
 
 static bool is_stranded(const json_t *own) { return json_is_true(json_object_get(own, "stranded")); }
 
+static void print_wal_place(const char *live) {
+    char path[PATH_MAX];
+    struct stat info;
+    snprintf(path, sizeof path, "%s/pg_wal", live);
+    if (lstat(path, &info) == 0 && S_ISLNK(info.st_mode))
+        printf("%s is a link now. After the restore it is a directory, so the WAL needs space on the data's disk.\n",
+               path);
+}
+
 static void print_plan(const json_t *own, const struct kept *kept, const struct backups *backups) {
     const char *self = text_of(own, "self"), *live = backups->config->postgresql.data_directory;
     bool stranded = is_stranded(own);
@@ -51,6 +63,7 @@ static void print_plan(const json_t *own, const struct kept *kept, const struct 
                : !member_answers(member) ? "does not answer. Its data is replaced when it returns"
                                          : "its data is rewound or replaced, and it follows as a standby");
     }
+    print_wal_place(live);
     if (stranded)
         printf("No majority of the voters answers, so %s continues alone, as after \"ttorch recover\".\n", self);
     if (kept->is_foreign)
@@ -64,7 +77,8 @@ static status check_place(const json_t *own, const struct backups *backups, stru
     if (strcmp(text_of(own, "self"), backups->config->member) != 0)
         return error_set(error, "the backup is restored on the host where you run this; run it on %s",
                          text_of(own, "self"));
-    if (cli_find_member(own, text_of(own, "self"), &self, error) != OK)
+    if ((!is_stranded(own) && job_check_not_paused(own, error) != OK) ||
+        cli_find_member(own, text_of(own, "self"), &self, error) != OK)
         return FAILED;
     if (number_of(self, "priority") != 0)
         return OK;
@@ -257,6 +271,8 @@ static status check_unchanged(const json_t *planned, const json_t *now, struct e
                          text_of(now, "self"));
     if (!is_stranded(now) && is_stranded(planned))
         return error_set(error, "the plan took the other members for lost, but a majority answers again");
+    if (!is_stranded(now) && job_check_not_paused(now, error) != OK)
+        return FAILED;
     json_array_foreach(json_object_get(now, "members"), i, member) {
         if (holds_data(member) &&
             (cli_find_member(planned, text_of(member, "name"), &known, NULL) != OK || !holds_data(known)))
@@ -387,6 +403,14 @@ static int finish(const struct client *client, const struct backups *backups, co
     return code;
 }
 
+/* The archive keeps growing, so the plan of a later --continue must name the moment. */
+static void date_target(struct kept *kept) {
+    time_t now = (time_t)(time_wall_ms() / 1000);
+    struct tm local;
+    strftime(kept->target, sizeof kept->target, "where its archive ended during the restore of %Y-%m-%d %H:%M:%S%z",
+             localtime_r(&now, &local));
+}
+
 static int restore_anew(const struct client *client, const struct backups *backups, const json_t *own,
                         const struct restore_target *target, bool yes) {
     struct restore_plan plan;
@@ -402,6 +426,8 @@ static int restore_anew(const struct client *client, const struct backups *backu
     bool is_confirmed = result == OK && (yes || cli_confirmed());
     if (is_confirmed && !is_stranded(own) && !kept.is_foreign)
         backup_archive_now(backups, text_of(own, "primary"));
+    if (target->value == NULL)
+        date_target(&kept);
     if (is_confirmed)
         result = restore_beside(backups, &plan, &kept, &error);
     restore_plan_free(&plan);

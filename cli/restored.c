@@ -19,7 +19,9 @@
 #include "cli/sandbox.h"
 #include "net/sql.h"
 
-#define CONTROL_MAX 8192 /* of the output of pg_controldata */
+#define CONTROL_MAX           8192  /* of the output of pg_controldata */
+#define ORIGINS_MAX           65535 /* a replication origin has a number of 16 bits */
+#define FIRST_ORIGINS_SETTING 18    /* before that release, max_replication_slots also limits the origins */
 
 static volatile sig_atomic_t interrupted;
 
@@ -75,10 +77,22 @@ static status fetch_files(const struct restored *restored, const struct restore_
     return backups_run(restored->backups, "restore", options, error);
 }
 
-static status read_control(const struct restored *restored, char ret_text[static CONTROL_MAX], struct error *error) {
+static status read_control(const struct restored *restored, const char *directory, char ret_text[static CONTROL_MAX],
+                           struct error *error) {
     char program[PATH_MAX];
     snprintf(program, sizeof program, "%s/pg_controldata", restored->programs);
-    return run_and_read((const char *const[]){program, "-D", restored->directory, NULL}, ret_text, CONTROL_MAX, error);
+    return run_and_read_all((const char *const[]){program, "-D", directory, NULL}, ret_text, CONTROL_MAX, error) == OK
+               ? OK
+               : error_set(error, "pg_controldata failed: %.300s", ret_text);
+}
+
+static unsigned long read_major(const struct restored *restored) {
+    char path[PATH_MAX];
+    snprintf(path, sizeof path, "%s/PG_VERSION", restored->directory);
+    char *text = file_read(path);
+    unsigned long major = text != NULL ? strtoul(text, NULL, 10) : 0;
+    free(text);
+    return major;
 }
 
 static unsigned long find_number(const char *control, const char *label) {
@@ -97,20 +111,36 @@ static const char *preloaded(const struct config *config) {
 
 /* ---- its settings ---- */
 
-/* Where pg_controldata tells what the cluster had, PostgreSQL would remember what this server has instead. */
-static void write_limits(FILE *out, const char *control) {
-    static const char *const names[][2] = {{"max_connections setting:", "max_connections"},
-                                           {"max_wal_senders setting:", "max_wal_senders"},
-                                           {"max_prepared_xacts setting:", "max_prepared_transactions"},
-                                           {"max_locks_per_xact setting:", "max_locks_per_transaction"}};
-    for (unsigned i = 0; i < sizeof names / sizeof *names; i++)
-        fprintf(out, "%s = %lu\n", names[i][1], find_number(control, names[i][0]));
+/* These settings size the tables that the replay fills with prepared transactions and their locks. PostgreSQL records
+ * them in pg_control, and the restored cluster would keep a higher value. So only a copy for a look gets spare room. */
+static const struct {
+    const char *label, *name;
+    unsigned long for_a_look;
+} limit_kinds[] = {{"max_connections setting:", "max_connections", 100},
+                   {"max_wal_senders setting:", "max_wal_senders", 0},
+                   {"max_prepared_xacts setting:", "max_prepared_transactions", 100},
+                   {"max_locks_per_xact setting:", "max_locks_per_transaction", 256}};
+#define LIMITS (sizeof limit_kinds / sizeof *limit_kinds)
+
+/* Raises each limit to the value in the pg_control of `directory`. Returns true if one has grown. */
+static bool raise_limits(const struct restored *restored, const char *directory, unsigned long limits[static LIMITS]) {
+    char control[CONTROL_MAX];
+    struct error error;
+    bool has_grown = false;
+    if (read_control(restored, directory, control, &error) != OK)
+        return false;
+    for (unsigned i = 0; i < LIMITS; i++) {
+        unsigned long value = find_number(control, limit_kinds[i].label);
+        has_grown |= value > limits[i];
+        limits[i] = value > limits[i] ? value : limits[i];
+    }
+    return has_grown;
 }
 
-/* Without hot_standby the server lets nobody in before it has replayed all, and needs no setting that its primary had.
- */
-static status write_settings(const struct restored *restored, const struct restore_plan *plan, const char *control,
-                             struct error *error) {
+/* Without hot_standby the server lets nobody in before it has replayed all. With track_commit_timestamp off it would
+ * then erase the commit timestamps: the cluster's own setting decides that later. */
+static status write_settings(const struct restored *restored, const struct restore_plan *plan,
+                             const unsigned long limits[static LIMITS], struct error *error) {
     char path[PATH_MAX], *text = NULL;
     size_t length;
     FILE *out = open_memstream(&text, &length);
@@ -127,10 +157,11 @@ static status write_settings(const struct restored *restored, const struct resto
             "max_worker_processes = 0\nmax_logical_replication_workers = 0\nmax_parallel_workers = 0\n"
             "autovacuum = off\nshared_preload_libraries = '%s'\n",
             restored->directory, restored->directory, preloaded(restored->backups->config));
-    if (plan->new_timeline != 0)
-        write_limits(out, control);
-    else
-        fprintf(out, "max_prepared_transactions = 100\nmax_locks_per_transaction = 256\n");
+    fprintf(out, "track_commit_timestamp = on\n%s = %d\n",
+            read_major(restored) >= FIRST_ORIGINS_SETTING ? "max_active_replication_origins" : "max_replication_slots",
+            ORIGINS_MAX);
+    for (unsigned i = 0; i < LIMITS; i++)
+        fprintf(out, "%s = %lu\n", limit_kinds[i].name, limits[i]);
     fclose(out);
     snprintf(path, sizeof path, "%s/ttorch.restored.conf", restored->directory);
     status result = file_write(path, 0600, text, error);
@@ -138,11 +169,8 @@ static status write_settings(const struct restored *restored, const struct resto
     return result;
 }
 
-static status prepare_files(const struct restored *restored, const struct restore_plan *plan, const char *control,
-                            struct error *error) {
+static status prepare_files(const struct restored *restored, struct error *error) {
     char path[PATH_MAX], aside[PATH_MAX];
-    if (write_settings(restored, plan, control, error) != OK)
-        return FAILED;
     snprintf(path, sizeof path, "%s/postgresql.auto.conf", restored->directory);
     snprintf(aside, sizeof aside, "%s/ttorch.auto.conf", restored->directory);
     if (rename(path, aside) != 0)
@@ -171,18 +199,32 @@ static void read_log_end(const struct restored *restored, char *ret_text, size_t
         close(fd);
 }
 
-/* Of its log, the last line with an error that is about itself. */
+/* Returns the last error that is about the server itself; else the line about a crash; else the last line. The lines
+ * of `log` become strings. */
+static const char *find_reason(char *log) {
+    const char *fatal = NULL, *crash = NULL, *last = "its log is empty";
+    for (char *line; (line = strsep(&log, "\n")) != NULL;) {
+        const char *text = strstr(line, ":  ");
+        text = text != NULL ? text + strlen(":  ") : line;
+        if (*line == '\0' || strstr(line, "FATAL:  the database system is") != NULL)
+            continue; /* its answer to us, who ask whether it is up */
+        if (strstr(line, "FATAL:  ") != NULL || strstr(line, "PANIC:  ") != NULL)
+            fatal = text;
+        if (strstr(line, "was terminated by signal") != NULL)
+            crash = text;
+        last = text;
+    }
+    return fatal != NULL ? fatal : crash != NULL ? crash : last;
+}
+
 static status tell_log(const struct restored *restored, struct error *error) {
-    char text[16384], *found = NULL;
+    char text[16384];
     read_log_end(restored, text, sizeof text);
-    for (char *at = text; (at = strstr(at, "FATAL:  ")) != NULL; at++)
-        if (strncmp(at, "FATAL:  the database system is", 30) != 0) /* it tells that to us, who ask whether it is up */
-            found = at + strlen("FATAL:  ");
-    status result = error_set(error, "the restored PostgreSQL does not start: %.*s",
-                              found != NULL ? (int)strcspn(found, "\n") : 0, found != NULL ? found : "");
-    if (found != NULL && strstr(found, "before configured recovery target") != NULL)
+    const char *found = find_reason(text);
+    status result = error_set(error, "the restored PostgreSQL does not start: %s", found);
+    if (strstr(found, "before configured recovery target") != NULL)
         error_hint(error, "The archive does not reach that far. Name an earlier time, or restore --latest.");
-    if (found != NULL && strstr(found, "before consistent recovery point") != NULL)
+    if (strstr(found, "before consistent recovery point") != NULL)
         error_hint(error, "The target is older than the latest backup. Name its time instead: --to-time.");
     return result;
 }
@@ -202,11 +244,8 @@ PGconn *restored_connect(const struct restored *restored, const char *database, 
 
 static status start_server(struct restored *restored, const char *control, int channel, struct error *error) {
     char program[PATH_MAX], settings[PATH_MAX], tablespaces[PATH_MAX], path[PATH_MAX], version_directory[48];
-    snprintf(path, sizeof path, "%s/PG_VERSION", restored->directory);
-    char *major = file_read(path);
-    snprintf(version_directory, sizeof version_directory, "PG_%lu_%lu", major != NULL ? strtoul(major, NULL, 10) : 0,
+    snprintf(version_directory, sizeof version_directory, "PG_%lu_%lu", read_major(restored),
              find_number(control, "Catalog version number:"));
-    free(major);
     snprintf(program, sizeof program, "%s/postgres", restored->programs);
     snprintf(settings, sizeof settings, "config_file=%s/ttorch.restored.conf", restored->directory);
     snprintf(path, sizeof path, "%s/ttorch.log", restored->directory);
@@ -259,6 +298,61 @@ static status start(struct restored *restored, const struct restore_plan *plan, 
         result = replay(restored, &wal, ends[0], error);
     close(ends[0]);
     archive_index_free(&wal.index);
+    return result;
+}
+
+/* Starts with the higher limits of the backup and the cluster. The WAL can ask for more: the replay then writes the new
+ * values into pg_control before it fails, and continues from there. It must not continue once PostgreSQL has removed
+ * recovery.signal, because it would ignore the target. */
+static status recover(struct restored *restored, const struct restore_plan *plan, const char *control,
+                      struct error *error) {
+    char signal_file[PATH_MAX];
+    unsigned long limits[LIMITS];
+    snprintf(signal_file, sizeof signal_file, "%s/recovery.signal", restored->directory);
+    for (unsigned i = 0; i < LIMITS; i++)
+        limits[i] = plan->new_timeline == 0 ? limit_kinds[i].for_a_look : 0;
+    raise_limits(restored, restored->directory, limits);
+    raise_limits(restored, restored->backups->config->postgresql.data_directory, limits);
+    do {
+        if (write_settings(restored, plan, limits, error) != OK)
+            return FAILED;
+        if (start(restored, plan, control, error) == OK)
+            return OK;
+        (void)keeper_stop(&restored->keeper, SIGQUIT);
+    } while (!interrupted && file_exists(signal_file) && raise_limits(restored, restored->directory, limits));
+    return FAILED;
+}
+
+static status roll_back(const struct restored *restored, const char *database, const char *xid, struct error *error) {
+    PGconn *connection = restored_connect(restored, database, error);
+    if (connection == NULL)
+        return FAILED;
+    PGresult *sql = PQexecParams(connection,
+                                 "SELECT format('ROLLBACK PREPARED %L', gid) FROM pg_prepared_xacts "
+                                 "WHERE transaction = $1::xid",
+                                 1, NULL, &xid, NULL, NULL, 0);
+    PGresult *done = PQntuples(sql) == 1 ? PQexec(connection, PQgetvalue(sql, 0, 0)) : NULL;
+    status result = PQresultStatus(done) == PGRES_COMMAND_OK
+                        ? OK
+                        : error_set(error, "could not roll back the prepared transaction %s in the copy: %s", xid,
+                                    PQerrorMessage(connection));
+    PQclear(done);
+    PQclear(sql);
+    PQfinish(connection);
+    return result;
+}
+
+status restored_roll_back_prepared(const struct restored *restored, struct error *error) {
+    PGconn *connection = restored_connect(restored, "postgres", error);
+    if (connection == NULL)
+        return FAILED;
+    PGresult *found = PQexec(connection, "SELECT database, transaction FROM pg_prepared_xacts "
+                                         "JOIN pg_database ON datname = database WHERE datallowconn");
+    status result = PQresultStatus(found) == PGRES_TUPLES_OK ? OK : error_set(error, "%s", PQerrorMessage(connection));
+    for (int i = 0; result == OK && i < PQntuples(found); i++)
+        result = roll_back(restored, PQgetvalue(found, i, 0), PQgetvalue(found, i, 1), error);
+    PQclear(found);
+    PQfinish(connection);
     return result;
 }
 
@@ -362,8 +456,8 @@ status restored_make(struct restored *ret_restored, const struct backups *backup
         return FAILED;
     bool fetched = fetch_files(restored, plan, error) == OK;
     restored_programs(restored->programs, sizeof restored->programs, backups->config, restored->directory);
-    if (fetched && read_control(restored, control, error) == OK &&
-        prepare_files(restored, plan, control, error) == OK && start(restored, plan, control, error) == OK)
+    if (fetched && read_control(restored, restored->directory, control, error) == OK &&
+        prepare_files(restored, error) == OK && recover(restored, plan, control, error) == OK)
         return OK;
     restored_remove(restored);
     restored_keep();

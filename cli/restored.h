@@ -29,6 +29,9 @@ status restored_make(struct restored *ret_restored, const struct backups *backup
                      const struct restore_plan *plan, struct error *error) must_check;
 /* Its files stay, also if this program is killed. Until then they would be removed. */
 void restored_keep(void);
+/* Rolls back the transactions that were prepared, and not committed, at the target. Their locks would block a dump or a
+ * check forever. */
+status restored_roll_back_prepared(const struct restored *restored, struct error *error) must_check;
 /* Stops it, and leaves its files. */
 status restored_stop(struct restored *restored, struct error *error) must_check;
 /* Ends it, and removes its files. */

@@ -8,7 +8,7 @@ import pytest
 
 from cluster import Cluster, give, postgres_programs
 
-PARAMETERS = {"parameters": {"wal_level": "logical"}}
+PARAMETERS = {"parameters": {"wal_level": "logical", "track_commit_timestamp": "on"}}
 
 
 def make_directory(path):
@@ -36,11 +36,12 @@ def restore_table(member, table, *target):
     done = member.ttorch("backup", "restore", *(target or ["--latest"]), "--table", table, "--into", str(dump), "--yes",
                          timeout=120, check=False)
     assert done.returncode == 0, done.stderr
-    return sorted(int(line) for line in dump.read_text(encoding="utf-8").splitlines() if line.lstrip("-").isdigit()), done
+    return sorted(int(line) for line in dump.read_bytes().splitlines() if line.lstrip(b"-").isdigit()), done
 
 
 def begin(cluster):
-    """The cluster subscribes to its own database `source`. It has one backup, and a tablespace that is newer."""
+    """The cluster subscribes to its own database `source`. It has one backup. A tablespace, a prepared transaction with
+    its setting, and more replication origins than PostgreSQL's default allows are newer."""
     cluster.bootstrap()
     member = cluster.members[0]
     member.query("CREATE DATABASE source")
@@ -51,6 +52,12 @@ def begin(cluster):
                  "WITH (create_slot = false, copy_data = false)")
     enable_backups(member, make_directory(cluster.directory / "repository"))
     cluster.wait(lambda: cluster.status()["backup"]["drill"], 60, "the first restore test has ended")
+    member.ttorch("config", "set", "max_prepared_transactions=5", "--yes")
+    member.ttorch("restart", "--pending", "--yes", timeout=60)
+    cluster.wait_redundant()
+    sql_in(member, "postgres", "BEGIN", "CREATE TABLE prepared ()", "PREPARE TRANSACTION 'p'", "COMMIT PREPARED 'p'",
+           "SELECT pg_replication_origin_create('o' || n) FROM generate_series(1, 11) n",
+           "SELECT pg_replication_origin_advance('o' || n, '0/1000') FROM generate_series(1, 11) n")
     member.query(f"CREATE TABLESPACE fast LOCATION '{make_directory(cluster.directory / 'fast')}'")
     member.query("CREATE TABLE orders (id int) WITH (autovacuum_enabled = off) TABLESPACE fast")
     member.query("INSERT INTO orders SELECT generate_series(1, 100)")
@@ -122,6 +129,20 @@ def test_owners_function_does_not_run_and_the_dump_is_private(live):
     assert "carts" in dump.read_text(encoding="utf-8")
 
 
+@pytest.mark.limit(200)
+def test_table_is_found_in_any_encoding_and_behind_a_prepared_lock(live):
+    """Another database is half dropped, as it is just before the commit of DROP DATABASE."""
+    live.query("CREATE DATABASE latin ENCODING LATIN1 LOCALE 'C' TEMPLATE template0")
+    live.query("CREATE DATABASE dropped")
+    live.query("UPDATE pg_database SET datconnlimit = -2 WHERE datname = 'dropped'")
+    sql_in(live, "latin", 'CREATE TABLE "größe" AS SELECT 5 AS id', "BEGIN", 'TRUNCATE "größe"', "PREPARE TRANSACTION 'it''s'")
+    try:
+        assert restore_table(live, "größe")[0] == [5]
+    finally:
+        sql_in(live, "latin", "ROLLBACK PREPARED 'it''s'")
+        live.query("DROP DATABASE dropped")
+
+
 def names_in(repository):
     """Its backups, its history files, and the timelines of its WAL."""
     return {path.name for path in [*repository.glob("backup/*/*"), *repository.glob("archive/*/*/*")]}
@@ -160,13 +181,31 @@ def test_rehearsal_stays_out_of_the_history(live, make_cluster):
     rows, done = restore_table(live, "orders")
     assert rows == [*range(1, 101), 200]
     assert "not part of this cluster's history" in done.stderr
+    committed = "SELECT pg_xact_commit_timestamp(xmin) FROM orders WHERE id = 200"
+    committed_at = live.query(committed)
     said = live.ttorch("backup", "restore", "--latest", "--yes", timeout=180)
+    assert live.query(committed) == committed_at
     assert "The restored tablespaces are in" in said
     assert live.query("SELECT array_agg(id ORDER BY id) FROM orders") == rows
     assert live.status()["timeline"] > other_timeline
     for archived in repository.glob("archive/*/*/*.history"):  # another file of the same name would stop the archiver
         own = live.pgdata / "pg_wal" / archived.name
         assert not own.exists() or own.read_bytes() == archived.read_bytes()
+
+
+def promote_by_hand_in_a_pause(cluster):
+    """The standby archives nothing under the timeline number that the cluster would take next."""
+    cluster.wait_redundant()
+    primary, standby = cluster.primary(), cluster.standbys()[0]
+    primary.ttorch("pause", "10min")
+    refused = primary.ttorch("backup", "restore", "--latest", "--yes", check=False)
+    assert "the cluster is paused" in refused.stderr and not refused.stdout
+    standby.query("SELECT pg_promote()")
+    timeline = standby.query("SELECT pg_walfile_name(pg_switch_wal())")[:8]
+    cluster.wait(lambda: standby.query("SELECT failed_count FROM pg_stat_archiver"), 30, "its archiver has tried")
+    assert not list(cluster.directory.glob(f"repository/archive/*/*/{timeline}*"))
+    primary.ttorch("resume", "--yes", timeout=60)
+    cluster.wait_redundant(60)
 
 
 @pytest.mark.limit(300)
@@ -177,6 +216,7 @@ def test_restore_stops_when_its_plan_no_longer_fits(make_cluster):
     member, *others = cluster.members
     cluster.primary().query("CREATE TABLE orders AS SELECT 1 AS id")
     enable_backups(member, make_directory(cluster.directory / "repository"))
+    promote_by_hand_in_a_pause(cluster)
     old_id = member.status()["cluster_id"]
     command = [cluster.program("ttorch"), "--config", member.config, "backup", "restore"]  # not as the user postgres
     with subprocess.Popen([*command, "--latest"], stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE,
@@ -192,5 +232,6 @@ def test_restore_stops_when_its_plan_no_longer_fits(make_cluster):
     assert "--continue" in member.ttorch("backup", "restore", "--latest", "--yes", check=False).stderr
     done = subprocess.run([*command, "--continue", "--yes"], capture_output=True, text=True, timeout=120, check=False)
     assert done.returncode == 0 and "continues alone" in done.stdout, done
+    assert "where its archive ended during the restore of 2" in done.stdout
     assert member.query("SELECT id FROM orders") == 1
     assert f"{pwd.getpwuid(os.geteuid()).pw_name} took the cluster back" in member.ttorch("history")
