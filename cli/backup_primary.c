@@ -18,7 +18,7 @@ static void name_file(const char *member, char ret_name[static 64]) { snprintf(r
 static status put_file(const struct backups *backups, const char *member, struct error *error) {
     char name[64];
     name_file(member, name);
-    if (backups_run(backups, "repo-put", (const char *const[]){"--io-timeout=3", name, NULL}, error) == OK)
+    if (backups_run(backups, "repo-put", (const char *const[]){"--io-timeout=3", "--raw", name, NULL}, error) == OK)
         return OK;
     char cause[ERROR_TEXT_MAX];
     const char *at = strstr(error->text, "]: ");
@@ -47,7 +47,8 @@ status backup_try_repository(const struct backups *backups, const char *primary,
     return result;
 }
 
-/* A file of any standby proves that both see the same repository. */
+/* A file of any standby proves that both see the same repository. Without --raw, pgBackRest refuses to read it from an
+ * encrypted one. */
 static status try_as_primary(const struct backups *backups, const char *standby, struct error *error) {
     const char *self = backups->config->member;
     char name[64];
@@ -55,7 +56,7 @@ static status try_as_primary(const struct backups *backups, const char *standby,
     if (put_file(backups, self, error) != OK)
         return FAILED;
     remove_file(backups, self);
-    if (backups_run(backups, "repo-get", (const char *const[]){"--io-timeout=3", name, NULL}, error) == OK)
+    if (backups_run(backups, "repo-get", (const char *const[]){"--io-timeout=3", "--raw", name, NULL}, error) == OK)
         return OK;
     return error_set(error, "%s and %s do not see the same repository", standby, self);
 }

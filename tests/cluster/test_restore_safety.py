@@ -17,8 +17,8 @@ def make_directory(path):
     return path
 
 
-def enable_backups(member, repository, **more):
-    return member.ttorch("backup", "enable", "--yes", "--repository", str(repository), timeout=120, **more)
+def enable_backups(member, repository, *options, **more):
+    return member.ttorch("backup", "enable", "--yes", "--repository", str(repository), *options, timeout=120, **more)
 
 
 def sql_in(member, database, *statements, role="postgres"):
@@ -215,7 +215,10 @@ def test_restore_stops_when_its_plan_no_longer_fits(make_cluster):
     cluster.bootstrap()
     member, *others = cluster.members
     cluster.primary().query("CREATE TABLE orders AS SELECT 1 AS id")
-    enable_backups(member, make_directory(cluster.directory / "repository"))
+    settings = cluster.directory / "encrypted.conf"
+    settings.write_text("repo1-cipher-pass=secret\n", encoding="utf-8")
+    said = enable_backups(member, make_directory(cluster.directory / "repository"), "--settings", str(settings))
+    assert f"done on {cluster.standbys()[0].name}" in said, "a standby can write into an encrypted repository"
     promote_by_hand_in_a_pause(cluster)
     old_id = member.status()["cluster_id"]
     command = [cluster.program("ttorch"), "--config", member.config, "backup", "restore"]  # not as the user postgres
