@@ -134,10 +134,13 @@ uint32_t proof_next_epoch(const struct core *core, Position base) {
     uint32_t present = topology->timeline_offset + topology->epoch;
     uint32_t taken = base.timeline > present && !planted(UNIQTL) ? base.timeline : present;
     for (unsigned i = 0; i < topology->members_count; i++) {
-        const Observation *seen = core_observation(core, topology->members[i].id);
-        if (answer_is_given(core, topology->members[i].id) && seen->fork.lsn != 0 && seen->position.timeline > taken &&
-            seen->position.timeline <= present + SKIPPED_MAX)
-            taken = seen->position.timeline;
+        uint32_t id = topology->members[i].id;
+        const Observation *seen = core_observation(core, id);
+        if (!seen->doubted || !core_has_heard(core, id, HEARD_AGE) || topology->protocol < PROTOCOL_OF_GRANTS)
+            continue;
+        uint32_t timeline = answer_is_given(core, id) ? seen->position.timeline : present + 1; /* of one promotion */
+        if (timeline > taken && timeline <= present + SKIPPED_MAX)
+            taken = timeline;
     }
     return taken - topology->timeline_offset + 1;
 }

@@ -13,6 +13,15 @@ import processes
 MAX_LAG = 12  # seconds
 
 
+def resume_replay(member):
+    """ttorch ends every session of a replica that is too old, so this can take more than one try."""
+    try:
+        member.query("SELECT pg_wal_replay_resume()")
+    except psycopg2.OperationalError:
+        return False
+    return True
+
+
 class Worker(threading.Thread):
     """Calls `work` with a connection, and connects again when that ends."""
 
@@ -137,7 +146,7 @@ def test_no_read_is_too_old(make_cluster, monkeypatch):
     processes.send(frozen.postgres_processes(), signal.SIGSTOP)
     cluster.wait(lambda: f"and read.max_lag is {MAX_LAG} s" in cluster.primary().ttorch("status"), 60, "a replica is too old")
     cluster.wait(lambda: frozen.postmaster() not in (stopped, None), 60, "the frozen PostgreSQL is started again")
-    paused.query("SELECT pg_wal_replay_resume()")
+    cluster.wait(lambda: resume_replay(paused), 10, f"{paused} replays again")
     cluster.wait_redundant()
     epoch = cluster.epoch()
     cluster.primary().kill_postgres()
