@@ -130,7 +130,7 @@ def begin(cluster):
 
 
 @pytest.mark.limit(240)
-def test_no_read_is_too_old(make_cluster, monkeypatch):
+def test_no_read_is_too_old(make_cluster, monkeypatch, request):
     cluster = make_cluster(3)
     begin(cluster)
     monkeypatch.setenv("PGSERVICEFILE", str(cluster.members[0].directory / "services"))
@@ -138,6 +138,8 @@ def test_no_read_is_too_old(make_cluster, monkeypatch):
     readers = [Reader(lambda: "service=ro", writer) for _ in range(4)]
     author = Author(lambda: "service=rw", lambda: "service=ro")
     workers = (writer, author, *readers)
+    for worker in workers:  # after a failure they would go on, with the cluster of a later test
+        request.addfinalizer(worker.ends.set)
     paused, frozen = cluster.standbys()
     wait_while_they_work(cluster, workers, lambda: all(reader.on_replicas > 10 for reader in readers) and author.read > 10,
                          "all read on replicas")
