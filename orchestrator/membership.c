@@ -44,14 +44,18 @@ void membership_recover(const Topology *topology, DataId survivor, uint64_t clus
         topology_member(topology, survivor.member)->name);
 }
 
+/* After its fork, a doubted member has only what an operator wrote. Without a fork, any of its WAL may be the
+ * cluster's. */
+static Position claimed_end(const struct core *core, uint32_t member) {
+    const Observation *seen = core_observation(core, member);
+    return seen->doubted && seen->fork.lsn != 0 ? seen->fork : seen->position;
+}
+
 const Member *membership_ahead(const struct core *core) {
     for (unsigned i = 0; core->self != 0 && i < core->topology.members_count; i++) {
         const Member *member = &core->topology.members[i];
-        if (core_observation(core, member->id)->doubted)
-            continue; /* its numbers may stand for WAL that an operator wrote */
         if (member->id != core->self && !member->observer && core_has_heard(core, member->id, HEARD_AGE_SELDOM) &&
-            position_compare(core_observation(core, member->id)->position,
-                             core_observation(core, core->self)->position) > 0)
+            position_compare(claimed_end(core, member->id), claimed_end(core, core->self)) > 0)
             return member;
     }
     return NULL;

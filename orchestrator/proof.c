@@ -210,11 +210,12 @@ void proof_done(struct core *core, const struct operation_result *result) {
 void proof_tell(const struct core *core, Observation *own) {
     const struct detached *detached = &core->standby.detached;
     own->doubted = proof_is_doubted(core);
+    if (own->doubted && detached->valid)
+        own->fork = detached->fork;
     if (!own->doubted || own->prepared_seal == 0)
         return;
     own->doubted_seal = own->prepared_seal;
     own->prepared_seal = 0;
-    own->fork = detached->fork;
     if (detached->verified.seal != core->topology.seal_index)
         return;
     own->compared = detached->verified.answer;

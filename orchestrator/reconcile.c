@@ -47,14 +47,28 @@
 
 /* How long pgctl may take for each operation, in ms. */
 static const uint32_t operation_deadline_ms[] = {
-    [OP_INITDB] = 120000,  [OP_ADOPT] = 10000,     [OP_CLONE] = 24u * 3600 * 1000,
-    [OP_REWIND] = 3600000, [OP_START] = 3600000,   [OP_STOP] = 10000,
-    [OP_KILL] = 10000,     [OP_DETACH] = 60000,    [OP_FOLLOW] = 5000,
-    [OP_PROMOTE] = 8000,   [OP_RULE] = 5000,       [OP_CHECKPOINT] = 60000,
-    [OP_PAUSE] = 60000,    [OP_FETCH] = 5000,      [OP_COMPARE] = 10000,
-    [OP_ADMIT] = 5000,     [OP_LABEL] = 10000,     [OP_RECOVER] = 3600000,
-    [OP_RESTORE] = 60000,  [OP_TAKE_BACK] = 60000, [OP_VERIFY] = 10000,
-    [OP_REPLACE] = 60000,
+    [OP_INITDB] = 120000,
+    [OP_ADOPT] = 10000,
+    [OP_CLONE] = 24u * 3600 * 1000,
+    [OP_REWIND] = 3600000,
+    [OP_START] = 3600000,
+    [OP_STOP] = 10000,
+    [OP_KILL] = 10000,
+    [OP_DETACH] = 60000,
+    [OP_FOLLOW] = 5000,
+    [OP_PROMOTE] = 8000,
+    [OP_RULE] = 5000,
+    [OP_CHECKPOINT] = 60000,
+    [OP_PAUSE] = 60000,
+    [OP_FETCH] = 5000,
+    [OP_COMPARE] = 10000,
+    [OP_ADMIT] = 5000,
+    [OP_LABEL] = 10000,
+    [OP_RECOVER] = 3600000,
+    [OP_RESTORE] = 60000,
+    [OP_TAKE_BACK] = 60000,
+    [OP_VERIFY] = 60000,
+    [OP_REPLACE] = 24u * 3600 * 1000,
 };
 
 /* ---- which operation is next ---- */
@@ -152,6 +166,8 @@ static unsigned rate_source(const struct core *core, const Member *member) {
 static uint32_t clone_source(const struct core *core) {
     uint32_t best = core->topology.primary.member;
     unsigned rating = 0;
+    if (proof_is_doubted(core))
+        return best; /* a standby's copy could replay CREATE TABLESPACE into the old data, which may stay */
     if (jobs_clone_source(core) == best || discard_judge(core) == DISCARD_BY_CLONE || core->op.failures % 2 == 1 ||
         strcmp(core->config.clone_from, core_member_name(core, best)) == 0)
         return best;

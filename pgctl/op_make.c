@@ -36,13 +36,14 @@ static void make_cleaned(struct pgctl *pgctl, const struct child_result *result)
 /* Moves the data directory to where nothing removes it. */
 static status set_aside(struct pgctl *pgctl, char ret_before[PATH_MAX], struct error *error) {
     const char *live = pgctl->config->postgresql.data_directory;
-    snprintf(ret_before, PATH_MAX, "%s.before-%u", live, pgctl->op.operation.data_id);
+    snprintf(ret_before, PATH_MAX, "%s" BEFORE_INFIX "%u", live, pgctl->op.operation.data_id);
     if (rename(live, ret_before) != 0 && errno != ENOENT)
         return error_set(error, "rename %s to %s: %s", live, ret_before, strerror(errno));
     return OK;
 }
 
-static void swap_in(struct pgctl *pgctl) {
+/* FAILED: the operation has ended. */
+static status swap_in(struct pgctl *pgctl) {
     bool keeps_old = pgctl->op.operation.keeps_old && pgctl->data.state == DATA_COMPLETE;
     char before[PATH_MAX];
     struct error error;
@@ -50,14 +51,18 @@ static void swap_in(struct pgctl *pgctl) {
         (keeps_old && set_aside(pgctl, before, &error) == FAILED) ||
         datadir_swap(pgctl->config->postgresql.data_directory, pgctl->fresh_directory, &error) == FAILED) {
         op_failed(pgctl, &error);
-        return;
+        return FAILED;
     }
     if (rename(pgctl->fresh_directory, pgctl->old_directory) != 0 && errno != ENOENT)
         pgctl_notice(pgctl, "%s: %s", pgctl->old_directory, strerror(errno));
-    leftovers_remove(pgctl);
     diverged_tell(pgctl);
     if (keeps_old)
         snprintf(pgctl->op.result.diverged.path, sizeof pgctl->op.result.diverged.path, "%.159s", before);
+    return OK;
+}
+
+static void end_with_removal(struct pgctl *pgctl) {
+    leftovers_remove(pgctl);
     op_done(pgctl);
 }
 
@@ -94,8 +99,8 @@ static void initdb_ended(struct pgctl *pgctl, const struct child_result *result)
     (void)result;
     if (pgconf_hba_default(pgctl->fresh_directory, &error) == FAILED)
         op_failed(pgctl, &error);
-    else
-        swap_in(pgctl);
+    else if (swap_in(pgctl) == OK)
+        end_with_removal(pgctl);
 }
 
 static const struct step steps_of_initdb[] = {
@@ -446,7 +451,9 @@ static const struct step steps_of_clone[] = {
 };
 const struct op_steps clone_steps = {steps_of_clone, MAKE_CLEAN, 24 * 3600 * 1000};
 
-/* ---- REPLACE ---- */
+/* ---- REPLACE: EXCHANGE -> REMOVE ---- */
+
+enum { REPLACE_EXCHANGE, REPLACE_REMOVE };
 
 /* Somebody may have put a data directory there during the clone, or mounted its disk. */
 static bool is_what_was_granted(const struct pgctl *pgctl) {
@@ -469,13 +476,39 @@ static void replace(struct pgctl *pgctl) {
         op_refuse(pgctl, "%s", pgctl->data.refused);
     else if (!is_what_was_granted(pgctl))
         op_refuse(pgctl, "the data directory has changed since the clone began");
-    else if (!datadir_is_gone(pgctl->fresh_directory))
-        swap_in(pgctl);
-    else if (op_label(pgctl, live, custody, &error) == FAILED)
+    else if (!datadir_is_gone(pgctl->fresh_directory)) {
+        if (swap_in(pgctl) == OK)
+            op_enter(pgctl, REPLACE_REMOVE);
+    } else if (op_label(pgctl, live, custody, &error) == FAILED)
         op_failed(pgctl, &error);
     else
         op_done(pgctl);
 }
 
-static const struct step steps_of_replace[] = {{.name = "exchange", .enter = replace}};
-const struct op_steps replace_steps = {steps_of_replace, 0, 60000};
+/* The new server may replay a CREATE TABLESPACE, and then uses the place of the old files. So old tablespaces must be
+ * gone before it starts. All else is removed meanwhile. */
+static void replace_remove(struct pgctl *pgctl) {
+    struct removal removal;
+    leftovers_removal(pgctl, &removal);
+    if (removal.tablespaces.count > 0)
+        op_spawn(pgctl, removal.argv, NULL);
+    else
+        end_with_removal(pgctl);
+    paths_free(&removal.tablespaces);
+}
+
+static void replace_removed(struct pgctl *pgctl, const struct child_result *result) {
+    struct error error;
+    if (child_succeeded(result, &error) == FAILED)
+        pgctl_notice(pgctl, "an old data directory was not removed: %s", error.text);
+    op_done(pgctl);
+}
+
+static const struct step steps_of_replace[] = {
+    [REPLACE_EXCHANGE] = {.name = "exchange", .enter = replace},
+    [REPLACE_REMOVE] = {.name = "remove the old data",
+                        .enter = replace_remove,
+                        .ended = replace_removed,
+                        .may_fail = true},
+};
+const struct op_steps replace_steps = {steps_of_replace, REPLACE_EXCHANGE, 24 * 3600 * 1000};

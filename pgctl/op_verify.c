@@ -69,4 +69,4 @@ static void verified(struct pgctl *pgctl, const struct child_result *result) {
 }
 
 static const struct step steps[] = {{.name = "compare WAL", .enter = verify, .ended = verified, .may_fail = true}};
-const struct op_steps verify_steps = {steps, 0, 10000};
+const struct op_steps verify_steps = {steps, 0, 60000};

@@ -8,6 +8,8 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "config/config.h"
+
 #define FIRST_LINE "locations\n"
 #define OURS       "ttorch-"
 
@@ -143,12 +145,30 @@ static void content_of(struct paths *paths, const char *target, const char *memb
     entries_of(paths, location, OURS, member);
 }
 
+/* Of the data directory, and of those that stay beside it: old ones that were set aside, and a restored one. */
+static void links_in_use(struct paths *links, const char *current) {
+    char parent[PATH_MAX], path[PATH_MAX], before[PATH_MAX], restored[PATH_MAX];
+    const char *slash = strrchr(current, '/'), *name = slash != NULL ? slash + 1 : current;
+    snprintf(parent, sizeof parent, "%.*s.", (int)(name - current), current);
+    snprintf(before, sizeof before, "%s" BEFORE_INFIX, name);
+    snprintf(restored, sizeof restored, "%s" RESTORED_SUFFIX, name);
+    links_of(links, current);
+    DIR *directory = opendir(parent);
+    for (const struct dirent *entry; directory != NULL && (entry = readdir(directory)) != NULL;)
+        if ((strncmp(entry->d_name, before, strlen(before)) == 0 || strcmp(entry->d_name, restored) == 0) &&
+            snprintf(path, sizeof path, "%s/%s", parent, entry->d_name) < (int)sizeof path)
+            links_of(links, path);
+    if (directory != NULL)
+        closedir(directory);
+}
+
 void tablespaces_of_leftover(struct paths *paths, const char *leftover, const char *current, const char *member,
                              unsigned major) {
     struct paths links = {0}, used = {0}, found = {0};
     links_of(&links, leftover);
-    links_of(&used, current);
-    for (unsigned i = 0; i < links.count; i++)
+    links_in_use(&used, current);
+    /* If that list is full, it may lack one. Then nothing is removed. */
+    for (unsigned i = 0; i < links.count && used.count < sizeof used.list / sizeof *used.list; i++)
         if (!paths_have(&used, links.list[i]))
             content_of(&found, links.list[i], member, major);
     for (unsigned i = 0; i < found.count; i++)

@@ -8,6 +8,8 @@
 
 #include "base/error.h"
 
+#define BEFORE_INFIX ".before-" /* an old data directory that stays: `main.before-7` */
+
 #define TABLESPACES_MAX 64
 
 /* Paths, to be freed with paths_free. */
@@ -23,7 +25,7 @@ status tablespaces_map(struct paths *ret_options, const char *listing, const cha
                        struct error *error) must_check;
 
 /* Adds the directories that have to be removed with the data directory `leftover`: those of its tablespaces that
- * `current` does not use. */
+ * neither `current` uses, nor a data directory that stays beside it. */
 void tablespaces_of_leftover(struct paths *paths, const char *leftover, const char *current, const char *member,
                              unsigned major);
 

@@ -13,28 +13,29 @@
 #include "net/token.h"
 #include "pgctl/datadir.h"
 
-#define PART_MAX (4u << 20)
+#define PART_BYTES (16u << 20)
+#define PARTS_MAX  64 /* of the largest segment */
 
-/* The bytes that the digest covers: `head` from the beginning of the segment, and `tail` from `tail_at` on. */
+/* The first `length` bytes of a segment. */
 struct extent {
-    uint64_t segment, head, tail_at, tail;
+    uint64_t segment, length;
 };
 
 static struct extent find_extent(uint64_t lsn, uint64_t segment_size) {
-    uint64_t segment = (lsn - 1) / segment_size, length = lsn - segment * segment_size;
-    uint64_t head = length < PART_MAX ? length : PART_MAX, tail = length - head < PART_MAX ? length - head : PART_MAX;
-    return (struct extent){segment, head, length - tail, tail};
+    uint64_t segment = (lsn - 1) / segment_size;
+    return (struct extent){segment, lsn - segment * segment_size};
 }
 
 void wal_digest_sql(char ret_sql[WAL_DIGEST_SQL_MAX], uint64_t lsn, uint64_t segment_size) {
     struct extent extent = find_extent(lsn, segment_size);
     uint64_t in_name = ((uint64_t)1 << 32) / segment_size;
     snprintf(ret_sql, WAL_DIGEST_SQL_MAX,
-             "SELECT concat('digest ', encode(sha256(pg_read_binary_file(file, 0, %" PRIu64 ", true) || "
-             "pg_read_binary_file(file, %" PRIu64 ", %" PRIu64 ", true)), 'hex')) "
-             "FROM (SELECT 'pg_wal/' || max(name COLLATE \"C\") AS file FROM pg_ls_dir('pg_wal', false, false) name "
+             "SELECT concat('digest ', encode(sha256(string_agg(sha256(pg_read_binary_file(file, at, "
+             "least(%u, %" PRIu64 " - at), true)), ''::bytea ORDER BY at)), 'hex')) "
+             "FROM generate_series(0::bigint, %" PRIu64 " - 1, %u) at, "
+             "(SELECT 'pg_wal/' || max(name COLLATE \"C\") AS file FROM pg_ls_dir('pg_wal', false, false) name "
              "WHERE name ~ '^[0-9A-F]{8}%08" PRIX64 "%08" PRIX64 "$') newest",
-             extent.head, extent.tail_at, extent.tail, extent.segment / in_name, extent.segment % in_name);
+             PART_BYTES, extent.length, extent.length, PART_BYTES, extent.segment / in_name, extent.segment % in_name);
 }
 
 /* `ret_fd` is -1 if there is no such segment. */
@@ -59,17 +60,24 @@ static status open_segment(int *ret_fd, const char *data_directory, uint64_t seg
     return *ret_fd >= 0 || errno == ENOENT ? OK : error_set(error, "%s: %s", path, strerror(errno));
 }
 
+/* token_hash is SHA-256. */
 static bool hash_extent(char ret_digest[WAL_DIGEST_TEXT], int fd, const struct extent *extent) {
-    uint8_t hash[TOKEN_HASH_BYTES];
-    char *bytes = malloc(extent->head + extent->tail);
-    bool is_read = bytes != NULL && pread(fd, bytes, extent->head, 0) == (ssize_t)extent->head &&
-                   pread(fd, bytes + extent->head, extent->tail, (off_t)extent->tail_at) == (ssize_t)extent->tail;
-    if (is_read) {
-        token_hash(bytes, extent->head + extent->tail, hash); /* SHA-256 */
-        token_hash_write(hash, ret_digest);
+    uint8_t parts[PARTS_MAX][TOKEN_HASH_BYTES], hash[TOKEN_HASH_BYTES];
+    size_t count = 0;
+    char *bytes = malloc(PART_BYTES);
+    bool is_read = bytes != NULL && extent->length <= (uint64_t)PARTS_MAX * PART_BYTES;
+    for (uint64_t at = 0; is_read && at < extent->length; at += PART_BYTES) {
+        size_t length = extent->length - at < PART_BYTES ? extent->length - at : PART_BYTES;
+        is_read = pread(fd, bytes, length, (off_t)at) == (ssize_t)length;
+        if (is_read)
+            token_hash(bytes, length, parts[count++]);
     }
     free(bytes);
-    return is_read;
+    if (!is_read)
+        return false;
+    token_hash((const char *)parts, count * TOKEN_HASH_BYTES, hash);
+    token_hash_write(hash, ret_digest);
+    return true;
 }
 
 status wal_digest_read(char ret_digest[WAL_DIGEST_TEXT], const char *data_directory, uint64_t lsn,

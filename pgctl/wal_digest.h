@@ -2,15 +2,14 @@
  * before it, and nearly each a time or a transaction id, so two histories that have parted do not agree again.
  *
  * The digest covers one segment up to the position, in the file of the newest timeline: that has a copy of what came
- * before on older ones. Of a large segment it covers the beginning and the end, because the end is all zeros after
- * pg_switch_wal(). */
+ * before on older ones. A query reads at most 1 GB at once, so it is the SHA-256 of the SHA-256s of parts. */
 #pragma once
 #include <stdint.h>
 
 #include "base/error.h"
 
 #define WAL_DIGEST_TEXT    65 /* SHA-256 in hexadecimal */
-#define WAL_DIGEST_SQL_MAX 512
+#define WAL_DIGEST_SQL_MAX 640
 
 /* Of the files in a data directory; "" if they lack that segment. */
 status wal_digest_read(char ret_digest[WAL_DIGEST_TEXT], const char *data_directory, uint64_t lsn,

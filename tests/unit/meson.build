@@ -52,6 +52,7 @@ unit_tests = {
   'test_data_directory': [core_world_dep],
   'test_discard': [core_world_dep],
   'test_proof': [core_world_dep],
+  'test_kept_data': [pgctl_dep],
   'test_handover': [core_world_dep],
   'test_flows': [world_dep],
   'test_publish': [publish_world_dep],

@@ -1,4 +1,5 @@
 /* Whom the coordinator chooses when operators have run PostgreSQL by hand (orchestrator/proof.h). */
+#include "orchestrator/membership.h"
 #include "tests/unit/core_world.h"
 
 struct answer {
@@ -68,7 +69,21 @@ static void test_choices(void **state) {
     }
 }
 
+/* `ttorch recover` is refused on a member that lacks what another one has. */
+static void test_a_doubted_member_is_ahead_by_its_fork(void **state) {
+    (void)state;
+    member_starts(3);
+    standby_detaches((Position){4, 6000});
+    says[2] = (Observation){.doubted = true, .position = {5, 9000}, .fork = {4, 7000}};
+    member_is_heard(2);
+    assert_non_null(membership_ahead(&core));
+    says[2].fork.lsn = 5500;
+    member_is_heard(2);
+    assert_null(membership_ahead(&core));
+}
+
 int main(void) {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_choices)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(test_choices),
+                                       cmocka_unit_test(test_a_doubted_member_is_ahead_by_its_fork)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,0 +1,92 @@
+/* What ttorch reads from files before it trusts or removes a data directory. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+#include <fcntl.h>
+#include <ftw.h>
+#include <limits.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "pgctl/tablespaces.h"
+#include "pgctl/wal_digest.h"
+
+#define SEGMENT_BYTES (32u << 20)
+
+static char root[] = "/tmp/ttorch-kept-XXXXXX";
+
+static const char *below(const char *name) {
+    static char paths[2][PATH_MAX];
+    static unsigned next;
+    char *path = paths[next++ % 2];
+    snprintf(path, PATH_MAX, "%s/%s", root, name);
+    return path;
+}
+
+static void make_directories(const char *const names[]) {
+    for (; *names != NULL; names++)
+        assert_int_equal(mkdir(below(*names), 0700), 0);
+}
+
+/* After a WAL switch the end of a segment is all zeros, so two histories can differ in its middle only. */
+static void test_every_byte_before_the_position_counts(void **state) {
+    static const off_t places[] = {0, 6 << 20, 17 << 20, SEGMENT_BYTES - 1};
+    char before[WAL_DIGEST_TEXT], after[WAL_DIGEST_TEXT];
+    struct error error;
+    (void)state;
+    make_directories((const char *const[]){"wal", "wal/pg_wal", NULL});
+    int fd = open(below("wal/pg_wal/000000020000000000000001"), O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
+    assert_int_equal(ftruncate(fd, SEGMENT_BYTES), 0);
+    assert_int_equal(wal_digest_read(before, below("wal"), 2ull * SEGMENT_BYTES, SEGMENT_BYTES, &error), OK);
+    for (size_t i = 0; i < sizeof places / sizeof *places; i++) {
+        assert_int_equal(pwrite(fd, "x", 1, places[i]), 1);
+        assert_int_equal(wal_digest_read(after, below("wal"), 2ull * SEGMENT_BYTES, SEGMENT_BYTES, &error), OK);
+        assert_string_not_equal(before, after);
+        memcpy(before, after, sizeof before);
+    }
+    close(fd);
+}
+
+static void test_tablespaces_of_a_kept_directory_stay(void **state) {
+    struct paths removed = {0};
+    char current[PATH_MAX];
+    (void)state;
+    make_directories((const char *const[]){"fast", "fast/ttorch-m3-5", "fast/ttorch-m3-6", "fast/ttorch-m3-7", "data",
+                                           "data/pg_tblspc", "data.old", "data.old/pg_tblspc", "data.before-6",
+                                           "data.before-6/pg_tblspc", NULL});
+    assert_int_equal(symlink(below("fast/ttorch-m3-5"), below("data.before-6/pg_tblspc/16384")), 0);
+    assert_int_equal(symlink(below("fast/ttorch-m3-6"), below("data.old/pg_tblspc/16384")), 0);
+    assert_int_equal(symlink(below("fast/ttorch-m3-7"), below("data/pg_tblspc/16384")), 0);
+    snprintf(current, sizeof current, "%s", below("data"));
+    tablespaces_of_leftover(&removed, below("data.old"), current, "m3", 15);
+    assert_int_equal(removed.count, 1);
+    assert_string_equal(removed.list[0], below("fast/ttorch-m3-6"));
+    paths_free(&removed);
+}
+
+static int make_root(void **state) {
+    (void)state;
+    return mkdtemp(root) != NULL ? 0 : -1;
+}
+
+static int remove_entry(const char *path, const struct stat *at, int kind, struct FTW *walk) {
+    (void)at, (void)kind, (void)walk;
+    return remove(path);
+}
+
+static int remove_root(void **state) {
+    (void)state;
+    return nftw(root, remove_entry, 8, FTW_DEPTH | FTW_PHYS);
+}
+
+int main(void) {
+    const struct CMUnitTest tests[] = {cmocka_unit_test(test_every_byte_before_the_position_counts),
+                                       cmocka_unit_test(test_tablespaces_of_a_kept_directory_stay)};
+    return cmocka_run_group_tests(tests, make_root, remove_root);
+}
