@@ -145,8 +145,7 @@ static int add(const struct client *client) {
         json_object_set_new(body, "database", json_string(given.database));
     int code = cli_post(client, "/v1/slots/add", body);
     if (code == EXIT_DONE)
-        printf("Added the %sslot %s. \"ttorch slot list\" shows on which members it is ready.\n",
-               given.plugin == NULL ? "physical " : "", given.name);
+        printf("Added the slot %s. \"ttorch slot list\" shows on which members it is ready.\n", given.name);
     return code;
 }
 

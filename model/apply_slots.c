@@ -41,6 +41,11 @@ static enum applied resolve_gap(Slot *known, uint32_t epoch, struct error *why) 
     return APPLIED;
 }
 
+static bool renames_database(const Slot *known, const Slot *found) {
+    return known != NULL && known->made && !known->dropped && known->logical && found->made && found->logical &&
+           strcmp(known->database, found->database) != 0;
+}
+
 enum applied apply_add_slot(const Topology *topology, History *history, uint64_t index, const Command *command,
                             struct error *why) {
     const Slot *slot = &command->body.add_slot.slot;
@@ -50,6 +55,11 @@ enum applied apply_add_slot(const Topology *topology, History *history, uint64_t
         if (applied == APPLIED)
             remember(history, index, command, HISTORY_NOTE, topology->epoch, 0);
         return applied;
+    }
+    if (command->version >= PROTOCOL_OF_GRANTS && renames_database(known, slot)) {
+        memcpy(known->database, slot->database, sizeof known->database);
+        remember(history, index, command, HISTORY_NOTE, topology->epoch, 0);
+        return APPLIED;
     }
     if (slot->made && (known == NULL || known->dropped || known->made))
         return void_because(why, "no request waits for this slot");

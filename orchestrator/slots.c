@@ -107,19 +107,24 @@ static bool is_gone_everywhere(const struct core *core, unsigned place) {
     return true;
 }
 
-/* As the primary: records that a slot has been made, or that a dropped one is gone. */
+/* As the primary: records that a slot has been made, that its database has another name, or that a dropped one is gone.
+ */
 static void propose_slots(struct core *core, struct actions *actions) {
     const History *history = &core->history;
     const Slot *found = &core->facts.slot_found;
     const Slot *dropped = NULL;
     for (unsigned i = 0; i < history->slots_count; i++) {
         const Slot *slot = &history->slots[i];
-        if (!slot->dropped && !slot->made && strcmp(slot->name, found->name) == 0) {
+        bool is_news = !slot->made || strcmp(slot->database, found->database) != 0;
+        if (!slot->dropped && is_news && strcmp(slot->name, found->name) == 0) {
             Command *command = core_propose(core, actions, PROPOSER_MEMBER, Command_add_slot_tag);
             if (command != NULL) {
                 command->body.add_slot.slot = *found;
-                command_set_reason(command, "%s has the slot %s: every member keeps it", core->config.name,
-                                   found->name);
+                if (slot->made)
+                    command_set_reason(command, "the database of the slot %s is now %s", found->name, found->database);
+                else
+                    command_set_reason(command, "%s has the slot %s: every member keeps it", core->config.name,
+                                       found->name);
             }
             return;
         }

@@ -22,9 +22,14 @@ static bool lacks_wal(const struct pgctl *pgctl, const PGresult *found, uint64_t
 
 /* ---- the one rule for dropping a copy ---- */
 
-static bool is_of_kind(const Slot *slot, const PGresult *found, int row) {
-    return strcmp(PQgetvalue(found, row, FOUND_PLUGIN), slot->plugin) == 0 &&
-           strcmp(PQgetvalue(found, row, FOUND_DATABASE), slot->database) == 0;
+/* A database can be renamed, so its recorded name counts only until the primary has told its OID. */
+static bool is_of_kind(struct pgctl *pgctl, const Slot *slot, const PGresult *found, int row) {
+    const struct primary_slot *there = &subscriber_of(pgctl, slot->name)->there;
+    if (strcmp(PQgetvalue(found, row, FOUND_PLUGIN), slot->plugin) != 0)
+        return false;
+    if (there->exists)
+        return found_number(found, row, FOUND_DATABASE_OID) == there->database_oid;
+    return strcmp(PQgetvalue(found, row, FOUND_DATABASE), slot->database) == 0;
 }
 
 /* The slots of a former primary keep PostgreSQL from copying any slot. They are as good as copies until a subscriber
@@ -53,7 +58,7 @@ static const char *reason_to_drop(struct pgctl *pgctl, const Slot *slot, const P
         return "PostgreSQL has invalidated it";
     if (!there->exists)
         return NULL;
-    if (!is_of_kind(slot, found, row))
+    if (!is_of_kind(pgctl, slot, found, row))
         return "it is left from an earlier slot of this name";
     if (!slot->logical) {
         bool holds_rows = !PQgetisnull(found, row, FOUND_XMIN);
@@ -138,7 +143,7 @@ static void advance_logical(struct pgctl *pgctl, const Slot *slot, const PGresul
     if (!there->exists || !is_behind || here > replayed || known->advanced_for == pgctl->subscribers.answers)
         return;
     known->advanced_for = pgctl->subscribers.answers;
-    subscriber_ask(pgctl, slot->name, slot->database,
+    subscriber_ask(pgctl, slot->name, PQgetvalue(found, row, FOUND_DATABASE),
                    "SELECT pg_replication_slot_advance(slot_name, greatest(confirmed_flush_lsn, '%s')) "
                    "FROM pg_replication_slots, generate_series(1, 2) WHERE slot_name = '%s' AND NOT active",
                    lsn_text(to, lsn), slot->name);
@@ -198,7 +203,7 @@ bool copies_keep(struct pgctl *pgctl, const Slot *slot, const PGresult *found) {
         statements_add(&pgctl->slots, "SELECT pg_drop_replication_slot('%s') WHERE pg_is_in_recovery()", slot->name);
         return false;
     }
-    if (row >= 0 && (found_true(found, row, FOUND_LOST) || !is_of_kind(slot, found, row)))
+    if (row >= 0 && (found_true(found, row, FOUND_LOST) || !is_of_kind(pgctl, slot, found, row)))
         return false;
     if (!slot->logical)
         return keep_physical(pgctl, slot, found, row);
@@ -211,12 +216,14 @@ bool copies_keep(struct pgctl *pgctl, const Slot *slot, const PGresult *found) {
 
 /* ---- what the primary says ---- */
 
-/* Each slot has a line "= NAME RESTART CONFIRMED CATALOG_XMIN SNAPSHOT_BYTES". Lines "# HEX" with its state file and
- * "+ HEX" with its snapshot follow if ttorch makes the copies. A rewritten catalog table leaves files that decoding
- * needs, and that a standby without the slot removes: so there is no state while the slot needs such a file. */
+/* Each slot has a line "= NAME RESTART CONFIRMED CATALOG_XMIN SNAPSHOT_BYTES DATABASE_OID". Lines "# HEX" with its
+ * state file and "+ HEX" with its snapshot follow if ttorch makes the copies. A rewritten catalog table leaves files
+ * that decoding needs, and that a standby without the slot removes: so there is no state while the slot needs such a
+ * file. */
 #define PRIMARY_SQL                                                                                                 \
     "SELECT concat_ws(E'\\n', concat_ws(' ', '=', slot_name, coalesce(restart_lsn - '0/0', 0), "                    \
-    "coalesce(confirmed_flush_lsn - '0/0', 0), coalesce(catalog_xmin::text, '0'), coalesce(length(snapshot), 0)), " \
+    "coalesce(confirmed_flush_lsn - '0/0', 0), coalesce(catalog_xmin::text, '0'), coalesce(length(snapshot), 0), "  \
+    "coalesce(datoid, 0)), "                                                                                        \
     "CASE WHEN copied AND NOT EXISTS (SELECT FROM pg_ls_dir('pg_logical/mappings', true, false) f WHERE CASE WHEN " \
     "f LIKE 'map-%%' THEN replace(split_part(f, '-', 4), '_', '/')::pg_lsn >= restart_lsn END) "                    \
     "THEN '# ' || encode(pg_read_binary_file(format('pg_replslot/%%s/state', slot_name)), 'hex') END, "             \
@@ -232,8 +239,8 @@ static void read_slot(struct pgctl *pgctl, const char *line) {
     struct primary_slot there = {.exists = true};
     slot_name(own, pgctl->config->member);
     all->reading = NULL;
-    if (sscanf(line, "= %63s %" SCNu64 " %" SCNu64 " %" SCNu32 " %" SCNu32, name, &there.restart_lsn,
-               &there.confirmed_lsn, &there.catalog_xmin, &there.snapshot_bytes) != 5)
+    if (sscanf(line, "= %63s %" SCNu64 " %" SCNu64 " %" SCNu32 " %" SCNu32 " %" SCNu32, name, &there.restart_lsn,
+               &there.confirmed_lsn, &there.catalog_xmin, &there.snapshot_bytes, &there.database_oid) != 6)
         return;
     if (strcmp(name, own) == 0)
         all->coming_own = there;

@@ -19,6 +19,7 @@ struct primary_slot {
     bool exists;
     uint64_t restart_lsn, confirmed_lsn;
     uint32_t catalog_xmin;
+    uint32_t database_oid;                /* 0 = it is physical */
     uint32_t snapshot_bytes;              /* of the snapshot at restart_lsn; 0 = it has none */
     char state[SLOT_STATE_MAX + 1];       /* "" = it cannot be copied now */
     char snapshot[SLOT_SNAPSHOT_MAX + 1]; /* as far as there is room */
@@ -70,10 +71,11 @@ enum found_column {
     FOUND_RETAINED,
     FOUND_FAILOVER, /* from PostgreSQL 17 on */
     FOUND_SYNCED,
-    FOUND_WAL_LEVEL, /* of the server, as are the others */
+    FOUND_WAL_LEVEL, /* of the server, as are the next three */
     FOUND_REPLAYED,
     FOUND_RESTARTPOINT,
-    FOUND_SEGMENT_SIZE
+    FOUND_SEGMENT_SIZE,
+    FOUND_DATABASE_OID /* of the slot */
 };
 int found_row(const PGresult *found, const char *name); /* -1 = there is no such slot */
 bool found_true(const PGresult *found, int row, enum found_column column);

@@ -22,8 +22,8 @@ const char subscribers_sql[] =
     "CASE WHEN pg_is_in_recovery() THEN 0 ELSE pg_current_wal_lsn() - restart_lsn END, "
     "coalesce(to_jsonb(s) ->> 'failover', 'false'), coalesce(to_jsonb(s) ->> 'synced', 'false'), "
     "current_setting('wal_level'), pg_last_wal_replay_lsn() - '0/0', redo_lsn - '0/0', "
-    "pg_size_bytes(current_setting('wal_segment_size')) FROM pg_control_checkpoint() LEFT JOIN pg_replication_slots s "
-    "ON NOT temporary AND "
+    "pg_size_bytes(current_setting('wal_segment_size')), datoid FROM pg_control_checkpoint() "
+    "LEFT JOIN pg_replication_slots s ON NOT temporary AND "
     "NOT starts_with(slot_name, 'ttorch_') AND slot_name !~ '^pg_[0-9]+_sync_[0-9]+'";
 
 static bool is_primary(const struct pgctl *pgctl) { return pgctl->facts.server == SERVER_PRIMARY; }
@@ -64,7 +64,8 @@ static void make_slot(struct pgctl *pgctl, const Slot *slot, const PGresult *fou
                        slot->name, slot->plugin, subscribers_are_synchronized(pgctl) ? ", false, false, true" : "");
 }
 
-/* What the slot really is: somebody may have made it before it was added to the list. */
+/* What the slot really is: somebody may have made it before it was added to the list, or renamed its
+ * database. */
 static void tell_found(struct pgctl *pgctl, const PGresult *found, int row) {
     Slot *slot = &pgctl->facts.slot_found;
     *slot = (Slot){.logical = found_true(found, row, FOUND_LOGICAL), .made = true};
@@ -109,6 +110,11 @@ static void report_gap(struct pgctl *pgctl, const Slot *slot) {
                 "the subscriber of the slot %s can have missed rows: %s", slot->name, why);
 }
 
+static bool has_other_database(const Slot *slot, const PGresult *found, int row) {
+    return slot->logical && found_true(found, row, FOUND_LOGICAL) &&
+           strcmp(slot->database, PQgetvalue(found, row, FOUND_DATABASE)) != 0;
+}
+
 static bool keep_at_primary(struct pgctl *pgctl, const Slot *slot, const PGresult *found) {
     struct subscriber *known = subscriber_of(pgctl, slot->name);
     int row = found_row(found, slot->name);
@@ -122,7 +128,7 @@ static bool keep_at_primary(struct pgctl *pgctl, const Slot *slot, const PGresul
         return false;
     if (found_true(found, row, FOUND_LOGICAL) && PQgetisnull(found, row, FOUND_CONFIRMED_LSN))
         return false; /* it is still being created */
-    if (!slot->made)
+    if (!slot->made || (pgctl->slots.wanted.records_gaps && has_other_database(slot, found, row)))
         tell_found(pgctl, found, row);
     if (slot->gap_epoch != 0) {
         known->was_unready = false;

@@ -11,8 +11,8 @@
 
 /* The copy restarts at 100, is confirmed up to 200, and needs the catalog from transaction 7 on. */
 #define SERVER        "|logical|900|300|16777216"
-#define COPY(lost)    "feed|t|pgoutput|shop|~|100|200|7|" lost "|0|false|false" SERVER
-#define WITHOUT_SLOTS "~|~|~|~|~|~|~|~|~|~|~|~" SERVER
+#define COPY(lost)    "feed|t|pgoutput|shop|~|100|200|7|" lost "|0|false|false" SERVER "|5"
+#define WITHOUT_SLOTS "~|~|~|~|~|~|~|~|~|~|~|~" SERVER "|~"
 
 static void standby_wants_the_slot(uint32_t version) {
     static const char *const directories[] = {"pg_replslot/feed", "pg_logical", "pg_logical/snapshots"};
@@ -31,6 +31,7 @@ static void standby_wants_the_slot(uint32_t version) {
 
 static void primary_has(struct primary_slot slot) {
     slot.exists = true;
+    slot.database_oid = 5;
     subscriber_of(pgctl, "feed")->there = slot;
     pgctl->subscribers.fed_back = 7;
     pgctl->subscribers.answered_at = time_now();
@@ -81,6 +82,19 @@ static void test_a_copy_without_wal_is_replaced(void **state) {
     assert_string_equal(pgctl->facts.slot_waits, ""); /* a restart would not help yet */
 }
 
+static void test_a_copy_stays_if_its_database_is_renamed(void **state) {
+    (void)state;
+    standby_wants_the_slot(150000);
+    write_file(SEGMENT, "");
+    primary_has((struct primary_slot){.restart_lsn = 100, .confirmed_lsn = 200, .catalog_xmin = 7});
+    strcpy(pgctl->slots.wanted.subscribers[0].database, "former");
+    assert_false(drops(COPY("f")));
+    assert_true(is_ready(COPY("f")));
+    strcpy(pgctl->slots.wanted.subscribers[0].database, "shop");
+    subscriber_of(pgctl, "feed")->there.database_oid = 6; /* another database has taken the name */
+    assert_true(drops(COPY("f")));
+}
+
 /* It may be promoted again, as after a crash. */
 static void test_a_former_primary_keeps_its_slot_until_the_subscriber_reads_on(void **state) {
     (void)state;
@@ -109,6 +123,7 @@ int main(void) {
         scripted_test(test_a_copy_needs_its_snapshot),
         scripted_test(test_a_copy_needs_the_rows_of_the_catalog),
         scripted_test(test_a_copy_without_wal_is_replaced),
+        scripted_test(test_a_copy_stays_if_its_database_is_renamed),
         scripted_test(test_a_former_primary_keeps_its_slot_until_the_subscriber_reads_on),
         scripted_test(test_a_primary_drops_only_what_an_operator_named),
     };
