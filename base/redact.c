@@ -110,6 +110,25 @@ void redact_server_message(char *message) {
     }
 }
 
+/* A password with a space or a "=" in it ends up as an option, which PostgreSQL prints in quotes or after a colon. */
+void redact_hba_error(char *error) {
+    char *at = error + strcspn(error, ":\"");
+    at += strspn(at, ": ");
+    hide(at, strlen(at));
+}
+
+void redact_hba_line(char *line) {
+    static const char *const options[] = {"ldapbindpass", "radiussecret"};
+    for (size_t i = 0; i < COUNT(options); i++) {
+        char *at = strcasestr(line, options[i]);
+        if (at == NULL)
+            continue;
+        at += strcspn(at, "= \t");
+        at += *at != '\0';
+        hide(at, strlen(at));
+    }
+}
+
 /* ---- settings ---- */
 
 bool setting_can_be_secret(const char *name) {

@@ -10,6 +10,10 @@
 void redact_text(char *text);
 /* Hides what an error message of PostgreSQL quotes, except for the names of objects. */
 void redact_server_message(char *message);
+/* Hides the words of pg_hba.conf in an error of pg_hba_file_rules. */
+void redact_hba_error(char *error);
+/* Hides the rest of a line of pg_hba.conf from its first password on: after a typo, nobody knows where that ends. */
+void redact_hba_line(char *line);
 
 /* Whether a setting of PostgreSQL or ttorch takes free text that can hold a secret, such as a command. */
 bool setting_can_be_secret(const char *name);

@@ -161,6 +161,7 @@ static void compare_rules(struct pgctl *pgctl, const char *theirs) {
     for (const char *at = theirs; ours != NULL && *at != '\0'; at = next_line(at)) {
         if (!read_rule(pgctl, at, rule) || has_rule(pgctl, ours, rule))
             continue;
+        redact_hba_line(rule);
         snprintf(remedy, sizeof remedy, "editor %.140s/pg_hba.conf", pgctl->config->postgresql.data_directory);
         problem_add(&pgctl->rehearsal.differences, "settings_differ", PROBLEM_WARNING, remedy,
                     "pg_hba.conf lacks a line that the primary has, and clients would be rejected: %.90s", rule);

@@ -10,6 +10,7 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
+#include "base/redact.h"
 #include "pgctl/differences.h"
 #include "pgctl/internal.h"
 #include "pgctl/login.h"
@@ -116,6 +117,8 @@ static const char settings_sql[] =
     "(SELECT datname FROM pg_database WHERE datallowconn AND datconnlimit <> -2 AND datname NOT IN "
     "('postgres', 'template1') ORDER BY oid LIMIT 1)";
 
+#define HBA_MISTAKE 2 /* a column of settings_sql */
+
 /* A column has file, line and mistake, or is null. */
 static void take_mistake(struct pgctl *pgctl, const PGresult *result, int column, enum problem_weight weight,
                          const char *consequence) {
@@ -124,6 +127,8 @@ static void take_mistake(struct pgctl *pgctl, const PGresult *result, int column
     const char *file = strsep(&rest, "\t"), *line = strsep(&rest, "\t");
     if (rest == NULL)
         return;
+    if (column == HBA_MISTAKE)
+        redact_hba_error(rest);
     snprintf(remedy, sizeof remedy, "editor +%.10s %.120s", line, file);
     const char *name = strrchr(file, '/') != NULL ? strrchr(file, '/') + 1 : file;
     if (weight == PROBLEM_NO_TAKEOVER && unblock_is_possible(file)) /* a takeover makes that line a comment */
@@ -199,7 +204,7 @@ static void on_settings(void *user, const PGresult *result, const struct error *
         take_foreign_hba(pgctl, result);
         take_mistake(pgctl, result, 0, PROBLEM_NO_TAKEOVER, "PostgreSQL ignores all changes of settings");
         take_mistake(pgctl, result, 1, PROBLEM_CRITICAL, "PostgreSQL will not start again");
-        take_mistake(pgctl, result, 2, PROBLEM_CRITICAL, "PostgreSQL will not start again");
+        take_mistake(pgctl, result, HBA_MISTAKE, PROBLEM_CRITICAL, "PostgreSQL will not start again");
         if (PQgetisnull(result, 0, 2))
             fallback_keep_hba(pgctl);
         keep_session(pgctl, RESERVE_SQL);

@@ -91,6 +91,11 @@ static void test_secrets_are_hidden(void **state) {
         {redact_server_message, "syntax error at or near \"word\"", "syntax error at or near ***"},
         {redact_server_message, "value for parameter \"a\": \"b\" c\"", "value for parameter \"a\": ***"},
         {redact_server_message, "relation \"orders\" does not exist", "relation \"orders\" does not exist"},
+        {redact_hba_error, "option not in name=value format: word", "option not in name=value format: ***"},
+        {redact_hba_error, "could not parse RADIUS secret list \"a,,b\"", "could not parse RADIUS secret list ***"},
+        {redact_hba_error, "end-of-line before role specification", "end-of-line before role specification"},
+        {redact_hba_line, "ldap ldapbindpasswd=two words", "ldap ldapbindpasswd=***"},
+        {redact_hba_line, "radius radiussecrets word", "radius radiussecrets ***"},
     };
     (void)state;
     for (unsigned i = 0; i < sizeof texts / sizeof *texts; i++) {
