@@ -31,6 +31,9 @@ enum { START_PREPARE, START_CONTROL, START_WANTED, START_WAIT, START_FALLBACK, S
 
 #define WAITS_FOR "waiting for the end of a transaction with more than 64 subtransactions"
 #define LACKS_WAL "its data directory needs more WAL than it has, as after a restore, and no member sends it"
+#define WAS_RESET                                                                                                     \
+    "no standby starts after pg_resetwal or wal_level = minimal: when another member is primary, run ttorch reclone " \
+    "%s"
 
 #define LOOKS_ALONE     100 /* some 6 seconds, see op_try_again */
 #define LOOKS_STREAMING 300 /* it found no upstream: there may be another one by now */
@@ -130,7 +133,10 @@ static void start_control_read(struct pgctl *pgctl, const struct child_result *r
     struct minimums before = pgctl->minimums;
     bool may_recover = pgctl->op.may_recover;
     op_control_read(pgctl, result);
-    if (pgctl->op.restarted && memcmp(&before, &pgctl->minimums, sizeof before) == 0 && op_start_failed(pgctl, &error))
+    if (pgctl->op.restarted && is_of_minimal_level(result->output))
+        op_fail(pgctl, WAS_RESET, pgctl->config->member);
+    else if (pgctl->op.restarted && memcmp(&before, &pgctl->minimums, sizeof before) == 0 &&
+             op_start_failed(pgctl, &error))
         start_fall_back(pgctl, &error);
     else if (may_recover && is_of_minimal_level(result->output))
         must_recover(pgctl);

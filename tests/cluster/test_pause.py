@@ -121,6 +121,19 @@ def test_the_end_of_a_pause_waits_for_pg_checksums(trio, ledger):
 
 
 @pytest.mark.limit(150)
+def test_a_standby_whose_wal_was_reset_is_cloned_as_the_error_says(trio):
+    primary, (standby, _) = trio.primary(), trio.standbys()
+    primary.ttorch("pause", "1h")
+    primary.ttorch("stop", standby.name, "--yes")
+    subprocess.run(command_of(standby, "pg_resetwal", "-f"), cwd=standby.directory, check=True, stdout=subprocess.DEVNULL)
+    error = primary.ttorch("start", standby.name, check=False).stderr
+    assert "pg_resetwal" in error and f"ttorch reclone {standby}" in error
+    primary.ttorch("resume", "--yes", "--timeout", "1")
+    primary.ttorch("reclone", standby.name, "--yes")
+    trio.wait_redundant(60)
+
+
+@pytest.mark.limit(150)
 @pytest.mark.parametrize("lost", [False, True], ids=["PostgreSQL dies", "the host is lost"])
 def test_a_pause_ends_on_time_although_all_daemons_restart(trio, ledger, lost):
     primary, (standby, _) = trio.primary(), trio.standbys()
