@@ -31,9 +31,7 @@ enum { START_PREPARE, START_CONTROL, START_WANTED, START_WAIT, START_FALLBACK, S
 
 #define WAITS_FOR "waiting for the end of a transaction with more than 64 subtransactions"
 #define LACKS_WAL "its data directory needs more WAL than it has, as after a restore, and no member sends it"
-#define WAS_RESET                                                                                                     \
-    "no standby starts after pg_resetwal or wal_level = minimal: when another member is primary, run ttorch reclone " \
-    "%s"
+#define WAS_RESET "its WAL was reset, or has wal_level = minimal: end any pause, then run ttorch reclone %s"
 
 #define LOOKS_ALONE     100 /* some 6 seconds, see op_try_again */
 #define LOOKS_STREAMING 300 /* it found no upstream: there may be another one by now */

@@ -322,8 +322,9 @@ static status taken(const char *what, pid_t pid, const char *bin_directory, stru
             "%s is in use by a process of another user; find it with \"ss -ltnp\", and stop it or use another port",
             what);
     describe(&stranger, pid, NULL, bin_directory);
+    const char *unit = unit_is_of_postgres(stranger.unit) ? "" : stranger.unit; /* the command must fit in a status */
     return error_set(error, "%s is in use by %s (process %d%s%s); run \"%s\", or use another port", what, stranger.name,
-                     (int)pid, stranger.unit[0] != '\0' ? ", " : "", stranger.unit, stranger.command);
+                     (int)pid, unit[0] != '\0' ? ", " : "", unit, stranger.command);
 }
 
 status port_is_free(const char *listen_addresses, uint16_t port, const char *socket_directory,

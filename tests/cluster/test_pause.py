@@ -127,7 +127,7 @@ def test_a_standby_whose_wal_was_reset_is_cloned_as_the_error_says(trio):
     primary.ttorch("stop", standby.name, "--yes")
     subprocess.run(command_of(standby, "pg_resetwal", "-f"), cwd=standby.directory, check=True, stdout=subprocess.DEVNULL)
     error = primary.ttorch("start", standby.name, check=False).stderr
-    assert "pg_resetwal" in error and f"ttorch reclone {standby}" in error
+    assert "WAL was reset" in error and f"ttorch reclone {standby}" in error
     primary.ttorch("resume", "--yes", "--timeout", "1")
     primary.ttorch("reclone", standby.name, "--yes")
     trio.wait_redundant(60)
