@@ -13,10 +13,20 @@
 #include "cli/run.h"
 #include "cli/text.h"
 #include "model/backup_remedy.h"
+#include "net/sql.h"
 
 #define INFO_MAX    (4 << 20)
 #define OPTIONS_MAX 24
 #define FIRST_LINE  "# Written by ttorchd for the backups of "
+
+unsigned read_major(const char *data_directory) {
+    char path[PATH_MAX];
+    snprintf(path, sizeof path, "%s/PG_VERSION", data_directory);
+    char *text = file_read(path);
+    unsigned major = text != NULL ? (unsigned)strtoul(text, NULL, 10) : 0;
+    free(text);
+    return major;
+}
 
 status backups_open(struct backups *ret_backups, const char *settings_file, struct error *error) {
     struct config *config = calloc(1, sizeof *config);
@@ -44,7 +54,9 @@ status backups_open(struct backups *ret_backups, const char *settings_file, stru
         error_hint(error, "Run \"ttorch backup enable --repository DIR\" first.");
     }
     free(text);
-    if (result != OK)
+    if (result == OK)
+        sql_set_major(read_major(config->postgresql.data_directory));
+    else
         backups_close(ret_backups);
     return result;
 }

@@ -51,5 +51,8 @@ status backups_list(const struct backups *backups, struct backup_set ret_sets[BA
 status backups_look_for_tablespaces(const struct backups *backups, const char *label, bool *ret_found,
                                     struct error *error) must_check;
 
+/* The major release of PostgreSQL that made this data directory; 0 if there is none. */
+unsigned read_major(const char *data_directory);
+
 /* "0/4019868"; 0 if it is none. */
 uint64_t read_lsn(const char *text);

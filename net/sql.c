@@ -10,6 +10,12 @@
 #define OPTIONS_MAX               2048
 #define FIRST_TRANSACTION_TIMEOUT 170000 /* older servers refuse a login that names this setting */
 
+#define OPTIONS_SINCE_17 " -c event_triggers=off -c transaction_timeout=0"
+
+static bool is_17_or_later;
+
+void sql_set_major(unsigned major) { is_17_or_later = major >= 17; }
+
 struct keywords {
     const char *names[KEYWORDS_MAX + 1], *values[KEYWORDS_MAX + 1];
     unsigned count;
@@ -27,8 +33,9 @@ static void add_keyword(struct keywords *keywords, const char *name, const char 
 PGconn *sql_connect(const struct sql_login *login) {
     struct keywords keywords = {0};
     char options[OPTIONS_MAX];
-    int length = snprintf(options, sizeof options, "%s %s",
+    int length = snprintf(options, sizeof options, "%s%s %s",
                           login->role == SQL_SUPERUSER ? SESSION_OPTIONS_OF_SUPERUSER : SESSION_OPTIONS,
+                          login->role == SQL_SUPERUSER && is_17_or_later ? OPTIONS_SINCE_17 : "",
                           login->options != NULL ? login->options : "");
     require(length < OPTIONS_MAX);
     /* libpq expands only the first "dbname", and the last value of a keyword wins. */
@@ -56,7 +63,8 @@ const char *sql_program_variable(const char *program) {
     const char *name = slash != NULL ? slash + 1 : program;
     for (unsigned i = 0; i < sizeof of_superuser / sizeof *of_superuser; i++)
         if (strcmp(name, of_superuser[i]) == 0)
-            return "PGOPTIONS=" SESSION_OPTIONS_OF_SUPERUSER;
+            return is_17_or_later ? "PGOPTIONS=" SESSION_OPTIONS_OF_SUPERUSER OPTIONS_SINCE_17
+                                  : "PGOPTIONS=" SESSION_OPTIONS_OF_SUPERUSER;
     for (unsigned i = 0; i < sizeof of_any_role / sizeof *of_any_role; i++)
         if (strcmp(name, of_any_role[i]) == 0)
             return "PGOPTIONS=" SESSION_OPTIONS;

@@ -54,6 +54,10 @@ struct sql_login {
     bool polled;                      /* returns at once; the caller continues with PQconnectPoll */
 };
 
+/* Names the major release of the servers that this process logs in to from now on. Its superuser logins, and those of
+ * its programs, then also have the settings that older releases would refuse: they run no login trigger. */
+void sql_set_major(unsigned major);
+
 /* Logs in. The caller checks PQstatus and calls PQfinish. Commits do not wait for standbys, unless `options` has
  * "-c synchronous_commit=on". Unless it is polled, the login may take 10 s, or what `keywords` allows. */
 PGconn *sql_connect(const struct sql_login *login);

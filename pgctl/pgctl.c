@@ -86,6 +86,7 @@ static status find_version(struct pgctl *pgctl, struct error *error) {
     if (version_of_programs(&pgctl->server_version, pgctl->config->postgresql.bin_directory, error) == FAILED)
         return FAILED;
     pgctl->version = version_find(pgctl->server_version / 10000);
+    sql_set_major((unsigned)pgctl->server_version / 10000);
     return OK;
 }
 
