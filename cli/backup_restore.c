@@ -186,6 +186,9 @@ static status dump(const struct restored *restored, const struct restore_words *
 
 static void serve(const struct restored *restored) {
     struct pollfd input = {.fd = STDIN_FILENO, .events = POLLIN};
+    struct error gap;
+    if (restored_check_complete(restored, &gap) != OK)
+        fprintf(stderr, "ttorch: warning: %s\n", gap.text);
     printf("It runs until you press Enter:\n\n    runuser -u postgres -- psql -h %s -U %s\n\n", restored->directory,
            restored->superuser);
     fflush(stdout);
@@ -233,6 +236,9 @@ static status restore(const struct backups *backups, const struct restore_words 
         serve(&restored);
     else
         result = dump(&restored, words, file, error);
+    if (result == OK && restored_check_complete(&restored, error) != OK)
+        result = error_hint(
+            error, "The restored data lacks the commits after the gap. To protect them, run: ttorch backup now");
     restored_remove(&restored);
     restored_keep();
     return result != OK && restored_is_interrupted() ? error_set(error, "interrupted; nothing was changed") : result;

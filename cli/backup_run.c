@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "base/companion.h"
+#include "base/file.h"
 #include "base/time.h"
 #include "cli/backup_clone.h"
 #include "cli/backup_primary.h"
@@ -15,6 +16,7 @@
 #include "cli/restored.h"
 #include "cli/run.h"
 #include "cli/text.h"
+#include "model/backup_options.h"
 
 static const char *const nothing[] = {NULL};
 
@@ -115,7 +117,9 @@ static status drill(const struct client *client, const struct backups *backups, 
     restore_plan_free(&plan);
     if (result != OK)
         return FAILED;
-    result = restored_roll_back_prepared(&restored, error);
+    result = restored_check_complete(&restored, error);
+    if (result == OK)
+        result = restored_roll_back_prepared(&restored, error);
     if (result == OK)
         result = check_contents(&restored, error);
     if (result == OK)
@@ -129,14 +133,30 @@ static status drill(const struct client *client, const struct backups *backups, 
 
 /* ---- what came of it ---- */
 
-/* The cluster can be restored to any time since its oldest backup ended. */
+/* Returns the oldest backup whose later WAL pgBackRest keeps. With repo1-retention-archive, older backups have only
+ * the WAL up to their own end. */
+static unsigned find_oldest_with_wal(const struct backups *backups, const struct backup_set *sets, unsigned count) {
+    char *settings = file_read(backups->settings);
+    const char *number = settings != NULL ? backup_option(settings, "repo1-retention-archive") : NULL;
+    unsigned long left = number != NULL ? strtoul(number, NULL, 10) : 0;
+    bool counts_all = left > 0 && backup_option_is(settings, "repo1-retention-archive-type", "incr");
+    bool counts_diff = left > 0 && backup_option_is(settings, "repo1-retention-archive-type", "diff");
+    free(settings);
+    for (unsigned i = count; left > 0 && i-- > 0;)
+        if ((counts_all || strcmp(sets[i].type, "full") == 0 || (counts_diff && strcmp(sets[i].type, "diff") == 0)) &&
+            --left == 0)
+            return i;
+    return 0;
+}
+
 static void add_sizes(const struct backups *backups, json_t *report) {
     struct error error;
     unsigned count;
     struct backup_set *sets = calloc(BACKUP_SETS_MAX, sizeof *sets);
     if (sets != NULL && backups_list(backups, sets, &count, &error) == OK && count > 0) {
         json_object_set_new(report, "bytes", json_integer((json_int_t)sets[count - 1].bytes));
-        json_object_set_new(report, "oldest_ms", json_integer((json_int_t)sets[0].ended_ms));
+        json_object_set_new(report, "oldest_ms",
+                            json_integer((json_int_t)sets[find_oldest_with_wal(backups, sets, count)].ended_ms));
     }
     free(sets);
 }

@@ -208,11 +208,12 @@ static status ask_identity(const struct restored *restored, uint32_t *ret_timeli
     return *ret_timeline != 0 ? OK : error_set(error, "could not read the timeline of the restored PostgreSQL");
 }
 
-/* Leaves the data as `<data directory>.next`, and completes `kept`. */
+/* Leaves the data as `<data directory>.next`, and completes `kept`. Data that ends at a gap in the archive is kept too,
+ * but it is not what the plan has promised. */
 static status restore_beside(const struct backups *backups, const struct restore_plan *plan, struct kept *kept,
                              struct error *error) {
     struct restored restored;
-    char name[48];
+    char name[48], gap[LSN_TEXT_MAX];
     /* A name of its own: the cluster's tablespaces stay beside it. */
     snprintf(name, sizeof name, "restored-%llu", (unsigned long long)(time_wall_ms() / 1000));
     if (restored_make(&restored, backups, name, plan, error) != OK)
@@ -230,10 +231,15 @@ static status restore_beside(const struct backups *backups, const struct restore
     snprintf(kept->tablespaces, sizeof kept->tablespaces, "%s" PLACE_TABLESPACES, restored.directory);
     if (rmdir(kept->tablespaces) != 0)
         printf("The restored tablespaces are in %s, not in their former locations.\n", kept->tablespaces);
+    if (restored.gap_lsn != 0)
+        snprintf(kept->target, sizeof kept->target, "the gap in its archive at %s", lsn_text(restored.gap_lsn, gap));
     if (kept_write(backups, kept, error) != OK)
         return FAILED;
     place_leave();
-    return OK;
+    if (restored_check_complete(&restored, error) == OK)
+        return OK;
+    error_prefix(error, "the restore has stopped, and has replaced nothing");
+    return kept_hint(backups, kept, error);
 }
 
 /* ---- the replacement ---- */

@@ -258,6 +258,44 @@ void lineage_free(struct lineage *lineage) {
 
 /* ---- questions ---- */
 
+/* `directory` is an entry of the index. pgBackRest names a segment "SEGMENT-CHECKSUM". */
+static status find_end_in(const struct lineage *lineage, const char *directory, uint64_t segment_size,
+                          uint64_t *ret_lsn, struct error *error) {
+    char path[160], *names = NULL, *rest;
+    snprintf(path, sizeof path, "%s/%.16s", lineage->index.path, directory);
+    if (read_answer(lineage->backups, "repo-ls", path, &names, error) != OK)
+        return FAILED;
+    *ret_lsn = 0;
+    for (const char *name = strtok_r(names, "\n", &rest); name != NULL; name = strtok_r(NULL, "\n", &rest)) {
+        unsigned timeline, high, low;
+        char dash;
+        if (sscanf(name, "%8X%8X%8X%c", &timeline, &high, &low, &dash) != 4 || dash != '-')
+            continue;
+        uint64_t begin = ((uint64_t)high << 32) + low * segment_size;
+        if (archive_line_has(&lineage->line, timeline, begin + 1) && begin >= *ret_lsn)
+            *ret_lsn = begin + segment_size;
+    }
+    free(names);
+    return OK;
+}
+
+/* The index is sorted, so the search begins at its end. */
+status lineage_find_end(const struct lineage *lineage, uint64_t segment_size, uint64_t *ret_lsn, struct error *error) {
+    const char *listing = lineage->index.listing;
+    *ret_lsn = 0;
+    for (size_t at = strlen(listing); at-- > 0 && *ret_lsn == 0;) {
+        unsigned timeline, high;
+        const char *name = listing + at;
+        if ((at > 0 && name[-1] != '\n') || strspn(name, "0123456789ABCDEF") != NAME_LENGTH ||
+            sscanf(name, "%8X%8X", &timeline, &high) != 2 ||
+            !archive_line_has(&lineage->line, timeline, ((uint64_t)high << 32) + 1))
+            continue;
+        if (find_end_in(lineage, name, segment_size, ret_lsn, error) != OK)
+            return FAILED;
+    }
+    return OK;
+}
+
 /* A restore of the whole cluster adds a timeline that is only ever a parent. */
 static bool is_recorded(const json_t *own, uint32_t timeline) {
     size_t i;

@@ -35,6 +35,9 @@ status lineage_find(struct lineage **ret_lineage, const struct backups *backups,
                     struct error *error) must_check;
 void lineage_free(struct lineage *lineage);
 
+/* Where the last WAL segment of this history in the archive ends; 0 if it has none. */
+status lineage_find_end(const struct lineage *lineage, uint64_t segment_size, uint64_t *ret_lsn,
+                        struct error *error) must_check;
 /* Names the timelines in the archive that neither this history nor the cluster's record has. */
 void lineage_warn(const struct lineage *lineage, const json_t *own, FILE *out);
 /* The length of the beginning of `text` that is the history file of this timeline; -1 = it is not part of the history.

@@ -17,6 +17,7 @@
 #include "cli/restored_wal.h"
 #include "cli/run.h"
 #include "cli/sandbox.h"
+#include "model/topology.h"
 #include "net/sql.h"
 
 #define CONTROL_MAX           8192  /* of the output of pg_controldata */
@@ -35,14 +36,10 @@ bool restored_is_interrupted(void) { return interrupted != 0; }
 /* ---- its files ---- */
 
 void restored_programs(char *ret_directory, size_t size, const struct config *config, const char *data_directory) {
-    char path[PATH_MAX];
-    snprintf(path, sizeof path, "%s/PG_VERSION", data_directory);
-    char *version = file_read(path);
     if (config->postgresql.bin_directory[0] != '\0')
         snprintf(ret_directory, size, "%s", config->postgresql.bin_directory);
     else
-        snprintf(ret_directory, size, "/usr/lib/postgresql/%d/bin", version != NULL ? atoi(version) : 0);
-    free(version);
+        snprintf(ret_directory, size, "/usr/lib/postgresql/%u/bin", read_major(data_directory));
 }
 
 static void name_tablespaces(const struct restored *restored, char ret_path[static PATH_MAX]) {
@@ -84,15 +81,6 @@ static status read_control(const struct restored *restored, const char *director
     return run_and_read_all((const char *const[]){program, "-D", directory, NULL}, ret_text, CONTROL_MAX, error) == OK
                ? OK
                : error_set(error, "pg_controldata failed: %.300s", ret_text);
-}
-
-static unsigned long read_major(const struct restored *restored) {
-    char path[PATH_MAX];
-    snprintf(path, sizeof path, "%s/PG_VERSION", restored->directory);
-    char *text = file_read(path);
-    unsigned long major = text != NULL ? strtoul(text, NULL, 10) : 0;
-    free(text);
-    return major;
 }
 
 static unsigned long find_number(const char *control, const char *label) {
@@ -158,7 +146,8 @@ static status write_settings(const struct restored *restored, const struct resto
             "autovacuum = off\nshared_preload_libraries = '%s'\n",
             restored->directory, restored->directory, preloaded(restored->backups->config));
     fprintf(out, "track_commit_timestamp = on\n%s = %d\n",
-            read_major(restored) >= FIRST_ORIGINS_SETTING ? "max_active_replication_origins" : "max_replication_slots",
+            read_major(restored->directory) >= FIRST_ORIGINS_SETTING ? "max_active_replication_origins"
+                                                                     : "max_replication_slots",
             ORIGINS_MAX);
     for (unsigned i = 0; i < LIMITS; i++)
         fprintf(out, "%s = %lu\n", limit_kinds[i].name, limits[i]);
@@ -217,10 +206,20 @@ static const char *find_reason(char *log) {
     return fatal != NULL ? fatal : crash != NULL ? crash : last;
 }
 
+status restored_check_complete(const struct restored *restored, struct error *error) {
+    char gap[LSN_TEXT_MAX], end[LSN_TEXT_MAX];
+    if (restored->gap_lsn == 0)
+        return OK;
+    return error_set(error, "the archive has a gap: the replay ended by %s, but the archive has WAL up to %s",
+                     lsn_text(restored->gap_lsn, gap), lsn_text(restored->archived_lsn, end));
+}
+
 static status tell_log(const struct restored *restored, struct error *error) {
     char text[16384];
     read_log_end(restored, text, sizeof text);
     const char *found = find_reason(text);
+    if (strstr(found, "before configured recovery target") != NULL && restored_check_complete(restored, error) != OK)
+        return error_hint(error, "Name a time before the gap, or after a later backup: see \"ttorch backup list\".");
     status result = error_set(error, "the restored PostgreSQL does not start: %s", found);
     if (strstr(found, "before configured recovery target") != NULL)
         error_hint(error, "The archive does not reach that far. Name an earlier time, or restore --latest.");
@@ -244,7 +243,7 @@ PGconn *restored_connect(const struct restored *restored, const char *database, 
 
 static status start_server(struct restored *restored, const char *control, int channel, struct error *error) {
     char program[PATH_MAX], settings[PATH_MAX], tablespaces[PATH_MAX], path[PATH_MAX], version_directory[48];
-    snprintf(version_directory, sizeof version_directory, "PG_%lu_%lu", read_major(restored),
+    snprintf(version_directory, sizeof version_directory, "PG_%u_%lu", read_major(restored->directory),
              find_number(control, "Catalog version number:"));
     snprintf(program, sizeof program, "%s/postgres", restored->programs);
     snprintf(settings, sizeof settings, "config_file=%s/ttorch.restored.conf", restored->directory);
@@ -269,8 +268,13 @@ static bool accepts_sessions(const struct restored *restored) {
     return PQpingParams(keys, values, 0) == PQPING_OK;
 }
 
+/* PostgreSQL takes a missing or invalid segment for the end of the WAL. */
+static void look_for_gap(struct restored *restored, const struct restored_wal *wal) {
+    restored->gap_lsn = wal->given_lsn < restored->archived_lsn ? wal->given_lsn : 0;
+}
+
 /* Answers the requests for WAL until the server accepts sessions. */
-static status replay(const struct restored *restored, struct restored_wal *wal, int channel, struct error *error) {
+static status replay(struct restored *restored, struct restored_wal *wal, int channel, struct error *error) {
     while (!interrupted && keeper_is_running(&restored->keeper)) {
         struct pollfd request = {.fd = channel, .events = POLLIN};
         if (poll(&request, 1, 100) > 0) {
@@ -280,7 +284,10 @@ static status replay(const struct restored *restored, struct restored_wal *wal, 
             return OK;
         }
     }
-    return interrupted ? error_set(error, "interrupted") : tell_log(restored, error);
+    if (interrupted)
+        return error_set(error, "interrupted");
+    look_for_gap(restored, wal);
+    return tell_log(restored, error);
 }
 
 static status start(struct restored *restored, const struct restore_plan *plan, const char *control,
@@ -290,12 +297,17 @@ static status start(struct restored *restored, const struct restore_plan *plan, 
                                .directory = restored->directory,
                                .segment_size = find_number(control, "Bytes per WAL segment:"),
                                .new_timeline = plan->new_timeline};
+    restored->gap_lsn = 0;
+    if (lineage_find_end(plan->lineage, wal.segment_size, &restored->archived_lsn, error) != OK)
+        return FAILED;
     if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends) != 0)
         return error_set(error, "could not make a socket: %s", strerror(errno));
     status result = start_server(restored, control, ends[1], error);
     close(ends[1]);
     if (result == OK)
         result = replay(restored, &wal, ends[0], error);
+    if (result == OK && strcmp(plan->target.type, "latest") == 0)
+        look_for_gap(restored, &wal);
     close(ends[0]);
     archive_index_free(&wal.index);
     return result;
@@ -456,6 +468,7 @@ status restored_make(struct restored *ret_restored, const struct backups *backup
         return FAILED;
     bool fetched = fetch_files(restored, plan, error) == OK;
     restored_programs(restored->programs, sizeof restored->programs, backups->config, restored->directory);
+    sql_set_major(read_major(restored->directory));
     if (fetched && read_control(restored, restored->directory, control, error) == OK &&
         prepare_files(restored, error) == OK && recover(restored, plan, control, error) == OK)
         return OK;

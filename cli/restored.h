@@ -12,6 +12,8 @@ struct restored {
     char programs[PATH_MAX - 64]; /* of its PostgreSQL */
     const char *superuser;
     struct keeper keeper;
+    uint64_t archived_lsn; /* where the archive ended before the replay */
+    uint64_t gap_lsn;      /* the replay has ended here, before its target and the archive's end; 0 = it has not */
 };
 
 /* Where the programs of the PostgreSQL are that this data directory is of. */
@@ -27,6 +29,8 @@ void restored_clean(const struct backups *backups);
  * has the lock of that name. After a failure nothing is left. */
 status restored_make(struct restored *ret_restored, const struct backups *backups, const char *name,
                      const struct restore_plan *plan, struct error *error) must_check;
+/* FAILED if a restore to the end of the archive has ended at a gap in it. The copy works, but lacks later commits. */
+status restored_check_complete(const struct restored *restored, struct error *error) must_check;
 /* Its files stay, also if this program is killed. Until then they would be removed. */
 void restored_keep(void);
 /* Rolls back the transactions that were prepared, and not committed, at the target. Their locks would block a dump or a

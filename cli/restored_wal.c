@@ -81,7 +81,10 @@ static status give_segment(struct restored_wal *wal, const char *name, uint32_t 
     }
     wal->compared = timeline;
     snprintf(path, sizeof path, "%s/pg_wal/RECOVERYXLOG", wal->directory);
-    return fetch_file(wal, name, path, ret_found, error);
+    status result = fetch_file(wal, name, path, ret_found, error);
+    if (result == OK && *ret_found && begin >= wal->given_lsn)
+        wal->given_lsn = begin + wal->segment_size;
+    return result;
 }
 
 status restored_wal_answer(struct restored_wal *wal, int channel, struct error *error) {

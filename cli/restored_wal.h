@@ -12,6 +12,7 @@ struct restored_wal {
     uint64_t segment_size;
     uint32_t new_timeline;      /* the recovery must end on this timeline or a later one; 0 = any */
     uint32_t compared;          /* the last timeline whose history in the archive was found to be ours */
+    uint64_t given_lsn;         /* the end of the highest segment that the server has got */
     struct archive_index index; /* as it is at the end of the recovery; free it afterwards */
 };
 

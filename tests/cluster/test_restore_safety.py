@@ -1,6 +1,7 @@
 """A restore harms nothing: not the live files, not a publisher, not the repository, and not the other members."""
 import os
 import pwd
+import shutil
 import subprocess
 
 import psycopg2
@@ -141,6 +142,26 @@ def test_table_is_found_in_any_encoding_and_behind_a_prepared_lock(live):
     finally:
         sql_in(live, "latin", "ROLLBACK PREPARED 'it''s'")
         live.query("DROP DATABASE dropped")
+
+
+@pytest.mark.limit(200)
+def test_gap_in_the_archive_is_no_end(live):
+    segments = []
+    for _ in range(2):
+        live.query("SELECT pg_current_xact_id()")
+        segments.append(live.query("SELECT pg_walfile_name(pg_switch_wal())"))
+    archive = live.cluster.directory / "repository" / "archive"
+    live.cluster.wait(lambda: list(archive.rglob(f"{segments[1]}-*z4")), 60, "both are archived")
+    lost = next(archive.rglob(f"{segments[0]}-*"))
+    aside = lost.rename(live.cluster.directory / "lost")
+    try:
+        done = live.ttorch("backup", "restore", "--latest", "--yes", timeout=120, check=False)
+    finally:
+        aside.rename(lost)
+    assert done.returncode == 1 and "has replaced nothing: the archive has a gap" in done.stderr, done
+    assert "to the gap in its archive" in live.ttorch("backup", "restore", "--continue", check=False).stdout
+    for kept in live.directory.glob("data.*"):
+        shutil.rmtree(kept)
 
 
 def names_in(repository):
