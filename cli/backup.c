@@ -157,15 +157,25 @@ static status read_times(unsigned *ret_keep_days, uint64_t *ret_every_s, struct 
     return OK;
 }
 
+/* The command replaces all settings, so a change needs the present ones again. */
+static status hint_at_present_repository(const struct backup_plan *plan, struct error *error) {
+    if (!json_is_object(plan->current) || !plan->settings.is_taken_over || plan->settings.stanza[0] != '\0')
+        return FAILED;
+    return error_hint(
+        error, "To change the present backups, add --repository %s --stanza %s, and your --settings and --every again.",
+        text_of(plan->current, "repository"), text_of(plan->current, "stanza"));
+}
+
 /* Looks into the repository, and prints the plan. `ret_expires`: it removes backups. */
 static status make_body(const json_t *own, json_t **ret_body, bool *ret_expires, struct error *error) {
     struct backup_plan plan = {.current = json_object_get(own, "backup"), .now_s = time_wall_ms() / 1000};
     char other[NAME_MAX_LENGTH + 1];
     uint64_t every_s;
     json_t *info = NULL;
-    if (read_times(&plan.keep_days, &every_s, error) != OK ||
-        backup_settings_make(&plan.settings, given.repository, given.stanza, given.settings, error) != OK)
+    if (read_times(&plan.keep_days, &every_s, error) != OK)
         return FAILED;
+    if (backup_settings_make(&plan.settings, given.repository, given.stanza, given.settings, error) != OK)
+        return hint_at_present_repository(&plan, error);
     plan.stanza = given.stanza != NULL                  ? given.stanza
                   : name_is_valid(plan.settings.stanza) ? plan.settings.stanza
                                                         : text_of(own, "cluster");

@@ -165,6 +165,14 @@ static status write_dump(const struct restored *restored, const struct tables *t
     return run_as(backups->user, backups->group, error) == OK ? result : FAILED;
 }
 
+/* root has no role in PostgreSQL, and the user postgres cannot open the file. */
+static void print_loading(const char *file, bool is_sql) {
+    printf("To load it, run on the primary: runuser -u postgres -- %s -d DATABASE < '", is_sql ? "psql" : "pg_restore");
+    for (const char *at = file; *at != '\0'; at++)
+        fputs(*at == '\'' ? "'\\''" : (char[]){*at, '\0'}, stdout);
+    puts("'");
+}
+
 static status dump(const struct restored *restored, const struct restore_words *words, struct dump_file *file,
                    struct error *error) {
     const char *into = words->into, *table = words->table, *end = strrchr(into, '.');
@@ -179,8 +187,9 @@ static status dump(const struct restored *restored, const struct restore_words *
     PQclear(tables.names);
     if (result != OK)
         return FAILED;
-    printf("%s has %s%s of database %s. Load it: %s %s\n", into, table != NULL ? "table " : "all",
-           table != NULL ? table : "", tables.database, is_sql ? "psql -f" : "pg_restore -d DATABASE", into);
+    printf("%s has %s%s of database %s. ", into, table != NULL ? "table " : "all", table != NULL ? table : "",
+           tables.database);
+    print_loading(into, is_sql);
     return OK;
 }
 

@@ -122,8 +122,9 @@ def test_owners_function_does_not_run_and_the_dump_is_private(live):
            "AS $$BEGIN RAISE 'the function of app ran as %', current_user; END$$",
            "ALTER DATABASE app SET search_path = public, pg_catalog",
            "ALTER DATABASE app SET default_transaction_read_only = on", role="app")
-    assert restore_table(live, "carts")[0] == [7]
+    rows, done = restore_table(live, "carts")
     dump = live.cluster.directory / "carts.sql"
+    assert rows == [7] and f"runuser -u postgres -- psql -d DATABASE < '{dump}'" in done.stdout
     assert dump.stat().st_mode & 0o777 == 0o600
     again = live.ttorch("backup", "restore", "--latest", "--table", "orders", "--into", str(dump), check=False)
     assert again.returncode == 1 and "will replace it" in again.stdout
@@ -142,6 +143,13 @@ def test_table_is_found_in_any_encoding_and_behind_a_prepared_lock(live):
     finally:
         sql_in(live, "latin", "ROLLBACK PREPARED 'it''s'")
         live.query("DROP DATABASE dropped")
+
+
+@pytest.mark.limit(200)
+def test_change_of_retention_names_the_present_repository(live, monkeypatch):
+    monkeypatch.setenv("PGBACKREST_CONFIG", "/dev/null")
+    refused = live.ttorch("backup", "enable", "--keep", "30d", check=False)
+    assert f"--repository {live.cluster.directory}/repository" in refused.stderr
 
 
 @pytest.mark.limit(200)
