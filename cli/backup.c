@@ -310,7 +310,7 @@ static int enable(const struct client *client) {
             puts("The settings are changed. They are in force from the next backup on.");
             return EXIT_DONE;
         }
-        puts("The cluster now archives its WAL there. The first backup is running.");
+        puts("The settings are recorded. Waiting for the first backup.");
         fflush(stdout);
     }
     int code = result == OK ? wait_end(client, before, false) : cli_failed(&error);
