@@ -60,6 +60,7 @@ void core_since(const struct core *core, nsec *since, bool holds) {
 struct action *core_action(struct actions *actions, enum action_kind kind) {
     require(actions->count < ACTIONS_MAX);
     struct action *action = &actions->list[actions->count++];
+    memset(action, 0, sizeof *action); /* the list is used again for each step */
     action->kind = kind;
     return action;
 }

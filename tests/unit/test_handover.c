@@ -221,8 +221,18 @@ static void test_it_is_told_to_stop_before_it_knows_the_cluster(void **state) {
     assert_int_equal(operation(), OP_STOP);
 }
 
+/* A guard that stayed by mistake kept its old watchdog settings. */
+static void test_an_action_inherits_nothing_from_the_last_step(void **state) {
+    static struct actions list;
+    (void)state;
+    core_action(&list, ACTION_EXIT)->exit.keep = true;
+    list.count = 0;
+    assert_false(core_action(&list, ACTION_EXIT)->exit.keep);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_an_action_inherits_nothing_from_the_last_step),
         cmocka_unit_test(test_who_is_left),
         cmocka_unit_test(test_all_are_stopped_in_a_switchover),
         cmocka_unit_test(test_it_hands_over_and_ends),
