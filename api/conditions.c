@@ -107,12 +107,22 @@ static void find_waiting_commits(struct conditions *found, const struct view *vi
     const Member *primary = view_open_primary(view);
     const Observation *seen = view_observation(view, primary->id);
     struct cure cure = {.remedy = "ttorch config set durability=quorum"};
-    if (seen == NULL || seen->commits_wait_ms <= COMMITS_WAIT_MAX_MS)
+    if (seen == NULL)
+        return;
+    bool have_waited = seen->commits_wait_ms > COMMITS_WAIT_MAX_MS;
+    bool will_wait =
+        view->topology->settings.durability == DURABILITY_STRICT && !view_is_degraded(view) && seen->senders_count == 0;
+    if (!have_waited && !will_wait)
         return;
     bool is_known = cure_any(view, config, &cure);
-    find(found, "commits_wait", primary->name, SEVERITY_CRITICAL, cure.remedy,
-         "commits on %s have been waiting for standbys for %u s%s%.120s", primary->name,
-         (unsigned)seen->commits_wait_ms / 1000, is_known ? ": " : "", cure.why);
+    if (have_waited)
+        find(found, "commits_wait", primary->name, SEVERITY_CRITICAL, cure.remedy,
+             "commits on %s have been waiting for standbys for %u s%s%.120s", primary->name,
+             (unsigned)seen->commits_wait_ms / 1000, is_known ? ": " : "", cure.why);
+    else
+        find(found, "commits_wait", primary->name, SEVERITY_CRITICAL, cure.remedy,
+             "every commit on %s waits, because durability is strict and no standby streams%s%.100s", primary->name,
+             is_known ? ": " : "", cure.why);
 }
 
 static void find_of_cluster(struct conditions *found, const struct view *view, const struct config *config) {
