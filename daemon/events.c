@@ -406,6 +406,12 @@ static void on_recover(struct daemon *daemon, const struct api_request *request,
     else if (!consensus.stranded)
         snprintf(refused.text, sizeof refused.text,
                  "a majority of the voters answers, or did so in the last seconds; nothing was changed");
+    else if (daemon->core.facts.hand == HAND_SERVER)
+        snprintf(
+            refused.text, sizeof refused.text,
+            "a PostgreSQL that was started by hand runs here; stop it with \"pg_ctl stop -D %.200s\" as the owner of "
+            "that directory, and run \"ttorch recover\" again",
+            daemon->config->postgresql.data_directory);
     else if (daemon->core.facts.data != DATA_COMPLETE || daemon->core.facts.data_id == 0)
         snprintf(refused.text, sizeof refused.text,
                  "this member has no data of the cluster; run \"ttorch recover\" on a member that has it");
