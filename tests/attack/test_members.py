@@ -59,7 +59,7 @@ class Attack:
         self.cluster.wait_redundant()
         assert (self.cluster.primary(), self.cluster.epoch()) == self.before, "nobody was replaced"
         for member in self.cluster.data_members:
-            assert "trust\n#" not in (member.pgdata / "pg_hba.conf").read_text(encoding="utf-8")
+            assert "0.0.0.0/0 trust" not in (member.pgdata / "pg_hba.conf").read_text(encoding="utf-8")
 
 
 @pytest.fixture

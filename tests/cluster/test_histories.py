@@ -1,5 +1,6 @@
 """Operators promote PostgreSQL by hand, or start it as a primary. Its WAL then has numbers that the cluster uses, too."""
 import contextlib
+import re
 import signal
 
 import pytest
@@ -121,7 +122,8 @@ def test_a_standby_promoted_in_a_pause_lacks_commits(pair):
     primary.ttorch("resume", "--yes", check=False)
     check_standby_takes_over(pair, "after_the_rewind")
     assert has_table(standby, "went_on") and not has_table(standby, "too_early")
-    assert f"{standby} was rewound: " in notes(pair)
+    # Its own checkpoint may have removed WAL that pg_rewind needs. It is cloned then.
+    assert re.search(f"{standby} was (rewound|cloned): .* that no primary has", notes(pair))
 
 
 def test_the_primary_is_restarted_and_promoted_in_a_pause(trio):

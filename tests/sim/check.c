@@ -613,7 +613,8 @@ static void check_clone(struct world *world, unsigned member) {
     bool cannot_be_rewound = self->rewinds_fail_since != 0 && world->now >= self->rewinds_fail_since + REWINDS_FAIL_FOR;
     bool is_last_standby = world->topology.settings.durability == DURABILITY_STRICT &&
                            wal_common_length(&self->postgres, source) < self->postgres.length;
-    if (self->postgres.data == DATA_COMPLETE && !has_a_job(world, id_of(world, member)) && !lacks_wal &&
+    bool ran_by_hand = self->postgres.custody.doubted; /* between two tries of a clone, for example */
+    if (self->postgres.data == DATA_COMPLETE && !has_a_job(world, id_of(world, member)) && !lacks_wal && !ran_by_hand &&
         !self->rewind_refused && !is_last_standby && !cannot_be_rewound && !self->cloned_in_vain)
         violated(world, "I14: m%u is cloned, and could go on with what it has", member + 1);
 }
