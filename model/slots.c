@@ -1,5 +1,7 @@
 #include "model/slots.h"
 
+#include <string.h>
+
 uint32_t slots_in_use(const History *history) {
     uint32_t set = 0;
     for (unsigned i = 0; i < history->slots_count; i++)
@@ -8,8 +10,21 @@ uint32_t slots_in_use(const History *history) {
     return set;
 }
 
+/* The slots that the primary has just created, or can create at any moment. If it reports a problem with slots, it may
+ * never do so, or only after a switchover: the first logical slot requires a restart. */
+static uint32_t slots_coming(const History *history, const Observation *primary) {
+    uint32_t requested = 0;
+    bool creates = primary->server == SERVER_PRIMARY;
+    for (unsigned i = 0; i < history->slots_count; i++)
+        if (!history->slots[i].made && !history->slots[i].dropped)
+            requested |= 1u << i;
+    for (unsigned i = 0; i < primary->problems_count; i++)
+        creates &= strcmp(primary->problems[i].kind, "slot") != 0;
+    return creates ? requested : requested & primary->slots_ready;
+}
+
 uint32_t slots_at_risk(const History *history, const Observation *primary, const Observation *next) {
-    return slots_in_use(history) & primary->slots_ready & ~next->slots_ready;
+    return slots_coming(history, primary) | (slots_in_use(history) & primary->slots_ready & ~next->slots_ready);
 }
 
 unsigned slots_count(uint32_t set) {

@@ -4,7 +4,8 @@
 
 /* The slots that exist, and that no operator has dropped. */
 uint32_t slots_in_use(const History *history);
-/* The slots that are ready on `primary` and not on `next`: their subscribers can miss rows if `next` takes over. */
+/* The slots that are ready on `primary`, or are being created there, and are not ready on `next`: their subscribers can
+ * miss rows if `next` takes over. */
 uint32_t slots_at_risk(const History *history, const Observation *primary, const Observation *next);
 unsigned slots_count(uint32_t set);
 /* The name of the first slot of a set; NULL if the set is empty. */

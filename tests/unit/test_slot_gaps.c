@@ -3,6 +3,8 @@
 
 #include <string.h>
 
+#include "model/slots.h"
+
 #define BASE 6000
 
 static void cluster_has_a_slot(uint32_t protocol) {
@@ -100,11 +102,23 @@ static void test_a_stop_waits_a_while_for_the_slots(void **state) {
     assert_non_null(proposed(Command_set_intent_tag));
 }
 
+static void test_a_planned_change_waits_for_a_slot_that_is_being_created(void **state) {
+    static const History history = {.slots_count = 1, .slots = {{.name = "feed"}}};
+    static Observation primary = {.server = SERVER_PRIMARY, .problems = {{.kind = "slot"}}}, next;
+    (void)state;
+    assert_int_equal(slots_at_risk(&history, &primary, &next), 1);
+    primary.problems_count = 1; /* it cannot create the slot */
+    assert_int_equal(slots_at_risk(&history, &primary, &next), 0);
+    primary.slots_ready = 1; /* it has the slot, which the list does not say yet */
+    assert_int_equal(slots_at_risk(&history, &primary, &next), 1);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_a_failover_reports_who_can_miss_rows),
         cmocka_unit_test(test_only_the_report_that_was_read_ends),
         cmocka_unit_test(test_a_stop_waits_a_while_for_the_slots),
+        cmocka_unit_test(test_a_planned_change_waits_for_a_slot_that_is_being_created),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
