@@ -203,8 +203,9 @@ def test_commits_that_skip_the_wait_are_reported_with_a_remedy(shop):
     cursor.connection.close()
     expected = "subscription Feed in Tom's, all roles, function public.hurry in Tom's"
     shop.wait(lambda: shop.status()["unwaited"] == expected, 45, "the status names them")
-    status = primary.ttorch("status")
-    assert "nothing is lost" not in status and "unlogged tables are emptied: public.cache in Tom's" in status
+    # While a standby restarts for its copy of the slot, the status foresees no failover.
+    shop.wait(lambda: "unlogged tables are emptied: public.cache in Tom's" in primary.ttorch("status"), 45, "it names the table")
+    assert "nothing is lost" not in primary.ttorch("status")
     remedy = problems(shop, "subscription")[0]["remedy"]
     subprocess.run(["sh", "-c", f'ttorch() {{ {" ".join(map(str, primary.command("ttorch")))} --config {primary.config} "$@"; }}; '
                     + remedy], check=True, cwd=shop.directory)
