@@ -291,8 +291,9 @@ static int run_cancel(void) {
     json_int_t number = job != NULL ? number_of(job, "number") : given.number;
     int code = cli_post(&client, "/v1/jobs/cancel", json_pack("{s:I}", "number", number));
     if (code == EXIT_DONE)
-        printf("Cancelled: %s. A member that is restarting or being copied still finishes that.\n",
-               text_of(job, "text"));
+        printf(
+            "Cancelled: %s. A restart that has begun still finishes, and so does a reclone whose copy is complete.\n",
+            text_of(job, "text"));
     json_decref(cluster);
     return code;
 }

@@ -200,7 +200,29 @@ static int switch_over(const struct client *client, const struct switchover_plan
     return follow(client, plan, number, began, timeout);
 }
 
-/* Reads the status, again and again for a while if a slot is not ready on the next primary. */
+/* The member whose slots count. The standby that would take over in a failover may not stream yet, because it has just
+ * restarted for a slot. Then the members choose another one, and prefer one on which the slots are ready. */
+static const char *likely_primary(const json_t *cluster, const char *to) {
+    size_t i;
+    const json_t *member;
+    const char *next = next_primary(cluster, to), *other = "";
+    struct error unused;
+    if (*to != '\0')
+        return to;
+    json_array_foreach(json_object_get(cluster, "members"), i, member) {
+        const char *name = text_of(member, "name");
+        if (check_target(member, &unused) != OK)
+            continue;
+        if (strcmp(name, next) == 0)
+            return name;
+        if (*other == '\0' || text_slot_not_ready(cluster, name) == NULL)
+            other = name;
+    }
+    return other;
+}
+
+/* Reads the status, again and again for a while if a slot is not ready on the next primary. Meanwhile that member can
+ * restart for the slot. */
 static status wait_for_slots(const struct client *client, const char *to, json_t **ret_cluster, struct error *error) {
     nsec deadline = time_now() + SLOTS_WAIT;
     struct switchover_plan plan;
@@ -208,8 +230,14 @@ static status wait_for_slots(const struct client *client, const char *to, json_t
         json_t *cluster;
         if (client_get(client, "/v1/status", &cluster, error) != OK)
             return FAILED;
-        const char *next = next_primary(cluster, to), *slot = text_slot_not_ready(cluster, next);
-        if (slot == NULL || given.loses_slots || switchover_plan(cluster, to, &plan, error) != OK) {
+        const char *next = likely_primary(cluster, to), *slot = text_slot_not_ready(cluster, next);
+        bool is_possible = switchover_plan(cluster, to, &plan, error) == OK;
+        if (told && !is_possible && time_now() <= deadline) {
+            json_decref(cluster);
+            cli_wait();
+            continue;
+        }
+        if (slot == NULL || given.loses_slots || !is_possible) {
             *ret_cluster = cluster;
             return OK;
         }
