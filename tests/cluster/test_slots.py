@@ -219,5 +219,6 @@ def test_the_copies_stay_if_the_database_is_renamed(shop):
     add_slot(shop)
     read_until_ready(shop)
     shop.primary().query("ALTER DATABASE shop RENAME TO store")
+    shop.primary().query("SELECT pg_reload_conf()")  # ttorchd then looks at the slots at once
     shop.wait(lambda: listed(shop)["database"] == "store" and is_ready(shop), 30, "the list has the new name")
     assert not any("earlier slot of this name" in member.log() for member in shop.members)
