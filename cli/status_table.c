@@ -318,6 +318,18 @@ static const char *text_day(int64_t ms, int64_t now_ms, char text[static TEXT_MA
     return text[0] == ' ' ? text + 1 : text;
 }
 
+static bool archiving_fails(const json_t *status) {
+    size_t i, j;
+    const json_t *member, *problem;
+    json_array_foreach(json_object_get(status, "members"), i, member) {
+        json_array_foreach(json_object_get(member, "problems"), j, problem) {
+            if (strcmp(text_of(problem, "kind"), "archive") == 0)
+                return true;
+        }
+    }
+    return false;
+}
+
 static void print_backup(FILE *out, const json_t *status, bool colours) {
     const json_t *backup = json_object_get(status, "backup"), *last = json_object_get(backup, "last");
     const json_t *drill = json_object_get(backup, "drill");
@@ -337,10 +349,11 @@ static void print_backup(FILE *out, const json_t *status, bool colours) {
     if (json_is_object(drill))
         snprintf(test, sizeof test, "last restore test %s %s", *text_of(drill, "failure") == '\0' ? "passed" : "failed",
                  text_day(number_of(drill, "ended_ms"), now_ms, tested));
-    snprintf(line, sizeof line, "Backup: %s old, %s, from %s; restore possible to any second since %s %s; %s",
+    snprintf(line, sizeof line, "Backup: %s old, %s, from %s; restore possible to any second since %s %s%s; %s",
              text_duration((uint64_t)(now_ms > ended_ms ? now_ms - ended_ms : 0), age),
              text_bytes((uint64_t)number_of(last, "bytes"), size), text_of(last, "member"),
-             text_day(number_of(backup, "oldest_ms"), now_ms, since), clock, test);
+             text_day(number_of(backup, "oldest_ms"), now_ms, since), clock,
+             archiving_fails(status) ? ", but only until archiving began to fail" : "", test);
     const char *kept = text_of(json_object_get(backup, "retention"), "text");
     bool is_encrypted = strcmp(text_of(backup, "cipher"), "none") != 0;
     if (*kept != '\0') /* an older ttorchd does not say */

@@ -107,6 +107,20 @@ static void test_status_of_commits_that_wait(void **state) {
         "have them\nsome commits do not wait for a standby, because synchronous_commit is lowered: role importer\n");
 }
 
+static void test_status_promises_no_restore_beyond_the_archive(void **state) {
+    char *text = NULL;
+    size_t size;
+    (void)state;
+    json_t *cluster = json_of("{'epoch':3,'primary':'m1','backup':{'last':{'member':'m1'}},"
+                              "'members':[{'name':'m1','problems':[{'kind':'archive'}]}]}");
+    FILE *out = open_memstream(&text, &size);
+    status_table_print(out, cluster, false);
+    fclose(out);
+    assert_non_null(strstr(text, "but only until archiving began to fail"));
+    free(text);
+    json_decref(cluster);
+}
+
 static void test_status_troubled(void **state) {
     (void)state;
     expect_print(status_table_print,
@@ -1071,6 +1085,7 @@ int main(void) {
         TEST(test_moments_to_restore),
         TEST(test_place),
         TEST(test_status_healthy),
+        TEST(test_status_promises_no_restore_beyond_the_archive),
         TEST(test_status_troubled),
         TEST(test_status_sealed),
         TEST(test_status_takeover),
