@@ -414,7 +414,8 @@ bool standby_starts_hidden(const struct core *core) {
     for (unsigned i = 0; i < topology->rules_count; i++)
         if (topology->rules[i].primary.member == core->self && topology->rules[i].needed > 0)
             return true;
-    return !core_is_primary(core) && core->standby.comparison.within != WITHIN_YES;
+    /* A server that an operator has started can write after the comparison. */
+    return !core_is_primary(core) && (core->standby.comparison.within != WITHIN_YES || proof_is_doubted(core));
 }
 
 /* ---- what has happened ---- */

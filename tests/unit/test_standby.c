@@ -789,6 +789,14 @@ static void it_was_primary_before(void) {
     it_is_within();
 }
 
+/* A server that an operator had started ran while its files were compared, and was promoted afterwards. */
+static void it_was_promoted_after_the_comparison(void) {
+    it_could_not_start();
+    facts.doubted = true;
+    pgctl_looks();
+    time_passes(1);
+}
+
 static void test_started_hidden(void **state) {
     static const struct {
         struct story story;
@@ -799,6 +807,7 @@ static void test_started_hidden(void **state) {
         {{"nobody remembers its timeline", nobody_remembers_its_timeline, OP_START}, true},
         {{"it has left the history, and the epoch is sealed", it_has_left_and_the_epoch_is_sealed, OP_START}, true},
         {{"it was primary, and the next one is not open", it_was_primary_before, OP_START}, true},
+        {{"it was promoted after the comparison", it_was_promoted_after_the_comparison, OP_START}, true},
     };
     (void)state;
     for (unsigned i = 0; i < sizeof rows / sizeof *rows; i++) {
