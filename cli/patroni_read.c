@@ -189,7 +189,7 @@ static void visit(void *user, pid_t pid) {
         find_path(pid, word, path, sizeof path);
         read_texts(&source, path);
         char *real = realpath(path, NULL);
-        snprintf(found.file, sizeof found.file, "%s", real != NULL ? real : path);
+        snprintf(found.file, sizeof found.file, "%.*s", PATH_MAX_LENGTH, real != NULL ? real : path);
         free(real);
     }
     search->length = read_proc(pid, "environ", search->environment, sizeof search->environment);
