@@ -24,12 +24,14 @@ def record(cluster):
     host.query("CREATE ROLE app LOGIN PASSWORD 'word'; CREATE TABLE orders AS SELECT generate_series(1, 100) AS number")
     host.ttorch("config", "set", "--yes", f"hba={HOSTSSL}", "work_mem=11MB")
     host.ttorch("config", "set", "--yes", "app.key=hush")
-    host.ttorch("slot", "add", "feed", "--logical", "pgoutput", "--database", "postgres")
     repository.mkdir()
     give(repository)
     settings.write_text("repo1-retention-full=4\nrepo1-cipher-pass=ignored\n", encoding="utf-8")
     host.ttorch("backup", "enable", "--yes", "--repository", str(repository), "--settings", str(settings), timeout=120)
     cluster.wait_redundant(60)
+    host = cluster.primary()  # the slot comes last, because a switchover of release 0.3.0 can lose it
+    host.ttorch("slot", "add", "feed", "--logical", "pgoutput", "--database", "postgres")
+    cluster.wait(lambda: host.get("/v1/slots")["slots"][0]["made"], 20, "the slot exists")
     host.ttorch("restart", "--yes", "--at", "+600m")
 
 
