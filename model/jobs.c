@@ -147,6 +147,18 @@ static bool another_may_lead(const Topology *topology, const Member *except) {
     return false;
 }
 
+const char *maintenance_obstacle(const Topology *topology, const Member *member) {
+    if (topology_maintained(topology, member->id) != NULL)
+        return "it is already in maintenance";
+    if (topology->epoch != 0 && topology->primary.member == member->id)
+        return "it is the primary";
+    if (topology->maintained_count == MAINTAINED_MAX)
+        return "too many members are in maintenance";
+    if (member->priority > 0 && !another_may_lead(topology, member))
+        return "no other member can become primary";
+    return NULL;
+}
+
 enum applied maintenance_change(Topology *topology, const Maintain *maintain, struct error *why) {
     Member *member = (Member *)topology_member(topology, maintain->member);
     const Maintained *known = topology_maintained(topology, maintain->member);
@@ -159,14 +171,9 @@ enum applied maintenance_change(Topology *topology, const Maintain *maintain, st
         maintained_remove(topology, known);
         return APPLIED;
     }
-    if (known != NULL)
-        return void_because(why, "it is already in maintenance");
-    if (topology->epoch != 0 && topology->primary.member == member->id)
-        return void_because(why, "it is the primary");
-    if (topology->maintained_count == MAINTAINED_MAX)
-        return void_because(why, "too many members are in maintenance");
-    if (member->priority > 0 && !another_may_lead(topology, member))
-        return void_because(why, "no other member can become primary");
+    const char *obstacle = maintenance_obstacle(topology, member);
+    if (obstacle != NULL)
+        return void_because(why, obstacle);
     topology->maintained[topology->maintained_count++] =
         (Maintained){.member = member->id, .priority = member->priority};
     member->priority = 0;

@@ -17,6 +17,8 @@ const char *job_text(const Topology *topology, const Job *job, char *buffer);
 enum applied jobs_change(Topology *topology, uint64_t index, const ChangeJob *change, struct error *why);
 /* The pause has begun, so the request for it has ended. */
 void jobs_remove_pause(Topology *topology);
+/* Why this member cannot go into maintenance now; NULL if it can. */
+const char *maintenance_obstacle(const Topology *topology, const Member *member);
 enum applied maintenance_change(Topology *topology, const Maintain *maintain, struct error *why);
 enum applied settings_change(Topology *topology, const ChangeSettings *change, struct error *why);
 /* A member in maintenance keeps priority 0, and gets the new one afterwards. */

@@ -251,6 +251,13 @@ static bool step_maintenance(struct core *core, struct actions *actions, Job *jo
         job->mark = topology->epoch;
         return hand_over(core, actions, job, 0);
     }
+    const Member *member = topology_member(topology, job->member);
+    const char *obstacle = member != NULL ? maintenance_obstacle(topology, member) : "there is no such member";
+    if (obstacle != NULL) {
+        char how[REASON_MAX_LENGTH + 1];
+        snprintf(how, sizeof how, "was given up: %s", obstacle);
+        return end_job(core, actions, job, how);
+    }
     Command *command = core_propose(core, actions, PROPOSER_COORDINATOR, Command_maintain_tag);
     if (command != NULL) {
         command->body.maintain = (Maintain){.member = job->member, .begins = true};

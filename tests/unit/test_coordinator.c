@@ -324,6 +324,21 @@ static void test_a_restart_ends_with_settings_that_do_not_work(void **state) {
                         "new settings");
 }
 
+/* Its command would be void, and the coordinator would propose it again at once. */
+static void test_a_maintenance_that_cannot_begin_is_given_up(void **state) {
+    (void)state;
+    all_is_well();
+    replicated.topology.protocol = 2;
+    replicated.topology.members[0].priority = replicated.topology.members[2].priority = 0;
+    replicated.topology.jobs_count = 1;
+    replicated.topology.jobs[0] = (Job){.kind = JOB_MAINTENANCE, .number = 5, .member = 2};
+    snapshot_comes();
+    time_passes(300);
+    const Command *command = proposed(Command_change_job_tag);
+    assert_non_null(command);
+    assert_non_null(strstr(command->reason, "was given up: no other member can become primary"));
+}
+
 /* The newest rule asks for m2 alone, which streams and acknowledges nothing. m3 came back a moment later. */
 static void test_a_standby_that_hangs_is_not_waited_for(void **state) {
     (void)state;
@@ -645,6 +660,7 @@ static void test_a_repair_is_noted_once(void **state) {
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_it_leaves_well_alone),
+        cmocka_unit_test(test_a_maintenance_that_cannot_begin_is_given_up),
         cmocka_unit_test(test_a_majority_of_voters_ends_the_epoch),
         cmocka_unit_test(test_reasons_name_the_members),
         cmocka_unit_test(test_an_unopened_epoch_waits_for_a_clone),
