@@ -614,6 +614,8 @@ static void check_clone(struct world *world, unsigned member) {
     bool is_last_standby = world->topology.settings.durability == DURABILITY_STRICT &&
                            wal_common_length(&self->postgres, source) < self->postgres.length;
     bool ran_by_hand = self->postgres.custody.doubted; /* between two tries of a clone, for example */
+    if (topology_member(&world->topology, id_of(world, member)) == NULL)
+        return; /* it was removed, and does not know yet that its reclone has ended */
     if (self->postgres.data == DATA_COMPLETE && !has_a_job(world, id_of(world, member)) && !lacks_wal && !ran_by_hand &&
         !self->rewind_refused && !is_last_standby && !cannot_be_rewound && !self->cloned_in_vain)
         violated(world, "I14: m%u is cloned, and could go on with what it has", member + 1);

@@ -302,6 +302,7 @@ static void test_wall_clock(void **state) {
             world_init(world, &plan);
             world_advance(world, plan.ends);
             must(true, "", seed);
+            world->topology.pause_ended_ms = 0; /* it is a time of day */
             if (jumps == 1) {
                 assert_int_equal(world->core_steps, core_steps);
                 assert_int_equal(world->events, events);

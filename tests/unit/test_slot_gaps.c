@@ -46,7 +46,7 @@ static void test_a_failover_reports_who_can_miss_rows(void **state) {
     };
     (void)state;
     for (unsigned i = 0; i < sizeof rows / sizeof *rows; i++) {
-        print_message("%s\n", rows[i].what);
+        print_message("# %s\n", rows[i].what);
         witness_coordinates();
         cluster_has_a_slot(rows[i].is_upgrading ? PROTOCOL_OF_JOBS : PROTOCOL_OF_GRANTS);
         epoch_is_sealed();
