@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "model/jobs.h"
 #include "model/planted.h"
 #include "orchestrator/alone.h"
 #include "orchestrator/candidate.h"
@@ -187,6 +188,8 @@ struct next_op standby_op_as_follower(struct core *core) {
         return next_op(OP_STOP, "it must be cloned again");
     if (standby->attached_epoch == topology->epoch && !proof_is_doubted(core))
         return op_while_attached(core);
+    if (standby->attached_epoch == topology->epoch && topology_is_paused(topology) && !core->facts.doubted)
+        return no_op(); /* an operator has promoted its upstream; the doubt is settled after the pause */
     if (!standby_is_detached(core))
         return standby_op_to_detach(core, "before following a new primary");
     if (!primary_writes(core) || core->facts.pledged_epoch >= topology->epoch)

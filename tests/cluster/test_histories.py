@@ -133,6 +133,8 @@ def test_the_primary_is_restarted_and_promoted_in_a_pause(trio):
     control = (postgres_programs() / "pg_ctl", "-D", primary.pgdata, "-w", "-l", primary.directory / "by-hand.log")
     run(primary, *control, "restart")
     run(primary, *control, "promote")
+    trio.wait(lambda: sum((member["timeline"] or 0) > epoch + 1 for member in trio.status()["members"]) >= 2,
+              20, "the standbys have seen the new timeline")
     primary.query("CREATE TABLE promoted_by_hand ()")
     run(primary, *control, "stop")
     primary.ttorch("resume", "--yes", check=False)
