@@ -12,6 +12,20 @@ import processes
 KILLS = 3
 
 
+def execute_or_resume(cursor, statement, stopped):
+    """A sender that was stopped while it held a lock blocks the whole server. Then all go on, and `stopped` is emptied."""
+    def resume():
+        processes.send(stopped, signal.SIGCONT)
+        stopped.clear()
+    timer = threading.Timer(1, resume)
+    timer.start()
+    try:
+        cursor.execute(statement)
+    finally:
+        timer.cancel()
+        timer.join()
+
+
 def diverge(primary):
     """From here on commits reach its disk and no other: they wait, and nobody is told that they are committed. One of our
     own is there for certain: what the writers wait for may have reached the standbys before the senders stopped."""
@@ -20,13 +34,13 @@ def diverge(primary):
     with connection.cursor() as cursor:
         cursor.execute("SET synchronous_commit = local")
         while True:  # a standby may have connected meanwhile
-            cursor.execute("SELECT pid FROM pg_stat_replication")
+            execute_or_resume(cursor, "SELECT pid FROM pg_stat_replication", stopped)
             senders = {pid for pid, in cursor.fetchall()}
             if senders and senders <= stopped:
                 break
             processes.send(senders - stopped, signal.SIGSTOP)
             stopped |= senders
-            cursor.execute("SELECT pg_logical_emit_message(true, 'test', 'no standby has this')")
+            execute_or_resume(cursor, "SELECT pg_logical_emit_message(true, 'test', 'no standby has this')", stopped)
     connection.close()
 
 
