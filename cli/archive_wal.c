@@ -4,10 +4,12 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/file.h"
 #include "cli/run.h"
+#include "model/restore.h"
 
 /* pgBackRest exits with 1 if the archive has no such file. No other end, such as by a signal, may pass for that. */
 status archive_get(const struct backups *backups, const char *data_directory, const char *name, const char *path,
@@ -88,6 +90,7 @@ static status fetch_histories(const struct archive_line *line, const struct back
         snprintf(path, sizeof path, "%s/pg_wal/%s", data_directory, name);
         if (file_exists(path))
             continue;
+        snprintf(path, sizeof path, "%s/" FETCHED_WAL "/%s", data_directory, name);
         if (archive_get(backups, data_directory, name, path, &is_there, error) != OK ||
             (!is_there && file_touch(path, error) != OK))
             return FAILED;
@@ -100,14 +103,18 @@ status archive_fetch(const struct archive_line *line, const struct backups *back
                      struct error *error) {
     uint64_t per_name = (1ull << 32) / segment_size;
     bool is_there = true;
+    char path[PATH_MAX];
     *ret_segments = 0;
+    snprintf(path, sizeof path, "%s/" FETCHED_WAL, data_directory);
+    if (mkdir(path, 0700) != 0 && errno != EEXIST)
+        return error_set(error, "%s: %s", path, strerror(errno));
     if (fetch_histories(line, backups, data_directory, timeline, error) != OK)
         return FAILED;
     for (uint64_t segment = lsn / segment_size; is_there; segment++) {
-        char name[40], path[PATH_MAX];
+        char name[40];
         snprintf(name, sizeof name, "%08X%08X%08X", timeline_of(line, segment, segment_size),
                  (unsigned)(segment / per_name), (unsigned)(segment % per_name));
-        snprintf(path, sizeof path, "%s/pg_wal/%s", data_directory, name);
+        snprintf(path, sizeof path, "%s/" FETCHED_WAL "/%s", data_directory, name);
         if (archive_get(backups, data_directory, name, path, &is_there, error) != OK)
             return FAILED;
         *ret_segments += is_there;

@@ -25,7 +25,7 @@ status archive_line_read(struct archive_line *ret_line, const struct backups *ba
 void archive_line_parse(struct archive_line *ret_line, uint32_t timeline, const char *text);
 /* Whether WAL up to `lsn` on that timeline is part of this history. */
 bool archive_line_has(const struct archive_line *line, uint32_t timeline, uint64_t lsn);
-/* Gets all WAL that the archive has from `lsn` on into pg_wal of `data_directory`, with the history files that
+/* Gets all WAL that the archive has from `lsn` on into FETCHED_WAL of `data_directory`, with the history files that
  * PostgreSQL needs to follow it. `ret_segments`: how many files of WAL came. */
 status archive_fetch(const struct archive_line *line, const struct backups *backups, const char *data_directory,
                      uint32_t timeline, uint64_t lsn, uint64_t segment_size, unsigned *ret_segments,

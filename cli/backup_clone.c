@@ -8,6 +8,7 @@
 
 #include "base/file.h"
 #include "cli/archive_wal.h"
+#include "cli/backup_primary.h"
 #include "cli/cli.h"
 #include "cli/restored.h"
 #include "cli/run.h"
@@ -159,6 +160,8 @@ int backup_clone(const struct client *client) {
         json_decref(own);
         return cli_failed(&(struct error){"there is no primary to follow"});
     }
+    char primary[NAME_MAX_LENGTH + 1];
+    snprintf(primary, sizeof primary, "%s", text_of(own, "primary"));
     struct archive_line *line = calloc(1, sizeof *line);
     status result = line != NULL ? open_backups(&backups, own, &error) : FAILED;
     json_decref(own);
@@ -169,6 +172,8 @@ int backup_clone(const struct client *client) {
         char control[PATH_MAX];
         snprintf(control, sizeof control, "%s/global/pg_control", live);
         bool has_data = file_exists(control);
+        /* ttorchd will compare the newest archived segment with the primary's, which an idle primary has removed. */
+        backup_archive_now(&backups, primary);
         if (has_data)
             result = archive_line_read(line, &backups, (uint32_t)timeline, live, &error);
         if (result == OK && !(has_data && catches_up(&backups, line)))

@@ -182,14 +182,15 @@ static uint32_t clone_source(const struct core *core) {
 }
 
 /* A backup spares the primary, and a standby that is too far behind gets only the WAL that it lacks. After a failure
- * the data comes from a member. An operator who asks for a clone wants one. */
+ * the data comes from a member, and so it does after a doubt, which the archive may have caused. An operator who asks
+ * for a clone wants one. */
 static bool clones_from_backup(const struct core *core) {
     const Backup *backup = &core->history.backup;
     bool is_wanted = strcmp(core->config.clone_from, CLONE_FROM_BACKUP) == 0 &&
                      topology_member_named(&core->topology, CLONE_FROM_BACKUP) == NULL;
     return backup->settings.size > 0 && backup->last.ended_ms != 0 &&
            core->op.failures < (is_wanted ? BACKUP_TRIES : 1) && core->topology.open && !core->standby.must_rewind &&
-           !jobs_clone_us(core) && discard_judge(core) != DISCARD_BY_CLONE &&
+           !proof_is_doubted(core) && !jobs_clone_us(core) && discard_judge(core) != DISCARD_BY_CLONE &&
            (is_wanted || (core->config.clone_from[0] == '\0' && clone_source(core) == core->topology.primary.member));
 }
 

@@ -6,6 +6,7 @@
 
 #include "base/file.h"
 #include "guard/process.h"
+#include "pgctl/fetched_wal.h"
 #include "pgctl/internal.h"
 #include "pgctl/waldir.h"
 
@@ -47,6 +48,8 @@ void leftovers_removal(const struct pgctl *pgctl, struct removal *ret_removal) {
         *at++ = tablespaces->list[i];
     for (unsigned i = 0; i < sizeof leftovers / sizeof *leftovers; i++)
         *at++ = leftovers[i];
+    fetched_wal_path(ret_removal->fetched_wal, pgctl->config->postgresql.data_directory);
+    *at++ = ret_removal->fetched_wal;
     *at = NULL;
 }
 
@@ -60,7 +63,8 @@ void leftovers_remove(struct pgctl *pgctl) {
     struct removal removal;
     struct child_config config = {.argv = removal.argv, .ended = on_removed, .user = pgctl};
     struct error error;
-    bool none = !file_exists(pgctl->fresh_directory) && !file_exists(pgctl->old_directory);
+    bool none = !file_exists(pgctl->fresh_directory) && !file_exists(pgctl->old_directory) &&
+                !fetched_wal_waits(pgctl->config->postgresql.data_directory);
     if (none || pgctl->remover != NULL)
         return;
     leftovers_removal(pgctl, &removal);

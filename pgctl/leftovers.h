@@ -1,5 +1,7 @@
 /* Data directories that are no more, or not yet complete: beside the real one, where nothing ever starts them. */
 #pragma once
+#include <limits.h>
+
 #include "pgctl/tablespaces.h"
 
 struct pgctl;
@@ -13,6 +15,7 @@ void leftovers_remove(struct pgctl *pgctl);
 /* The command line that does that, for an operation that has to wait for its end. */
 struct removal {
     struct paths tablespaces; /* to be freed */
+    char fetched_wal[PATH_MAX];
     const char *argv[8 + 4 * TABLESPACES_MAX];
 };
 void leftovers_removal(const struct pgctl *pgctl, struct removal *ret_removal);

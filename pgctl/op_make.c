@@ -8,6 +8,7 @@
 #include "base/companion.h"
 #include "base/file.h"
 #include "pgctl/custody.h"
+#include "pgctl/fetched_wal.h"
 #include "pgctl/files.h"
 #include "pgctl/hba.h"
 #include "pgctl/internal.h"
@@ -42,13 +43,28 @@ static status set_aside(struct pgctl *pgctl, char ret_before[PATH_MAX], struct e
     return OK;
 }
 
+static status label_doubted(struct pgctl *pgctl, const char *path, struct error *error) {
+    if (datadir_make_standby(path, error) == FAILED)
+        return FAILED;
+    return op_label(pgctl, path, (struct custody){.kind = CUSTODY_LOST}, error);
+}
+
+/* The doubt is on disk before the WAL that causes it. */
+static status take_fetched_wal(struct pgctl *pgctl, const char *path, struct error *error) {
+    return label_doubted(pgctl, path, error) == OK ? fetched_wal_take(path, error) : FAILED;
+}
+
+static status label_fresh(struct pgctl *pgctl, struct error *error) {
+    const char *path = pgctl->fresh_directory;
+    return fetched_wal_waits(path) ? take_fetched_wal(pgctl, path, error) : op_label_known(pgctl, path, error);
+}
+
 /* FAILED: the operation has ended. */
 static status swap_in(struct pgctl *pgctl) {
     bool keeps_old = pgctl->op.operation.keeps_old && pgctl->data.state == DATA_COMPLETE;
     char before[PATH_MAX];
     struct error error;
-    if (op_label_known(pgctl, pgctl->fresh_directory, &error) == FAILED ||
-        (keeps_old && set_aside(pgctl, before, &error) == FAILED) ||
+    if (label_fresh(pgctl, &error) == FAILED || (keeps_old && set_aside(pgctl, before, &error) == FAILED) ||
         datadir_swap(pgctl->config->postgresql.data_directory, pgctl->fresh_directory, &error) == FAILED) {
         op_failed(pgctl, &error);
         return FAILED;
@@ -114,11 +130,7 @@ const struct op_steps initdb_steps = {steps_of_initdb, MAKE_CLEAN, 300000};
 /* The first data directory is the cluster's history. Any later one is doubted until its WAL was compared. */
 static status label_adopted(struct pgctl *pgctl, struct error *error) {
     const char *path = pgctl->config->postgresql.data_directory;
-    if (pgctl->op.operation.epoch == 0)
-        return op_label_known(pgctl, path, error);
-    if (datadir_make_standby(path, error) == FAILED)
-        return FAILED;
-    return op_label(pgctl, path, (struct custody){.kind = CUSTODY_LOST}, error);
+    return pgctl->op.operation.epoch == 0 ? op_label_known(pgctl, path, error) : label_doubted(pgctl, path, error);
 }
 
 /* Its settings stay as they are, as far as ttorch does not need others. A primary waits for no standby before there is
@@ -470,8 +482,6 @@ static void replace(struct pgctl *pgctl) {
     if (op_need_down(pgctl) == FAILED)
         return;
     pgctl_search_data(pgctl);
-    struct custody custody = pgctl->data.custody;
-    custody.timeline = pgctl->data.doubted ? custody.timeline : pgctl->op.operation.timeline;
     if (pgctl->data.state == DATA_REFUSED)
         op_refuse(pgctl, "%s", pgctl->data.refused);
     else if (!is_what_was_granted(pgctl))
@@ -479,7 +489,7 @@ static void replace(struct pgctl *pgctl) {
     else if (!datadir_is_gone(pgctl->fresh_directory)) {
         if (swap_in(pgctl) == OK)
             op_enter(pgctl, REPLACE_REMOVE);
-    } else if (op_label(pgctl, live, custody, &error) == FAILED)
+    } else if (take_fetched_wal(pgctl, live, &error) == FAILED)
         op_failed(pgctl, &error);
     else
         op_done(pgctl);
