@@ -174,17 +174,17 @@ static bool run(const struct plan *plan, bool trace, struct totals *totals) {
     if (world->violation[0] == '\0' && !world_run(world, world_is_redundant, HEALS_WITHIN) &&
         world->violation[0] == '\0') {
         if (waits_for_an_upgrade()) {
-            printf("# seed %llu waits for an upgrade\n", (unsigned long long)plan->seed);
+            fprintf(stderr, "# seed %llu waits for an upgrade\n", (unsigned long long)plan->seed);
             totals->waiting++;
             if (!operator_upgrades() && world->violation[0] == '\0' && !(waits_for_a_choice() && operator_helps()))
                 violated(world, "I8: it does not heal although every member was upgraded");
         } else if (waits_for_help() || waits_for_a_choice()) {
-            printf("# seed %llu waits for help\n", (unsigned long long)plan->seed);
+            fprintf(stderr, "# seed %llu waits for help\n", (unsigned long long)plan->seed);
             totals->waiting++;
             if (!operator_helps() && world->violation[0] == '\0')
                 violated(world, "I8: it does not heal although an operator accepts any loss");
         } else if (directory_in_question() >= 0) {
-            printf("# seed %llu waits for the choice of a data directory\n", (unsigned long long)plan->seed);
+            fprintf(stderr, "# seed %llu waits for the choice of a data directory\n", (unsigned long long)plan->seed);
             totals->waiting++;
             directory_move_away(world, (unsigned)directory_in_question());
             if (!world_run(world, world_is_redundant, HEALS_WITHIN) && world->violation[0] == '\0')
@@ -441,6 +441,7 @@ int main(int argc, char **argv) {
         fprintf(stderr, "sim: --jobs is 1 to 64\n");
         return 2;
     }
+    setlinebuf(stdout); /* several jobs share it */
     signal(SIGABRT, on_abort);
     signal(SIGSEGV, on_abort);
     world = calloc(1, sizeof *world);
