@@ -153,6 +153,7 @@ def test_many_wal_senders_and_a_locked_catalog(trio):
     passfile = primary.directory / "ttorch/postgresql/pgpass"
     login = f"host={primary.address} port={primary.port} user=ttorch passfile={passfile}"
     standby.stop()  # else it would get its former place among the senders again
+    trio.wait(lambda: primary.query("SELECT count(*) FROM pg_stat_get_wal_senders()") == 1, 30, "its WAL sender has ended")
     try:
         for _ in range(40):
             others.append(psycopg2.connect(login, connection_factory=PhysicalReplicationConnection))
