@@ -21,7 +21,8 @@ static struct {
 
 struct command_line {
     const char *argv[ARGUMENTS_MAX];
-    char conninfo[PATH_MAX_LENGTH + 256], user[64];
+    char host[PATH_MAX_LENGTH + 1], port[24], role[64], database[256];
+    char user[64]; /* of the system, who runs psql */
 };
 
 /* The member that was named; else the primary, or a standby that streams, this host's own if it will do. */
@@ -61,8 +62,9 @@ static bool fill_local(struct command_line *line, const char *member, const char
         snprintf(path, sizeof path, "%s/.s.PGSQL.%u", own->postgresql.socket_directory, own->postgresql.port);
         const struct passwd *owner = stat(path, &info) == 0 ? getpwuid(info.st_uid) : NULL;
         snprintf(line->user, sizeof line->user, "%s", owner != NULL ? owner->pw_name : "");
-        snprintf(line->conninfo, sizeof line->conninfo, "host=%s port=%u user=%s dbname=%s",
-                 own->postgresql.socket_directory, own->postgresql.port, superuser, given.database);
+        snprintf(line->host, sizeof line->host, "%s", own->postgresql.socket_directory);
+        snprintf(line->port, sizeof line->port, "%u", own->postgresql.port);
+        snprintf(line->role, sizeof line->role, "%s", superuser);
     }
     free(own);
     return is_own;
@@ -71,13 +73,26 @@ static bool fill_local(struct command_line *line, const char *member, const char
 /* Only on its own host can the superuser usually log in without a password. */
 static void fill_remote(struct command_line *line, const json_t *server, const char *superuser) {
     const char *name = text_of(server, "name"), *user = given.user != NULL ? given.user : superuser;
-    snprintf(line->conninfo, sizeof line->conninfo, "host=%s port=%lld user=%s dbname=%s", text_of(server, "host"),
-             (long long)number_of(server, "port"), user, given.database);
+    snprintf(line->host, sizeof line->host, "%s", text_of(server, "host"));
+    snprintf(line->port, sizeof line->port, "%lld", (long long)number_of(server, "port"));
+    snprintf(line->role, sizeof line->role, "%s", user);
     if (given.user == NULL)
         fprintf(stderr, "Connecting to %s as %s. If this is rejected, run \"ttorch psql\" on %s, or use --user ROLE.\n",
                 name, user, name);
 }
 
+/* psql would read a name with "=" as a connection string, so it gets one that has only the name. */
+static void fill_database(struct command_line *line) {
+    size_t length = (size_t)snprintf(line->database, sizeof line->database, "dbname='");
+    for (const char *at = given.database; *at != '\0' && length + 4 < sizeof line->database; at++) {
+        if (*at == '\'' || *at == '\\')
+            line->database[length++] = '\\';
+        line->database[length++] = *at;
+    }
+    snprintf(line->database + length, sizeof line->database - length, "'");
+}
+
+/* The server is named by options, so that the user's own -d or -U replaces only that one value. */
 static status make_command(struct command_line *line, bool standby, struct error *error) {
     unsigned count = 0;
     json_t *cluster = cli_status();
@@ -102,8 +117,9 @@ static status make_command(struct command_line *line, bool standby, struct error
         line->argv[count++] = line->user;
         line->argv[count++] = "--";
     }
-    line->argv[count++] = "psql";
-    line->argv[count++] = line->conninfo;
+    fill_database(line);
+    const char *const psql[] = {"psql", "-h", line->host, "-p", line->port, "-U", line->role, "-d", line->database};
+    memcpy(&line->argv[count], psql, sizeof psql);
     return OK;
 }
 

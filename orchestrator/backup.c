@@ -2,6 +2,7 @@
 
 #include "model/backup_access.h"
 #include "model/backup_options.h"
+#include "orchestrator/checksums.h"
 
 #define CLOCKS_DIFFER_MS 600000 /* hosts whose clocks are so close do not repeat each other's backups */
 
@@ -20,14 +21,14 @@ static bool may_work(const struct core *core) {
            core->history.backup.settings.size > 0;
 }
 
-/* The first standby that streams; 0 = none does. */
-static uint32_t find_standby(const struct core *core) {
+/* The first standby that streams; 0 = none does. `is_copied`: its pages must fit the primary's pg_control. */
+static uint32_t find_standby(const struct core *core, bool is_copied) {
     const Topology *topology = &core->topology;
     for (unsigned i = 0; i < topology->members_count; i++) {
         const Member *member = &topology->members[i];
         const Observation *seen = core_observation(core, member->id);
         if (member->id != topology->primary.member && !member->observer && seen->streaming &&
-            core_has_heard(core, member->id, HEARD_AGE))
+            core_has_heard(core, member->id, HEARD_AGE) && !(is_copied && checksums_differ(core, member->id)))
             return member->id;
     }
     return 0;
@@ -35,7 +36,7 @@ static uint32_t find_standby(const struct core *core) {
 
 /* The primary if it is alone. */
 static uint32_t who_drills(const struct core *core) {
-    uint32_t standby = find_standby(core);
+    uint32_t standby = find_standby(core, false);
     return standby == 0 && topology_data_members(&core->topology) == 1 ? core->topology.primary.member : standby;
 }
 
@@ -76,7 +77,7 @@ static bool job_is_under_way(const struct core *core) {
  * next one is the standby's again. */
 static uint32_t who_backs_up(const struct core *core) {
     const BackupRun *failed = &core->history.backup.failed;
-    uint32_t primary = core->topology.primary.member, standby = find_standby(core);
+    uint32_t primary = core->topology.primary.member, standby = find_standby(core, true);
     uint64_t last_ms = core->history.backup.last.ended_ms;
     bool has_failed_there = failed->ended_ms > (is_in_future(core, last_ms) ? 0 : last_ms) && failed->member != primary;
     return standby != 0 && !has_failed_there ? standby : primary;

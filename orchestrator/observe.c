@@ -5,6 +5,7 @@
 
 #include "model/planted.h"
 #include "orchestrator/backup.h"
+#include "orchestrator/checksums.h"
 #include "orchestrator/claim.h"
 #include "orchestrator/hand.h"
 #include "orchestrator/lease.h"
@@ -132,6 +133,7 @@ static void observe_server(struct core *core, Observation *own) {
     own->pending_restart = facts->pending_restart || own->must_restart || runs_replaced(facts);
     own->restart_lowers = facts->restart_lowers && facts->server == SERVER_PRIMARY;
     own->archive_off = facts->archive_off;
+    own->checksums = facts->checksums;
     own->refused_settings = facts->refused_settings;
     own->settings_read = facts->server == SERVER_PRIMARY ? facts->settings_read : 0;
     own->response_ms = response_ms(facts);
@@ -161,6 +163,7 @@ static void observe_server(struct core *core, Observation *own) {
     struct problems problems = facts->problems;
     backup_problems(core, &problems);
     altered_problems(core, &problems);
+    checksums_problems(core, &problems);
     char paused[REASON_MAX_LENGTH + 1];
     if (say_paused(facts, paused, sizeof paused))
         problem_add(&problems, "replay_paused", PROBLEM_WARNING, "SELECT pg_wal_replay_resume()", "%s", paused);

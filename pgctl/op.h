@@ -101,9 +101,11 @@ struct op {
     bool record_found;                  /* COMPARE: where the histories part */
     uint64_t recovers_from;             /* REWIND: the first WAL that the server needs */
     bool recovered;                     /* REWIND: the server has recovered alone */
+    bool has_checksums;                 /* REWIND: the data directory has them */
     bool rewriting;                     /* REWIND: the data directory is not what it was */
     struct label label;                 /* REWIND: of the data directory before */
     char tablespaces[CHILD_OUTPUT_MAX]; /* CLONE: as the upstream lists them */
+    char skipped[120];                  /* CLONE: a file with data that pg_basebackup has left out; "" = none */
     struct datadir cloned_beside;       /* CLONE, for REPLACE: the data directory when the clone began */
     nsec copying_since;                 /* CLONE, REWIND: 0 = not yet */
 };

@@ -254,6 +254,7 @@ static void clone_begin(struct pgctl *pgctl) {
         return;
     pgctl_search_data(pgctl);
     pgctl->op.cloned_beside = pgctl->data;
+    pgctl->op.skipped[0] = '\0';
     if (pgctl->data.state == DATA_REFUSED)
         op_refuse(pgctl, "%s", pgctl->data.refused);
     else if (files_write_pgpass(pgctl, &error) == FAILED)
@@ -317,12 +318,25 @@ static void check_room(struct pgctl *pgctl, unsigned long long needed_kb) {
             pgctl->op.operation.upstream.name, needed_kb / 1024, (unsigned long long)room.left >> 20, room.path);
 }
 
+/* The server leaves symbolic links out, and only warns of each: 'skipping special file "./base/16385"'. It does so in
+ * its own language, so only the path is looked at. Links to logs, keys or settings are harmless. */
+static void note_skipped(struct pgctl *pgctl, const char *line) {
+    static const char *const with_data[] = {"./base",         "./global",       "./pg_xact",
+                                            "./pg_multixact", "./pg_commit_ts", "./pg_twophase",
+                                            "./pg_logical",   "./pg_tblspc",    "/PG_"};
+    for (unsigned i = 0; i < sizeof with_data / sizeof *with_data; i++)
+        if (strstr(line, with_data[i]) != NULL)
+            snprintf(pgctl->op.skipped, sizeof pgctl->op.skipped, "%s", line);
+}
+
 /* "  31245/7823423 kB (0%), 0/1 tablespace" */
 static void clone_progress(void *user, const char *line) {
     struct pgctl *pgctl = user;
     unsigned long long done, all;
-    if (sscanf(line, " %llu/%llu kB", &done, &all) != 2 || all == 0)
+    if (sscanf(line, " %llu/%llu kB", &done, &all) != 2 || all == 0) {
+        note_skipped(pgctl, line);
         return;
+    }
     if (strchr(pgctl->op.tablespaces, '/') == NULL) /* else the data is spread over several file systems */
         check_room(pgctl, all - (done < all ? done : all));
     op_progress_kb(pgctl, "clone", done, all);
@@ -409,9 +423,10 @@ static void clone_backup(struct pgctl *pgctl) {
                     NULL);
     /* The upstream's wal_sender_timeout may be shorter than a disk stalls. */
     size_t length = strlen(conninfo);
-    snprintf(conninfo + length, sizeof conninfo - length, " options='-c wal_sender_timeout=10min'");
-    if (tablespaces_map(&mappings, pgctl->op.tablespaces, pgctl->config->member, pgctl->op.operation.data_id, &error) ==
-        FAILED) {
+    snprintf(conninfo + length, sizeof conninfo - length,
+             " options='-c wal_sender_timeout=10min -c client_min_messages=warning'");
+    if (tablespaces_map(&mappings, pgctl->op.tablespaces, pgctl->config->postgresql.data_directory,
+                        pgctl->config->member, pgctl->op.operation.data_id, &error) == FAILED) {
         op_failed(pgctl, &error);
         return;
     }
@@ -447,7 +462,11 @@ static void clone_backup(struct pgctl *pgctl) {
 
 static void clone_ended(struct pgctl *pgctl, const struct child_result *result) {
     (void)result;
-    op_done(pgctl);
+    if (pgctl->op.skipped[0] != '\0')
+        op_fail(pgctl, "the copy lacks data behind a link on %s; replace the link with its files: %s",
+                pgctl->op.operation.upstream.name, pgctl->op.skipped);
+    else
+        op_done(pgctl);
 }
 
 static const struct step steps_of_clone[] = {

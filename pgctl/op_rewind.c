@@ -1,8 +1,8 @@
 /* REWIND: the data directory of a server that has WAL outside of the primary's history becomes one of its standby
  * again. The diverged WAL is kept first.
  *
- * CHECK (-> RECOVER) -> SOURCE (-> COMPARE -> VERIFY) -> KEEP -> PRUNE -> LIST -> RUN -> SYNC -> OLDEST -> CONTROL ->
- * START
+ * CHECK (-> RECOVER) -> CHECKSUMS -> SOURCE (-> COMPARE -> VERIFY) -> KEEP -> PRUNE -> LIST -> RUN -> SYNC -> OLDEST ->
+ * CONTROL -> START
  * (-> OLDEST (-> END))
  *
  * COMPARE and RUN go back to RECOVER, once, if pg_rewind sees no difference.
@@ -19,6 +19,7 @@
 #include <errno.h>
 #include <signal.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -31,6 +32,7 @@
 enum {
     REWIND_CHECK,
     REWIND_RECOVER,
+    REWIND_CHECKSUMS,
     REWIND_SOURCE,
     REWIND_COMPARE,
     REWIND_VERIFY,
@@ -63,6 +65,8 @@ static void rewind_check(struct pgctl *pgctl) {
     pgctl_search_data(pgctl);
     if (tablespaces_overlap(pgctl->config->postgresql.data_directory, other))
         op_refuse(pgctl, "a tablespace of another data directory is in the same place: %.200s", other);
+    else if (tablespaces_lie_inside(pgctl->config->postgresql.data_directory))
+        op_refuse(pgctl, "a tablespace is inside the data directory, where pg_rewind can remove its files");
     else if (pgctl->data.state == DATA_REFUSED)
         op_refuse(pgctl, "%s", pgctl->data.refused);
     else if (pgctl->data.state != DATA_COMPLETE || pgctl->data.data_id == 0)
@@ -72,7 +76,7 @@ static void rewind_check(struct pgctl *pgctl) {
              pgconf_pgpass(pgctl->config, pgctl->pgpass_path, &error) == FAILED)
         op_failed(pgctl, &error);
     else if (control.state == CONTROL_SHUT_DOWN || control.state == CONTROL_SHUT_DOWN_IN_RECOVERY)
-        op_enter(pgctl, REWIND_SOURCE);
+        op_enter(pgctl, REWIND_CHECKSUMS);
     else
         op_enter(pgctl, REWIND_RECOVER);
 }
@@ -87,7 +91,7 @@ static void rewind_recover(struct pgctl *pgctl) {
 static void rewind_recovered(struct pgctl *pgctl, const struct child_result *result) {
     (void)result;
     if (op_recovered(pgctl) == OK)
-        op_enter(pgctl, REWIND_SOURCE);
+        op_enter(pgctl, REWIND_CHECKSUMS);
 }
 
 static void source_conninfo(const struct pgctl *pgctl, char *conninfo, size_t size) {
@@ -95,26 +99,40 @@ static void source_conninfo(const struct pgctl *pgctl, char *conninfo, size_t si
                     op_database(pgctl));
 }
 
+static void rewind_checksums_read(struct pgctl *pgctl, const struct child_result *result) {
+    static const char name[] = "Data page checksum version:";
+    const char *at = strstr(result->output, name);
+    pgctl->op.has_checksums = at != NULL && strtol(at + strlen(name), NULL, 10) != 0;
+    op_enter(pgctl, REWIND_SOURCE);
+}
+
+#define READY "'ready, checksums ' || current_setting('data_checksums')"
+
 /* Finds the database that lets pg_rewind in. Up to PostgreSQL 15, pg_rewind also takes the source's timeline from its
  * last checkpoint. So it would find nothing to do before the first checkpoint after the promotion. */
 static void rewind_source(struct pgctl *pgctl) {
     if (!pgctl->version->rewind_needs_checkpoint) {
-        op_ask_upstream(pgctl, "SELECT 'ready'");
+        op_ask_upstream(pgctl, "SELECT " READY);
         return;
     }
     op_ask_upstream(pgctl,
                     "SELECT CASE WHEN pg_is_in_recovery() OR (SELECT timeline_id FROM pg_control_checkpoint()) = "
                     "('x' || substr(pg_walfile_name(pg_current_wal_lsn()), 1, 8))::bit(32)::int "
-                    "THEN 'ready' ELSE 'not yet' END");
+                    "THEN " READY " ELSE 'not yet' END");
 }
 
+/* pg_rewind copies the source's pg_control, and does not check that the pages here have the checksums that it asks for.
+ */
 static void rewind_source_seen(struct pgctl *pgctl, const struct child_result *result) {
+    char checksums[4];
     if (!op_could_ask(pgctl, result))
         return;
-    if (strncmp(result->output, "ready", 5) == 0)
-        rewind_compare_or_keep(pgctl);
-    else
+    if (sscanf(result->output, "ready, checksums %3s", checksums) != 1)
         op_again(pgctl, 100);
+    else if (strcmp(checksums, "on") == 0 && !pgctl->op.has_checksums)
+        op_refuse(pgctl, "%s has data checksums, and this member has none", pgctl->op.operation.upstream.name);
+    else
+        rewind_compare_or_keep(pgctl);
 }
 
 static void pg_rewind(struct pgctl *pgctl, const char *option, void (*line)(void *user, const char *line)) {
@@ -361,6 +379,7 @@ static void rewind_started(struct pgctl *pgctl, const PGresult *result) {
 static const struct step steps[] = {
     [REWIND_CHECK] = {.name = "check", .enter = rewind_check},
     [REWIND_RECOVER] = {.name = "recover", .enter = rewind_recover, .ended = rewind_recovered},
+    [REWIND_CHECKSUMS] = {.name = "checksums", .enter = op_control, .ended = rewind_checksums_read},
     [REWIND_SOURCE] = {.name = "source", .enter = rewind_source, .ended = rewind_source_seen, .may_fail = true},
     [REWIND_COMPARE] = {.name = "compare", .enter = rewind_compare, .ended = rewind_compared},
     [REWIND_VERIFY] = {.name = "compare WAL", .enter = rewind_verify, .ended = rewind_verified, .may_fail = true},

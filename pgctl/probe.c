@@ -40,6 +40,7 @@ enum column {
     ARCHIVES,
     ARCHIVE_OFF,
     ENDS_SEGMENTS, /* archive_timeout is set */
+    CHECKSUMS,
     RECEIVER,
     WAL_WRITERS,   /* processes that may wait for the disk of the WAL */
     OLDEST_COMMIT, /* of those that wait for standbys: when its statement began */
@@ -79,7 +80,7 @@ static const char probe_sql[] =
     "current_setting('max_connections'), "
     "current_setting('archive_mode') <> 'off' AND (current_setting('archive_command') <> '" ARCHIVE_NOOP
     "' OR coalesce(current_setting('archive_library', true), '') <> ''), current_setting('archive_mode') = 'off', "
-    "current_setting('archive_timeout') <> '0') c "
+    "current_setting('archive_timeout') <> '0', current_setting('data_checksums') = 'on') c "
     "CROSS JOIN "
     "(SELECT coalesce(bool_or(backend_type = 'walreceiver'), false), "
     "string_agg(pid::text, ' ') FILTER (WHERE pid <> pg_backend_pid() AND "
@@ -107,6 +108,7 @@ void facts_forget_inside(struct facts *facts) {
     facts->disk_busy_at = 0;
     facts->senders_count = 0;
     facts->pending_restart = facts->restart_lowers = facts->archive_off = facts->refused_settings = false;
+    facts->checksums = CHECKSUMS_UNKNOWN;
     facts->started_ms = facts->replayed_ms = facts->transactions = 0;
     facts->sessions = facts->sessions_max = facts->write_us = 0;
 }
@@ -349,6 +351,7 @@ static void take(struct pgctl *pgctl, const PGresult *result) {
     facts->sessions_max = (uint32_t)number(result, 0, SESSIONS_MAX);
     facts->archives = result_bool(result, ARCHIVES);
     facts->archive_off = result_bool(result, ARCHIVE_OFF);
+    facts->checksums = result_bool(result, CHECKSUMS) ? CHECKSUMS_ON : CHECKSUMS_OFF;
     take_oldest_commit(pgctl, number(result, 0, OLDEST_COMMIT));
     facts->streaming = result_bool(result, STREAMING);
     look_at_disk(pgctl, PQgetvalue(result, 0, WAL_WRITERS));

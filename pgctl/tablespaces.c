@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "config/config.h"
@@ -61,27 +62,49 @@ static int location_length(const char *path) {
 
 /* ---- of a clone ---- */
 
-static char *mapping(const char *from, const char *member, uint32_t data_id) {
-    char *text = NULL;
+static bool is_below(const char *path, const char *directory, char *ret_rest) {
+    size_t length = strlen(directory);
+    if (strncmp(path, directory, length) != 0 || (path[length] != '/' && path[length] != '\0'))
+        return false;
+    snprintf(ret_rest, PATH_MAX, "%s", path + length);
+    return true;
+}
+
+bool place_is_inside(const char *path, const char *directory, char *ret_rest) {
+    char real_path[PATH_MAX], real_directory[PATH_MAX];
+    return is_below(path, directory, ret_rest) ||
+           (realpath(directory, real_directory) != NULL &&
+            is_below(realpath(path, real_path) != NULL ? real_path : path, real_directory, ret_rest));
+}
+
+static void put_escaped(FILE *out, const char *path) {
+    for (; *path != '\0'; path++)
+        fprintf(out, "%s%c", *path == '=' ? "\\" : "", *path);
+}
+
+static char *mapping(const char *from, const char *data_directory, const char *member, uint32_t data_id) {
+    char *text = NULL, location[PATH_MAX], rest[PATH_MAX];
     size_t size;
     FILE *out = open_memstream(&text, &size);
     if (out == NULL)
         return NULL;
+    snprintf(location, sizeof location, "%.*s", location_length(from), from);
     fputs("--tablespace-mapping=", out);
-    for (int side = 0; side < 2; side++) {
-        int length = side == 0 ? (int)strlen(from) : location_length(from);
-        for (int i = 0; i < length; i++)
-            fprintf(out, "%s%c", from[i] == '=' ? "\\" : "", from[i]);
-        if (side == 0)
-            fputc('=', out);
-    }
+    put_escaped(out, from);
+    fputc('=', out);
+    if (place_is_inside(location, data_directory, rest)) {
+        put_escaped(out, data_directory);
+        fputs(".tablespaces", out);
+        put_escaped(out, rest);
+    } else
+        put_escaped(out, location);
     fprintf(out, "/" OURS "%s-%" PRIu32, member, data_id);
     fclose(out);
     return text;
 }
 
-status tablespaces_map(struct paths *ret_options, const char *listing, const char *member, uint32_t data_id,
-                       struct error *error) {
+status tablespaces_map(struct paths *ret_options, const char *listing, const char *data_directory, const char *member,
+                       uint32_t data_id, struct error *error) {
     struct paths options = {0};
     if (strncmp(listing, FIRST_LINE, strlen(FIRST_LINE)) != 0)
         return error_set(error, "the tablespaces of the upstream could not be listed");
@@ -94,7 +117,7 @@ status tablespaces_map(struct paths *ret_options, const char *listing, const cha
                              TABLESPACES_MAX);
         }
         snprintf(path, sizeof path, "%.*s", (int)length, line);
-        options.list[options.count] = mapping(path, member, data_id);
+        options.list[options.count] = mapping(path, data_directory, member, data_id);
         options.count += options.list[options.count] != NULL;
         line += length + (line[length] == '\n');
     }
@@ -104,18 +127,22 @@ status tablespaces_map(struct paths *ret_options, const char *listing, const cha
 
 /* ---- of a data directory ---- */
 
+/* Where the links lead in the end: an administrator may have written one in any way. */
 static void links_of(struct paths *links, const char *data_directory) {
-    char path[PATH_MAX], link[PATH_MAX], target[PATH_MAX];
+    char path[PATH_MAX], link[PATH_MAX], target[PATH_MAX], real[PATH_MAX];
     snprintf(path, sizeof path, "%s/pg_tblspc", data_directory);
     DIR *directory = opendir(path);
     for (const struct dirent *entry; directory != NULL && (entry = readdir(directory)) != NULL;) {
         if (snprintf(link, sizeof link, "%s/%s", path, entry->d_name) >= (int)sizeof link)
             continue;
         ssize_t length = readlink(link, target, sizeof target - 1);
-        if (length <= 0 || target[0] != '/')
+        if (length <= 0)
             continue; /* not a link: it lies in the data directory */
         target[length] = '\0';
-        paths_add(links, target);
+        if (realpath(link, real) != NULL)
+            paths_add(links, real);
+        else if (target[0] == '/')
+            paths_add(links, target);
     }
     if (directory != NULL)
         closedir(directory);
@@ -147,12 +174,15 @@ static void content_of(struct paths *paths, const char *target, const char *memb
 
 /* Of the data directory, and of those that stay beside it: old ones that were set aside, and a restored one. */
 static void links_in_use(struct paths *links, const char *current) {
-    char parent[PATH_MAX], path[PATH_MAX], before[PATH_MAX], restored[PATH_MAX];
+    char parent[PATH_MAX], path[PATH_MAX], before[PATH_MAX], restored[PATH_MAX], wal[PATH_MAX];
     const char *slash = strrchr(current, '/'), *name = slash != NULL ? slash + 1 : current;
     snprintf(parent, sizeof parent, "%.*s.", (int)(name - current), current);
     snprintf(before, sizeof before, "%s" BEFORE_INFIX, name);
     snprintf(restored, sizeof restored, "%s" RESTORED_SUFFIX, name);
     links_of(links, current);
+    snprintf(path, sizeof path, "%s/pg_wal", current);
+    if (realpath(path, wal) != NULL)
+        paths_add(links, wal);
     DIR *directory = opendir(parent);
     for (const struct dirent *entry; directory != NULL && (entry = readdir(directory)) != NULL;)
         if ((strncmp(entry->d_name, before, strlen(before)) == 0 || strcmp(entry->d_name, restored) == 0) &&
@@ -162,6 +192,33 @@ static void links_in_use(struct paths *links, const char *current) {
         closedir(directory);
 }
 
+static bool is_same_directory(const char *a, const char *b) {
+    struct stat first, second;
+    return stat(a, &first) == 0 && stat(b, &second) == 0 && first.st_dev == second.st_dev &&
+           first.st_ino == second.st_ino;
+}
+
+/* One of the places is `directory`, or lies below it. Names prove nothing, because a disk can be mounted twice. */
+static bool holds_any(const char *directory, const struct paths *places) {
+    char path[PATH_MAX];
+    for (unsigned i = 0; i < places->count; i++) {
+        snprintf(path, sizeof path, "%s", places->list[i]);
+        for (char *end = strchr(path, '\0'); end != NULL && end != path; end = strrchr(path, '/')) {
+            *end = '\0';
+            if (is_same_directory(path, directory))
+                return true;
+        }
+    }
+    return false;
+}
+
+static bool is_any(const char *directory, const struct paths *places) {
+    for (unsigned i = 0; i < places->count; i++)
+        if (is_same_directory(directory, places->list[i]))
+            return true;
+    return false;
+}
+
 void tablespaces_of_leftover(struct paths *paths, const char *leftover, const char *current, const char *member,
                              unsigned major) {
     struct paths links = {0}, used = {0}, found = {0};
@@ -169,14 +226,25 @@ void tablespaces_of_leftover(struct paths *paths, const char *leftover, const ch
     links_in_use(&used, current);
     /* If that list is full, it may lack one. Then nothing is removed. */
     for (unsigned i = 0; i < links.count && used.count < sizeof used.list / sizeof *used.list; i++)
-        if (!paths_have(&used, links.list[i]))
+        if (!is_any(links.list[i], &used))
             content_of(&found, links.list[i], member, major);
     for (unsigned i = 0; i < found.count; i++)
-        if (!paths_have(&used, found.list[i]) && !paths_have(paths, found.list[i]))
+        if (!holds_any(found.list[i], &used) && !paths_have(paths, found.list[i]))
             paths_add(paths, found.list[i]);
     paths_free(&links);
     paths_free(&used);
     paths_free(&found);
+}
+
+bool tablespaces_lie_inside(const char *data_directory) {
+    struct paths links = {0};
+    char rest[PATH_MAX];
+    bool is_inside = false;
+    links_of(&links, data_directory);
+    for (unsigned i = 0; i < links.count; i++)
+        is_inside |= place_is_inside(links.list[i], data_directory, rest);
+    paths_free(&links);
+    return is_inside;
 }
 
 bool tablespaces_overlap(const char *data_directory, char *ret_path) {

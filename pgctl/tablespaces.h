@@ -2,7 +2,8 @@
  *
  * A clone is complete before it takes the place of what is there, so for a while there are two of each tablespace, and
  * pg_basebackup wants an empty directory for each. Those of a clone therefore get a directory of their own below the
- * location, LOCATION/ttorch-MEMBER-DATA_ID. Nothing here needs a running server. */
+ * location, LOCATION/ttorch-MEMBER-DATA_ID. A location inside the data directory would be removed with that, so the
+ * clone gets DATA_DIRECTORY.tablespaces/NAME instead. Nothing here needs a running server. */
 #pragma once
 #include <stdint.h>
 
@@ -19,15 +20,21 @@ struct paths {
 };
 void paths_free(struct paths *paths);
 
+/* `path` is in `directory`, also if only links lead there. `ret_rest` (PATH_MAX) is then the part below it: "/name". */
+bool place_is_inside(const char *path, const char *directory, char *ret_rest);
+
 /* Options of pg_basebackup for the upstream's tablespaces. `listing` is what psql said: a line "locations", then one
  * line each. FAILED: too many, or nobody could name them on a command line. */
-status tablespaces_map(struct paths *ret_options, const char *listing, const char *member, uint32_t data_id,
-                       struct error *error) must_check;
+status tablespaces_map(struct paths *ret_options, const char *listing, const char *data_directory, const char *member,
+                       uint32_t data_id, struct error *error) must_check;
 
 /* Adds the directories that have to be removed with the data directory `leftover`: those of its tablespaces that
  * neither `current` uses, nor a data directory that stays beside it. */
 void tablespaces_of_leftover(struct paths *paths, const char *leftover, const char *current, const char *member,
                              unsigned major);
+
+/* One of its tablespaces is inside the data directory itself. */
+bool tablespaces_lie_inside(const char *data_directory);
 
 /* Another data directory on this machine has its tablespace in ours, or ours is in its: pg_rewind, which goes by the
  * files below a link, would take the one for a part of the other. `ret_path` (PATH_MAX) is that place. */

@@ -25,8 +25,8 @@ static char *own_part(char *path) {
 }
 
 bool waldir_of_clone(char *ret_path, const char *current, const char *member, uint32_t data_id) {
-    char wal[PATH_MAX];
-    if (!wal_link(wal, current))
+    char wal[PATH_MAX], rest[PATH_MAX];
+    if (!wal_link(wal, current) || place_is_inside(wal, current, rest)) /* it would be removed with the old data */
         return false;
     char *own = own_part(wal);
     if (own != NULL)

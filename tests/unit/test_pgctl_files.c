@@ -737,19 +737,22 @@ static void tablespaces_of_a_clone_are_mapped(void **state) {
         {"locations\n/a\n/b/ttorch-m1-3\n",
          {"--tablespace-mapping=/a=/a/ttorch-m2-7", "--tablespace-mapping=/b/ttorch-m1-3=/b/ttorch-m2-7"}},
         {"locations\n/a=b\n", {"--tablespace-mapping=/a\\=b=/a\\=b/ttorch-m2-7"}},
+        {"locations\n/data/ts\n/database\n",
+         {"--tablespace-mapping=/data/ts=/data.tablespaces/ts/ttorch-m2-7",
+          "--tablespace-mapping=/database=/database/ttorch-m2-7"}},
         {"locations\n/ttorch-m1\n", {"--tablespace-mapping=/ttorch-m1=/ttorch-m1/ttorch-m2-7"}},
     };
     struct paths options;
     struct error error;
     for (unsigned i = 0; i < sizeof rows / sizeof *rows; i++) {
-        assert_int_equal(tablespaces_map(&options, rows[i].listing, "m2", 7, &error), OK);
+        assert_int_equal(tablespaces_map(&options, rows[i].listing, "/data", "m2", 7, &error), OK);
         for (unsigned k = 0; k < options.count; k++)
             assert_string_equal(options.list[k], rows[i].options[k]);
         assert_null(rows[i].options[options.count]);
         paths_free(&options);
     }
-    assert_int_equal(tablespaces_map(&options, "/cut/off\n", "m2", 7, &error), FAILED);
-    assert_int_equal(tablespaces_map(&options, "locations\nrelative\n", "m2", 7, &error), FAILED);
+    assert_int_equal(tablespaces_map(&options, "/cut/off\n", "/data", "m2", 7, &error), FAILED);
+    assert_int_equal(tablespaces_map(&options, "locations\nrelative\n", "/data", "m2", 7, &error), FAILED);
 }
 
 static void make_directories(const char *const *names) {
@@ -791,6 +794,8 @@ static void tablespaces_go_with_their_data_directory(void **state) {
         {"ts/ttorch-m2-6", "ts/ttorch-m2-7", {"ts/ttorch-m2-6"}},
         {"ts/ttorch-m2-7", "ts/ttorch-m2-7", {NULL}}, /* not while somebody uses it */
         {"ts", "ts", {NULL}},
+        {"ts/ttorch-m2-7", "ts/ttorch-m2-6/", {"ts/ttorch-m2-7"}}, /* a link that somebody made by hand */
+        {"ts/", "ts/others/..", {NULL}},
         {"ts/ttorch-m22-5", "ts/ttorch-m2-7", {"ts/ttorch-m2-6"}}, /* another member's */
     };
     char old[256], new[256], path[256];
@@ -819,6 +824,9 @@ static void tablespaces_go_with_their_data_directory(void **state) {
     assert_true(tablespaces_overlap(new, path)); /* below the one of somebody else */
     link_tablespace("new", "ts/others");
     assert_false(tablespaces_overlap(new, path));
+    assert_false(tablespaces_lie_inside(new));
+    link_tablespace("new", "old/../new/pg_tblspc");
+    assert_true(tablespaces_lie_inside(new));
 }
 
 /* ---- the disk of the data directory ---- */

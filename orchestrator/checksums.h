@@ -1,0 +1,10 @@
+/* pg_checksums changes one data directory, and WAL does not carry that change to the others. A backup on a standby and
+ * a rewind both combine the primary's pg_control with the standby's pages, which PostgreSQL then finds invalid. */
+#pragma once
+#include "model/problem.h"
+#include "orchestrator/core.h"
+
+/* This member's data_checksums is known to differ from the primary's. */
+bool checksums_differ(const struct core *core, uint32_t member);
+/* Reports that for this member. */
+void checksums_problems(const struct core *core, struct problems *problems);

@@ -1,0 +1,51 @@
+"""pg_basebackup and pg_rewind report success for some copies that PostgreSQL cannot use."""
+import pytest
+
+from byhand import run
+from cluster import postgres_programs
+
+
+@pytest.mark.limit(150)
+def test_a_member_without_checksums_is_cloned_instead_of_rewound(trio):
+    standby = trio.standbys()[0]
+    standby.stop()
+    run(standby, postgres_programs() / "pg_checksums", "--disable", "-D", standby.pgdata)
+    before = len(standby.log())
+    standby.start()
+    trio.wait_redundant(60)
+    trio.wait(lambda: "checksums_differ" in [problem["kind"] for problem in trio.row(standby)["problems"]], 20,
+              "the difference is reported")
+    standby.query("SELECT pg_promote(wait => false)")
+    trio.wait(lambda: "replace done" in standby.log()[before:], 60, f"{standby} is cloned")
+    trio.wait_redundant(60)
+    assert "has data checksums, and this member has none" in standby.log()[before:]
+    assert standby.query("SHOW data_checksums") == "on"
+
+
+@pytest.mark.limit(150)
+def test_a_clone_that_lacks_a_linked_database_replaces_nothing(trio):
+    primary, cloned = trio.primary(), trio.standbys()[0]
+    before = (cloned.pgdata / "global" / "pg_control").stat().st_ino
+    primary.query("CREATE DATABASE moved")
+    primary.query("CHECKPOINT")
+    files = primary.pgdata / "base" / str(primary.query("SELECT oid FROM pg_database WHERE datname = 'moved'"))
+    elsewhere = files.rename(primary.directory / "moved")
+    files.symlink_to(elsewhere)
+    primary.ttorch("reclone", cloned.name, "--from", primary.name, "--yes", "--timeout", "1", check=False)
+    trio.wait(lambda: "the copy lacks data behind a link" in trio.row(cloned)["trouble"], 30, "the clone fails")
+    primary.ttorch("cancel")
+    trio.wait(cloned.postmaster, 20, f"{cloned} starts again")
+    trio.wait_redundant(60)
+    assert (cloned.pgdata / "global" / "pg_control").stat().st_ino == before
+    files.unlink()
+    elsewhere.rename(files)
+    primary.query("DROP DATABASE moved WITH (FORCE)")
+
+
+def test_psql_takes_the_database_from_either_side(trio):
+    primary = trio.primary()
+    primary.query('CREATE DATABASE "it\'s a=b"')
+    ask = ("-XAtc", "SELECT current_database()")
+    assert primary.ttorch("psql", "--", "-d", "template1", *ask).strip() == "template1"
+    assert primary.ttorch("psql", "--database", "it's a=b", "--", *ask).strip() == "it's a=b"
+    primary.query('DROP DATABASE "it\'s a=b" WITH (FORCE)')
