@@ -256,6 +256,7 @@ static void measure_loss(const struct core *core, struct choice *choice) {
         choice->loss_unknown = true;
         return;
     }
+    choice->loss_unknown = core->coordinator.leaves_heir;
     for (unsigned i = 0; i < topology->rules_count; i++)
         if (!rule_covered(core, &topology->rules[i]) && topology->rules[i].epoch > core->primary_wal.epoch)
             choice->loss_unknown = true;
@@ -282,6 +283,8 @@ static const char *loss_text(const struct choice *choice, char *buffer, size_t s
 /* The chosen member has all that any other answer has. */
 static bool is_highest(const struct core *core, const struct choice *choice) {
     uint32_t other = proof_highest_answer(core, choice->member);
+    if (core->coordinator.leaves_heir)
+        return false;
     if (core_observation(core, choice->member)->doubted)
         return choice->member == core->coordinator.heir;
     return other == 0 || position_compare(counted_end(core, other), choice->base) <= 0;
@@ -416,6 +419,24 @@ static bool heir_may_come(struct core *core, struct choice *choice) {
     return awaited != 0;
 }
 
+/* In a pause, a standby confirms commits of a primary that an operator has promoted. So the heir may be the only member
+ * left with these commits, and only an operator can pass it over. False: ttorch waits for that choice. */
+static bool settle_heir(struct core *core, struct choice *choice) {
+    const Intent *accepted = answer_accepted_failover(core);
+    uint32_t heir = proof_find_heir(core);
+    bool is_barred = heir != 0 && !pause_may_promote(core, topology_member(&core->topology, heir));
+    bool is_taken = accepted != NULL && accepted->to != 0 ? accepted->to == heir : !is_barred;
+    core->coordinator.heir = is_taken ? heir : 0;
+    core->coordinator.leaves_heir = heir != 0 && !is_taken;
+    if (!is_barred || accepted != NULL)
+        return true;
+    snprintf(choice->why, sizeof choice->why,
+             "%s has the most WAL, from outside of ttorch, but its priority is 0; choose the next primary with "
+             "\"ttorch failover --to\"",
+             core_member_name(core, heir));
+    return false;
+}
+
 /* All members were stopped, and are started again. The last primary has more WAL than the others, if only the record of
  * its last checkpoint. If another member were chosen without it, it would have to be rewound or cloned. */
 static bool old_primary_comes(struct core *core, struct choice *choice) {
@@ -517,9 +538,8 @@ static void choose(struct core *core, struct choice *ret_choice) {
     bool async = core->topology.settings.durability == DURABILITY_ASYNC;
     if (!majority_released(core, ret_choice) || heir_may_come(core, ret_choice))
         return;
-    core->coordinator.heir = proof_find_heir(core);
-    if (accepted != NULL && accepted->to != 0 && accepted->to != core->coordinator.heir)
-        core->coordinator.heir = 0;
+    if (!settle_heir(core, ret_choice))
+        return;
     if (core->topology.restoring != 0 && accepted == NULL && !answer_is_given(core, core->topology.primary.member)) {
         snprintf(ret_choice->why, sizeof ret_choice->why, "waiting for %s, which has the restored backup",
                  core_member_name(core, core->topology.primary.member));

@@ -198,6 +198,7 @@ struct coordinator {
     unsigned unopened;    /* epochs in a row that did not open */
     uint32_t passed_over; /* within candidate_choose: this member counts as if it did not answer */
     uint32_t heir;        /* within candidate_choose: see proof.h; 0 = there is none */
+    bool leaves_heir;     /* within candidate_choose: there is one, and an operator wants another member */
     uint64_t counted_seal;
     uint64_t awaited_epoch; /* this coordinator assigned it and has not seen it open; 0 = none */
     uint64_t intent_number; /* the standing intent, and since when we know it */

@@ -40,10 +40,12 @@ uint32_t proof_highest_answer(const struct core *core, uint32_t except) {
     return highest;
 }
 
-/* A directory without a fork may come from anywhere. Only one that a rule names is known to have been ours. */
+/* A directory without a fork may come from anywhere. Only one that a rule names is known to have been ours. With a
+ * fork it can have confirmed commits of a promoted primary, so it counts whatever its priority is. */
 static bool may_inherit(const struct core *core, const Member *member) {
     const Observation *seen = core_observation(core, member->id);
-    return seen->doubted && pause_may_promote(core, member) && member_is_full(member) && !member->leaves &&
+    bool is_excluded = !pause_may_promote(core, member) && (core_is_paused(core) || seen->fork.lsn == 0);
+    return seen->doubted && !is_excluded && member_is_full(member) && !member->leaves &&
            (seen->fork.lsn != 0 || rules_name_data(&core->topology, (DataId){member->id, seen->data_id}));
 }
 
@@ -86,7 +88,9 @@ static bool inherits_first(const struct core *core, uint32_t a, uint32_t b) {
     uint32_t last = core->topology.primary.member;
     if (a == last || b == last)
         return a == last;
-    return position_compare(core_observation(core, a)->position, core_observation(core, b)->position) > 0;
+    int order = position_compare(core_observation(core, a)->position, core_observation(core, b)->position);
+    return order != 0 ? order > 0
+                      : topology_member(&core->topology, a)->priority > topology_member(&core->topology, b)->priority;
 }
 
 uint32_t proof_find_heir(struct core *core) {

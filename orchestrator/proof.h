@@ -37,7 +37,7 @@ uint32_t proof_first_clear_timeline(const Topology *topology);
 Position proof_known_end(const Observation *seen);
 /* Of the members other than `except` that answer the seal, the one whose known WAL goes furthest; 0 = there is none. */
 uint32_t proof_highest_answer(const struct core *core, uint32_t except);
-/* The doubted member that can become primary without losing anything; 0 = there is none. */
+/* The doubted member that can become primary without losing anything; 0 = there is none. Its priority may be 0. */
 uint32_t proof_find_heir(struct core *core);
 /* The number of the epoch that begins at `base`. It skips those whose timelines an operator's promotions have taken. */
 uint32_t proof_next_epoch(const struct core *core, Position base);

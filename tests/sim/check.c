@@ -481,7 +481,13 @@ void check_promoted(struct world *world, unsigned member, uint32_t epoch, uint32
 /* Two members have different contents at the same position: PostgreSQL cannot see that. */
 void check_received(struct world *world, unsigned to, unsigned from) {
     const struct modelled_postgres *a = &world->members[to].postgres, *b = &world->members[from].postgres;
-    if (a->length > 0 && a->wal[a->length - 1].content != b->wal[a->length - 1].content)
+    if (a->length == 0 || a->wal[a->length - 1].content == b->wal[a->length - 1].content)
+        return;
+    /* docs/DATA_SAFETY.md lists this case: no ttorchd was there to detach it from a server that an operator promoted.
+     */
+    if (!daemon_runs(world, to) && wal_fork(a).lsn != 0)
+        world->untold = true;
+    else
         violated(world, "I2: timeline %u has two contents, on m%u and m%u", a->wal[a->length - 1].timeline, to + 1,
                  from + 1);
 }

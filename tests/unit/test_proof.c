@@ -30,9 +30,14 @@ static void test_choices(void **state) {
         const char *what;
         struct answer m1, m2, m3;
         uint32_t chosen, timeline; /* 0 = nobody, not even after 20 s */
+        uint32_t barred;           /* has priority 0 */
     } rows[] = {
         {"a promoted standby that contains the other one", .m2 = {{5, 9000}, true, {4, 7000}, {4, 7000}, WAL_SAME},
          .m3 = {{4, 7000}}, .chosen = 2, .timeline = 6},
+        {"a standby with priority 0 has confirmed commits of a promoted primary", .m2 = {{4, 7000}},
+         .m3 = {{5, 9000}, true, {4, 7000}, {4, 7000}, WAL_SAME}, .barred = 3},
+        {"it has priority 0, and lacks commits", .m2 = {{4, 7000}},
+         .m3 = {{5, 9000}, true, {4, 6000}, {4, 7000}, WAL_DIFFERS}, .barred = 3, .chosen = 2, .timeline = 6},
         {"a promoted standby that lacks commits", .m2 = {{5, 9000}, true, {4, 6000}, {4, 7000}, WAL_DIFFERS},
          .m3 = {{4, 7000}}, .chosen = 3, .timeline = 6},
         {"its history file claims WAL that it lacks", .m2 = {{5, 9000}, true, {4, 8000}, {4, 7000}, WAL_DIFFERS},
@@ -49,6 +54,8 @@ static void test_choices(void **state) {
     for (unsigned i = 0; i < sizeof rows / sizeof *rows; i++) {
         witness_coordinates();
         replicated.topology.protocol = PROTOCOL_OF_GRANTS;
+        if (rows[i].barred != 0)
+            replicated.topology.members[rows[i].barred - 1].priority = 0;
         snapshot_comes();
         epoch_is_sealed();
         for (uint32_t id = 1; id <= 3; id++) { /* their grants have expired */
