@@ -110,9 +110,7 @@ static void find_waiting_commits(struct conditions *found, const struct view *vi
     if (seen == NULL)
         return;
     bool have_waited = seen->commits_wait_ms > COMMITS_WAIT_MAX_MS;
-    bool will_wait =
-        view->topology->settings.durability == DURABILITY_STRICT && !view_is_degraded(view) && seen->senders_count == 0;
-    if (!have_waited && !will_wait)
+    if (!have_waited && !view_lacks_standby(view))
         return;
     bool is_known = cure_any(view, config, &cure);
     if (have_waited)

@@ -103,6 +103,8 @@ static struct verdict judge_cluster(const struct view *view) {
         worsen(&verdict, SEVERITY_CRITICAL, "this member has no contact with the majority");
     else if (view_open_primary(view) == NULL)
         worsen(&verdict, SEVERITY_CRITICAL, "there is no primary that accepts writes");
+    else if (view_lacks_standby(view))
+        worsen(&verdict, SEVERITY_CRITICAL, "every commit waits, because durability is strict and no standby streams");
     return verdict;
 }
 

@@ -66,7 +66,12 @@ static int complain(const json_t *cluster, bool is_late) {
         cli_find_member(cluster, given.member, &member, &unused) == OK ? text_of(member, "trouble") : "";
     fprintf(stderr, "ttorch: PostgreSQL on %s is in state \"%s\"%s%s\n", given.member, state_of(cluster, given.member),
             trouble[0] != '\0' ? ": " : "", trouble);
-    if (is_late)
+    if (has_order(cluster))
+        fprintf(stderr,
+                "hint: The request stays until %s has carried it out, or the pause ends. A new \"ttorch start\" or "
+                "\"ttorch stop\" replaces it.\n",
+                given.member);
+    else if (is_late)
         fprintf(stderr, "hint: Run \"ttorch why\" to see what ttorch waits for. A repair begins after the pause.\n");
     return EXIT_FAILED;
 }
@@ -120,6 +125,12 @@ static status check_request(const json_t *cluster, bool starts, struct error *er
     if (is_paused && starts && is_primary(cluster) && is_strict(cluster) && !has_standby(cluster))
         return error_set(error, "with durability strict, %s accepts no writes without a standby; start one first",
                          given.member);
+    const char *state = text_of(member, "state");
+    bool is_silent = strcmp(state, "unreachable") == 0 || strcmp(state, "unknown") == 0;
+    if (is_paused && is_silent && !starts) {
+        error_set(error, "ttorchd on %s does not answer, so it cannot stop PostgreSQL now", given.member);
+        return error_hint(error, "Run \"systemctl start ttorchd\" there first.");
+    }
     if (is_paused)
         return OK;
     return error_set(error, starts

@@ -86,6 +86,16 @@ static const char *primary_state(const json_t *status) {
 
 static bool is_primary_up(const json_t *status) { return strcmp(primary_state(status), "running") == 0; }
 
+static bool some_member_streams(const json_t *status) {
+    size_t i;
+    const json_t *member;
+    json_array_foreach(json_object_get(status, "members"), i, member) {
+        if (strcmp(text_of(member, "state"), "streaming") == 0)
+            return true;
+    }
+    return false;
+}
+
 /* A pause that somebody has forgotten is worse than none. */
 static void print_pause(FILE *out, const json_t *status, bool colours) {
     const json_t *paused = json_object_get(status, "paused");
@@ -96,7 +106,11 @@ static void print_pause(FILE *out, const json_t *status, bool colours) {
     bool is_silent = strcmp(state, "unreachable") == 0 || strcmp(state, "unknown") == 0;
     bool ends_later = is_silent && number_of(paused, "latest_ms") > 0;
     text_time(number_of(paused, ends_later ? "latest_ms" : "until_ms"), number_of(status, "time_ms"), when);
-    if (is_silent)
+    if (is_silent && some_member_streams(status))
+        snprintf(line, sizeof line,
+                 "PAUSED until %s: ttorchd on %s does not answer, but a standby still streams from its PostgreSQL",
+                 when, text_of(status, "primary"));
+    else if (is_silent)
         snprintf(line, sizeof line,
                  "PAUSED until %s, AND THE PRIMARY IS LOST: no member takes over before the pause ends. If its host is "
                  "off: ttorch resume --primary-is-off",

@@ -34,6 +34,13 @@ bool view_is_degraded(const struct view *view) {
     return durability == DURABILITY_STRICT || topology_data_members(view->topology) > 1;
 }
 
+bool view_lacks_standby(const struct view *view) {
+    const Member *primary = view_open_primary(view);
+    const Observation *seen = primary != NULL ? view_observation(view, primary->id) : NULL;
+    return view->topology->settings.durability == DURABILITY_STRICT && !view_is_degraded(view) && seen != NULL &&
+           seen->senders_count == 0;
+}
+
 /* ---- what members told ---- */
 
 static bool is_observer(const struct view *view, uint32_t id) {

@@ -90,6 +90,8 @@ int64_t view_middle_clock_ms(const struct view *view);
 const Rule *view_newest_rule(const struct view *view);
 /* Commits return without a standby, although the settings ask for one. */
 bool view_is_degraded(const struct view *view);
+/* Durability is strict, and no standby is connected to the open primary: every commit waits. */
+bool view_lacks_standby(const struct view *view);
 
 /* ---- a member ---- */
 

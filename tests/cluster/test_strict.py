@@ -28,6 +28,7 @@ def test_strict_from_the_first_commit_on_and_after_a_restore(make_cluster):
     cluster = make_cluster(1, durability="strict").start()
     cluster.wait(lambda: "every commit on m1 waits" in cluster.members[0].ttorch("doctor", check=False).stdout, 30,
                  "ttorch tells it before a client finds out")
+    assert cluster.members[0].ttorch("check", check=False).returncode == 2
     commit = commit_waits(cluster, "before_the_first_standby")
     first, second = cluster.members[0], cluster.join("m2")
     check_returns(cluster, commit)
