@@ -66,8 +66,9 @@ struct facts {
     struct client_facts clients;
     uint32_t
         slots_ready; /* a bit for each slot of a subscriber: it can go on here; of a dropped one: it is still there */
-    Slot slot_found; /* primary: it is there, and the cluster's list does not say so yet; name "" = none */
-    char slot_waits[64]; /* standby: this slot can be copied here at the next start of PostgreSQL; "" = none */
+    uint32_t slots_syncing; /* primary: of those, a subscription copies a table through a slot that no standby has */
+    Slot slot_found;        /* primary: it is there, and the cluster's list does not say so yet; name "" = none */
+    char slot_waits[64];    /* standby: this slot can be copied here at the next start of PostgreSQL; "" = none */
     struct reach reach;
     struct slot_facts slots[SLOTS_SHOWN]; /* up to the first without a name */
     struct problems problems;             /* that pgctl found, and an operator has to solve */

@@ -312,6 +312,8 @@ struct core {
         bool is_news;           /* the list of subscribers' slots has changed */
         bool lags;              /* as a standby, its data was seconds old then */
         nsec dropped_since;     /* a slot is marked as dropped; 0 = none is */
+        bool wrote_alone;       /* at the last step there was evidence that our PostgreSQL wrote outside the cluster */
+        bool owes_report;       /* the list of subscribers' slots does not show that yet */
     } slots;
 
     /* Last, as only the places of members that there are get touched. */
