@@ -41,13 +41,16 @@ const char unwaited_sql[] =
 
 enum database_column { FUNCTIONS, FUNCTION_NAME, FUNCTION_REMEDY, TABLES, TABLE_NAME };
 
-/* The SET clause of a function ends when the function returns, before the commit. Only a SET in its body lasts. */
+/* The SET clause of a function ends when the function returns, before the commit. Only a SET in its body lasts.
+ * A body with BEGIN ATOMIC is stored as a tree. Printing it locks its tables, so only one that calls set_config is. */
 static const char database_sql[] =
     "SET statement_timeout = '8s'; "
     "SELECT f.count, 'function ' || f.name || ' in ' || current_database(), "
     REMEDY("current_database()", "'\\sf ' || f.signature") ", t.count, t.name || ' in ' || current_database() "
     "FROM (SELECT count(*), min(oid)::regproc::text AS name, min(oid)::regprocedure::text AS signature FROM pg_proc "
-    "WHERE oid >= 16384 AND prosrc ~* $$synchronous_commit['\"]*\\s*(=|to|,)\\s*['\"]*"
+    "WHERE oid >= 16384 AND CASE WHEN prosqlbody IS NULL THEN prosrc WHEN prosqlbody::text LIKE '%:funcid ' || "
+    "'set_config'::regproc::oid || ' %' THEN pg_get_function_sqlbody(oid) END "
+    "~* $$synchronous_commit['\"]*(::text)?\\s*(=|to|,)\\s*['\"]*"
     "(off|local|remote_write|false|no|0)\\y$$) f, "
     "(SELECT count(*), min(oid)::regclass::text AS name FROM pg_class WHERE relpersistence = 'u' "
     "AND relkind IN ('r', 'S')) t";
