@@ -111,6 +111,18 @@ def test_a_standby_promoted_in_a_pause_keeps_its_commits(pair):
     assert has_table(primary, "in_the_pause")
 
 
+def test_a_standby_is_promoted_after_a_crash_in_a_pause(pair):
+    """It takes the timeline that the next epoch would get. The failover after the pause must lose nothing."""
+    primary, standby, epoch = pair.primary(), pair.standbys()[0], pair.epoch()
+    primary.ttorch("pause", "10min")
+    primary.kill_postgres()
+    standby.query("SELECT pg_promote()")
+    write_alone(standby, "after_the_crash")
+    primary.ttorch("resume", "--yes", check=False)
+    pair.wait_new_epoch(epoch, 40)
+    check_standby_takes_over(pair, "after_both")
+
+
 def test_a_standby_promoted_in_a_pause_lacks_commits(pair):
     """The primary went on without it. Its commits are set aside by a rewind."""
     primary, standby = pair.primary(), pair.standbys()[0]

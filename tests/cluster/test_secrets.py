@@ -153,5 +153,6 @@ def test_an_operator_cannot_report_a_backup(pair):
     member, later_ms = pair.members[0], int(time.time() + 10 * 365 * 86400) * 1000
     token = member.ttorch("token", "add", "deploy", "--operate").strip()
     pair.wait(lambda: ask(member, "/v1/rights", token=token)[0] == 200, 10, "the token is known")
+    assert ask(member, "/v1/backup", {}, token)[0] == 403
     for kind in "full", "drill":
         assert ask(member, "/v1/backup/done", {"kind": kind, "began_ms": later_ms, "ended_ms": later_ms}, token)[0] == 403
