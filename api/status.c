@@ -389,7 +389,7 @@ static json_t *ready_members(const struct view *view, unsigned place) {
         const Member *member = &view->topology->members[i];
         const Observation *seen = view_observation(view, member->id);
         bool runs = seen != NULL && (seen->server == SERVER_STANDBY || seen->server == SERVER_PRIMARY);
-        if (runs && (seen->slots_ready & 1u << place) != 0)
+        if (runs && (slots_ready_on(seen, seen_primary(view)) & 1u << place) != 0)
             json_array_append_new(list, json_text(member->name));
     }
     return list;

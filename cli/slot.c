@@ -66,9 +66,8 @@ static void explain_waiting(const struct client *client, const json_t *slots) {
                 printf(", %s", name);
         }
         if (missing > 0)
-            puts(
-                ". This can last until its subscriber has read more changes, or until a restart that \"ttorch status\" "
-                "asks for.");
+            puts(". This can last until its subscriber has copied its tables and read more changes, or until a restart "
+                 "that \"ttorch status\" asks for.");
     }
     json_decref(cluster);
 }

@@ -3,6 +3,8 @@
 
 #include <string.h>
 
+#include "model/slots.h"
+
 static Slot *slot_named(History *history, const char *name) {
     for (unsigned i = 0; i < history->slots_count; i++)
         if (strcmp(history->slots[i].name, name) == 0)
@@ -37,8 +39,18 @@ static enum applied resolve_gap(Slot *known, uint32_t epoch, struct error *why) 
         return void_because(why, "the report about this slot has changed; see \"ttorch status\"");
     known->gap_epoch = 0;
     known->gap_lsn = 0;
-    known->gap_unready = false;
+    known->gap_unready = known->gap_by_hand = false;
     return APPLIED;
+}
+
+static void report_all_slots(History *history, uint32_t epoch) {
+    uint32_t in_use = slots_in_use(history);
+    for (unsigned i = 0; i < history->slots_count; i++) {
+        if ((in_use & 1u << i) == 0)
+            continue;
+        history->slots[i].gap_by_hand = true;
+        history->slots[i].gap_epoch = epoch;
+    }
 }
 
 static bool renames_database(const Slot *known, const Slot *found) {
@@ -50,6 +62,11 @@ enum applied apply_add_slot(const Topology *topology, History *history, uint64_t
                             struct error *why) {
     const Slot *slot = &command->body.add_slot.slot;
     Slot *known = slot_named(history, slot->name);
+    if (slot->gap_by_hand && command->version >= PROTOCOL_OF_GRANTS) {
+        report_all_slots(history, topology->epoch);
+        remember(history, index, command, HISTORY_NOTE, topology->epoch, 0);
+        return APPLIED;
+    }
     if (slot->gap_epoch != 0 && command->version >= PROTOCOL_OF_GRANTS) {
         enum applied applied = resolve_gap(known, slot->gap_epoch, why);
         if (applied == APPLIED)

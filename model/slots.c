@@ -23,8 +23,13 @@ static uint32_t slots_coming(const History *history, const Observation *primary)
     return creates ? requested : requested & primary->slots_ready;
 }
 
+uint32_t slots_ready_on(const Observation *member, const Observation *primary) {
+    return member->slots_ready & ~(member->member != primary->member ? primary->slots_syncing : 0);
+}
+
 uint32_t slots_at_risk(const History *history, const Observation *primary, const Observation *next) {
-    return slots_coming(history, primary) | (slots_in_use(history) & primary->slots_ready & ~next->slots_ready);
+    return slots_coming(history, primary) |
+           (slots_in_use(history) & primary->slots_ready & ~slots_ready_on(next, primary));
 }
 
 unsigned slots_count(uint32_t set) {

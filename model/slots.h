@@ -4,6 +4,8 @@
 
 /* The slots that exist, and that no operator has dropped. */
 uint32_t slots_in_use(const History *history);
+/* The slots with which a subscriber can continue on `member`. One that is copying a table needs `primary` for that. */
+uint32_t slots_ready_on(const Observation *member, const Observation *primary);
 /* The slots that are ready on `primary`, or are being created there, and are not ready on `next`: their subscribers can
  * miss rows if `next` takes over. */
 uint32_t slots_at_risk(const History *history, const Observation *primary, const Observation *next);

@@ -186,12 +186,55 @@ void slots_judge_assignment(const struct core *core, Command *command) {
     if (topology->protocol < PROTOCOL_OF_GRANTS)
         return;
     uint32_t in_use = slots_in_use(&core->history);
-    assign->slots_unready = in_use & ~core_observation(core, assign->primary.member)->slots_ready;
+    assign->slots_unready = in_use & ~slots_ready_on(core_observation(core, assign->primary.member),
+                                                     core_observation(core, last->primary.member));
     if (is_whole || (topology->restoring == 0 && subscribers_waited(core, assign->primary.member)))
         return;
     for (unsigned i = 0; i < core->history.slots_count; i++)
         if (core->history.slots[i].logical) /* a physical subscriber follows timelines, and so skips nothing */
             assign->slots_ahead |= in_use & 1u << i;
+}
+
+/* ---- subscribers that may have read from a server that an operator made writable ---- */
+
+/* It is writable now, or its WAL shows that it was, or it loses a data directory with slots before anybody knows. */
+static bool has_written_alone(const struct core *core) {
+    const Observation *own = core_observation(core, core->self);
+    bool writes_our_history = core_is_primary(core) && core_running_epoch(core) == core->topology.epoch;
+    if (!core->facts.doubted || core_is_observer(core) || writes_our_history)
+        return false;
+    return core->facts.server == SERVER_PRIMARY || own->fork.lsn != 0 || (own->cloning && own->slots_ready != 0) ||
+           (core->standby.detached.valid && core->standby.detached.verified.verdict == WAL_DIFFERS);
+}
+
+static const char *first_unreported(const History *history) {
+    uint32_t set = slots_in_use(history);
+    for (unsigned i = 0; i < history->slots_count; i++)
+        if (history->slots[i].gap_by_hand)
+            set &= ~(1u << i);
+    return slots_first_name(history, set);
+}
+
+/* A subscriber with a list of hosts moves to such a server by itself. It then has a position in WAL that the cluster
+ * may never get, or has used a copy that was not ready. The member reports this at once, because its host may be gone
+ * before the next primary is chosen. While the server is writable, a report that an operator ends begins again. */
+static void report_writing_alone(struct core *core, struct actions *actions) {
+    bool wrote_alone = has_written_alone(core);
+    core->slots.owes_report |= wrote_alone && (!core->slots.wrote_alone || core->facts.server == SERVER_PRIMARY);
+    core->slots.wrote_alone = wrote_alone || (core->slots.wrote_alone && core->facts.doubted);
+    if (!core->slots.owes_report || !core->synced)
+        return;
+    const char *name = first_unreported(&core->history);
+    core->slots.owes_report = name != NULL && core->topology.protocol >= PROTOCOL_OF_GRANTS;
+    Command *command =
+        core->slots.owes_report ? core_propose(core, actions, PROPOSER_MEMBER, Command_add_slot_tag) : NULL;
+    if (command == NULL)
+        return;
+    Slot *slot = &command->body.add_slot.slot;
+    snprintf(slot->name, sizeof slot->name, "%s", name);
+    slot->gap_by_hand = true;
+    command_set_reason(command, "%s ran outside of ttorch: a subscriber that read there can miss rows",
+                       core->config.name);
 }
 
 /* A new epoch is told at once: what was known in the last one must not count for a server that is promoted. So is a
@@ -200,6 +243,7 @@ void slots_judge_assignment(const struct core *core, Command *command) {
 void slots_step(struct core *core, struct actions *actions) {
     if (core_is_primary(core) && core->synced && core->history.slots_count > 0)
         propose_slots(core, actions);
+    report_writing_alone(core, actions);
     core_since(core, &core->slots.abandoned_since, any_is_abandoned(core));
     bool lags = our_lag_ms(core) > LAGS_MS;
     bool abandoned = core_has_lasted(core, core->slots.abandoned_since, ABANDONED_FOR);

@@ -1,5 +1,6 @@
 #include "pgctl/slot_copies.h"
 
+#include <endian.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -94,6 +95,23 @@ static bool keep_physical(struct pgctl *pgctl, const Slot *slot, const PGresult 
            (there->exists && (kept_from <= there->restart_lsn || there->restart_lsn == 0));
 }
 
+/* ---- prepared transactions ---- */
+
+/* A subscriber turns two-phase decoding on when it connects, and only on the primary's slot. A copy without it sends a
+ * prepared transaction a second time. A copy with another position sends a commit without its transaction, or the
+ * transaction twice; PostgreSQL 17 does not copy that position. It matters until decoding begins after it. */
+static bool prepares_alike(struct pgctl *pgctl, const Slot *slot, const PGresult *found, int row) {
+    const struct primary_slot *there = &subscriber_of(pgctl, slot->name)->there;
+    bool two_phase = found_true(found, row, FOUND_TWO_PHASE);
+    if (!there->exists)
+        return !two_phase || slot_has_mark(data_of(pgctl), slot->name, MARK_READY);
+    if (!two_phase || !there->two_phase)
+        return two_phase == there->two_phase;
+    uint64_t here = slot_read_two_phase_at(data_of(pgctl), slot->name);
+    uint64_t restart_lsn = found_number(found, row, FOUND_RESTART_LSN);
+    return here == there->two_phase_at || (restart_lsn >= here && restart_lsn >= there->two_phase_at);
+}
+
 /* ---- logical slots before PostgreSQL 17 ---- */
 
 /* Transactions are counted in a circle. */
@@ -155,13 +173,17 @@ static void want_restart(struct pgctl *pgctl, const Slot *slot) {
 
 static bool keep_installed(struct pgctl *pgctl, const Slot *slot, const PGresult *found, int row) {
     struct subscriber *known = subscriber_of(pgctl, slot->name);
-    known->installs = row < 0 && known->there.state[0] != '\0' && !lacks_wal(pgctl, found, known->there.restart_lsn) &&
+    known->replaces =
+        row >= 0 && known->there.exists && known->there.two_phase != found_true(found, row, FOUND_TWO_PHASE);
+    known->installs = (row < 0 || known->replaces) && known->there.state[0] != '\0' &&
+                      !lacks_wal(pgctl, found, known->there.restart_lsn) &&
                       (known->installed_at == 0 || time_now() > known->installed_at + INSTALL_AGAIN);
     if (known->installs)
         want_restart(pgctl, slot);
     if (row < 0)
         return false;
-    known->installed_at = 0;
+    if (!known->replaces)
+        known->installed_at = 0;
     bool was_ready = slot_has_mark(data_of(pgctl), slot->name, MARK_READY);
     uint64_t restart_lsn = found_number(found, row, FOUND_RESTART_LSN);
     if (pgctl->subscribers.answered_at == 0)
@@ -169,7 +191,7 @@ static bool keep_installed(struct pgctl *pgctl, const Slot *slot, const PGresult
     bool has_rows = has_catalog_rows(pgctl, known, (uint32_t)found_number(found, row, FOUND_XMIN), was_ready);
     bool decodes = was_ready || can_begin_decoding(pgctl, known, restart_lsn);
     advance_logical(pgctl, slot, found, row);
-    return has_rows && decodes && !lacks_wal(pgctl, found, restart_lsn) &&
+    return has_rows && decodes && !lacks_wal(pgctl, found, restart_lsn) && prepares_alike(pgctl, slot, found, row) &&
            found_number(found, row, FOUND_CONFIRMED_LSN) <= found_number(found, 0, FOUND_REPLAYED);
 }
 
@@ -183,7 +205,7 @@ void copies_install(struct pgctl *pgctl) {
         known->installs = false;
         if (!installs || !subscribers_list_has(&pgctl->slots.wanted, known->name))
             continue;
-        if (slot_write_state(data_of(pgctl), known->name, known->there.state, &error) == FAILED)
+        if (slot_write_state(data_of(pgctl), known->name, known->there.state, known->replaces, &error) == FAILED)
             pgctl_notice(pgctl, "slots: could not copy %s: %s", known->name, error.text);
         known->needed_xmin = 0;
         known->installed_at = time_now();
@@ -211,19 +233,21 @@ bool copies_keep(struct pgctl *pgctl, const Slot *slot, const PGresult *found) {
         return keep_installed(pgctl, slot, found, row);
     if (strcmp(PQgetvalue(found, 0, FOUND_WAL_LEVEL), "logical") != 0) /* ttorch.conf has it from the next start on */
         want_restart(pgctl, slot);
-    return row >= 0; /* PostgreSQL keeps a copy temporary until it is ready, and invalidates one that no longer is */
+    /* PostgreSQL keeps a copy temporary until it can decode, and invalidates one that no longer can. */
+    return row >= 0 && prepares_alike(pgctl, slot, found, row);
 }
 
 /* ---- what the primary says ---- */
 
-/* Each slot has a line "= NAME RESTART CONFIRMED CATALOG_XMIN SNAPSHOT_BYTES DATABASE_OID". Lines "# HEX" with its
- * state file and "+ HEX" with its snapshot follow if ttorch makes the copies. A rewritten catalog table leaves files
- * that decoding needs, and that a standby without the slot removes: so there is no state while the slot needs such a
- * file. */
+/* Each slot has a line "= NAME RESTART CONFIRMED CATALOG_XMIN SNAPSHOT_BYTES DATABASE_OID". That of a two-phase slot
+ * ends with the bytes of two_phase_at in hexadecimal. Lines "# HEX" with its state file and "+ HEX" with its snapshot
+ * follow if ttorch makes the copies. A rewritten catalog table leaves files that decoding needs, and that a standby
+ * without the slot removes: so there is no state while the slot needs such a file. */
 #define PRIMARY_SQL                                                                                                 \
     "SELECT concat_ws(E'\\n', concat_ws(' ', '=', slot_name, coalesce(restart_lsn - '0/0', 0), "                    \
     "coalesce(confirmed_flush_lsn - '0/0', 0), coalesce(catalog_xmin::text, '0'), coalesce(length(snapshot), 0), "  \
-    "coalesce(datoid, 0)), "                                                                                        \
+    "coalesce(datoid, 0), CASE WHEN two_phase THEN "                                                                \
+    "encode(pg_read_binary_file(format('pg_replslot/%%s/state', slot_name), %d, 8, true), 'hex') END), "            \
     "CASE WHEN copied AND NOT EXISTS (SELECT FROM pg_ls_dir('pg_logical/mappings', true, false) f WHERE CASE WHEN " \
     "f LIKE 'map-%%' THEN replace(split_part(f, '-', 4), '_', '/')::pg_lsn >= restart_lsn END) "                    \
     "THEN '# ' || encode(pg_read_binary_file(format('pg_replslot/%%s/state', slot_name)), 'hex') END, "             \
@@ -239,9 +263,13 @@ static void read_slot(struct pgctl *pgctl, const char *line) {
     struct primary_slot there = {.exists = true};
     slot_name(own, pgctl->config->member);
     all->reading = NULL;
-    if (sscanf(line, "= %63s %" SCNu64 " %" SCNu64 " %" SCNu32 " %" SCNu32 " %" SCNu32, name, &there.restart_lsn,
-               &there.confirmed_lsn, &there.catalog_xmin, &there.snapshot_bytes, &there.database_oid) != 6)
+    int count = sscanf(line, "= %63s %" SCNu64 " %" SCNu64 " %" SCNu32 " %" SCNu32 " %" SCNu32 " %" SCNx64, name,
+                       &there.restart_lsn, &there.confirmed_lsn, &there.catalog_xmin, &there.snapshot_bytes,
+                       &there.database_oid, &there.two_phase_at);
+    if (count < 6)
         return;
+    there.two_phase = count == 7;
+    there.two_phase_at = htobe64(there.two_phase_at); /* restores the order that the bytes have in the file */
     if (strcmp(name, own) == 0)
         all->coming_own = there;
     else if (subscribers_list_has(&pgctl->slots.wanted, name)) {
@@ -295,7 +323,7 @@ static void ask_primary(struct pgctl *pgctl) {
     struct subscribers *all = &pgctl->subscribers;
     const struct slots *wanted = &pgctl->slots.wanted;
     char program[PATH_MAX], conninfo[sizeof all->upstream + 32], own[SLOT_NAME_MAX],
-        names[SUBSCRIBERS_MAX * 70] = "", sql[sizeof names + 1200];
+        names[SUBSCRIBERS_MAX * 70] = "", sql[sizeof names + 1400];
     const char *const argv[] = {
         pgctl_program(pgctl, "psql", program), "-XAtq", "--no-password", "-d", conninfo, "-c", sql, NULL};
     struct child_config config = {
@@ -306,7 +334,7 @@ static void ask_primary(struct pgctl *pgctl) {
     slot_name(own, pgctl->config->member);
     for (unsigned i = 0; i < wanted->subscribers_count; i++)
         snprintf(names + strlen(names), sizeof names - strlen(names), ", '%s'", wanted->subscribers[i].name);
-    snprintf(sql, sizeof sql, PRIMARY_SQL, subscribers_are_synchronized(pgctl) ? "false" : "true",
+    snprintf(sql, sizeof sql, PRIMARY_SQL, TWO_PHASE_AT_OFFSET, subscribers_are_synchronized(pgctl) ? "false" : "true",
              SLOT_SNAPSHOT_MAX / 2 + 1, own, names);
     all->reading = NULL;
     all->coming_own.exists = false;

@@ -93,17 +93,37 @@ status slot_write_snapshot(const char *data_directory, uint64_t lsn, const char 
     return write_file(temporary, hex, error) == OK ? put_in_place(temporary, path, error) : FAILED;
 }
 
+static status replace_state(const char *directory, const char *hex, struct error *error) {
+    char path[PATH_MAX + 16], temporary[PATH_MAX + 32];
+    snprintf(path, sizeof path, "%s/state", directory);
+    snprintf(temporary, sizeof temporary, "%s.tmp", path);
+    return write_file(temporary, hex, error) == OK ? put_in_place(temporary, path, error) : FAILED;
+}
+
 /* PostgreSQL does not start with half a slot, but removes directories that end in ".tmp". */
-status slot_write_state(const char *data_directory, const char *slot, const char *hex, struct error *error) {
+status slot_write_state(const char *data_directory, const char *slot, const char *hex, bool replaces,
+                        struct error *error) {
     char path[PATH_MAX], temporary[PATH_MAX + 16], state[PATH_MAX + 32];
     snprintf(path, sizeof path, "%s/pg_replslot/%s", data_directory, slot);
+    if (file_exists(path))
+        return replaces ? replace_state(path, hex, error) : OK;
     snprintf(temporary, sizeof temporary, "%s.tmp", path);
     snprintf(state, sizeof state, "%s/state", temporary);
-    if (file_exists(path))
-        return OK;
     if (mkdir(temporary, 0700) != 0 && errno != EEXIST)
         return error_set(error, "%s: %s", temporary, strerror(errno));
     if (write_file(state, hex, error) == FAILED || directory_sync(temporary, error) == FAILED)
         return FAILED;
     return put_in_place(temporary, path, error);
+}
+
+uint64_t slot_read_two_phase_at(const char *data_directory, const char *slot) {
+    char path[PATH_MAX];
+    uint64_t lsn;
+    snprintf(path, sizeof path, "%s/pg_replslot/%s/state", data_directory, slot);
+    int fd = open(path, O_RDONLY | O_CLOEXEC);
+    if (fd < 0)
+        return 0;
+    bool is_read = pread(fd, &lsn, sizeof lsn, TWO_PHASE_AT_OFFSET) == (ssize_t)sizeof lsn;
+    close(fd);
+    return is_read ? lsn : 0;
 }

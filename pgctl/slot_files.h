@@ -23,5 +23,13 @@ bool slot_has_wal(const char *data_directory, uint64_t lsn, uint64_t segment_siz
 bool slot_has_snapshot(const char *data_directory, uint64_t lsn);
 status slot_write_snapshot(const char *data_directory, uint64_t lsn, const char *hex, struct error *error) must_check;
 
-/* Creates a slot from the state file of another server, while PostgreSQL is down. An existing slot stays as it is. */
-status slot_write_state(const char *data_directory, const char *slot, const char *hex, struct error *error) must_check;
+/* Creates a slot from the state file of another server, while PostgreSQL is down. An existing slot stays as it is,
+ * unless `replaces` is true. */
+status slot_write_state(const char *data_directory, const char *slot, const char *hex, bool replaces,
+                        struct error *error) must_check;
+
+/* A two-phase slot sends a transaction that was prepared before a certain position only with its commit. PostgreSQL
+ * shows that position in no view before version 18. The state file has it at this offset. */
+#define TWO_PHASE_AT_OFFSET 120
+/* Returns 0 if the file cannot be read. */
+uint64_t slot_read_two_phase_at(const char *data_directory, const char *slot);

@@ -18,6 +18,8 @@ struct session;
 struct primary_slot {
     bool exists;
     uint64_t restart_lsn, confirmed_lsn;
+    bool two_phase;        /* it decodes transactions when they are prepared */
+    uint64_t two_phase_at; /* see TWO_PHASE_AT_OFFSET */
     uint32_t catalog_xmin;
     uint32_t database_oid;                /* 0 = it is physical */
     uint32_t snapshot_bytes;              /* of the snapshot at restart_lsn; 0 = it has none */
@@ -38,6 +40,7 @@ struct subscribers {
         uint32_t needed_xmin;              /* what the primary's slot needed when our feedback began; 0 = it has not */
         unsigned advanced_for;             /* the number of an answer */
         bool installs;                     /* at the next start */
+        bool replaces;                     /* the present copy then */
         nsec installed_at;                 /* 0 once PostgreSQL has taken the copy */
     } list[SUBSCRIBERS_MAX];
     struct session *session; /* runs the `sql` of a slot; NULL = none does */
@@ -54,6 +57,7 @@ struct subscribers {
     void (*look_soon)(struct pgctl *pgctl); /* begins that round */
     enum slot_copies copies_before;         /* as the last daemon had it */
     nsec waits_since; /* since when a slot could be copied here only at the next start; 0 = none */
+    nsec syncs_since; /* as the primary: since when a subscription copies a table; 0 = none does */
     struct problems problems;
 };
 
@@ -75,7 +79,9 @@ enum found_column {
     FOUND_REPLAYED,
     FOUND_RESTARTPOINT,
     FOUND_SEGMENT_SIZE,
-    FOUND_DATABASE_OID /* of the slot */
+    FOUND_DATABASE_OID, /* of the slot */
+    FOUND_TWO_PHASE,
+    FOUND_SYNC_SLOT /* a slot through which a subscription copies a table of the same database */
 };
 int found_row(const PGresult *found, const char *name); /* -1 = there is no such slot */
 bool found_true(const PGresult *found, int row, enum found_column column);

@@ -439,6 +439,22 @@ static void access_seen(void *user, const PGresult *result, const struct error *
     ask_subscribers(pgctl);
 }
 
+static void on_slots_changed(uv_fs_event_t *watch, const char *name, int events, int result) {
+    (void)events;
+    if (result == 0 && name != NULL && strncmp(name, "pg_", 3) == 0 && strstr(name, "_sync_") != NULL)
+        slots_look_soon(watch->data);
+}
+
+/* A planned change must know at once that a subscription has begun to copy a table. If the kernel has no watch left,
+ * the next round finds it. */
+static void watch_slots(struct pgctl *pgctl) {
+    uv_fs_event_t *watch = &pgctl->slots.watch;
+    char path[PATH_MAX];
+    snprintf(path, sizeof path, "%s/pg_replslot", pgctl->config->postgresql.data_directory);
+    if (is_primary(pgctl) && pgctl->slots.wanted.subscribers_count > 0 && !uv_is_active((uv_handle_t *)watch))
+        (void)uv_fs_event_start(watch, on_slots_changed, path, 0);
+}
+
 static void round_begin(struct pgctl *pgctl) {
     files_write_due(pgctl);
     files_renew_address(pgctl); /* an operation may have been under way when it changed */
@@ -453,6 +469,7 @@ static void round_begin(struct pgctl *pgctl) {
         keeper->login_made = keeper->checkpointed = false;
     if (!keeper->known || !pgctl->probe.answered || !pgctl_server_running(pgctl))
         return; /* slots_look_soon is called when that changes */
+    watch_slots(pgctl);
     session_ask(keeper->session, slots_sql, STATEMENT_MS, slots_read, pgctl);
 }
 
@@ -475,6 +492,7 @@ void slots_server_changed(struct pgctl *pgctl) {
     unwaited_forget(pgctl);
     statements_forget(&pgctl->slots);
     uv_timer_stop(&pgctl->slots.tick);
+    uv_fs_event_stop(&pgctl->slots.watch);
     pgctl->slots.login_made = pgctl->slots.checkpointed = false;
 }
 
@@ -574,7 +592,8 @@ void pgctl_keep_slots(struct pgctl *pgctl, const struct slots *slots) {
 
 status slots_open(struct pgctl *pgctl, struct error *error) {
     uv_timer_init(pgctl->loop, &pgctl->slots.tick);
-    pgctl->slots.tick.data = pgctl;
+    uv_fs_event_init(pgctl->loop, &pgctl->slots.watch);
+    pgctl->slots.tick.data = pgctl->slots.watch.data = pgctl;
     pgctl->subscribers.look_soon = slots_look_soon;
     hosts_open(&pgctl->slots.hosts, pgctl->loop, on_new_addresses, pgctl);
     pgctl->slots.session = pgctl_session(pgctl, false);
@@ -586,5 +605,6 @@ void slots_close(struct pgctl *pgctl) {
     unwaited_forget(pgctl);
     statements_forget(&pgctl->slots);
     hosts_close(&pgctl->slots.hosts);
+    uv_close((uv_handle_t *)&pgctl->slots.watch, NULL);
     uv_close((uv_handle_t *)&pgctl->slots.tick, NULL);
 }

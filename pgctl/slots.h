@@ -14,8 +14,9 @@ struct pgctl;
 struct slots_keeper {
     struct session *session;
     uv_timer_t tick;
-    bool known;  /* pgctl_keep_slots has been called */
-    bool let_in; /* pg_hba.conf has their addresses */
+    uv_fs_event_t watch; /* of pg_replslot */
+    bool known;          /* pgctl_keep_slots has been called */
+    bool let_in;         /* pg_hba.conf has their addresses */
     struct slots wanted;
     struct hosts hosts;                     /* addresses of those */
     bool login_made;                        /* since it became primary */

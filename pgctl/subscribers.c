@@ -12,6 +12,7 @@
 
 #define FAILED_PAUSE msec(30000)
 #define WAITS_LONG   msec(20000)
+#define SYNC_SLOTS   "'^pg_[0-9]+_sync_[0-9]+'"
 
 /* Older versions lack some columns. Slots of subscriptions that copy their tables just now are not kept. */
 const char subscribers_sql[] =
@@ -22,9 +23,11 @@ const char subscribers_sql[] =
     "CASE WHEN pg_is_in_recovery() THEN 0 ELSE pg_current_wal_lsn() - restart_lsn END, "
     "coalesce(to_jsonb(s) ->> 'failover', 'false'), coalesce(to_jsonb(s) ->> 'synced', 'false'), "
     "current_setting('wal_level'), pg_last_wal_replay_lsn() - '0/0', redo_lsn - '0/0', "
-    "pg_size_bytes(current_setting('wal_segment_size')), datoid FROM pg_control_checkpoint() "
+    "pg_size_bytes(current_setting('wal_segment_size')), datoid, two_phase, "
+    "(SELECT min(slot_name::text) FROM pg_replication_slots t WHERE t.datoid = s.datoid AND t.plugin = s.plugin "
+    "AND t.slot_name ~ " SYNC_SLOTS ") FROM pg_control_checkpoint() "
     "LEFT JOIN pg_replication_slots s ON NOT temporary AND "
-    "NOT starts_with(slot_name, 'ttorch_') AND slot_name !~ '^pg_[0-9]+_sync_[0-9]+'";
+    "NOT starts_with(slot_name, 'ttorch_') AND slot_name !~ " SYNC_SLOTS;
 
 static bool is_primary(const struct pgctl *pgctl) { return pgctl->facts.server == SERVER_PRIMARY; }
 static const char *data_of(const struct pgctl *pgctl) { return pgctl->config->postgresql.data_directory; }
@@ -104,6 +107,8 @@ static void report_gap(struct pgctl *pgctl, const Slot *slot) {
     snprintf(remedy, sizeof remedy, "compare or copy its data again, then run: ttorch slot resolve %.63s", slot->name);
     if (slot->gap_unready)
         snprintf(why, sizeof why, "the slot was not ready on the new primary");
+    else if (slot->gap_by_hand)
+        snprintf(why, sizeof why, "it may have read from a member that ran outside of ttorch");
     else if (slot->gap_lsn != 0)
         snprintf(why, sizeof why, "it may have read beyond %s before the failover", lsn_text(slot->gap_lsn, lsn));
     problem_add(&pgctl->subscribers.problems, "slot_gap", PROBLEM_CRITICAL, remedy,
@@ -192,6 +197,31 @@ static void judge_unlisted(struct pgctl *pgctl, const PGresult *found) {
                     "a failover loses the place of these subscribers' slots: %s", names);
 }
 
+/* A subscription copies each table through a slot of its own. If that slot is lost after the copy and before the table
+ * has caught up, the subscription asks for it forever. Its name does not show whose it is, so it counts for each
+ * slot of the same database and plugin. */
+static void judge_syncing(struct pgctl *pgctl, const PGresult *found) {
+    const struct slots *wanted = &pgctl->slots.wanted;
+    struct subscribers *all = &pgctl->subscribers;
+    const char *name = NULL;
+    char remedy[160];
+    pgctl->facts.slots_syncing = 0;
+    for (unsigned i = 0; i < wanted->subscribers_count; i++) {
+        int row = found_row(found, wanted->subscribers[i].name);
+        if (row < 0 || PQgetisnull(found, row, FOUND_SYNC_SLOT))
+            continue;
+        pgctl->facts.slots_syncing |= 1u << i;
+        name = PQgetvalue(found, row, FOUND_SYNC_SLOT);
+    }
+    if (name == NULL || all->syncs_since == 0)
+        all->syncs_since = name != NULL ? time_now() : 0;
+    if (name == NULL || time_now() < all->syncs_since + WAITS_LONG)
+        return;
+    snprintf(remedy, sizeof remedy, "wait; if no subscription uses it: SELECT pg_drop_replication_slot('%.63s')", name);
+    problem_add(&all->problems, "slot_not_kept", PROBLEM_WARNING, remedy,
+                "a subscription copies a table through the slot %s, which a failover loses", name);
+}
+
 /* ---- a round ---- */
 
 static void set_mark(struct pgctl *pgctl, const Slot *slot, const char *mark, bool set) {
@@ -266,7 +296,12 @@ void subscribers_judge(struct pgctl *pgctl, const PGresult *found) {
     if (is_primary(pgctl)) {
         judge_retained(pgctl, found);
         judge_unlisted(pgctl, found);
-    } else if (wanted->subscribers_count > 0)
+        judge_syncing(pgctl, found);
+        return;
+    }
+    if (pgctl->subscribers.answered_at != 0) /* until there is a new primary, the failover needs to know it */
+        pgctl->facts.slots_syncing = 0;
+    if (wanted->subscribers_count > 0)
         copies_end(pgctl);
 }
 

@@ -1,15 +1,18 @@
 """A slot that is listed as ready gives its subscriber every row, whether that is behind, ahead or away. If it cannot,
 ttorch waits, refuses or reports it."""
+import contextlib
 import json
 import re
 import signal
 import subprocess
+from pathlib import Path
 
 import psycopg2
 import pytest
 
 import api
 import processes
+from byhand import run
 from cluster import Cluster, as_user, postgres_programs
 
 SLOT = "2026_feed"  # a replication command needs quotes for this name
@@ -32,8 +35,8 @@ def rows(member, verb="peek", **more):
     return [int(number) for number in re.findall(r"id\[integer\]:(\d+)", " ".join(changes))]
 
 
-def listed(cluster):
-    return next(slot for slot in cluster.primary().get("/v1/slots")["slots"] if slot["name"] == SLOT)
+def listed(cluster, name=SLOT):
+    return next(slot for slot in cluster.primary().get("/v1/slots")["slots"] if slot["name"] == name)
 
 
 def is_ready(cluster):
@@ -152,6 +155,30 @@ def test_a_planned_change_waits_for_a_subscriber_that_is_behind(shop):
     assert rows(clone)[-1] == 11 and listed(shop)["gap_epoch"] == 0
 
 
+def test_a_planned_change_waits_while_a_table_is_copied(shop):
+    add_slot(shop)
+    read_until_ready(shop)
+    primary, sync_slot = shop.primary(), "pg_16394_sync_16389_7723695994485727540"
+    in_shop(primary, f"SELECT pg_create_logical_replication_slot('{sync_slot}', 'test_decoding')")
+    shop.wait(lambda: listed(shop)["ready"] == [primary.name], 15, "the slot is ready on no standby")
+    code, answer = api.get_text(primary.socket, "/v1/switchover", 10, "POST", "{}")
+    assert code == 409 and f"the slot {SLOT} is not ready" in answer
+    in_shop(primary, f"SELECT pg_drop_replication_slot('{sync_slot}')")
+    shop.wait(lambda: is_ready(shop), 15, "the slot is ready again")
+
+
+def test_rows_can_arrive_twice_as_the_manual_says(shop):
+    add_slot(shop)
+    read_until_ready(shop)
+    old, new = shop.primary(), shop.standbys()[0]
+    in_shop(old, "INSERT INTO item VALUES (12)")
+    assert rows(old, "get")[-1] == 12
+    switch_to(shop, new)
+    in_shop(new, "INSERT INTO item VALUES (13)")
+    assert rows(new, "get")[-2:] in ([13], [12, 13])
+    assert "Rows arrive at least once" in (Path(__file__).parents[2] / "docs/SLOTS.md").read_text(encoding="utf-8")
+
+
 @pytest.mark.parametrize("durability", ["quorum", "async"])
 def test_a_subscriber_that_is_ahead_of_the_fork_is_reported(shop, durability):
     """Only PostgreSQL 17 and newer hold a subscriber back, and only while commits wait for standbys."""
@@ -188,6 +215,46 @@ def test_a_subscriber_that_is_ahead_of_the_fork_is_reported(shop, durability):
         shop.wait(lambda: not problems(shop, "slot_gap"), 20, "the report ends")
 
 
+def test_a_standby_that_was_promoted_while_its_daemon_was_away_is_reported(shop):
+    """The primary never fails, so no epoch begins. A subscriber with a list of hosts can still have moved."""
+    add_slot(shop)
+    read_until_ready(shop)
+    primary, standby = shop.primary(), shop.standbys()[0]
+    standby.signal(signal.SIGUSR1)
+    standby.wait_exit()
+    standby.query("SELECT pg_promote()")
+    in_shop(standby, "SET synchronous_commit = local; INSERT INTO item VALUES (30)")
+    run(standby, postgres_programs() / "pg_ctl", "-D", standby.pgdata, "stop")
+    standby.start()
+    shop.wait(lambda: listed(shop)["gap_epoch"], 30, "the slot is reported")
+    shop.wait_redundant(60)
+    shop.wait(lambda: "a member that ran outside of ttorch" in str(problems(shop, "slot_gap")), 20, "the report says why")
+    primary.ttorch("slot", "resolve", SLOT, "--yes")
+    shop.wait(lambda: not problems(shop, "slot_gap"), 20, "the report ends")
+
+
+def test_the_copies_get_two_phase_when_the_subscriber_turns_it_on(shop):
+    """Without it, the next primary sends a prepared transaction again, and the subscription waits for itself."""
+    primary = shop.primary()
+    if int(primary.query("SHOW server_version_num")) < 150000:
+        pytest.skip("before PostgreSQL 15, a slot has two_phase from its creation on, or never")
+    read = ("SELECT count(*) FROM pg_logical_slot_get_binary_changes('xa', NULL, NULL, 'proto_version', '3', "
+            "'publication_names', 'none', 'two_phase', '{}')")
+
+    def is_ready_with(two_phase):
+        primary.query("SELECT txid_current(); CHECKPOINT")
+        with contextlib.suppress(psycopg2.errors.UndefinedObject, psycopg2.errors.ObjectInUse):
+            primary.query(read.format(two_phase))
+        with contextlib.suppress(psycopg2.OperationalError):  # a standby restarts for its copy
+            return len(listed(shop, "xa")["ready"]) == 3 and all(
+                member.query("SELECT bool_or(two_phase) FROM pg_replication_slots WHERE slot_name = 'xa'") is two_phase
+                for member in shop.members)
+    primary.ttorch("slot", "add", "xa", "--logical", "pgoutput", "--database", "postgres")
+    shop.wait(lambda: is_ready_with(False), 60, "the slot is ready")
+    shop.wait(lambda: is_ready_with(True), 60, "the slot is ready with two_phase")
+    primary.ttorch("slot", "drop", "xa", "--yes")
+
+
 def test_commits_that_skip_the_wait_are_reported_with_a_remedy(shop):
     primary = shop.primary()
     shop.wait(lambda: "nothing is lost that waited for a standby" in primary.ttorch("status"), 20, "nothing to report yet")
@@ -197,11 +264,12 @@ def test_commits_that_skip_the_wait_are_reported_with_a_remedy(shop):
     cursor.execute("""CREATE UNLOGGED TABLE cache (id int);
         CREATE FUNCTION hurry() RETURNS void LANGUAGE plpgsql AS 'BEGIN SET LOCAL synchronous_commit TO off; END';
         CREATE FUNCTION harmless() RETURNS int LANGUAGE sql SET synchronous_commit = off AS 'SELECT 1';
+        CREATE FUNCTION rush() RETURNS text BEGIN ATOMIC SELECT set_config('synchronous_commit', 'off', true); END;
         ALTER ROLE ALL SET synchronous_commit = remote_write""")
     cursor.execute("BEGIN; SELECT harmless(); SHOW synchronous_commit")
     assert cursor.fetchone() == ("on",), "the SET clause of a function ends before the commit"
     cursor.connection.close()
-    expected = "subscription Feed in Tom's, all roles, function public.hurry in Tom's"
+    expected = "subscription Feed in Tom's, all roles, function public.hurry in Tom's and 1 more"
     shop.wait(lambda: shop.status()["unwaited"] == expected, 45, "the status names them")
     # While a standby restarts for its copy of the slot, the status foresees no failover.
     shop.wait(lambda: "unlogged tables are emptied: public.cache in Tom's" in primary.ttorch("status"), 45, "it names the table")

@@ -11,8 +11,9 @@
 
 /* The copy restarts at 100, is confirmed up to 200, and needs the catalog from transaction 7 on. */
 #define SERVER        "|logical|900|300|16777216"
-#define COPY(lost)    "feed|t|pgoutput|shop|~|100|200|7|" lost "|0|false|false" SERVER "|5"
-#define WITHOUT_SLOTS "~|~|~|~|~|~|~|~|~|~|~|~" SERVER "|~"
+#define COPY(lost)    "feed|t|pgoutput|shop|~|100|200|7|" lost "|0|false|false" SERVER "|5|f|~"
+#define TWO_PHASE     "feed|t|pgoutput|shop|~|100|200|7|f|0|true|true" SERVER "|5|t|~"
+#define WITHOUT_SLOTS "~|~|~|~|~|~|~|~|~|~|~|~" SERVER "|~|~|~"
 
 static void standby_wants_the_slot(uint32_t version) {
     static const char *const directories[] = {"pg_replslot/feed", "pg_logical", "pg_logical/snapshots"};
@@ -95,6 +96,31 @@ static void test_a_copy_stays_if_its_database_is_renamed(void **state) {
     assert_true(drops(COPY("f")));
 }
 
+static void test_a_copy_without_two_phase_stays_until_it_is_installed_again(void **state) {
+    (void)state;
+    standby_wants_the_slot(150000);
+    write_file(SEGMENT, "");
+    write_file(SNAPSHOT, "");
+    primary_has((struct primary_slot){.restart_lsn = 100, .catalog_xmin = 7, .two_phase = true, .state = "00ff"});
+    assert_false(is_ready(COPY("f")));
+    assert_false(drops(COPY("f")));
+    assert_string_equal(pgctl->facts.slot_waits, "feed");
+    subscribers_install(pgctl);
+    assert_true(has_file("pg_replslot/feed/state"));
+}
+
+/* PostgreSQL 17 leaves two_phase_at of a copy at 0. */
+static void test_a_copy_must_begin_after_two_phase_was_turned_on(void **state) {
+    (void)state;
+    standby_wants_the_slot(170000);
+    primary_has((struct primary_slot){.two_phase = true, .two_phase_at = 101});
+    assert_false(is_ready(TWO_PHASE));
+    subscriber_of(pgctl, "feed")->there = (struct primary_slot){0}; /* the primary is lost */
+    assert_false(is_ready(TWO_PHASE));
+    primary_has((struct primary_slot){.two_phase = true, .two_phase_at = 100});
+    assert_true(is_ready(TWO_PHASE));
+}
+
 /* It may be promoted again, as after a crash. */
 static void test_a_former_primary_keeps_its_slot_until_the_subscriber_reads_on(void **state) {
     (void)state;
@@ -118,14 +144,30 @@ static void test_a_primary_drops_only_what_an_operator_named(void **state) {
     assert_false(drops(COPY("f"))); /* the subscriber has created a new one */
 }
 
+/* PostgreSQL 17 marks only a slot that is not in use, and needs quotes for a name that begins with a digit. */
+static void test_an_adopted_slot_loses_its_subscriber_once(void **state) {
+    (void)state;
+    standby_wants_the_slot(170000);
+    pgctl->facts.server = SERVER_PRIMARY;
+    strcpy(pgctl->slots.wanted.subscribers[0].name, "2026_feed");
+    (void)is_ready("2026_feed|t|pgoutput|shop|101|100|200|7|f|0|false|false" SERVER "|5|f|~");
+    assert_true(was_ended(101));
+    answer("ALTER_REPLICATION_SLOT \"2026_feed\"", NULL);
+    (void)is_ready("2026_feed|t|pgoutput|shop|102|100|200|7|f|0|false|false" SERVER "|5|f|~");
+    assert_false(was_ended(102)); /* not even if that has failed */
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         scripted_test(test_a_copy_needs_its_snapshot),
         scripted_test(test_a_copy_needs_the_rows_of_the_catalog),
         scripted_test(test_a_copy_without_wal_is_replaced),
         scripted_test(test_a_copy_stays_if_its_database_is_renamed),
+        scripted_test(test_a_copy_without_two_phase_stays_until_it_is_installed_again),
+        scripted_test(test_a_copy_must_begin_after_two_phase_was_turned_on),
         scripted_test(test_a_former_primary_keeps_its_slot_until_the_subscriber_reads_on),
         scripted_test(test_a_primary_drops_only_what_an_operator_named),
+        scripted_test(test_an_adopted_slot_loses_its_subscriber_once),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -33,7 +33,7 @@ static void test_a_failover_reports_who_can_miss_rows(void **state) {
         const char *what;
         uint32_t version, chosen;
         uint64_t m3_lsn, shutdown_lsn;
-        bool m2_is_ready, unready, ahead, is_upgrading;
+        bool m2_is_ready, unready, ahead, is_upgrading, syncs;
     } rows[] = {
         {"the ready one of two equals", .version = 170000, .m3_lsn = BASE, .chosen = 3},
         {"more WAL counts first", .version = 170000, .m3_lsn = BASE - 1, .chosen = 2, .unready = true},
@@ -42,6 +42,8 @@ static void test_a_failover_reports_who_can_miss_rows(void **state) {
          .chosen = 2},
         {"a clean stop that no standby saw", .version = 160000, .m3_lsn = BASE, .shutdown_lsn = BASE, .chosen = 3,
          .ahead = true},
+        {"a table was being copied", .version = 160000, .m3_lsn = BASE, .shutdown_lsn = BASE - 120, .syncs = true,
+         .chosen = 3, .unready = true},
         {"an older release takes part", .version = 160000, .m3_lsn = BASE, .is_upgrading = true, .chosen = 3},
     };
     (void)state;
@@ -51,7 +53,10 @@ static void test_a_failover_reports_who_can_miss_rows(void **state) {
         cluster_has_a_slot(rows[i].is_upgrading ? PROTOCOL_OF_JOBS : PROTOCOL_OF_GRANTS);
         epoch_is_sealed();
         if (rows[i].shutdown_lsn != 0) {
-            says[1] = (Observation){.member = 1, .server = SERVER_DOWN, .shutdown = {4, rows[i].shutdown_lsn}};
+            says[1] = (Observation){.member = 1,
+                                    .server = SERVER_DOWN,
+                                    .shutdown = {4, rows[i].shutdown_lsn},
+                                    .slots_syncing = rows[i].syncs};
             member_is_heard(1);
         }
         standby_answers(2, BASE, rows[i].m2_is_ready, rows[i].version);
@@ -81,6 +86,36 @@ static void test_only_the_report_that_was_read_ends(void **state) {
     assert_int_equal(command_is_applied(&resolve), APPLIED);
     assert_int_equal(core.history.slots[0].gap_epoch, 0);
     assert_string_equal(core.history.slots[0].plugin, "pgoutput");
+}
+
+static const Slot *slot_after_a_look(void) {
+    pgctl_looks();
+    proposals_are_applied();
+    return &core.history.slots[0];
+}
+
+static void operator_resolves(void) {
+    Command resolve = {.version = PROTOCOL_OF_GRANTS,
+                       .which_body = Command_add_slot_tag,
+                       .body.add_slot.slot = {.name = "feed", .gap_epoch = 3}};
+    assert_int_equal(command_is_applied(&resolve), APPLIED);
+}
+
+static void test_a_standby_that_was_promoted_by_hand_reports_the_slots(void **state) {
+    (void)state;
+    member_starts(2);
+    cluster_has_a_slot(PROTOCOL_OF_GRANTS);
+    standby_detaches((Position){4, BASE});
+    facts.doubted = true; /* somebody has emptied standby.signal */
+    assert_int_equal(slot_after_a_look()->gap_epoch, 0);
+    facts.server = SERVER_PRIMARY;
+    assert_true(slot_after_a_look()->gap_by_hand);
+    operator_resolves();
+    assert_int_equal(slot_after_a_look()->gap_epoch, 3); /* the subscriber can still read there */
+    facts.server = SERVER_DOWN;
+    pgctl_looks();
+    operator_resolves();
+    assert_int_equal(slot_after_a_look()->gap_epoch, 0);
 }
 
 static void test_a_stop_waits_a_while_for_the_slots(void **state) {
@@ -117,6 +152,7 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_a_failover_reports_who_can_miss_rows),
         cmocka_unit_test(test_only_the_report_that_was_read_ends),
+        cmocka_unit_test(test_a_standby_that_was_promoted_by_hand_reports_the_slots),
         cmocka_unit_test(test_a_stop_waits_a_while_for_the_slots),
         cmocka_unit_test(test_a_planned_change_waits_for_a_slot_that_is_being_created),
     };
