@@ -189,7 +189,7 @@ static const char limits_question[] =
     "setting FROM pg_file_settings WHERE name IN ('max_connections', 'max_worker_processes', 'max_wal_senders', "
     "'max_prepared_transactions', 'max_locks_per_transaction', 'max_replication_slots', 'wal_level', "
     "'archive_mode', 'archive_command', 'archive_library', 'archive_timeout') "
-    "AND NOT starts_with(setting, '" ARCHIVE_ONLY_AS_STANDBY "pgbackrest --config=') "
+    "AND NOT starts_with(setting, '" ARCHIVE_GUARD "') "
     "ORDER BY name, seqno DESC) last";
 
 static char *settings_in_force(const struct running *running, const struct config *config, const struct home *home,

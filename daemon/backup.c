@@ -33,19 +33,18 @@ static void settings_path(const struct config *config, char *path) {
 
 /* ---- how PostgreSQL archives ---- */
 
-/* Returns false if the list keeps a value of the user's, or has no room. */
-static bool add_parameter(struct config_parameters *list, const char *name, const char *value) {
+/* A value of the user's stays. */
+static void add_parameter(struct config_parameters *list, const char *name, const char *value) {
     for (unsigned i = 0; i < list->count; i++)
         if (strcasecmp(list->list[i].name, name) == 0)
-            return false;
+            return;
     if (list->count == CONFIG_LIST_MAX || strlen(value) >= sizeof list->list[0].value) {
         log_error("%s = '%s' does not fit among postgresql.parameters: no WAL is archived", name, value);
-        return false;
+        return;
     }
     struct config_parameter *parameter = &list->list[list->count++];
     snprintf(parameter->name, sizeof parameter->name, "%s", name);
     snprintf(parameter->value, sizeof parameter->value, "%s", value);
-    return true;
 }
 
 /* The user's own command may write to the same repository, so it is replaced too. */
@@ -63,14 +62,10 @@ static void archive_nothing(struct config *config) {
     add_parameter(&config->postgresql.all, "archive_command", ARCHIVE_NOOP);
 }
 
-/* A standby that somebody promotes by hand takes a timeline number that the cluster can use later. Its WAL would then
- * have the names of the cluster's WAL in the archive, and restores would replay it. */
 static void archive_by_pgbackrest(struct config *config, const char *path, const char *stanza) {
     char command[PATH_MAX + 160];
-    snprintf(command, sizeof command, ARCHIVE_ONLY_AS_STANDBY "pgbackrest --config=%s --stanza=%s archive-push %%p",
-             path, stanza);
-    if (add_parameter(&config->postgresql.all, "archive_command", command + strlen(ARCHIVE_ONLY_AS_STANDBY)))
-        add_parameter(&config->postgresql.standby, "archive_command", command);
+    snprintf(command, sizeof command, "pgbackrest --config=%s --stanza=%s archive-push %%p", path, stanza);
+    add_parameter(&config->postgresql.all, "archive_command", command);
     add_parameter(&config->postgresql.all, "archive_timeout", "60");
 }
 

@@ -7,9 +7,9 @@
 /* ttorchd writes this line into pgBackRest's settings file while the repository is read-only. */
 #define BACKUP_READ_ONLY_LINE "# The repository belongs to another cluster: nothing is written to it\n"
 
-/* Begins the archive_command of the backups on a standby. It fails once PostgreSQL has left recovery, unless ttorchd
- * has loaded a primary's settings before. */
-#define ARCHIVE_ONLY_AS_STANDBY "test -e standby.signal && "
+/* Begins each archive_command that ttorch writes. One of these files exists as long as ttorch controls what the server
+ * writes (pgctl/custody.h). ttorchd removes the first one after it has made the second, hence their order. */
+#define ARCHIVE_GUARD "test -e ttorch.writes || test -e standby.signal || exit 1; "
 
 bool backup_is_read_only(const Backup *backup);
 /* Marks the present repository and stanza as another cluster's. */

@@ -2,7 +2,10 @@
 
 #include <string.h>
 
+#include "model/backup_access.h"
+#include "model/document.h"
 #include "pgctl/cluster_settings.h"
+#include "pgctl/main_conf.h"
 
 static const char *own_value(const struct config_parameters *parameters, const char *name, const char *otherwise) {
     for (unsigned i = 0; i < parameters->count; i++)
@@ -12,12 +15,17 @@ static const char *own_value(const struct config_parameters *parameters, const c
 }
 
 /* What PostgreSQL does not get from ttorch counts as nothing. */
-static bool has_value(const struct config *config, const char *name, bool is_primary) {
+static void read_value(const struct config *config, const char *name, bool is_primary, char *ret_value, size_t size) {
     const struct config_parameters *by_role = is_primary ? &config->postgresql.primary : &config->postgresql.standby;
-    char value[8] = "";
-    if (!cluster_settings_value(config, name, is_primary, value, sizeof value))
-        value[0] = '\0';
-    return own_value(by_role, name, own_value(&config->postgresql.all, name, value))[0] != '\0';
+    const char *own = own_value(by_role, name, own_value(&config->postgresql.all, name, NULL));
+    if (own != NULL || !cluster_settings_value(config, name, is_primary, ret_value, size))
+        snprintf(ret_value, size, "%s", own != NULL ? own : "");
+}
+
+static bool has_value(const struct config *config, const char *name, bool is_primary) {
+    char value[2];
+    read_value(config, name, is_primary, value, sizeof value);
+    return value[0] != '\0';
 }
 
 bool archiving_is_wanted(const struct config *config) {
@@ -27,7 +35,18 @@ bool archiving_is_wanted(const struct config *config) {
     return false;
 }
 
+/* A server that somebody promotes by hand takes a timeline number that the cluster can use later. Its WAL would then
+ * have the names of the cluster's WAL in the archive, and restores would replay it. The same holds for a start without
+ * standby.signal, on the present timeline. */
 void archiving_print(FILE *out, const struct config *config, bool is_primary) {
-    if (has_value(config, "archive_library", is_primary) && !has_value(config, "archive_command", is_primary))
-        fputs("archive_command = ''\n", out);
+    char guarded[sizeof ARCHIVE_GUARD + DOCUMENT_BYTES_MAX], *command = stpcpy(guarded, ARCHIVE_GUARD);
+    read_value(config, "archive_command", is_primary, command, DOCUMENT_BYTES_MAX);
+    if (command[0] != '\0' && strcmp(command, ARCHIVE_NOOP) != 0)
+        pgconf_print(out, "archive_command", guarded);
+    else if (command[0] == '\0' && has_value(config, "archive_library", is_primary))
+        pgconf_print(out, "archive_command", "");
+}
+
+const char *archiving_skip_guard(const char *value) {
+    return strncmp(value, ARCHIVE_GUARD, strlen(ARCHIVE_GUARD)) == 0 ? value + strlen(ARCHIVE_GUARD) : value;
 }

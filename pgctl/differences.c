@@ -8,6 +8,7 @@
 
 #include "base/file.h"
 #include "base/redact.h"
+#include "pgctl/archiving.h"
 #include "pgctl/cluster_settings.h"
 #include "pgctl/internal.h"
 #include "pgctl/password.h"
@@ -73,7 +74,7 @@ static const char *find_value(const char *text, const char *name) {
     char wanted[80];
     snprintf(wanted, sizeof wanted, "\n%.70s=", name);
     const char *at = strstr(text, wanted);
-    return at != NULL ? at + strlen(wanted) : NULL;
+    return at != NULL ? archiving_skip_guard(at + strlen(wanted)) : NULL;
 }
 
 /* ttorchd makes the archive_command of the backups for each host, once that knows of them. */
@@ -83,11 +84,11 @@ static void compare_settings(struct pgctl *pgctl, char *theirs, const char *ours
     char list[160] = "", remedy[160] = "";
     unsigned found = 0;
     for (char *line; (line = strsep(&theirs, "\n")) != NULL;) {
-        char *value = strchr(line, '=');
-        if (value == NULL)
+        char *equals = strchr(line, '=');
+        if (equals == NULL)
             continue;
-        *value++ = '\0';
-        const char *here = find_value(ours, line);
+        *equals = '\0';
+        const char *value = archiving_skip_guard(equals + 1), *here = find_value(ours, line);
         if (here == NULL || may_differ(pgctl, line) || is_of_backups(value) || is_of_backups(here) ||
             (strncmp(here, value, strlen(value)) == 0 && strchr("\n", here[strlen(value)]) != NULL))
             continue;

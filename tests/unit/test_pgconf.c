@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "base/file.h"
+#include "model/backup_access.h"
 #include "pgctl/hba.h"
 #include "pgctl/hosts.h"
 #include "pgctl/main_conf.h"
@@ -360,6 +361,7 @@ static void a_library_archives_without_a_command(void **state) {
         assert_int_equal(pgconf_write(&pgconf, &(struct minimums){{0}}, path, config, &error), OK);
         char *text = file_read(path);
         assert_int_equal(strstr(text, "archive_command = ''") != NULL, !own);
+        assert_int_equal(strstr(text, "archive_command = '" ARCHIVE_GUARD "push %p'") != NULL, own);
         free(text);
     }
     config->postgresql.all.count = 0;
