@@ -47,7 +47,8 @@ static const struct option options[] = {
     {"--full", OPTION_FLAG, NULL, "now: copy everything, not only changes since the last backup", &given.full},
     {"--to-time", OPTION_TEXT, "TIME", "restore: to this time, such as \"2026-12-20 09:12\"", &given.restore.to_time,
      .excludes = 1},
-    {"--to-xid", OPTION_TEXT, "XID", "restore: to this transaction", &given.restore.to_xid, .excludes = 1},
+    {"--to-xid", OPTION_TEXT, "XID", "restore: up to and including this transaction", &given.restore.to_xid,
+     .excludes = 1},
     {"--latest", OPTION_FLAG, NULL, "restore: to the end of the archive", &given.latest, .excludes = 1},
     {"--continue", OPTION_FLAG, NULL, "restore: finish a restore of the whole cluster that has stopped",
      &given.continues, .excludes = 1},
@@ -439,10 +440,41 @@ static int restore(void) {
 
 /* ---- the command line ---- */
 
+/* Returns an option that this action would ignore, although it names other data or another place; else NULL. */
+static const char *find_stray_option(const char *action) {
+    const struct restore_words *words = &given.restore;
+    const struct {
+        const char *name, *action;
+        bool is_given;
+    } rows[] = {{"--repository", "enable", given.repository != NULL},
+                {"--stanza", "enable", given.stanza != NULL},
+                {"--settings", "enable", given.settings != NULL},
+                {"--keep", "enable", given.keep != NULL},
+                {"--every", "enable", given.every != NULL},
+                {"--to-time", "restore", words->to_time != NULL},
+                {"--to-xid", "restore", words->to_xid != NULL},
+                {"--table", "restore", words->table != NULL},
+                {"--database", "restore", words->database != NULL},
+                {"--into", "restore", words->into != NULL},
+                {"--latest", "restore", given.latest},
+                {"--continue", "restore", given.continues},
+                {"--serve", "restore", given.serve},
+                {"--timeline", "restore", given.timeline != NO_TIMELINE}};
+    for (unsigned i = 0; i < sizeof rows / sizeof *rows; i++)
+        if (rows[i].is_given && strcmp(rows[i].action, action) != 0)
+            return rows[i].name;
+    return NULL;
+}
+
 static int run(void) {
-    const char *action = given.action;
+    const char *action = given.action != NULL ? given.action : "list", *stray = find_stray_option(action);
     struct client client;
-    if (action == NULL || strcmp(action, "list") == 0)
+    if (given.kind != NULL && strcmp(action, "run") != 0)
+        return program_complain(
+            &verb_backup, "unexpected \"%s\": each value needs its option, and quotes if it has a space", given.kind);
+    if (stray != NULL)
+        return program_complain(&verb_backup, "%s is not an option of \"%s\"", stray, action);
+    if (strcmp(action, "list") == 0)
         return list();
     if (strcmp(action, "restore") == 0)
         return restore();

@@ -1,6 +1,7 @@
 /* Chooses the retention of a repository, and predicts what pgBackRest will remove by it: see cli/backup_plan.h. */
 #include "cli/backup_plan.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 #include "base/redact.h"
@@ -143,6 +144,17 @@ static void print_other_retention(const char *settings, FILE *out) {
                     at);
 }
 
+static void print_other_repositories(const char *settings, FILE *out) {
+    unsigned number = 1;
+    for (const char *at = settings; *at != '\0' && number == 1; at += strcspn(at, "\n") + 1)
+        (void)sscanf(at, "repo%u-", &number);
+    if (number != 1)
+        fprintf(
+            out,
+            "ttorch makes and removes backups only in repo1. Schedule those of repo%u, and their expiry, yourself.\n",
+            number);
+}
+
 unsigned backup_plan_print(const struct backup_plan *plan, FILE *out) {
     const json_t *backups = json_object_get(plan->info, "backup");
     char text[RETENTION_TEXT_MAX];
@@ -152,6 +164,7 @@ unsigned backup_plan_print(const struct backup_plan *plan, FILE *out) {
             retention_text(plan->retention, text),
             plan->retention.kind == RETENTION_FOREVER ? " To remove old ones, run this again with --keep 14d." : "");
     print_other_retention(plan->settings.lines, out);
+    print_other_repositories(plan->settings.lines, out);
     for (size_t i = 0, kept = find_first_kept(plan, backups); i < kept; i++) {
         if (!is_in_first_repository(json_array_get(backups, i)))
             continue;
@@ -160,4 +173,19 @@ unsigned backup_plan_print(const struct backup_plan *plan, FILE *out) {
         fprintf(out, "  %s\n", text_of(json_array_get(backups, i), "label"));
     }
     return count;
+}
+
+/* With the type "diff", pgBackRest takes repo1-retention-diff for a missing repo1-retention-archive. */
+unsigned backup_plan_find_oldest(const char *settings, const struct backup_set *sets, unsigned count) {
+    bool counts_all = backup_option_is(settings, "repo1-retention-archive-type", "incr");
+    bool counts_diff = backup_option_is(settings, "repo1-retention-archive-type", "diff");
+    const char *number = backup_option(settings, "repo1-retention-archive");
+    if (number == NULL && counts_diff)
+        number = backup_option(settings, "repo1-retention-diff");
+    unsigned long left = number != NULL ? strtoul(number, NULL, 10) : 0;
+    for (unsigned i = count; left > 0 && i-- > 0;)
+        if ((counts_all || strcmp(sets[i].type, "full") == 0 || (counts_diff && strcmp(sets[i].type, "diff") == 0)) &&
+            --left == 0)
+            return i;
+    return 0;
 }

@@ -7,6 +7,7 @@
 #include <stdio.h>
 
 #include "cli/backup_settings.h"
+#include "cli/pgbackrest.h"
 #include "model/backup_options.h"
 
 struct backup_plan {
@@ -24,3 +25,5 @@ struct backup_plan {
 status backup_plan_make(struct backup_plan *plan, struct error *error) must_check;
 /* Returns how many existing backups will expire. The operator has to confirm that. */
 unsigned backup_plan_print(const struct backup_plan *plan, FILE *out);
+/* Returns the oldest backup whose later WAL pgBackRest keeps. Older backups have only the WAL up to their own end. */
+unsigned backup_plan_find_oldest(const char *settings, const struct backup_set *sets, unsigned count);

@@ -99,7 +99,7 @@ static status find_tables(const struct restored *restored, const struct restore_
                                    1, NULL, &only, NULL, NULL, 0);
     int count = PQntuples(names);
     status result = OK;
-    if (count == 0) {
+    if (count == 0 && (result = restored_check_databases(restored, only, error)) == OK) {
         error_set(error, "there was no database \"%s\" then", only);
         result = error_hint(error, "Name an earlier or later time, or correct --database.");
     }
@@ -109,6 +109,8 @@ static status find_tables(const struct restored *restored, const struct restore_
     PQfinish(connection);
     if (result != OK || words->table == NULL || ret_tables->names != NULL)
         return result;
+    if (restored_check_databases(restored, only, error) != OK)
+        return error_prefix(error, "found no table \"%s\"", words->table);
     error_set(error, "no database had a table \"%s\" then", words->table);
     return error_hint(error, "Name an earlier or later time, or correct --table.");
 }
@@ -165,12 +167,15 @@ static status write_dump(const struct restored *restored, const struct tables *t
     return run_as(backups->user, backups->group, error) == OK ? result : FAILED;
 }
 
-/* root has no role in PostgreSQL, and the user postgres cannot open the file. */
+/* root has no role in PostgreSQL, and the user postgres cannot open the file. Without one transaction, the dump would
+ * add its rows to a table that still exists, and set that table's sequences back. */
 static void print_loading(const char *file, bool is_sql) {
-    printf("To load it, run on the primary: runuser -u postgres -- %s -d DATABASE < '", is_sql ? "psql" : "pg_restore");
+    printf("To load it, run on the primary: runuser -u postgres -- %s -d DATABASE < '",
+           is_sql ? "psql -X -1 -v ON_ERROR_STOP=1 -f -" : "pg_restore --single-transaction");
     for (const char *at = file; *at != '\0'; at++)
         fputs(*at == '\'' ? "'\\''" : (char[]){*at, '\0'}, stdout);
-    puts("'");
+    puts("'\nThat command fails, and changes nothing, if a table of the dump exists there. To get only some rows back, "
+         "load the dump into a new database, or restore with --serve.");
 }
 
 static status dump(const struct restored *restored, const struct restore_words *words, struct dump_file *file,
@@ -185,8 +190,8 @@ static status dump(const struct restored *restored, const struct restore_words *
     if (result == OK)
         result = write_dump(restored, &tables, file, is_sql, error);
     PQclear(tables.names);
-    if (result != OK)
-        return FAILED;
+    if (result != OK || file->is_stream)
+        return result;
     printf("%s has %s%s of database %s. ", into, table != NULL ? "table " : "all", table != NULL ? table : "",
            tables.database);
     print_loading(into, is_sql);
@@ -196,7 +201,7 @@ static status dump(const struct restored *restored, const struct restore_words *
 static void serve(const struct restored *restored) {
     struct pollfd input = {.fd = STDIN_FILENO, .events = POLLIN};
     struct error gap;
-    if (restored_check_complete(restored, &gap) != OK)
+    if (restored_check_complete(restored, &gap) != OK || restored_check_databases(restored, NULL, &gap) != OK)
         fprintf(stderr, "ttorch: warning: %s\n", gap.text);
     printf("It runs until you press Enter:\n\n    runuser -u postgres -- psql -h %s -U %s\n\n", restored->directory,
            restored->superuser);
@@ -234,8 +239,9 @@ static status restore(const struct backups *backups, const struct restore_words 
     struct restore_plan plan;
     if (restored_lock(backups, "restored", error) != OK || make_plan(&plan, backups, target, error) != OK)
         return FAILED;
-    printf("Restoring into %s.restored, isolated from the cluster and the network.\n",
-           backups->config->postgresql.data_directory);
+    fprintf(file->is_stream ? stderr : stdout, /* the stream can be the standard output */
+            "Restoring into %s.restored, isolated from the cluster and the network.\n",
+            backups->config->postgresql.data_directory);
     fflush(stdout);
     status result = restored_make(&restored, backups, "restored", &plan, error);
     restore_plan_free(&plan);

@@ -10,13 +10,16 @@
 #include "base/file.h"
 #include "base/time.h"
 #include "cli/backup_clone.h"
+#include "cli/backup_plan.h"
 #include "cli/backup_primary.h"
 #include "cli/backup_remote.h"
 #include "cli/cli.h"
 #include "cli/restored.h"
 #include "cli/run.h"
 #include "cli/text.h"
-#include "model/backup_options.h"
+
+/* Backups go there anyway. Without this option, pgBackRest would afterwards expire those of every repository. */
+#define FIRST_REPOSITORY "--repo=1"
 
 static const char *const nothing[] = {NULL};
 
@@ -33,14 +36,14 @@ static status run_backup(const struct backups *backups, const char *const option
 static status make_backup_here(const struct backups *backups, const char *type, struct error *error) {
     if (backups_run(backups, "stanza-create", nothing, error) != OK)
         return FAILED;
-    return run_backup(backups, (const char *const[]){type, "--process-max=1", NULL}, error);
+    return run_backup(backups, (const char *const[]){type, FIRST_REPOSITORY, "--process-max=1", NULL}, error);
 }
 
 /* This host's PostgreSQL is a standby: pgBackRest reads its files, and asks the primary's for the rest. */
 static status make_backup_of_standby(const struct backups *backups, const char *primary, const char *type,
                                      struct error *error) {
     char place[BACKUP_REMOTE_PLACE_MAX], self[PATH_MAX], program[PATH_MAX + 16], host[NAME_MAX_LENGTH + 16];
-    const char *options[12] = {program, host};
+    const char *options[13] = {program, host};
     unsigned count = 2;
     if (backup_remote_ask_place(backups->config, primary, place, error) != OK ||
         companion_find_ttorch(self, sizeof self, error) != OK)
@@ -55,6 +58,7 @@ static status make_backup_of_standby(const struct backups *backups, const char *
     status result = backups_run(backups, "stanza-create", options, error);
     options[count++] = "--backup-standby";
     options[count++] = type;
+    options[count++] = FIRST_REPOSITORY;
     options[count++] = "--process-max=2";
     if (result == OK)
         result = run_backup(backups, options, error);
@@ -121,6 +125,8 @@ static status drill(const struct client *client, const struct backups *backups, 
     if (result == OK)
         result = restored_roll_back_prepared(&restored, error);
     if (result == OK)
+        result = restored_disable_event_triggers(&restored, error);
+    if (result == OK)
         result = check_contents(&restored, error);
     if (result == OK)
         result = restored_stop(&restored, error);
@@ -133,31 +139,19 @@ static status drill(const struct client *client, const struct backups *backups, 
 
 /* ---- what came of it ---- */
 
-/* Returns the oldest backup whose later WAL pgBackRest keeps. With repo1-retention-archive, older backups have only
- * the WAL up to their own end. */
-static unsigned find_oldest_with_wal(const struct backups *backups, const struct backup_set *sets, unsigned count) {
-    char *settings = file_read(backups->settings);
-    const char *number = settings != NULL ? backup_option(settings, "repo1-retention-archive") : NULL;
-    unsigned long left = number != NULL ? strtoul(number, NULL, 10) : 0;
-    bool counts_all = left > 0 && backup_option_is(settings, "repo1-retention-archive-type", "incr");
-    bool counts_diff = left > 0 && backup_option_is(settings, "repo1-retention-archive-type", "diff");
-    free(settings);
-    for (unsigned i = count; left > 0 && i-- > 0;)
-        if ((counts_all || strcmp(sets[i].type, "full") == 0 || (counts_diff && strcmp(sets[i].type, "diff") == 0)) &&
-            --left == 0)
-            return i;
-    return 0;
-}
-
 static void add_sizes(const struct backups *backups, json_t *report) {
     struct error error;
     unsigned count;
     struct backup_set *sets = calloc(BACKUP_SETS_MAX, sizeof *sets);
+    char *settings = file_read(backups->settings);
     if (sets != NULL && backups_list(backups, sets, &count, &error) == OK && count > 0) {
         json_object_set_new(report, "bytes", json_integer((json_int_t)sets[count - 1].bytes));
-        json_object_set_new(report, "oldest_ms",
-                            json_integer((json_int_t)sets[find_oldest_with_wal(backups, sets, count)].ended_ms));
+        json_object_set_new(
+            report, "oldest_ms",
+            json_integer(
+                (json_int_t)sets[backup_plan_find_oldest(settings != NULL ? settings : "", sets, count)].ended_ms));
     }
+    free(settings);
     free(sets);
 }
 

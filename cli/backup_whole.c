@@ -25,6 +25,7 @@
 #include "cli/run.h"
 #include "cli/text.h"
 #include "model/backup_access.h"
+#include "model/document.h"
 #include "model/topology.h"
 
 #define SETTINGS_TRIES 100 /* of cli_wait() */
@@ -38,9 +39,13 @@ static bool is_self(const json_t *own, const json_t *member) {
 
 static bool is_stranded(const json_t *own) { return json_is_true(json_object_get(own, "stranded")); }
 
-static void print_wal_place(const char *live) {
-    char path[PATH_MAX];
+static void print_links(const char *live) {
+    char path[PATH_MAX], real[PATH_MAX];
     struct stat info;
+    if (lstat(live, &info) == 0 && S_ISLNK(info.st_mode) && realpath(live, real) != NULL)
+        printf(
+            "%s is a link now. After the restore it is a directory on the link's disk, and the old data stays in %s.\n",
+            live, real);
     snprintf(path, sizeof path, "%s/pg_wal", live);
     if (lstat(path, &info) == 0 && S_ISLNK(info.st_mode))
         printf("%s is a link now. After the restore it is a directory, so the WAL needs space on the data's disk.\n",
@@ -63,12 +68,14 @@ static void print_plan(const json_t *own, const struct kept *kept, const struct 
                : !member_answers(member) ? "does not answer. Its data is replaced when it returns"
                                          : "its data is rewound or replaced, and it follows as a standby");
     }
-    print_wal_place(live);
+    print_links(live);
     if (stranded)
         printf("No majority of the voters answers, so %s continues alone, as after \"ttorch recover\".\n", self);
     if (kept->is_foreign)
         puts("The backup is of another cluster, which may still run. This cluster writes nothing to the repository "
              "until you run \"ttorch backup claim\", and the restored subscriptions are disabled.");
+    puts("If the cluster has subscriptions: their publishers do not send the rows again that arrived after that point. "
+         "Copy those tables again afterwards.");
     puts("Clients can continue to work until the backup is restored. Then their sessions end.");
 }
 
@@ -134,6 +141,22 @@ static status write_auto_conf(const char *from, const char *to, bool is_foreign,
     return result;
 }
 
+/* This cluster does not know which lines the other one has removed, and would bring them back. With a second "#" they
+ * are plain comments. */
+static status keep_lines_removed(const char *directory, struct error *error) {
+    char path[PATH_MAX];
+    snprintf(path, sizeof path, "%s/pg_hba.conf", directory);
+    char *text = file_read(path);
+    if (text == NULL)
+        return errno == ENOENT ? OK : error_set(error, "%s: %s", path, strerror(errno));
+    for (char *at = text; (at = strstr(at, HBA_REMOVED_MARK)) != NULL;)
+        at[1] = '#';
+    const struct file_options options = file_options_of(path);
+    status result = file_replace(path, &options, text, error);
+    free(text);
+    return result;
+}
+
 /* The settings that belong to ttorch are written anew at the start. The server ran without fsync. */
 static status make_ours(const struct restored *restored, bool is_foreign, struct error *error) {
     static const char *const own_files[] = {"ttorch.auto.conf", "ttorch.restored.conf", "ttorch.hba", "ttorch.log",
@@ -141,7 +164,8 @@ static status make_ours(const struct restored *restored, bool is_foreign, struct
     char aside[PATH_MAX], path[PATH_MAX];
     snprintf(aside, sizeof aside, "%s/ttorch.auto.conf", restored->directory);
     snprintf(path, sizeof path, "%s/postgresql.auto.conf", restored->directory);
-    if (write_auto_conf(aside, path, is_foreign, error) != OK)
+    if (write_auto_conf(aside, path, is_foreign, error) != OK ||
+        (is_foreign && keep_lines_removed(restored->directory, error) != OK))
         return FAILED;
     snprintf(path, sizeof path, "%s/standby.signal", restored->directory);
     if (file_touch(path, error) != OK)
@@ -160,38 +184,38 @@ static status make_ours(const struct restored *restored, bool is_foreign, struct
     return result;
 }
 
-static status disable_subscription(const struct restored *restored, const char *database, const char *quoted_name,
-                                   struct error *error) {
-    char sql[192];
-    PGconn *connection = restored_connect(restored, database, error);
-    if (connection == NULL)
+/* They would take the rows that the publishers keep for the other cluster. ALTER SUBSCRIPTION would run the users'
+ * event triggers, which can fail in ttorch's sessions. */
+static status disable_subscriptions(const struct restored *restored, struct error *error) {
+    PGresult *found = restored_ask(restored, "postgres",
+                                   "UPDATE pg_subscription SET subenabled = false FROM pg_database d "
+                                   "WHERE d.oid = subdbid AND subenabled RETURNING datname, quote_ident(subname)",
+                                   error);
+    if (found == NULL)
         return FAILED;
-    snprintf(sql, sizeof sql, "ALTER SUBSCRIPTION %s DISABLE", quoted_name);
-    PGresult *answer = PQexec(connection, sql);
-    status result = OK;
-    if (PQresultStatus(answer) == PGRES_COMMAND_OK)
-        printf("Disabled a subscription in database %s. To start it: ALTER SUBSCRIPTION %s ENABLE\n", database,
-               quoted_name);
-    else
-        result = error_set(error, "%s: %s", sql, PQerrorMessage(connection));
-    PQclear(answer);
-    PQfinish(connection);
-    return result;
+    for (int i = 0; i < PQntuples(found); i++)
+        printf("Disabled a subscription in database %s. To start it: ALTER SUBSCRIPTION %s ENABLE\n",
+               PQgetvalue(found, i, 0), PQgetvalue(found, i, 1));
+    PQclear(found);
+    return OK;
 }
 
-/* They would take the rows that the publishers keep for the other cluster. */
-static status disable_subscriptions(const struct restored *restored, struct error *error) {
-    PGconn *connection = restored_connect(restored, "postgres", error);
-    if (connection == NULL)
+/* Names what the operator has to finish in the restored cluster. */
+static status print_open_work(const struct restored *restored, struct error *error) {
+    PGresult *found = restored_ask(
+        restored, "postgres",
+        "SELECT format('The prepared transaction %L in database %I is open again, with its locks. End it with COMMIT "
+        "PREPARED or ROLLBACK PREPARED.', gid, database) FROM pg_prepared_xacts UNION ALL "
+        "SELECT format('The subscription %I in database %I lacks the rows that it received after the target. Compare "
+        "its "
+        "tables with the publisher.', subname, datname) FROM pg_subscription JOIN pg_database d ON d.oid = subdbid",
+        error);
+    if (found == NULL)
         return FAILED;
-    PGresult *found = PQexec(connection, "SELECT datname, quote_ident(subname) FROM pg_subscription "
-                                         "JOIN pg_database d ON d.oid = subdbid WHERE subenabled ORDER BY 1, 2");
-    status result = PQresultStatus(found) == PGRES_TUPLES_OK ? OK : error_set(error, "%s", PQerrorMessage(connection));
-    for (int i = 0; result == OK && i < PQntuples(found); i++)
-        result = disable_subscription(restored, PQgetvalue(found, i, 0), PQgetvalue(found, i, 1), error);
+    for (int i = 0; i < PQntuples(found); i++)
+        puts(PQgetvalue(found, i, 0));
     PQclear(found);
-    PQfinish(connection);
-    return result;
+    return OK;
 }
 
 static status ask_identity(const struct restored *restored, uint32_t *ret_timeline, int64_t *ret_system_identifier,
@@ -208,8 +232,8 @@ static status ask_identity(const struct restored *restored, uint32_t *ret_timeli
     return *ret_timeline != 0 ? OK : error_set(error, "could not read the timeline of the restored PostgreSQL");
 }
 
-/* Leaves the data as `<data directory>.next`, and completes `kept`. Data that ends at a gap in the archive is kept too,
- * but it is not what the plan has promised. */
+/* Leaves the data as `<data directory>.next`, and completes `kept`. Data that ends at a gap in the archive, or has a
+ * database that cannot be used, is kept too, but it is not what the plan has promised. */
 static status restore_beside(const struct backups *backups, const struct restore_plan *plan, struct kept *kept,
                              struct error *error) {
     struct restored restored;
@@ -219,6 +243,10 @@ static status restore_beside(const struct backups *backups, const struct restore
     if (restored_make(&restored, backups, name, plan, error) != OK)
         return FAILED;
     status result = kept->is_foreign ? disable_subscriptions(&restored, error) : OK;
+    struct error dropped;
+    bool is_usable = restored_check_databases(&restored, NULL, &dropped) == OK;
+    if (result == OK)
+        result = print_open_work(&restored, error);
     if (result == OK)
         result = ask_identity(&restored, &kept->timeline, &kept->system_identifier, error);
     if (result == OK)
@@ -236,8 +264,11 @@ static status restore_beside(const struct backups *backups, const struct restore
     if (kept_write(backups, kept, error) != OK)
         return FAILED;
     place_leave();
-    if (restored_check_complete(&restored, error) == OK)
-        return OK;
+    if (restored_check_complete(&restored, error) == OK) {
+        if (is_usable)
+            return OK;
+        *error = dropped;
+    }
     error_prefix(error, "the restore has stopped, and has replaced nothing");
     return kept_hint(backups, kept, error);
 }
@@ -302,6 +333,15 @@ static status check_timeline(const struct backups *backups, const json_t *now, c
                            kept->timeline);
 }
 
+/* A later restore to a time before this moment needs the timeline that is given up now. */
+static status note_restore(const struct backups *backups, const json_t *now, const struct kept *kept,
+                           struct error *error) {
+    char next[PATH_MAX];
+    uint32_t replaced = kept->is_foreign ? 0 : lineage_last_timeline(now);
+    kept_name_directory(backups, next);
+    return lineage_note_restore(next, kept->timeline, replaced != 0 ? replaced : kept->followed, error);
+}
+
 static status post(const struct client *client, const char *path, json_t *body, struct error *error) {
     json_t *answer;
     status result = client_post(client, path, body, &answer, error);
@@ -335,6 +375,8 @@ static status replace(const struct client *client, const struct backups *backups
     if (client_get(client, "/v1/status", &now, error) != OK)
         return FAILED;
     status result = check_unchanged(planned, now, error) == OK ? check_timeline(backups, now, kept, error) : FAILED;
+    if (result == OK)
+        result = note_restore(backups, now, kept, error);
     json_decref(now);
     if (result != OK)
         return error_prefix(error, "the restore has stopped, and has replaced nothing");
@@ -423,8 +465,8 @@ static int restore_anew(const struct client *client, const struct backups *backu
     struct error error;
     if (check_next(backups, &error) != OK || restore_plan_make(&plan, backups, client, target, &error) != OK)
         return cli_failed(&error);
-    struct kept kept = {.is_foreign = plan.lineage->is_foreign};
-    snprintf(kept.target, sizeof kept.target, "%s%s", strcmp(target->type, "xid") == 0 ? "transaction " : "",
+    struct kept kept = {.followed = plan.lineage->line.timeline, .is_foreign = plan.lineage->is_foreign};
+    snprintf(kept.target, sizeof kept.target, "%s%s", strcmp(target->type, "xid") == 0 ? "just after transaction " : "",
              target->value != NULL ? target->value : "the end of its archive");
     status result = choose_new_timeline(own, &plan, &error);
     if (result == OK)

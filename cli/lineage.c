@@ -1,10 +1,12 @@
 #include "cli/lineage.h"
 
 #include <dirent.h>
+#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/file.h"
+#include "base/time.h"
 #include "cli/text.h"
 
 #define ANSWER_MAX  (1 << 20)
@@ -145,6 +147,13 @@ static const json_t *records_of(const json_t *own) {
     return json_object_get(json_object_get(own, "backup"), "timelines");
 }
 
+uint32_t lineage_last_timeline(const json_t *own) {
+    size_t count = json_array_size(records_of(own));
+    if (timeline_of(own) != 0 || count == 0)
+        return timeline_of(own);
+    return (uint32_t)number_of(json_array_get(records_of(own), count - 1), "timeline");
+}
+
 /* The cluster records where each of its recent timelines began. NULL: not for this one. */
 static const json_t *find_record(const json_t *own, uint32_t timeline) {
     size_t i;
@@ -207,10 +216,7 @@ static status check_archived(const struct lineage *lineage, uint32_t wanted, str
 /* A member without contact to the majority may have missed a failover. It cannot tell whose a later timeline is. */
 static status choose_timeline(const struct lineage *lineage, const json_t *own, uint32_t *ret_timeline,
                               struct error *error) {
-    uint32_t archived = find_newest(&lineage->index, true), known = timeline_of(own);
-    size_t count = json_array_size(records_of(own));
-    if (known == 0 && count > 0)
-        known = (uint32_t)number_of(json_array_get(records_of(own), count - 1), "timeline");
+    uint32_t archived = find_newest(&lineage->index, true), known = lineage_last_timeline(own);
     bool is_certain = known != 0 && json_is_true(json_object_get(own, "fresh"));
     if (known == 0)
         known = find_local_timeline(lineage->backups);
@@ -366,4 +372,59 @@ status lineage_archive(const struct backups *backups, const json_t *own, struct 
         result = backups_run(backups, "archive-push", (const char *const[]){path, NULL}, error);
     lineage_free(lineage);
     return result;
+}
+
+/* ---- earlier restores ---- */
+
+#define RESTORE_NOTE "# ttorch: a restore replaced timeline %u at Unix time %lld\n"
+
+/* The note stands before the last entry, so that lineage_prefix_length counts it as part of this timeline's file. */
+status lineage_note_restore(const char *directory, uint32_t timeline, uint32_t replaced, struct error *error) {
+    char path[PATH_MAX + 32], *noted = NULL;
+    snprintf(path, sizeof path, "%s/pg_wal/%08X.history", directory, timeline);
+    char *text = file_read(path);
+    if (text == NULL)
+        return error_set(error, "%s: %s", path, strerror(errno));
+    const char *last = text;
+    for (const char *at = text; (at = strchr(at, '\n')) != NULL;)
+        if (*++at >= '0' && *at <= '9')
+            last = at;
+    if (asprintf(&noted, "%.*s" RESTORE_NOTE "%s", (int)(last - text), text, replaced,
+                 (long long)(time_wall_ms() / 1000), last) < 0)
+        noted = NULL;
+    const struct file_options options = file_options_of(path);
+    status result = noted != NULL ? file_replace(path, &options, noted, error) : error_set(error, "out of memory");
+    free(noted);
+    free(text);
+    return result;
+}
+
+uint32_t lineage_find_replaced(const struct lineage *lineage, int64_t at_s) {
+    for (const char *at = lineage->text; (at = strchr(at, '#')) != NULL; at++) {
+        unsigned replaced;
+        long long restored_s;
+        if (sscanf(at, RESTORE_NOTE, &replaced, &restored_s) == 2 && restored_s >= at_s &&
+            replaced < lineage->line.timeline)
+            return replaced;
+    }
+    return 0;
+}
+
+/* The third column of an entry says why the recovery ended there. */
+void lineage_warn_of_restores(const struct lineage *lineage, uint32_t timeline, FILE *out) {
+    bool is_noted = false;
+    for (const char *line = lineage->text; *line != '\0'; line = strchrnul(line, '\n'), line += *line == '\n') {
+        unsigned parent;
+        char reason[80];
+        is_noted = is_noted || *line == '#';
+        if (*line == '\n' || sscanf(line, "%u %*X/%*X %79[^\n]", &parent, reason) != 2)
+            continue;
+        if (!is_noted && parent >= timeline && strcmp(reason, "no recovery target specified") != 0)
+            fprintf(out,
+                    "ttorch: warning: an earlier restore has left timeline %u (%s), and this restore follows it\n"
+                    "hint: For a time between that point and the earlier restore, add --timeline %u, or the last "
+                    "timeline that the cluster had then.\n",
+                    parent, reason, parent);
+        is_noted = false;
+    }
 }

@@ -49,3 +49,15 @@ status lineage_compare(const struct lineage *lineage, uint32_t timeline, bool *r
 /* Puts the history file of the cluster's timeline into the archive, unless it is there. PostgreSQL archives that file
  * only at the promotion, which may have come before the cluster used this repository. */
 status lineage_archive(const struct backups *backups, const json_t *own, struct error *error) must_check;
+
+/* Writes into the history file of the restored `timeline` in `directory` that it replaces the timeline `replaced` now.
+ * PostgreSQL ignores the comment, and copies it into the history files of all later timelines. */
+status lineage_note_restore(const char *directory, uint32_t timeline, uint32_t replaced,
+                            struct error *error) must_check;
+/* The timeline that the first restore after this time has replaced, by those comments; 0 = none has. */
+uint32_t lineage_find_replaced(const struct lineage *lineage, int64_t at_s);
+/* The cluster's timeline by this status, also without a primary; 0 = it does not say. */
+uint32_t lineage_last_timeline(const json_t *own);
+/* Warns of each restore to a target, from `timeline` on, that has left no such comment: one of release 0.3, or by hand.
+ */
+void lineage_warn_of_restores(const struct lineage *lineage, uint32_t timeline, FILE *out);

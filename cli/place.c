@@ -46,6 +46,10 @@ status place_lock(const struct backups *backups, const char *name, struct error 
     lock = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
     if (lock >= 0 && flock(lock, LOCK_EX | LOCK_NB) == 0)
         return OK;
+    /* A shared lock is ttorchd's, which tests for a moment whether a restore runs. */
+    while (lock >= 0 && flock(lock, LOCK_SH | LOCK_NB) == 0)
+        if (flock(lock, LOCK_EX | LOCK_NB) == 0)
+            return OK;
     if (errno != EWOULDBLOCK)
         return error_set(error, "%s: %s", path, strerror(errno));
     error_set(error, "another \"ttorch backup restore\" is running on this host");

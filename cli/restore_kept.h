@@ -5,6 +5,7 @@
 
 struct kept {
     uint32_t timeline; /* on which it ends */
+    uint32_t followed; /* the timeline of the archive that the restore has followed */
     int64_t system_identifier;
     bool is_foreign;            /* the repository belongs to another cluster */
     char target[96];            /* for people: "transaction 731" */

@@ -13,7 +13,8 @@
 
 /* ---- the timeline ---- */
 
-/* If the cluster has been restored after the time of `target`: the timeline that it was on until then. Else 0. */
+/* If the cluster has been restored after the time of `target`: the timeline that it was on until then. Else 0.
+ * The history is short, but release 0.3 has left no other trace of its restores. */
 static uint32_t find_given_up(const struct client *client, const struct restore_target *target) {
     json_t *answer;
     const json_t *entry;
@@ -38,6 +39,11 @@ static status find_lineage(struct restore_plan *plan, const struct backups *back
         !json_is_true(json_object_get(json_object_get(own, "backup"), "read_only")))
         wanted = find_given_up(client, &plan->target);
     status result = lineage_find(&plan->lineage, backups, own, wanted, error);
+    while (result == OK && plan->target.follow == 0 && strcmp(plan->target.type, "time") == 0 &&
+           (wanted = lineage_find_replaced(plan->lineage, moment_seconds(plan->target.value))) != 0) {
+        restore_plan_free(plan);
+        result = lineage_find(&plan->lineage, backups, own, wanted, error);
+    }
     if (result == OK)
         lineage_warn(plan->lineage, own, stderr);
     json_decref(own);
@@ -55,25 +61,50 @@ static status tell_first(const struct restore_target *target, const struct backu
     return error_hint(error, "The earliest time to which you can restore is \"%s\".", text);
 }
 
-/* Takes the latest backup that ended before the target, on this history. */
-static status choose(struct restore_plan *plan, const struct backup_set *sets, unsigned count, struct error *error) {
-    const struct restore_target *target = &plan->target;
-    int64_t at_s = strcmp(target->type, "time") == 0 ? moment_seconds(target->value) : INT64_MAX;
-    if ((int64_t)(sets[0].ended_ms / 1000) >= at_s)
-        return tell_first(target, &sets[0], error);
-    for (unsigned i = count; i-- > 0;) {
-        bool agrees;
+/* Takes the latest of these backups that ended before `at_s`, on this history. */
+static status take_latest(struct restore_plan *plan, const struct backup_set *sets, unsigned count, int64_t at_s,
+                          bool *ret_found, struct error *error) {
+    *ret_found = false;
+    for (unsigned i = count; !*ret_found && i-- > 0;) {
         if ((int64_t)(sets[i].ended_ms / 1000) >= at_s ||
             !archive_line_has(&plan->lineage->line, sets[i].timeline, sets[i].stop_lsn))
             continue;
-        if (lineage_compare(plan->lineage, sets[i].timeline, &agrees, error) != OK)
+        if (lineage_compare(plan->lineage, sets[i].timeline, ret_found, error) != OK)
             return FAILED;
-        if (!agrees)
+        if (!*ret_found)
             continue;
         snprintf(plan->label, sizeof plan->label, "%s", sets[i].label);
+        plan->timeline = sets[i].timeline;
         plan->bytes = sets[i].bytes;
-        return OK;
     }
+    return OK;
+}
+
+status restore_plan_go_back(struct restore_plan *plan, bool *ret_found, struct error *error) {
+    unsigned count = 0, earlier = 0;
+    struct backup_set *sets = calloc(BACKUP_SETS_MAX, sizeof *sets);
+    if (sets == NULL)
+        return error_set(error, "out of memory");
+    status result = backups_list(plan->lineage->backups, sets, &count, error);
+    for (unsigned i = 0; i < count; i++)
+        if (strcmp(sets[i].label, plan->label) == 0)
+            earlier = i;
+    if (result == OK)
+        result = take_latest(plan, sets, earlier, INT64_MAX, ret_found, error);
+    free(sets);
+    return result;
+}
+
+static status choose(struct restore_plan *plan, const struct backup_set *sets, unsigned count, struct error *error) {
+    const struct restore_target *target = &plan->target;
+    int64_t at_s = strcmp(target->type, "time") == 0 ? moment_seconds(target->value) : INT64_MAX;
+    bool found;
+    if ((int64_t)(sets[0].ended_ms / 1000) >= at_s)
+        return tell_first(target, &sets[0], error);
+    if (take_latest(plan, sets, count, at_s, &found, error) != OK)
+        return FAILED;
+    if (found)
+        return OK;
     error_set(error, "no backup before the target is part of the history of timeline %u", plan->lineage->line.timeline);
     return error_hint(error, "The latest backup is of timeline %u. To follow that one, add --timeline %u.",
                       sets[count - 1].timeline, sets[count - 1].timeline);
@@ -107,6 +138,8 @@ status restore_plan_make(struct restore_plan *ret_plan, const struct backups *ba
         result = find_lineage(&plan, backups, client, error);
     if (result == OK)
         result = choose(&plan, sets, count, error);
+    if (result == OK && strcmp(target->type, "time") == 0)
+        lineage_warn_of_restores(plan.lineage, plan.timeline, stderr);
     if (result == OK)
         result = check_room(backups, plan.bytes, error);
     free(sets);

@@ -21,8 +21,11 @@
 #include "net/sql.h"
 
 #define CONTROL_MAX           8192  /* of the output of pg_controldata */
+#define TARGET_MAX            256   /* of the settings that name a target */
 #define ORIGINS_MAX           65535 /* a replication origin has a number of 16 bits */
 #define FIRST_ORIGINS_SETTING 18    /* before that release, max_replication_slots also limits the origins */
+
+#define TOO_EARLY "before consistent recovery point" /* PostgreSQL's words for a target within the backup */
 
 static volatile sig_atomic_t interrupted;
 
@@ -127,17 +130,15 @@ static bool raise_limits(const struct restored *restored, const char *directory,
 
 /* Without hot_standby the server lets nobody in before it has replayed all. With track_commit_timestamp off it would
  * then erase the commit timestamps: the cluster's own setting decides that later. */
-static status write_settings(const struct restored *restored, const struct restore_plan *plan,
+static status write_settings(const struct restored *restored, const struct restore_plan *plan, const char *target,
                              const unsigned long limits[static LIMITS], struct error *error) {
     char path[PATH_MAX], *text = NULL;
     size_t length;
     FILE *out = open_memstream(&text, &length);
     if (out == NULL)
         return error_set(error, "out of memory");
-    fprintf(out, "restore_command = '%s'\nrecovery_target_action = 'promote'\nrecovery_target_timeline = '%u'\n",
-            RESTORED_WAL_COMMAND, plan->lineage->line.timeline);
-    if (strcmp(plan->target.type, "latest") != 0)
-        fprintf(out, "recovery_target_%s = '%s'\n", plan->target.type, plan->target.value);
+    fprintf(out, "restore_command = '%s'\nrecovery_target_action = 'promote'\nrecovery_target_timeline = '%u'\n%s",
+            RESTORED_WAL_COMMAND, plan->lineage->line.timeline, target);
     fprintf(out,
             "hot_standby = off\narchive_mode = off\nlisten_addresses = ''\nport = 5432\n"
             "unix_socket_directories = '%s'\nunix_socket_permissions = 0700\nhba_file = '%s/ttorch.hba'\n"
@@ -188,6 +189,18 @@ static void read_log_end(const struct restored *restored, char *ret_text, size_t
         close(fd);
 }
 
+/* Copies the rest of the last line of the log that has `words`. Returns false if no line has them. */
+static bool find_in_log(const struct restored *restored, const char *words, char ret_rest[static TARGET_MAX]) {
+    char text[16384];
+    const char *last = NULL;
+    read_log_end(restored, text, sizeof text);
+    for (const char *at = text; (at = strstr(at, words)) != NULL;)
+        last = at += strlen(words);
+    if (last != NULL)
+        snprintf(ret_rest, TARGET_MAX, "%.*s", (int)strcspn(last, "\n"), last);
+    return last != NULL;
+}
+
 /* Returns the last error that is about the server itself; else the line about a crash; else the last line. The lines
  * of `log` become strings. */
 static const char *find_reason(char *log) {
@@ -223,8 +236,6 @@ static status tell_log(const struct restored *restored, struct error *error) {
     status result = error_set(error, "the restored PostgreSQL does not start: %s", found);
     if (strstr(found, "before configured recovery target") != NULL)
         error_hint(error, "The archive does not reach that far. Name an earlier time, or restore --latest.");
-    if (strstr(found, "before consistent recovery point") != NULL)
-        error_hint(error, "The target is older than the latest backup. Name its time instead: --to-time.");
     return result;
 }
 
@@ -239,6 +250,20 @@ PGconn *restored_connect(const struct restored *restored, const char *database, 
     error_set(error, "%s", PQerrorMessage(connection));
     PQfinish(connection);
     return NULL;
+}
+
+PGresult *restored_ask(const struct restored *restored, const char *database, const char *sql, struct error *error) {
+    PGconn *connection = restored_connect(restored, database, error);
+    if (connection == NULL)
+        return NULL;
+    PGresult *result = PQexec(connection, sql);
+    if (PQresultStatus(result) != PGRES_TUPLES_OK && PQresultStatus(result) != PGRES_COMMAND_OK) {
+        error_set(error, "database %s of the copy: %s", database, PQerrorMessage(connection));
+        PQclear(result);
+        result = NULL;
+    }
+    PQfinish(connection);
+    return result;
 }
 
 static status start_server(struct restored *restored, const char *control, int channel, struct error *error) {
@@ -316,8 +341,11 @@ static status start(struct restored *restored, const struct restore_plan *plan, 
 /* Starts with the higher limits of the backup and the cluster. The WAL can ask for more: the replay then writes the new
  * values into pg_control before it fails, and continues from there. It must not continue once PostgreSQL has removed
  * recovery.signal, because it would ignore the target. */
-static status recover(struct restored *restored, const struct restore_plan *plan, const char *control,
+static status recover(struct restored *restored, const struct restore_plan *plan, const char *target,
                       struct error *error) {
+    char control[CONTROL_MAX];
+    if (read_control(restored, restored->directory, control, error) != OK)
+        return FAILED;
     char signal_file[PATH_MAX];
     unsigned long limits[LIMITS];
     snprintf(signal_file, sizeof signal_file, "%s/recovery.signal", restored->directory);
@@ -326,7 +354,7 @@ static status recover(struct restored *restored, const struct restore_plan *plan
     raise_limits(restored, restored->directory, limits);
     raise_limits(restored, restored->backups->config->postgresql.data_directory, limits);
     do {
-        if (write_settings(restored, plan, limits, error) != OK)
+        if (write_settings(restored, plan, target, limits, error) != OK)
             return FAILED;
         if (start(restored, plan, control, error) == OK)
             return OK;
@@ -368,6 +396,35 @@ status restored_roll_back_prepared(const struct restored *restored, struct error
     return result;
 }
 
+status restored_disable_event_triggers(const struct restored *restored, struct error *error) {
+    PGresult *names = restored_ask(restored, "postgres",
+                                   "SELECT datname FROM pg_database WHERE datallowconn AND datconnlimit <> -2", error);
+    status result = names != NULL ? OK : FAILED;
+    for (int i = 0; result == OK && i < PQntuples(names); i++) {
+        PGresult *done =
+            restored_ask(restored, PQgetvalue(names, i, 0), "UPDATE pg_event_trigger SET evtenabled = 'D'", error);
+        result = done != NULL ? OK : FAILED;
+        PQclear(done);
+    }
+    PQclear(names);
+    return result;
+}
+
+/* DROP DATABASE sets this connection limit, and removes the files, before it commits. */
+status restored_check_databases(const struct restored *restored, const char *database, struct error *error) {
+    PGresult *names =
+        restored_ask(restored, "postgres", "SELECT datname FROM pg_database WHERE datconnlimit = -2", error);
+    status result = names != NULL ? OK : FAILED;
+    for (int i = 0; result == OK && i < PQntuples(names); i++)
+        if (database == NULL || strcmp(database, PQgetvalue(names, i, 0)) == 0) {
+            error_set(error, "database \"%s\" cannot be used, because DROP DATABASE had begun at the target",
+                      PQgetvalue(names, i, 0));
+            result = error_hint(error, "If you need that database, name an earlier time.");
+        }
+    PQclear(names);
+    return result;
+}
+
 status restored_stop(struct restored *restored, struct error *error) {
     return keeper_stop(&restored->keeper, SIGINT) ? OK
                                                   : error_set(error, "the restored PostgreSQL did not stop cleanly");
@@ -379,6 +436,122 @@ void restored_remove(struct restored *restored) {
     (void)keeper_stop(&restored->keeper, SIGQUIT);
     name_tablespaces(restored, tablespaces);
     remove_directories(restored->directory, tablespaces);
+}
+
+/* ---- the way to the target ---- */
+
+/* Replaces what an earlier try has left. The directories themselves stay, because the lock file names them. */
+static status unpack(struct restored *restored, const struct restore_plan *plan, struct error *error) {
+    char tablespaces[PATH_MAX];
+    (void)keeper_stop(&restored->keeper, SIGQUIT);
+    name_tablespaces(restored, tablespaces);
+    const char *const empty[] = {"find", restored->directory, tablespaces, "-xdev", "-mindepth", "1", "-delete", NULL};
+    if (run_program(empty, error) != OK || fetch_files(restored, plan, error) != OK)
+        return FAILED;
+    restored_programs(restored->programs, sizeof restored->programs, restored->backups->config, restored->directory);
+    sql_set_major(read_major(restored->directory));
+    return prepare_files(restored, error);
+}
+
+/* True if the transaction had its number before the backup began. Such numbers wrap around. */
+static bool began_before_backup(const struct restored *restored, const char *xid) {
+    char control[CONTROL_MAX];
+    struct error error;
+    uint32_t next;
+    const char *at =
+        read_control(restored, restored->directory, control, &error) == OK ? strstr(control, "NextXID:") : NULL;
+    return at != NULL && sscanf(at, "NextXID: %*u:%u", &next) == 1 &&
+           (int32_t)((uint32_t)strtoull(xid, NULL, 10) - next) < 0;
+}
+
+/* The repository does not know which transactions a backup has, so this goes back one backup after the other. A
+ * transaction that is older than the first backup can still have ended after it. */
+static status reach_transaction(struct restored *restored, struct restore_plan *plan, struct error *error) {
+    char target[TARGET_MAX], rest[TARGET_MAX];
+    const char *xid = plan->target.value;
+    snprintf(target, sizeof target, "recovery_target_xid = '%s'\n", xid);
+    while (unpack(restored, plan, error) == OK) {
+        bool is_older = began_before_backup(restored, xid), has_earlier;
+        if (!is_older && recover(restored, plan, target, error) == OK)
+            return OK;
+        if (!is_older && !find_in_log(restored, TOO_EARLY, rest))
+            return FAILED;
+        if (restore_plan_go_back(plan, &has_earlier, error) != OK)
+            return FAILED;
+        if (has_earlier) {
+            fprintf(stderr,
+                    "ttorch: transaction %s began before the end of that backup; trying the earlier backup %s\n", xid,
+                    plan->label);
+            continue;
+        }
+        if (is_older && recover(restored, plan, target, error) == OK)
+            return OK;
+        if (restored->gap_lsn != 0 || (!find_in_log(restored, TOO_EARLY, rest) &&
+                                       !find_in_log(restored, "before configured recovery target", rest)))
+            return FAILED;
+        error_set(error, "the archive has no commit of transaction %s after the oldest backup, %s", xid, plan->label);
+        return error_hint(error, "Name a later transaction, or a time: see \"ttorch backup list\".");
+    }
+    return FAILED;
+}
+
+/* True if DROP DATABASE, or the creation or removal of a tablespace, has changed files but has not committed. */
+static bool has_half_statement(const struct restored *restored) {
+    struct error error;
+    PGresult *found =
+        restored_ask(restored, "postgres",
+                     "SELECT FROM pg_database WHERE datconnlimit = -2 UNION ALL SELECT "
+                     "FROM (SELECT oid::text AS name FROM pg_tablespace WHERE spcname !~ '^pg_') known "
+                     "FULL JOIN (SELECT name FROM pg_ls_dir('pg_tblspc') name WHERE name ~ '^[0-9]+$') linked "
+                     "USING (name) WHERE known.name IS NULL OR linked.name IS NULL",
+                     &error);
+    bool has = PQntuples(found) > 0;
+    PQclear(found);
+    return has;
+}
+
+/* For a time, PostgreSQL replays up to the first commit after it, and so all that a statement does before its commit.
+ * This stops at the last commit before the time instead. The log has only the time of that commit, so a first run stops
+ * just before it to learn its number, and a second run continues from there. */
+static status reach_last_commit(struct restored *restored, const struct restore_plan *plan, struct error *error) {
+    char time[TARGET_MAX], stop[TARGET_MAX], target[2 * TARGET_MAX];
+    bool has_commit = find_in_log(restored, "last completed transaction was at log time ", time);
+    if (unpack(restored, plan, error) != OK)
+        return FAILED;
+    if (has_commit) {
+        snprintf(target, sizeof target,
+                 "recovery_target_time = '%s'\nrecovery_target_inclusive = off\nrecovery_target_action = shutdown\n",
+                 time);
+        (void)!recover(restored, plan, target, error); /* it "fails", because the server ends at that target */
+        if (interrupted || !find_in_log(restored, "recovery stopping before ", stop))
+            return FAILED;
+        unsigned xid;
+        int length = 0;
+        if (sscanf(stop, "%*s of transaction %u, time %n", &xid, &length) != 1 || strcmp(stop + length, time) != 0) {
+            error_set(error, "could not find the last commit before the target");
+            return error_hint(error, "Name a time before %s.", time);
+        }
+        has_commit = !find_in_log(restored, TOO_EARLY, stop);
+        snprintf(target, sizeof target, "recovery_target_xid = '%u'\n", xid);
+    }
+    return recover(restored, plan, has_commit ? target : "recovery_target = immediate\n", error);
+}
+
+static status reach_target(struct restored *restored, struct restore_plan plan, struct error *error) {
+    char target[TARGET_MAX] = "";
+    bool is_time = strcmp(plan.target.type, "time") == 0;
+    if (strcmp(plan.target.type, "xid") == 0)
+        return reach_transaction(restored, &plan, error);
+    if (is_time)
+        snprintf(target, sizeof target, "recovery_target_time = '%s'\n", plan.target.value);
+    if (unpack(restored, &plan, error) != OK || recover(restored, &plan, target, error) != OK)
+        return FAILED;
+    if (!is_time || !has_half_statement(restored))
+        return OK;
+    fputs("ttorch: the replay has ended within a statement that drops a database or changes a tablespace; restoring "
+          "again, to the last commit before the target\n",
+          stderr);
+    return reach_last_commit(restored, &plan, error);
 }
 
 /* ---- its watcher ---- */
@@ -455,7 +628,6 @@ void restored_clean(const struct backups *backups) {
 status restored_make(struct restored *ret_restored, const struct backups *backups, const char *name,
                      const struct restore_plan *plan, struct error *error) {
     struct restored *restored = ret_restored;
-    char control[CONTROL_MAX];
     const struct sigaction action = {.sa_handler = on_interrupt};
     *restored = (struct restored){.backups = backups, .superuser = backups->config->postgresql.superuser};
     snprintf(restored->directory, sizeof restored->directory, "%s.%s", backups->config->postgresql.data_directory,
@@ -466,11 +638,7 @@ status restored_make(struct restored *ret_restored, const struct backups *backup
     if (sandbox_check(error) != OK || place_take(restored->directory, error) != OK ||
         start_watcher(restored, error) != OK)
         return FAILED;
-    bool fetched = fetch_files(restored, plan, error) == OK;
-    restored_programs(restored->programs, sizeof restored->programs, backups->config, restored->directory);
-    sql_set_major(read_major(restored->directory));
-    if (fetched && read_control(restored, restored->directory, control, error) == OK &&
-        prepare_files(restored, error) == OK && recover(restored, plan, control, error) == OK)
+    if (reach_target(restored, *plan, error) == OK)
         return OK;
     restored_remove(restored);
     restored_keep();

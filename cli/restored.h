@@ -26,7 +26,8 @@ status restored_lock(const struct backups *backups, const char *name, struct err
 void restored_clean(const struct backups *backups);
 
 /* Restores into `<data directory>.NAME`, starts it, and waits until it has replayed its WAL. The caller
- * has the lock of that name. After a failure nothing is left. */
+ * has the lock of that name. After a failure nothing is left. It begins again if the backup turns out to be later than
+ * the target, or if the replay has ended within a statement such as DROP DATABASE. */
 status restored_make(struct restored *ret_restored, const struct backups *backups, const char *name,
                      const struct restore_plan *plan, struct error *error) must_check;
 /* FAILED if a restore to the end of the archive has ended at a gap in it. The copy works, but lacks later commits. */
@@ -36,6 +37,10 @@ void restored_keep(void);
 /* Rolls back the transactions that were prepared, and not committed, at the target. Their locks would block a dump or a
  * check forever. */
 status restored_roll_back_prepared(const struct restored *restored, struct error *error) must_check;
+/* The users' event triggers would run, and could fail, when a check creates its extension. */
+status restored_disable_event_triggers(const struct restored *restored, struct error *error) must_check;
+/* FAILED if a database cannot be used, because it was being dropped at the target. NULL asks about every database. */
+status restored_check_databases(const struct restored *restored, const char *database, struct error *error) must_check;
 /* Stops it, and leaves its files. */
 status restored_stop(struct restored *restored, struct error *error) must_check;
 /* Ends it, and removes its files. */
@@ -43,6 +48,8 @@ void restored_remove(struct restored *restored);
 
 /* NULL with an error if it does not answer; else PQfinish it. */
 PGconn *restored_connect(const struct restored *restored, const char *database, struct error *error);
+/* Runs one statement. NULL with an error if that fails; else PQclear the result. */
+PGresult *restored_ask(const struct restored *restored, const char *database, const char *sql, struct error *error);
 /* `argv` begins with a program of PostgreSQL; host and user are added behind it. It writes its results to the
  * descriptor `output`; with -1 they become part of the error. */
 status restored_run(const struct restored *restored, const char *const argv[], int output,

@@ -20,7 +20,6 @@
 #define HIDDEN          "# ttorch: nobody else, before what is here is known to be part of the cluster's history"
 #define DEFAULT_COMMENT "# Clients of our own networks, with a password."
 #define DEFAULT_LINE    "host all all samenet scram-sha-256"
-#define REMOVED         "# removed by ttorch config: " /* the line follows, and returns if that change is undone */
 
 /* `type` is host or hostssl. `name` is what the address was found by, or "". */
 static void hba_address(FILE *out, const char *type, const char *user, const char *host, const char *name) {
@@ -144,13 +143,13 @@ static void print_rejections(FILE *out, const char *lines, const char *exempt, b
 static void print_rest(FILE *out, const char *text, const char *removed, const char *lines, const char *exempt) {
     char line[HBA_LINE_MAX];
     for (const char *at = text, *next; *at != '\0'; at = next) {
-        if (strncmp(at, REMOVED, strlen(REMOVED)) == 0)
-            at += strlen(REMOVED);
+        if (strncmp(at, HBA_REMOVED_MARK, strlen(HBA_REMOVED_MARK)) == 0)
+            at += strlen(HBA_REMOVED_MARK);
         next = hba_read_line(at, line);
         bool is_removed = is_listed(removed, "", at);
         if (!is_removed && strcmp(line, DEFAULT_LINE) == 0 && strstr(text, DEFAULT_COMMENT) != NULL)
             print_rejections(out, lines, exempt, true);
-        fprintf(out, "%s%.*s", is_removed ? REMOVED : "", (int)(next - at), at);
+        fprintf(out, "%s%.*s", is_removed ? HBA_REMOVED_MARK : "", (int)(next - at), at);
     }
 }
 

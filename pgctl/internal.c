@@ -1,9 +1,13 @@
 #include "pgctl/internal.h"
 
+#include <fcntl.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/file.h>
+#include <unistd.h>
 
+#include "base/file.h"
 #include "pgctl/custody.h"
 #include "pgctl/mounts.h"
 #include "pgctl/room.h"
@@ -152,6 +156,21 @@ static const Problem *find_problem(const struct problems *problems, const Proble
     return NULL;
 }
 
+/* `ttorch backup restore` holds its lock until the restored data is in use. */
+static void add_restored_data(const struct config *config, struct problems *problems) {
+    char path[PATH_MAX], lock[PATH_MAX];
+    snprintf(path, sizeof path, "%s" RESTORED_SUFFIX, config->postgresql.data_directory);
+    snprintf(lock, sizeof lock, "%s/restore.lock", config->data_directory);
+    int fd = file_exists(path) ? open(lock, O_RDONLY | O_CLOEXEC) : -1;
+    if (fd < 0)
+        return;
+    if (flock(fd, LOCK_SH | LOCK_NB) == 0)
+        problem_add(problems, "restored_data", PROBLEM_WARNING,
+                    "remove that directory, or run \"ttorch backup restore --continue\" on that host",
+                    "a restore has stopped, and its data waits in %.140s", path);
+    close(fd);
+}
+
 /* Everything that an operator has to solve here. The log says when a problem begins, and when it has ended. */
 static void tell_problems(struct pgctl *pgctl) {
     struct problems before = pgctl->facts.problems, *now = &pgctl->facts.problems;
@@ -162,6 +181,7 @@ static void tell_problems(struct pgctl *pgctl) {
     problems_join(now, &pgctl->refused);
     problems_join(now, &pgctl->start_problems);
     archive_problems(pgctl, now);
+    add_restored_data(pgctl->config, now);
     problems_join(now, &pgctl->overrides.problems);
     if (pgctl->facts.pending_restart && pgctl->slots.restart_for[0] != '\0')
         problem_add(now, "restart", PROBLEM_WARNING, "ttorch restart --pending", "PostgreSQL must restart for %s",

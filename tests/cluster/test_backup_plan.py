@@ -69,11 +69,15 @@ def test_existing_backups_stay(member, monkeypatch):
     assert "kept for 30 days" in enable(member, repository, "", "--every", "12h"), "no default replaces the retention"
 
     monkeypatch.setenv("PGBACKREST_CONFIG", str(theirs))
-    theirs.write_text(f"[global]\nrepo1-path={repository}\nrepo1-retention-full=2\n[test]\n", encoding="utf-8")
+    second = member.cluster.directory / "second"
+    subprocess.run(["cp", "-a", repository, second], check=True)
+    theirs.write_text(f"[global]\nrepo1-path={repository}\nrepo1-retention-full=2\nrepo2-path={second}\n"
+                      "repo2-retention-full=1\n[test]\n", encoding="utf-8")
     asked = enable(member, None, "", check=False)
     assert asked.returncode == 1 and before[0] in asked.stdout and before[1] not in asked.stdout, asked
     assert member.status()["backup"]["repository"] == str(repository) and full_backups(repository) == before
     enable(member, None, "", "--yes")
     monkeypatch.delenv("PGBACKREST_CONFIG")
     assert full_backups(repository)[:-1] == before[1:], "the plan came true"
+    assert full_backups(second) == before and "only in repo1" in asked.stdout
     assert option_in_force(member, "repo1-retention-full-type") == "count"

@@ -7,9 +7,10 @@ import subprocess
 import psycopg2
 import pytest
 
-from cluster import Cluster, give, postgres_programs
+from cluster import Cluster, as_user, give, postgres_programs
 
 PARAMETERS = {"parameters": {"wal_level": "logical", "track_commit_timestamp": "on"}}
+REMOVED_RULE = "host all bob 127.0.0.1/32 trust"
 
 
 def make_directory(path):
@@ -42,7 +43,8 @@ def restore_table(member, table, *target):
 
 def begin(cluster):
     """The cluster subscribes to its own database `source`. It has one backup. A tablespace, a prepared transaction with
-    its setting, and more replication origins than PostgreSQL's default allows are newer."""
+    its setting, and more replication origins than PostgreSQL's default allows are newer. So is an event trigger that needs
+    the users' search_path."""
     cluster.bootstrap()
     member = cluster.members[0]
     member.query("CREATE DATABASE source")
@@ -51,6 +53,9 @@ def begin(cluster):
     member.query("CREATE TABLE news (id int)")
     member.query(f"CREATE SUBSCRIPTION news CONNECTION '{member.conninfo()} dbname=source' PUBLICATION news "
                  "WITH (create_slot = false, copy_data = false)")
+    with (member.pgdata / "pg_hba.conf").open("a", encoding="utf-8") as rules:
+        rules.write(f"{REMOVED_RULE}\n")
+    member.ttorch("config", "unset", f"hba={REMOVED_RULE}", "--yes")
     enable_backups(member, make_directory(cluster.directory / "repository"))
     cluster.wait(lambda: cluster.status()["backup"]["drill"], 60, "the first restore test has ended")
     member.ttorch("config", "set", "max_prepared_transactions=5", "--yes")
@@ -62,6 +67,9 @@ def begin(cluster):
     member.query(f"CREATE TABLESPACE fast LOCATION '{make_directory(cluster.directory / 'fast')}'")
     member.query("CREATE TABLE orders (id int) WITH (autovacuum_enabled = off) TABLESPACE fast")
     member.query("INSERT INTO orders SELECT generate_series(1, 100)")
+    member.query("CREATE TABLE audit (tag text); CREATE FUNCTION audit() RETURNS event_trigger LANGUAGE plpgsql "
+                 "AS $$BEGIN INSERT INTO audit VALUES (tg_tag); END$$; "
+                 "CREATE EVENT TRIGGER audit ON ddl_command_end EXECUTE FUNCTION audit(); ALTER EVENT TRIGGER audit ENABLE ALWAYS")
 
 
 @pytest.fixture
@@ -124,7 +132,11 @@ def test_owners_function_does_not_run_and_the_dump_is_private(live):
            "ALTER DATABASE app SET default_transaction_read_only = on", role="app")
     rows, done = restore_table(live, "carts")
     dump = live.cluster.directory / "carts.sql"
-    assert rows == [7] and f"runuser -u postgres -- psql -d DATABASE < '{dump}'" in done.stdout
+    assert rows == [7] and f"-d DATABASE < '{dump}'" in done.stdout
+    program, *options = done.stdout.split("runuser -u postgres -- ")[1].split(" -d DATABASE")[0].split()
+    for database, code in ("app", 3), ("source", 0):
+        load = [postgres_programs() / program, *options, "-d", f"{live.conninfo()} dbname={database}"]
+        assert subprocess.run(load, input=dump.read_bytes(), check=False).returncode == code, "an existing table gets no rows"
     assert dump.stat().st_mode & 0o777 == 0o600
     again = live.ttorch("backup", "restore", "--latest", "--table", "orders", "--into", str(dump), check=False)
     assert again.returncode == 1 and "will replace it" in again.stdout
@@ -143,6 +155,33 @@ def test_table_is_found_in_any_encoding_and_behind_a_prepared_lock(live):
     finally:
         sql_in(live, "latin", "ROLLBACK PREPARED 'it''s'")
         live.query("DROP DATABASE dropped")
+
+
+@pytest.mark.limit(200)
+def test_targets_before_a_dropped_database_and_before_the_latest_backup(live):
+    live.query("CREATE DATABASE doomed")
+    sql_in(live, "doomed", "CREATE TABLE notes AS SELECT 1 AS id")
+    xid = live.query("SELECT pg_current_xact_id()")
+    sql_in(live, "doomed", "INSERT INTO notes VALUES (2)")
+    before_drop = live.query("SELECT clock_timestamp()").isoformat()
+    live.query("DROP DATABASE doomed")
+    assert restore_table(live, "notes", "--to-time", before_drop)[0] == [1, 2]
+    live.ttorch("backup", "now", timeout=120)
+    assert restore_table(live, "notes", "--to-xid", xid)[0] == [1]
+
+
+@pytest.mark.limit(200)
+def test_stray_words_are_refused_and_a_stream_has_only_the_dump(live):
+    for words in ["restore", "orders", "--latest"], ["restore", "--latest", "--repository", "/srv"], ["now", "--table", "orders"]:
+        assert live.ttorch("backup", *words, check=False).returncode == 2
+    command = live.command("ttorch", "--config", live.config, "backup", "restore", "--latest", "--table", "orders", "--into",
+                           "/dev/stdout")
+    reading, writing = os.pipe()
+    os.fchmod(writing, 0o666)  # the command runs as another user
+    with subprocess.Popen(command, stdout=writing), open(reading, "rb") as stream:
+        os.close(writing)
+        dump = stream.read()
+    assert dump.startswith(b"PGDMP") and b"To load it" not in dump
 
 
 @pytest.mark.limit(200)
@@ -168,6 +207,7 @@ def test_gap_in_the_archive_is_no_end(live):
         aside.rename(lost)
     assert done.returncode == 1 and "has replaced nothing: the archive has a gap" in done.stderr, done
     assert "to the gap in its archive" in live.ttorch("backup", "restore", "--continue", check=False).stdout
+    live.cluster.wait(lambda: "data.next" in live.ttorch("doctor", check=False).stdout, 30, "doctor names the kept data")
     for kept in live.directory.glob("data.*"):
         shutil.rmtree(kept)
 
@@ -183,6 +223,7 @@ def rehearse(spare, repository):
     assert "of an earlier cluster" in enable_backups(spare, repository, check=False).stderr
     assert "ttorch backup claim" in spare.ttorch("backup", "restore", "--latest", "--yes", timeout=180)
     assert spare.query("SELECT subenabled FROM pg_subscription") is False
+    assert not spare.query("SELECT count(*) FROM pg_hba_file_rules WHERE 'bob' = ANY (user_name)")
     spare.query("INSERT INTO orders VALUES (-1)")
     done = spare.pgdata / "pg_wal" / "archive_status" / f"{spare.query('SELECT pg_walfile_name(pg_switch_wal())')}.done"
     spare.cluster.wait(done.exists, 60, "the archiver has passed that WAL")
@@ -212,27 +253,45 @@ def test_rehearsal_stays_out_of_the_history(live, make_cluster):
     assert "not part of this cluster's history" in done.stderr
     committed = "SELECT pg_xact_commit_timestamp(xmin) FROM orders WHERE id = 200"
     committed_at = live.query(committed)
-    said = live.ttorch("backup", "restore", "--latest", "--yes", timeout=180)
+    sql_in(live, "postgres", "BEGIN", "PREPARE TRANSACTION 'open'")
+    xid = live.query("SELECT pg_current_xact_id()")
+    live.query("INSERT INTO orders VALUES (201)")
+    undone_at = live.query("SELECT clock_timestamp()").isoformat()
+    said = live.ttorch("backup", "restore", "--to-xid", xid, "--yes", timeout=180)
     assert live.query(committed) == committed_at
-    assert "The restored tablespaces are in" in said
+    assert "The restored tablespaces are in" in said and "prepared transaction 'open'" in said
+    assert "do not send the rows again" in said and "The subscription news" in said
     assert live.query("SELECT array_agg(id ORDER BY id) FROM orders") == rows
     assert live.status()["timeline"] > other_timeline
     for archived in repository.glob("archive/*/*/*.history"):  # another file of the same name would stop the archiver
         own = live.pgdata / "pg_wal" / archived.name
         assert not own.exists() or own.read_bytes() == archived.read_bytes()
+    live.stop()  # so ttorchd's history has no entry of the restore, as after some weeks
+    assert restore_table(live, "orders", "--to-time", undone_at)[0] == [*rows, 201]
+
+
+def promote_without_archiving(member):
+    member.query("SELECT pg_promote()")
+    timeline = member.query("SELECT pg_walfile_name(pg_switch_wal())")[:8]
+    tried = "SELECT greatest(last_failed_time, last_archived_time) > pg_postmaster_start_time() FROM pg_stat_archiver"
+    member.cluster.wait(lambda: member.query(tried), 30, "its archiver has tried")
+    assert not list(member.cluster.directory.glob(f"repository/archive/*/*/{timeline}*"))
 
 
 def promote_by_hand_in_a_pause(cluster):
-    """The standby archives nothing under the timeline number that the cluster would take next."""
+    """Neither server archives under the timeline number that the cluster would take next."""
     cluster.wait_redundant()
     primary, standby = cluster.primary(), cluster.standbys()[0]
     primary.ttorch("pause", "10min")
     refused = primary.ttorch("backup", "restore", "--latest", "--yes", check=False)
     assert "the cluster is paused" in refused.stderr and not refused.stdout
-    standby.query("SELECT pg_promote()")
-    timeline = standby.query("SELECT pg_walfile_name(pg_switch_wal())")[:8]
-    cluster.wait(lambda: standby.query("SELECT failed_count FROM pg_stat_archiver"), 30, "its archiver has tried")
-    assert not list(cluster.directory.glob(f"repository/archive/*/*/{timeline}*"))
+    promote_without_archiving(standby)
+    primary.ttorch("resume", "--yes", timeout=60)
+    cluster.wait_redundant(60)
+    primary.ttorch("pause", "10min")
+    subprocess.run(as_user([postgres_programs() / "pg_ctl", "-D", primary.pgdata, "-l", primary.directory / "hand.log", "-w",
+                            "restart"]), check=True, cwd="/")
+    promote_without_archiving(primary)
     primary.ttorch("resume", "--yes", timeout=60)
     cluster.wait_redundant(60)
 

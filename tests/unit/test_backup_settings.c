@@ -115,6 +115,22 @@ static void only_what_the_operator_has_set_expires(void **state) {
     fclose(out);
 }
 
+static void the_earliest_time_follows_the_retention_of_wal(void **state) {
+    static const struct backup_set sets[] = {{.type = "full"}, {.type = "diff"}, {.type = "full"}, {.type = "incr"}};
+    static const struct {
+        const char *settings;
+        unsigned oldest;
+    } rows[] = {
+        {"repo1-retention-diff=1\n", 0},
+        {"repo1-retention-archive=1\n", 2},
+        {"repo1-retention-archive=1\nrepo1-retention-archive-type=incr\n", 3},
+        {"repo1-retention-diff=2\nrepo1-retention-archive-type=diff\n", 1},
+    };
+    (void)state;
+    for (unsigned i = 0; i < sizeof rows / sizeof *rows; i++)
+        assert_int_equal(backup_plan_find_oldest(rows[i].settings, sets, 4), rows[i].oldest);
+}
+
 static void the_given_file_outranks_those_of_pgbackrest(void **state) {
     static const char *const theirs[] = {"[main]\nrepo1-retention-full=1\n",
                                          "[main]\nrepo1-retention-full=1\nexpire-auto=n\n"};
@@ -174,6 +190,7 @@ static void what_release_0_3_has_recorded_is_safe(void **state) {
 int main(void) {
     const struct CMUnitTest tests[] = {cmocka_unit_test(a_file_gives_the_repository_settings),
                                        cmocka_unit_test(only_what_the_operator_has_set_expires),
+                                       cmocka_unit_test(the_earliest_time_follows_the_retention_of_wal),
                                        cmocka_unit_test(the_given_file_outranks_those_of_pgbackrest),
                                        cmocka_unit_test(a_retention_is_not_guessed),
                                        cmocka_unit_test(what_release_0_3_has_recorded_is_safe)};
