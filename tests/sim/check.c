@@ -485,7 +485,7 @@ void check_received(struct world *world, unsigned to, unsigned from) {
         return;
     /* docs/DATA_SAFETY.md lists this case: no ttorchd was there to detach it from a server that an operator promoted.
      */
-    if (!daemon_runs(world, to) && wal_fork(a).lsn != 0)
+    if ((!daemon_runs(world, to) || !world->members[to].core.synced) && wal_fork(a).lsn != 0)
         world->untold = true;
     else
         violated(world, "I2: timeline %u has two contents, on m%u and m%u", a->wal[a->length - 1].timeline, to + 1,

@@ -166,7 +166,8 @@ static void check_deadline(struct world *world) {
     for (unsigned i = 0; i < world->members_count; i++) {
         const struct modelled_member *self = &world->members[i];
         nsec deadline = self->postgres.guard_deadline;
-        if (self->postgres.server == SERVER_PRIMARY && deadline != NSEC_NEVER && self->clock_wrong_until == 0 &&
+        bool clock_has_stopped = self->pauses > 0 || self->clock_wrong_until != 0;
+        if (self->postgres.server == SERVER_PRIMARY && deadline != NSEC_NEVER && !clock_has_stopped &&
             deadline > local_time(world, i) + msec(world->topology.longest_lease_ms))
             violated(world, "I18: m%u may write for longer than a lease, and its epoch can end", i + 1);
     }

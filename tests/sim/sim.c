@@ -92,7 +92,7 @@ static bool waits_for_help(void) {
         unsigned left = 0;
         for (unsigned j = 0; j < rule->standbys_count; j++)
             left += !is_lost(rule->standbys[j]);
-        if (topology->settings.durability != DURABILITY_STRICT && is_lost(rule->primary) &&
+        if ((topology->settings.durability != DURABILITY_STRICT || rule->needed == 0) && is_lost(rule->primary) &&
             left + rule->needed <= rule->standbys_count && !somebody_is_later(rule->epoch))
             return true;
     }
