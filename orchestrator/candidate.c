@@ -520,10 +520,10 @@ static void say_who(const struct core *core, struct choice *choice) {
                  "%s has WAL up to %s on timeline %u; an operator accepted an unknown loss", name, lsn,
                  choice->base.timeline);
     else if (choice->member == core->coordinator.heir)
-        snprintf(
-            choice->why, sizeof choice->why,
-            "%s has the WAL of all other members that answer, and more from outside of ttorch, up to %s on timeline %u",
-            name, lsn, choice->base.timeline);
+        snprintf(choice->why, sizeof choice->why,
+                 "%s has all of the cluster's WAL that other members report, and more from outside of ttorch, up to %s "
+                 "on timeline %u",
+                 name, lsn, choice->base.timeline);
     else if (all_rules_covered(core, 0, &unused) && is_highest(core, choice))
         snprintf(choice->why, sizeof choice->why, "%s has every acknowledged commit, up to %s on timeline %u", name,
                  lsn, choice->base.timeline);

@@ -21,6 +21,7 @@
 #include <string.h>
 
 #include "base/names.h"
+#include "model/jobs.h"
 #include "model/planted.h"
 #include "model/restore.h"
 #include "orchestrator/alone.h"
@@ -107,6 +108,14 @@ static struct next_op op_while_hung(struct core *core) {
     return no_op();
 }
 
+/* A server with damaged data may never finish its start, and that is when operators ask for a clone. */
+static struct next_op op_while_starting(const struct core *core) {
+    const Topology *topology = &core->topology;
+    bool is_replaced = core->synced && topology->open && !topology->sealed && !core_is_primary(core) &&
+                       !topology_is_paused(topology) && jobs_clone_us(core);
+    return is_replaced ? next_op(OP_KILL, "it must be cloned again") : no_op();
+}
+
 static struct next_op next_op_now(struct core *core) {
     bool is_up = core->facts.server == SERVER_PRIMARY || core->facts.server == SERVER_STANDBY;
     if (!core->facts.guard)
@@ -125,6 +134,8 @@ static struct next_op next_op_now(struct core *core) {
         return core->handover.stopping ? no_op() : standby_op_while_down(core);
     case SERVER_HUNG:
         return op_while_hung(core);
+    case SERVER_STARTING:
+        return op_while_starting(core);
     default:
         return no_op();
     }
@@ -142,6 +153,8 @@ static struct next_op op_to_break_off(struct core *core) {
         return next_op(OP_KILL, "the clone was cancelled");
     if (operation->kind == OP_CLONE && discard_must_answer(core))
         return next_op(OP_KILL, "the clone is given up, because the failover may need the old data");
+    if (operation->kind == OP_START && core->facts.server == SERVER_STARTING)
+        return op_while_starting(core);
     struct next_op next = core->synced && core->facts.server == SERVER_PRIMARY ? primary_next_op(core) : no_op();
     return next.kind == OP_KILL ? next : no_op();
 }

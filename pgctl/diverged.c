@@ -106,6 +106,12 @@ bool diverged_is_kept(const struct pgctl *pgctl, Position from) {
            diverged->data_id == pgctl->data.data_id && diverged->told.bytes != 0;
 }
 
+bool diverged_lacks_commits(const struct pgctl *pgctl) {
+    const struct diverged *diverged = &pgctl->diverged;
+    bool is_whole = diverged->has_beginning && diverged->left_out == 0 && diverged->data_id == pgctl->data.data_id;
+    return pgctl->data.doubted && !is_whole;
+}
+
 void diverged_forget(struct pgctl *pgctl) {
     transactions_free(pgctl->diverged.transactions);
     memset(&pgctl->diverged, 0, sizeof pgctl->diverged);
@@ -125,6 +131,7 @@ static unsigned choose(struct pgctl *pgctl, const struct segments *segments, con
     struct diverged *diverged = &pgctl->diverged;
     uint64_t bytes = 0;
     unsigned count = 0;
+    diverged->left_out = segments->count == SEGMENTS_MAX; /* the list was cut off */
     for (unsigned i = 0; i < segments->count; i++) {
         const struct segment *segment = &segments->list[i];
         if (bytes + segment->size > pgctl->config->postgresql.diverged_keep_bytes) {
@@ -136,6 +143,7 @@ static unsigned choose(struct pgctl *pgctl, const struct segments *segments, con
         if (segment->size == 0)
             continue;
         diverged->segments++;
+        diverged->has_beginning |= segment->start <= diverged->from.lsn;
         note_timeline(diverged, segment);
     }
     return count;

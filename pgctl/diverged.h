@@ -17,6 +17,7 @@ struct diverged {
     uint32_t data_id;
     char directory[160];
     unsigned segments, left_out;
+    bool has_beginning; /* of the diverged WAL: checkpoints may have removed it */
     struct diverged_timeline {
         uint32_t timeline;
         uint64_t start;
@@ -27,6 +28,8 @@ struct diverged {
 };
 
 bool diverged_is_kept(const struct pgctl *pgctl, Position from);
+/* The data directory may have commits of an operator, and what was kept does not have all of them. */
+bool diverged_lacks_commits(const struct pgctl *pgctl);
 /* Starts the copying. */
 status diverged_copy(struct pgctl *pgctl, Position from, struct error *error) must_check;
 /* Starts the removal of the oldest directories; false if there is none to remove. */

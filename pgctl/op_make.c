@@ -40,7 +40,7 @@ static status set_aside(struct pgctl *pgctl, char ret_before[PATH_MAX], struct e
     snprintf(ret_before, PATH_MAX, "%s" BEFORE_INFIX "%u", live, pgctl->op.operation.data_id);
     if (rename(live, ret_before) != 0 && errno != ENOENT)
         return error_set(error, "rename %s to %s: %s", live, ret_before, strerror(errno));
-    return OK;
+    return tablespaces_set_aside(ret_before, live, pgctl->op.operation.data_id, pgctl->server_version / 10000, error);
 }
 
 static status label_doubted(struct pgctl *pgctl, const char *path, struct error *error) {
@@ -61,7 +61,8 @@ static status label_fresh(struct pgctl *pgctl, struct error *error) {
 
 /* FAILED: the operation has ended. */
 static status swap_in(struct pgctl *pgctl) {
-    bool keeps_old = pgctl->op.operation.keeps_old && pgctl->data.state == DATA_COMPLETE;
+    bool keeps_old =
+        (pgctl->op.operation.keeps_old || diverged_lacks_commits(pgctl)) && pgctl->data.state == DATA_COMPLETE;
     char before[PATH_MAX];
     struct error error;
     if (label_fresh(pgctl, &error) == FAILED || (keeps_old && set_aside(pgctl, before, &error) == FAILED) ||

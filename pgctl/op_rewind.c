@@ -252,7 +252,9 @@ static void rewind_run(struct pgctl *pgctl) {
     pgctl->op.rewriting = false;
     pgctl->op.label =
         (struct label){.data_id = data->data_id, .ticket = data->ticket, .former_ticket = data->former_ticket};
-    if (mark(pgctl, rewinding_mark) == OK)
+    if (diverged_lacks_commits(pgctl))
+        op_refuse(pgctl, "it ran outside of ttorch, and not all WAL of that time can be kept");
+    else if (mark(pgctl, rewinding_mark) == OK)
         pg_rewind(pgctl, "--progress", rewind_progress);
 }
 

@@ -444,6 +444,18 @@ static void note_denial(struct pgctl *pgctl, const struct error *error) {
         login_tell_refusal(pgctl, &probe->denial, "login", PROBLEM_NO_TAKEOVER, probe->session, error);
 }
 
+/* PostgreSQL has the class XX for damaged data and indexes. */
+static void note_damage(struct pgctl *pgctl, const struct error *error) {
+    struct probe *probe = &pgctl->probe;
+    char remedy[NAME_MAX_LENGTH + 20];
+    if (strncmp(session_refusal(probe->session), "XX", 2) != 0 || pgctl->facts.server == SERVER_PRIMARY)
+        return;
+    snprintf(remedy, sizeof remedy, "ttorch reclone %s", pgctl->config->member);
+    probe->denial.count = 0;
+    problem_add(&probe->denial, "damaged", PROBLEM_NO_TAKEOVER, remedy, "PostgreSQL cannot answer ttorchd: %.*s",
+                (int)strcspn(error->text, "\n"), error->text);
+}
+
 static void on_answered(void *user, const PGresult *result, const struct error *error) {
     struct pgctl *pgctl = user;
     struct probe *probe = &pgctl->probe;
@@ -459,6 +471,8 @@ static void on_answered(void *user, const PGresult *result, const struct error *
         }
         note_denial(pgctl, error);
     }
+    if (result == NULL)
+        note_damage(pgctl, error);
     if (result != NULL)
         take(pgctl, result);
     else if (probe->answered && is_denied) /* it lives, and must not be stopped for that */

@@ -1,6 +1,7 @@
 #include "pgctl/tablespaces.h"
 
 #include <dirent.h>
+#include <errno.h>
 #include <inttypes.h>
 #include <limits.h>
 #include <stdio.h>
@@ -9,6 +10,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/file.h"
 #include "config/config.h"
 
 #define FIRST_LINE "locations\n"
@@ -261,4 +263,62 @@ bool tablespaces_overlap(const char *data_directory, char *ret_path) {
     paths_free(&links);
     paths_free(&others);
     return overlap;
+}
+
+/* ---- of a data directory that stays ---- */
+
+static status link_again(const char *link, const char *target, struct error *error) {
+    char fresh[PATH_MAX + 8];
+    snprintf(fresh, sizeof fresh, "%s.new", link);
+    unlink(fresh);
+    if (symlink(target, fresh) != 0 || rename(fresh, link) != 0)
+        return error_set(error, "could not link %s to %s: %s", link, target, strerror(errno));
+    return file_sync_directory(link, error);
+}
+
+static status move_files(const char *location, const char *aside, unsigned major, struct error *error) {
+    struct paths found = {0};
+    char prefix[24], to[2 * PATH_MAX];
+    status result = OK;
+    if (mkdir(aside, 0700) != 0 && errno != EEXIST)
+        return error_set(error, "%s: %s", aside, strerror(errno));
+    snprintf(prefix, sizeof prefix, "PG_%u_", major);
+    entries_of(&found, location, prefix, NULL);
+    for (unsigned i = 0; result == OK && i < found.count; i++) {
+        snprintf(to, sizeof to, "%s/%s", aside, last_name(found.list[i]));
+        if (rename(found.list[i], to) != 0)
+            result = error_set(error, "rename %s to %s: %s", found.list[i], to, strerror(errno));
+    }
+    paths_free(&found);
+    return result == OK ? directory_sync(location, error) : FAILED;
+}
+
+static status set_link_aside(const char *link, const char *kept, const char *live, uint32_t number, unsigned major,
+                             struct error *error) {
+    char target[PATH_MAX], rest[PATH_MAX], aside[2 * PATH_MAX];
+    ssize_t length = readlink(link, target, sizeof target - 1);
+    if (length <= 0)
+        return OK;
+    target[length] = '\0';
+    if (place_is_inside(target, live, rest)) {
+        snprintf(aside, sizeof aside, "%s%s", kept, rest);
+        return link_again(link, aside, error);
+    }
+    if (realpath(link, target) == NULL || is_ours(last_name(target), NULL))
+        return OK;
+    snprintf(aside, sizeof aside, "%s/" OURS "before-%" PRIu32, target, number);
+    return move_files(target, aside, major, error) == OK ? link_again(link, aside, error) : FAILED;
+}
+
+status tablespaces_set_aside(const char *kept, const char *live, uint32_t number, unsigned major, struct error *error) {
+    struct paths links = {0};
+    char path[PATH_MAX];
+    status result = OK;
+    snprintf(path, sizeof path, "%s/pg_tblspc", kept);
+    entries_of(&links, path, "", NULL);
+    for (unsigned i = 0; result == OK && i < links.count; i++)
+        if (strchr(last_name(links.list[i]), '.') == NULL)
+            result = set_link_aside(links.list[i], kept, live, number, major, error);
+    paths_free(&links);
+    return result;
 }

@@ -33,6 +33,11 @@ status tablespaces_map(struct paths *ret_options, const char *listing, const cha
 void tablespaces_of_leftover(struct paths *paths, const char *leftover, const char *current, const char *member,
                              unsigned major);
 
+/* The data directory `live` has become `kept`. Its tablespaces move to LOCATION/ttorch-before-NUMBER, because the
+ * cluster can create a tablespace at that location again, and would then use the same files. It can be repeated. */
+status tablespaces_set_aside(const char *kept, const char *live, uint32_t number, unsigned major,
+                             struct error *error) must_check;
+
 /* One of its tablespaces is inside the data directory itself. */
 bool tablespaces_lie_inside(const char *data_directory);
 

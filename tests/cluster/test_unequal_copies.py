@@ -1,4 +1,7 @@
 """pg_basebackup and pg_rewind report success for some copies that PostgreSQL cannot use."""
+import shutil
+import signal
+
 import pytest
 
 from byhand import run
@@ -49,3 +52,35 @@ def test_psql_takes_the_database_from_either_side(trio):
     assert primary.ttorch("psql", "--", "-d", "template1", *ask).strip() == "template1"
     assert primary.ttorch("psql", "--database", "it's a=b", "--", *ask).strip() == "it's a=b"
     primary.query('DROP DATABASE "it\'s a=b" WITH (FORCE)')
+
+
+@pytest.mark.limit(150)
+def test_a_member_that_never_finishes_its_start_is_cloned_on_request(trio):
+    """The probe's query needs this index, and a login does not."""
+    primary, damaged = trio.primary(), trio.standbys()[0]
+    index = damaged.pgdata / damaged.query("SELECT pg_relation_filepath('pg_operator_oprname_l_r_n_index')")
+    damaged.stop()
+    index.write_bytes(b"x" * index.stat().st_size)
+    damaged.start()
+    trio.wait(lambda: "invalid page" in str((trio.row(damaged) or {}).get("problems")), 30, "status shows PostgreSQL's error")
+    primary.ttorch("reclone", damaged.name, "--yes")
+    trio.wait_redundant(60)
+
+
+@pytest.mark.limit(150)
+def test_commits_by_hand_beyond_the_limit_keep_the_whole_directory(trio):
+    primary, promoted = trio.primary(), trio.standbys()[0]
+    promoted.write_config(postgresql={"diverged_keep": "64MB"})
+    promoted.signal(signal.SIGHUP)
+    primary.ttorch("pause", "1h")
+    promoted.query("SELECT pg_promote()")
+    for number in range(5):
+        promoted.query(f"SET synchronous_commit = local; CREATE TABLE by_hand_{number} ()")
+        promoted.query("SELECT pg_switch_wal()")
+    primary.ttorch("resume", "--yes")
+    kept, = trio.wait(lambda: list(promoted.directory.glob("data.before-*")), 60, "the old data is set aside")
+    trio.wait(lambda: f"kept in {kept}" in primary.ttorch("history"), 20, "the history names it")
+    promoted.write_config()
+    promoted.signal(signal.SIGHUP)
+    trio.wait_redundant(60)
+    shutil.rmtree(kept)

@@ -829,6 +829,26 @@ static void tablespaces_go_with_their_data_directory(void **state) {
     assert_true(tablespaces_lie_inside(new));
 }
 
+/* The cluster can create the tablespace again, and PostgreSQL would use the files that it finds there. */
+static void tablespaces_of_kept_data_leave_their_location(void **state) {
+    (void)state;
+    static const char *const directories[] = {"kept", "kept/pg_tblspc", "fast", "fast/PG_15_2022", "fast/PG_16_2023",
+                                              NULL};
+    char kept[256], path[300];
+    struct error error;
+    make_directories(directories);
+    link_tablespace("kept", "fast/");
+    snprintf(kept, sizeof kept, "%s/kept", top);
+    for (unsigned i = 0; i < 2; i++)
+        assert_int_equal(tablespaces_set_aside(kept, "/live", 4, 15, &error), OK);
+    snprintf(path, sizeof path, "%s/pg_tblspc/16400/PG_15_2022", kept);
+    assert_int_equal(access(path, F_OK), 0);
+    snprintf(path, sizeof path, "%s/fast/PG_15_2022", top);
+    assert_int_not_equal(access(path, F_OK), 0);
+    snprintf(path, sizeof path, "%s/fast/PG_16_2023", top);
+    assert_int_equal(access(path, F_OK), 0);
+}
+
 /* ---- the disk of the data directory ---- */
 
 static void write_text(const char *path, const char *text) {
@@ -949,6 +969,7 @@ int main(void) {
         cmocka_unit_test(a_swap_that_was_cut_short_is_finished),
         cmocka_unit_test(tablespaces_of_a_clone_are_mapped),
         cmocka_unit_test(tablespaces_go_with_their_data_directory),
+        cmocka_unit_test(tablespaces_of_kept_data_leave_their_location),
     };
     return world_make() ? cmocka_run_group_tests(tests, world_begin, world_end) : 1;
 }
