@@ -1,9 +1,8 @@
 #include "pgctl/archiving.h"
 
+#include <stdio.h>
 #include <string.h>
 
-#include "model/backup_access.h"
-#include "model/document.h"
 #include "pgctl/cluster_settings.h"
 #include "pgctl/main_conf.h"
 
@@ -38,13 +37,14 @@ bool archiving_is_wanted(const struct config *config) {
 /* A server that somebody promotes by hand takes a timeline number that the cluster can use later. Its WAL would then
  * have the names of the cluster's WAL in the archive, and restores would replay it. The same holds for a start without
  * standby.signal, on the present timeline. */
-void archiving_print(FILE *out, const struct config *config, bool is_primary) {
-    char guarded[sizeof ARCHIVE_GUARD + DOCUMENT_BYTES_MAX], *command = stpcpy(guarded, ARCHIVE_GUARD);
-    read_value(config, "archive_command", is_primary, command, DOCUMENT_BYTES_MAX);
-    if (command[0] != '\0' && strcmp(command, ARCHIVE_NOOP) != 0)
-        pgconf_print(out, "archive_command", guarded);
-    else if (command[0] == '\0' && has_value(config, "archive_library", is_primary))
-        pgconf_print(out, "archive_command", "");
+bool archiving_find_command(const struct config *config, bool is_primary,
+                            char ret_command[static ARCHIVING_COMMAND_MAX]) {
+    char *given = stpcpy(ret_command, ARCHIVE_GUARD);
+    read_value(config, "archive_command", is_primary, given, DOCUMENT_BYTES_MAX);
+    if (given[0] != '\0')
+        return strcmp(given, ARCHIVE_NOOP) != 0;
+    ret_command[0] = '\0';
+    return has_value(config, "archive_library", is_primary);
 }
 
 const char *archiving_skip_guard(const char *value) {

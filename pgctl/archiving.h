@@ -1,12 +1,15 @@
 /* Whether this PostgreSQL archives, as far as the settings of the cluster and of this host say. */
 #pragma once
-#include <stdio.h>
-
 #include "config/config.h"
+#include "model/backup_access.h"
+#include "model/document.h"
+
+#define ARCHIVING_COMMAND_MAX (sizeof ARCHIVE_GUARD + DOCUMENT_BYTES_MAX)
 
 bool archiving_is_wanted(const struct config *config);
-/* Prints archive_command once more, behind a guard that fails outside of ttorch's control. With only a library it
- * prints an empty command: PostgreSQL 16 and later archives nothing if it has both. */
-void archiving_print(FILE *out, const struct config *config, bool is_primary);
+/* The archive_command that outranks the given one: the same behind a guard, which fails outside of ttorch's control.
+ * With only a library it is empty: PostgreSQL 16 and later archives nothing if it has both. False: none is needed. */
+bool archiving_find_command(const struct config *config, bool is_primary,
+                            char ret_command[static ARCHIVING_COMMAND_MAX]);
 /* Returns the value of a setting as the user gave it. */
 const char *archiving_skip_guard(const char *value);

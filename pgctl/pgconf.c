@@ -391,6 +391,12 @@ static void long_queries(FILE *out, const struct pgconf *pgconf, const struct co
     pgconf_print(out, "max_standby_archive_delay", delay);
 }
 
+static void archive_command(FILE *out, const struct pgconf *pgconf, const struct config *config) {
+    char command[ARCHIVING_COMMAND_MAX];
+    if (archiving_find_command(config, pgconf->primary, command))
+        pgconf_print(out, "archive_command", command);
+}
+
 status pgconf_write(const struct pgconf *pgconf, const struct minimums *minimums, const char *path,
                     const struct config *config, struct error *error) {
     char *text = NULL;
@@ -412,7 +418,7 @@ status pgconf_write(const struct pgconf *pgconf, const struct minimums *minimums
     long_queries(out, pgconf, config);
     users_parameters(out, &config->postgresql.all);
     users_parameters(out, pgconf->primary ? &config->postgresql.primary : &config->postgresql.standby);
-    archiving_print(out, config, pgconf->primary);
+    archive_command(out, pgconf, config);
     if (!pgconf->primary && pgconf->primary_conninfo[0] == '\0') /* ttorch reads in the log how the start goes */
         pgconf_print(out, "lc_messages", "C");
     if (pgconf->replay_first && !pgconf->primary) {

@@ -26,6 +26,7 @@ ALLOWED = {
     "cli/backup.c": "whether a time to restore lies in the future",
     "cli/backup_run.c": "when a backup was made",
     "cli/backup_whole.c": "a name that no other directory has",
+    "cli/lineage.c": "when a restore gave up a timeline, to compare with a later restore's target",
     "cli/sandbox.c": "it only names the system calls that a restored PostgreSQL may use",
     "daemon/view.c": "what people read",
     "systemd/notify.c": "what systemd compares with its own",
