@@ -155,7 +155,7 @@ static bool has_all_wal(const struct core *core, const Epoch *last, Position bas
            base.lsn > seen->shutdown.lsn;
 }
 
-/* From PostgreSQL 17 on, a subscriber gets only the WAL that all standbys of the rule have (pgctl/pgconf.c). */
+/* From PostgreSQL 17 on, a logical subscriber gets only the WAL that all standbys of the rule have (pgctl/pgconf.c). */
 static bool subscribers_waited(const struct core *core, uint32_t chosen) {
     const Topology *topology = &core->topology;
     for (unsigned i = 0; i < topology->rules_count; i++)
@@ -188,10 +188,9 @@ void slots_judge_assignment(const struct core *core, Command *command) {
     uint32_t in_use = slots_in_use(&core->history);
     assign->slots_unready = in_use & ~slots_ready_on(core_observation(core, assign->primary.member),
                                                      core_observation(core, last->primary.member));
-    if (is_whole || (topology->restoring == 0 && subscribers_waited(core, assign->primary.member)))
-        return;
-    for (unsigned i = 0; i < core->history.slots_count; i++)
-        if (core->history.slots[i].logical) /* a physical subscriber follows timelines, and so skips nothing */
+    bool logical_waited = topology->restoring == 0 && subscribers_waited(core, assign->primary.member);
+    for (unsigned i = 0; i < core->history.slots_count && !is_whole; i++)
+        if (!core->history.slots[i].logical || !logical_waited)
             assign->slots_ahead |= in_use & 1u << i;
 }
 

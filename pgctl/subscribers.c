@@ -115,6 +115,16 @@ static void report_gap(struct pgctl *pgctl, const Slot *slot) {
                 "the subscriber of the slot %s can have missed rows: %s", slot->name, why);
 }
 
+/* It skips nothing, because it follows the timelines. But it cannot continue from WAL that the new primary lacks. */
+static void report_physical_ahead(struct pgctl *pgctl, const Slot *slot) {
+    char remedy[160], lsn[LSN_TEXT_MAX];
+    snprintf(remedy, sizeof remedy,
+             "if it receives nothing, move its newer WAL away; then run: ttorch slot resolve %.63s", slot->name);
+    problem_add(&pgctl->subscribers.problems, "slot_gap", PROBLEM_CRITICAL, remedy,
+                "the subscriber of the slot %s may be unable to continue: it can have WAL beyond %s", slot->name,
+                slot->gap_lsn != 0 ? lsn_text(slot->gap_lsn, lsn) : "one of several failovers");
+}
+
 static bool has_other_database(const Slot *slot, const PGresult *found, int row) {
     return slot->logical && found_true(found, row, FOUND_LOGICAL) &&
            strcmp(slot->database, PQgetvalue(found, row, FOUND_DATABASE)) != 0;
@@ -137,7 +147,10 @@ static bool keep_at_primary(struct pgctl *pgctl, const Slot *slot, const PGresul
         tell_found(pgctl, found, row);
     if (slot->gap_epoch != 0) {
         known->was_unready = false;
-        report_gap(pgctl, slot);
+        if (slot->logical || slot->gap_unready || slot->gap_by_hand)
+            report_gap(pgctl, slot);
+        else
+            report_physical_ahead(pgctl, slot);
     } else if (known->was_unready && !pgctl->slots.wanted.records_gaps)
         report_unusable(pgctl, slot, "was not ready here before the promotion, so its subscriber can have missed rows");
     mark_for_copies(pgctl, slot, found, row);

@@ -33,11 +33,13 @@ static void test_a_failover_reports_who_can_miss_rows(void **state) {
         const char *what;
         uint32_t version, chosen;
         uint64_t m3_lsn, shutdown_lsn;
-        bool m2_is_ready, unready, ahead, is_upgrading, syncs;
+        bool m2_is_ready, unready, ahead, is_upgrading, syncs, is_physical;
     } rows[] = {
         {"the ready one of two equals", .version = 170000, .m3_lsn = BASE, .chosen = 3},
         {"more WAL counts first", .version = 170000, .m3_lsn = BASE - 1, .chosen = 2, .unready = true},
         {"PostgreSQL 16 holds nobody back", .version = 160000, .m3_lsn = BASE, .chosen = 3, .ahead = true},
+        {"no version holds a physical subscriber back", .version = 170000, .m3_lsn = BASE, .is_physical = true,
+         .chosen = 3, .ahead = true},
         {"a clean stop", .version = 160000, .m3_lsn = BASE, .m2_is_ready = true, .shutdown_lsn = BASE - 120,
          .chosen = 2},
         {"a clean stop that no standby saw", .version = 160000, .m3_lsn = BASE, .shutdown_lsn = BASE, .chosen = 3,
@@ -51,6 +53,8 @@ static void test_a_failover_reports_who_can_miss_rows(void **state) {
         print_message("# %s\n", rows[i].what);
         witness_coordinates();
         cluster_has_a_slot(rows[i].is_upgrading ? PROTOCOL_OF_JOBS : PROTOCOL_OF_GRANTS);
+        replicated.history.slots[0].logical = !rows[i].is_physical;
+        snapshot_comes();
         epoch_is_sealed();
         if (rows[i].shutdown_lsn != 0) {
             says[1] = (Observation){.member = 1,
