@@ -38,6 +38,7 @@ void leftovers_removal(const struct pgctl *pgctl, struct removal *ret_removal) {
     tablespaces->count = 0;
     *at++ = "/bin/rm";
     *at++ = "-rf";
+    *at++ = "--one-file-system"; /* somebody may have mounted an archive in the data directory */
     *at++ = "--";
     for (unsigned i = 0; i < sizeof leftovers / sizeof *leftovers; i++)
         tablespaces_of_leftover(tablespaces, leftovers[i], pgctl->config->postgresql.data_directory,

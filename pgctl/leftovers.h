@@ -16,6 +16,6 @@ void leftovers_remove(struct pgctl *pgctl);
 struct removal {
     struct paths tablespaces; /* to be freed */
     char fetched_wal[PATH_MAX];
-    const char *argv[8 + 4 * TABLESPACES_MAX];
+    const char *argv[10 + 4 * TABLESPACES_MAX];
 };
 void leftovers_removal(const struct pgctl *pgctl, struct removal *ret_removal);

@@ -35,15 +35,21 @@ bool waldir_of_clone(char *ret_path, const char *current, const char *member, ui
     return length > 0 && length < PATH_MAX;
 }
 
-/* An administrator's directory stays, as ttorch may not be able to make it again. What is in it goes into one that can
- * be removed. */
+static bool is_of_postgresql(const char *name) {
+    return strspn(name, "0123456789ABCDEF") == 24 ||
+           (strspn(name, "0123456789ABCDEF") == 8 && strcmp(name + 8, ".history") == 0) ||
+           strcmp(name, "archive_status") == 0 || strcmp(name, "summaries") == 0;
+}
+
+/* An administrator's directory stays, as ttorch may not be able to make it again, and so do the administrator's files
+ * in it. PostgreSQL's go into a directory that can be removed. */
 static void set_content_aside(const char *wal, char *ret_path) {
     char from[PATH_MAX + 300], to[PATH_MAX + 300];
     const struct dirent *entry;
     snprintf(ret_path, PATH_MAX, "%.*s/" OURS "old", PATH_MAX - 20, wal);
     DIR *directory = mkdir(ret_path, 0700) == 0 || access(ret_path, W_OK) == 0 ? opendir(wal) : NULL;
     while (directory != NULL && (entry = readdir(directory)) != NULL) {
-        if (entry->d_name[0] == '.' || strncmp(entry->d_name, OURS, strlen(OURS)) == 0)
+        if (!is_of_postgresql(entry->d_name))
             continue;
         snprintf(from, sizeof from, "%s/%s", wal, entry->d_name);
         snprintf(to, sizeof to, "%s/%s", ret_path, entry->d_name);

@@ -30,6 +30,7 @@
 #include "pgctl/tablespaces.h"
 #include "pgctl/transactions.h"
 #include "pgctl/version.h"
+#include "pgctl/waldir.h"
 #include "tests/unit/pgctl_world.h"
 
 static void a_start_that_failed_has_a_remedy(void **state) {
@@ -849,6 +850,25 @@ static void tablespaces_of_kept_data_leave_their_location(void **state) {
     assert_int_equal(access(path, F_OK), 0);
 }
 
+static void only_wal_goes_from_an_administrators_directory(void **state) {
+    (void)state;
+    static const char *const directories[] = {
+        "left", "wal", "wal/archive", "wal/archive_status", "wal/000000020000000000000004", NULL};
+    char left[256], link[300], path[300];
+    struct paths gone = {0};
+    make_directories(directories);
+    snprintf(left, sizeof left, "%s/left", top);
+    snprintf(link, sizeof link, "%s/pg_wal", left);
+    assert_int_equal(symlink("../wal", link), 0);
+    waldir_of_leftover(&gone, left, "/live");
+    assert_int_equal(gone.count, 1);
+    snprintf(path, sizeof path, "%s/000000020000000000000004", gone.list[0]);
+    assert_int_equal(access(path, F_OK), 0);
+    snprintf(path, sizeof path, "%s/wal/archive", top);
+    assert_int_equal(access(path, F_OK), 0);
+    paths_free(&gone);
+}
+
 /* ---- the disk of the data directory ---- */
 
 static void write_text(const char *path, const char *text) {
@@ -969,6 +989,7 @@ int main(void) {
         cmocka_unit_test(a_swap_that_was_cut_short_is_finished),
         cmocka_unit_test(tablespaces_of_a_clone_are_mapped),
         cmocka_unit_test(tablespaces_go_with_their_data_directory),
+        cmocka_unit_test(only_wal_goes_from_an_administrators_directory),
         cmocka_unit_test(tablespaces_of_kept_data_leave_their_location),
     };
     return world_make() ? cmocka_run_group_tests(tests, world_begin, world_end) : 1;
