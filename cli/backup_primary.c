@@ -74,7 +74,7 @@ static PGresult *ask(PGconn *connection, const char *sql) {
 /* A restore to a time ends at the first commit after it. So there must be one. */
 static status archive_as_primary(const struct backups *backups, struct error *error) {
     const struct config *config = backups->config;
-    char port[16], sql[160] = "";
+    char port[16], sql[200] = "";
     snprintf(port, sizeof port, "%u", config->postgresql.port);
     PGconn *connection = sql_connect(&(struct sql_login){.role = SQL_SUPERUSER,
                                                          .host = config->postgresql.socket_directory,
@@ -84,13 +84,19 @@ static status archive_as_primary(const struct backups *backups, struct error *er
     PQclear(PQexec(connection, "SELECT pg_current_xact_id()"));
     PGresult *segment = ask(connection, "SELECT pg_walfile_name(pg_switch_wal())");
     if (segment != NULL)
-        snprintf(sql, sizeof sql, "SELECT count(*) FROM pg_ls_archive_statusdir() WHERE name = '%.24s.ready'",
+        snprintf(sql, sizeof sql,
+                 "SELECT count(*) FILTER (WHERE name = '%.24s.ready'), count(*) FILTER (WHERE name ~ 'history.ready') "
+                 "FROM pg_ls_archive_statusdir()",
                  PQgetvalue(segment, 0, 0));
     PQclear(segment);
     bool waits = *sql != '\0';
+    int histories = 0; /* they go first, and a restore leaves hundreds: the time counts only while none is archived */
     for (unsigned i = 0; waits && i < ARCHIVE_TRIES; i++) {
         PGresult *count = ask(connection, sql);
         waits = count != NULL && strcmp(PQgetvalue(count, 0, 0), "0") != 0;
+        int left = waits ? atoi(PQgetvalue(count, 0, 1)) : 0;
+        i = left < histories ? 0 : i;
+        histories = left;
         PQclear(count);
         if (waits)
             cli_wait();

@@ -23,12 +23,34 @@
 
 static const char *const nothing[] = {NULL};
 
+/* Grows with each history file in the archive; 0 if the archive cannot be read. */
+static size_t measure_archive(const struct backups *backups) {
+    struct archive_index index;
+    struct error error;
+    if (archive_index_read(&index, backups, &error) != OK)
+        return 0;
+    size_t size = strlen(index.listing);
+    archive_index_free(&index);
+    return size;
+}
+
+/* After a restore, PostgreSQL archives hundreds of empty history files before any WAL. That can take longer than
+ * pgBackRest waits, so this tries again as long as such files arrive. */
+static status run_behind_histories(const struct backups *backups, const char *const options[], struct error *error) {
+    for (size_t before = measure_archive(backups), now;; before = now) {
+        if (backups_run(backups, "backup", options, error) == OK)
+            return OK;
+        if (strstr(error->text, "was not archived before") == NULL || (now = measure_archive(backups)) <= before)
+            return FAILED;
+    }
+}
+
 /* A new primary has the old timeline in pg_control until its first checkpoint ends. pgBackRest reads that file, has
  * PostgreSQL make a checkpoint, and then refuses the old timeline. So a second try succeeds. */
 static status run_backup(const struct backups *backups, const char *const options[], struct error *error) {
-    status result = backups_run(backups, "backup", options, error);
+    status result = run_behind_histories(backups, options, error);
     if (result != OK && strstr(error->text, "does not match pg_control timeline") != NULL)
-        result = backups_run(backups, "backup", options, error);
+        result = run_behind_histories(backups, options, error);
     return result;
 }
 
