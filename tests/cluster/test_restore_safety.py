@@ -69,7 +69,8 @@ def begin(cluster):
     member.query("INSERT INTO orders SELECT generate_series(1, 100)")
     member.query("CREATE TABLE audit (tag text); CREATE FUNCTION audit() RETURNS event_trigger LANGUAGE plpgsql "
                  "AS $$BEGIN INSERT INTO audit VALUES (tg_tag); END$$; "
-                 "CREATE EVENT TRIGGER audit ON ddl_command_end EXECUTE FUNCTION audit(); ALTER EVENT TRIGGER audit ENABLE ALWAYS")
+                 "CREATE EVENT TRIGGER audit ON ddl_command_end EXECUTE FUNCTION audit(); "
+                 "ALTER EVENT TRIGGER audit ENABLE ALWAYS")
 
 
 @pytest.fixture
