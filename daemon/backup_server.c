@@ -112,7 +112,7 @@ static void hang_up(struct connection *connection) {
     connection->program = NULL;
     remote->connection = NULL;
     if (!remote->ended)
-        kill(-remote->process.pid, SIGTERM); /* it gives its lock back */
+        kill(-remote->process.pid, SIGKILL); /* it only reads, and the next backup needs its lock at once */
     close_if_done(remote);
 }
 
