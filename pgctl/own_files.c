@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/file.h"
+#include "pgctl/custody.h"
 #include "pgctl/files.h"
 #include "pgctl/internal.h"
 
@@ -46,6 +47,22 @@ static void keep_pgconf(struct pgctl *pgctl) {
     free(edited);
 }
 
+/* People remove the file because a primary seems not to need it. No other server can have written in this directory as
+ * long as the postmaster runs that ttorch has promoted. */
+static void keep_standby_signal(struct pgctl *pgctl) {
+    const char *path = pgctl->config->postgresql.data_directory;
+    pid_t postmaster = pgctl->guard_state.postmaster_pid;
+    struct error error;
+    bool is_ours =
+        pgctl->facts.server == SERVER_PRIMARY && pgctl->pgconf.primary && pgctl->data.custody.kind == CUSTODY_HELD;
+    if (!is_ours || !custody_is_broken(&pgctl->data, path) || postmaster <= 0 || kill(postmaster, 0) != 0)
+        return;
+    if (custody_begin(pgctl, pgctl->data.custody, &error) == OK)
+        pgctl_notice(pgctl, "wrote standby.signal again: it keeps PostgreSQL from starting as a second primary");
+    else
+        pgctl_notice(pgctl, "standby.signal was changed: %s", error.text);
+}
+
 void own_files_keep(struct pgctl *pgctl) {
     struct own_files *files = &pgctl->own_files;
     nsec now = time_now();
@@ -54,4 +71,5 @@ void own_files_keep(struct pgctl *pgctl) {
     files->looked_at = now;
     keep_pgpass(pgctl);
     keep_pgconf(pgctl);
+    keep_standby_signal(pgctl);
 }

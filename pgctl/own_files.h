@@ -1,4 +1,4 @@
-/* The two files in ttorch's own directory that PostgreSQL reads: ttorch.conf and the password file of standbys. People
+/* The files of ttorch that PostgreSQL reads: ttorch.conf, the password file, and the primary's standby.signal. People
  * and tools clean up, edit them, or change their modes, and PostgreSQL ignores a password file that others may read. */
 #pragma once
 #include <stdbool.h>

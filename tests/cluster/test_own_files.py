@@ -17,6 +17,8 @@ def test_own_files_are_kept(trio):
     for file in password_files:
         file.chmod(0o644)
     trio.wait(lambda: all(file.stat().st_mode & 0o077 == 0 for file in password_files), 20, "nobody else can read them")
+    (primary.pgdata / "standby.signal").unlink()
+    trio.wait((primary.pgdata / "standby.signal").exists, 20, "the primary has its standby.signal again")
     for standby in standbys:
         standby.kill_postgres()
     trio.wait(lambda: all(trio.row(standby)["state"] != "streaming" for standby in standbys), 20, "the standbys are missed")
