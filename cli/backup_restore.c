@@ -174,8 +174,8 @@ static void print_loading(const char *file, bool is_sql) {
            is_sql ? "psql -X -1 -v ON_ERROR_STOP=1 -f -" : "pg_restore --single-transaction");
     for (const char *at = file; *at != '\0'; at++)
         fputs(*at == '\'' ? "'\\''" : (char[]){*at, '\0'}, stdout);
-    puts("'\nThat command fails, and changes nothing, if a table of the dump exists there. To get only some rows back, "
-         "load the dump into a new database, or restore with --serve.");
+    puts("'\nThat command fails, and changes nothing, if a table of the dump exists there. It also needs the "
+         "schema, types and referenced tables. To get only some rows back, restore with --serve.");
 }
 
 static status dump(const struct restored *restored, const struct restore_words *words, struct dump_file *file,

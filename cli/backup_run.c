@@ -21,6 +21,9 @@
 /* Backups go there anyway. Without this option, pgBackRest would afterwards expire those of every repository. */
 #define FIRST_REPOSITORY "--repo=1"
 
+/* An operator who has restored to the wrong time needs the earlier backups again. */
+#define KEEP_AFTER_RESTORE_DAYS 7
+
 static const char *const nothing[] = {NULL};
 
 /* Grows with each history file in the archive; 0 if the archive cannot be read. */
@@ -55,17 +58,18 @@ static status run_backup(const struct backups *backups, const char *const option
 }
 
 /* pgBackRest does nothing if the stanza is there. */
-static status make_backup_here(const struct backups *backups, const char *type, struct error *error) {
+static status make_backup_here(const struct backups *backups, const char *type, const char *expiry,
+                               struct error *error) {
     if (backups_run(backups, "stanza-create", nothing, error) != OK)
         return FAILED;
-    return run_backup(backups, (const char *const[]){type, FIRST_REPOSITORY, "--process-max=1", NULL}, error);
+    return run_backup(backups, (const char *const[]){type, FIRST_REPOSITORY, "--process-max=1", expiry, NULL}, error);
 }
 
 /* This host's PostgreSQL is a standby: pgBackRest reads its files, and asks the primary's for the rest. */
 static status make_backup_of_standby(const struct backups *backups, const char *primary, const char *type,
-                                     struct error *error) {
+                                     const char *expiry, struct error *error) {
     char place[BACKUP_REMOTE_PLACE_MAX], self[PATH_MAX], program[PATH_MAX + 16], host[NAME_MAX_LENGTH + 16];
-    const char *options[13] = {program, host};
+    const char *options[14] = {program, host};
     unsigned count = 2;
     if (backup_remote_ask_place(backups->config, primary, place, error) != OK ||
         companion_find_ttorch(self, sizeof self, error) != OK)
@@ -82,6 +86,7 @@ static status make_backup_of_standby(const struct backups *backups, const char *
     options[count++] = type;
     options[count++] = FIRST_REPOSITORY;
     options[count++] = "--process-max=2";
+    options[count++] = expiry;
     if (result == OK)
         result = run_backup(backups, options, error);
     unsetenv(BACKUP_REMOTE_VARIABLE);
@@ -99,11 +104,12 @@ static status make_backup(const struct client *client, const struct backups *bac
         json_decref(own);
         return error_set(error, "the repository belongs to another cluster");
     }
+    const char *expiry = lineage_was_restored(backups, own, KEEP_AFTER_RESTORE_DAYS) ? "--no-expire-auto" : NULL;
     status result = *primary == '\0'                                       ? error_set(error, "there is no primary now")
                     : backup_try_repository(backups, primary, error) != OK ? FAILED
                     : strcmp(primary, backups->config->member) == 0
-                        ? make_backup_here(backups, type, error)
-                        : make_backup_of_standby(backups, primary, type, error);
+                        ? make_backup_here(backups, type, expiry, error)
+                        : make_backup_of_standby(backups, primary, type, expiry, error);
     if (result == OK)
         result = lineage_archive(backups, own, error);
     json_decref(own);

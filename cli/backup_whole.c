@@ -141,6 +141,26 @@ static status write_auto_conf(const char *from, const char *to, bool is_foreign,
     return result;
 }
 
+/* A command in the other cluster's own files would apply again when ttorch no longer overrides it: after
+ * `ttorch backup disable` or `ttorch release`. PostgreSQL 14 rejects a file that names archive_library. */
+static status end_archiving(const struct restored *restored, struct error *error) {
+    char path[PATH_MAX], *changed = NULL;
+    snprintf(path, sizeof path, "%s/postgresql.conf", restored->directory);
+    char *text = file_read(path);
+    if (text == NULL)
+        return errno == ENOENT ? OK : error_set(error, "%s: %s", path, strerror(errno));
+    const struct file_options options = file_options_of(path);
+    status result = asprintf(&changed,
+                             "%s\n# ttorch restored this data from another cluster, whose archive it must not use.\n"
+                             "archive_command = '/bin/true'\n%s",
+                             text, restored_major(restored) >= 15 ? "archive_library = ''\n" : "") >= 0
+                        ? file_replace(path, &options, changed, error)
+                        : error_set(error, "out of memory");
+    free(changed);
+    free(text);
+    return result;
+}
+
 /* This cluster does not know which lines the other one has removed, and would bring them back. With a second "#" they
  * are plain comments. */
 static status keep_lines_removed(const char *directory, struct error *error) {
@@ -165,7 +185,7 @@ static status make_ours(const struct restored *restored, bool is_foreign, struct
     snprintf(aside, sizeof aside, "%s/ttorch.auto.conf", restored->directory);
     snprintf(path, sizeof path, "%s/postgresql.auto.conf", restored->directory);
     if (write_auto_conf(aside, path, is_foreign, error) != OK ||
-        (is_foreign && keep_lines_removed(restored->directory, error) != OK))
+        (is_foreign && (keep_lines_removed(restored->directory, error) != OK || end_archiving(restored, error) != OK)))
         return FAILED;
     snprintf(path, sizeof path, "%s/standby.signal", restored->directory);
     if (file_touch(path, error) != OK)

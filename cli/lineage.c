@@ -399,15 +399,29 @@ status lineage_note_restore(const char *directory, uint32_t timeline, uint32_t r
     return result;
 }
 
-uint32_t lineage_find_replaced(const struct lineage *lineage, int64_t at_s) {
-    for (const char *at = lineage->text; (at = strchr(at, '#')) != NULL; at++) {
+static uint32_t find_replaced(const char *history, uint32_t timeline, int64_t at_s) {
+    for (const char *at = history; (at = strchr(at, '#')) != NULL; at++) {
         unsigned replaced;
         long long restored_s;
-        if (sscanf(at, RESTORE_NOTE, &replaced, &restored_s) == 2 && restored_s >= at_s &&
-            replaced < lineage->line.timeline)
+        if (sscanf(at, RESTORE_NOTE, &replaced, &restored_s) == 2 && restored_s >= at_s && replaced < timeline)
             return replaced;
     }
     return 0;
+}
+
+uint32_t lineage_find_replaced(const struct lineage *lineage, int64_t at_s) {
+    return find_replaced(lineage->text, lineage->line.timeline, at_s);
+}
+
+bool lineage_was_restored(const struct backups *backups, const json_t *own, unsigned within_days) {
+    char path[PATH_MAX];
+    uint32_t timeline = lineage_last_timeline(own);
+    snprintf(path, sizeof path, "%s/pg_wal/%08X.history", backups->config->postgresql.data_directory, timeline);
+    char *text = file_read(path);
+    int64_t since_s = (int64_t)(time_wall_ms() / 1000) - (int64_t)within_days * 86400;
+    bool was_restored = text != NULL && find_replaced(text, timeline, since_s) != 0;
+    free(text);
+    return was_restored;
 }
 
 /* The third column of an entry says why the recovery ended there. */

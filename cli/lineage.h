@@ -56,6 +56,8 @@ status lineage_note_restore(const char *directory, uint32_t timeline, uint32_t r
                             struct error *error) must_check;
 /* The timeline that the first restore after this time has replaced, by those comments; 0 = none has. */
 uint32_t lineage_find_replaced(const struct lineage *lineage, int64_t at_s);
+/* Such a comment in this host's history file is that recent. */
+bool lineage_was_restored(const struct backups *backups, const json_t *own, unsigned within_days);
 /* The cluster's timeline by this status, also without a primary; 0 = it does not say. */
 uint32_t lineage_last_timeline(const json_t *own);
 /* Warns of each restore to a target, from `timeline` on, that has left no such comment: one of release 0.3, or by hand.

@@ -191,14 +191,23 @@ static void read_log_end(const struct restored *restored, char *ret_text, size_t
 
 /* Copies the rest of the last line of the log that has `words`. Returns false if no line has them. */
 static bool find_in_log(const struct restored *restored, const char *words, char ret_rest[static TARGET_MAX]) {
-    char text[16384];
-    const char *last = NULL;
-    read_log_end(restored, text, sizeof text);
-    for (const char *at = text; (at = strstr(at, words)) != NULL;)
-        last = at += strlen(words);
-    if (last != NULL)
-        snprintf(ret_rest, TARGET_MAX, "%.*s", (int)strcspn(last, "\n"), last);
-    return last != NULL;
+    char path[PATH_MAX], *line = NULL;
+    size_t size = 0;
+    bool found = false;
+    snprintf(path, sizeof path, "%s/ttorch.log", restored->directory);
+    FILE *log = fopen(path, "re");
+    while (log != NULL && getline(&line, &size, log) > 0) {
+        const char *at = strstr(line, words);
+        if (at == NULL)
+            continue;
+        at += strlen(words);
+        snprintf(ret_rest, TARGET_MAX, "%.*s", (int)strcspn(at, "\n"), at);
+        found = true;
+    }
+    free(line);
+    if (log != NULL)
+        fclose(log);
+    return found;
 }
 
 /* Returns the last error that is about the server itself; else the line about a crash; else the last line. The lines
@@ -218,6 +227,8 @@ static const char *find_reason(char *log) {
     }
     return fatal != NULL ? fatal : crash != NULL ? crash : last;
 }
+
+unsigned restored_major(const struct restored *restored) { return read_major(restored->directory); }
 
 status restored_check_complete(const struct restored *restored, struct error *error) {
     char gap[LSN_TEXT_MAX], end[LSN_TEXT_MAX];
@@ -516,6 +527,8 @@ static bool has_half_statement(const struct restored *restored) {
 static status reach_last_commit(struct restored *restored, const struct restore_plan *plan, struct error *error) {
     char time[TARGET_MAX], stop[TARGET_MAX], target[2 * TARGET_MAX];
     bool has_commit = find_in_log(restored, "last completed transaction was at log time ", time);
+    if (!has_commit && !find_in_log(restored, "redo done at ", stop)) /* else the log is known to name no commit */
+        return error_set(error, "the log of the restored PostgreSQL does not show where its replay ended");
     if (unpack(restored, plan, error) != OK)
         return FAILED;
     if (has_commit) {

@@ -57,3 +57,5 @@ status restored_run(const struct restored *restored, const char *const argv[], i
 
 /* True once somebody has pressed ^C, which from restored_make on ends no program by itself. */
 bool restored_is_interrupted(void);
+/* The major version of PostgreSQL that wrote the restored data. */
+unsigned restored_major(const struct restored *restored);

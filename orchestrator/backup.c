@@ -127,6 +127,9 @@ void backup_problems(const struct core *core, struct problems *problems) {
     if (core->facts.archive_off)
         problem_add(problems, "archive_off", PROBLEM_CRITICAL, "ttorch restart --pending",
                     "backups begin after a restart: PostgreSQL runs without archive_mode");
+    else if (backup->own_archive && core->facts.server == SERVER_PRIMARY && !core->facts.archives)
+        problem_add(problems, "archive_off", PROBLEM_CRITICAL, "ttorch backup disable, and then ttorch backup enable",
+                    "no backups are made: they rely on your own archive_command, and PostgreSQL has none now");
     if (backup->failed.ended_ms != 0 && backup->failed.member == core->self) /* else it is made here now */
         problem_add(problems, "backup", PROBLEM_WARNING, "ttorch backup now", "the last backup failed: %.150s",
                     backup->failed.failure);

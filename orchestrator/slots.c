@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "model/jobs.h"
 #include "model/slots.h"
 #include "model/view.h"
 #include "orchestrator/candidate.h"
@@ -155,9 +156,18 @@ static bool has_all_wal(const struct core *core, const Epoch *last, Position bas
            base.lsn > seen->shutdown.lsn;
 }
 
-/* From PostgreSQL 17 on, a logical subscriber gets only the WAL that all standbys of the rule have (pgctl/pgconf.c). */
+/* An operator may have started its data directory: it said so last, or has said nothing since the last pause. */
+static bool may_have_run_by_hand(const struct core *core, uint32_t member) {
+    return core_observation(core, member)->hand != HAND_NONE ||
+           core->heard_at[member_place(member)] <= core->slots.paused_at;
+}
+
+/* From PostgreSQL 17 on, a logical subscriber gets only the WAL that all standbys of the rule have (pgctl/pgconf.c). A
+ * server in recovery ignores that setting, and one that was started by hand is in recovery. */
 static bool subscribers_waited(const struct core *core, uint32_t chosen) {
     const Topology *topology = &core->topology;
+    if (may_have_run_by_hand(core, topology->primary.member))
+        return false;
     for (unsigned i = 0; i < topology->rules_count; i++)
         if (topology->rules[i].needed == 0)
             return false;
@@ -243,6 +253,8 @@ void slots_step(struct core *core, struct actions *actions) {
     if (core_is_primary(core) && core->synced && core->history.slots_count > 0)
         propose_slots(core, actions);
     report_writing_alone(core, actions);
+    if (topology_is_paused(&core->topology))
+        core->slots.paused_at = core->now;
     core_since(core, &core->slots.abandoned_since, any_is_abandoned(core));
     bool lags = our_lag_ms(core) > LAGS_MS;
     bool abandoned = core_has_lasted(core, core->slots.abandoned_since, ABANDONED_FOR);

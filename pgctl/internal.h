@@ -66,7 +66,8 @@ struct pgctl {
     char log_path[PATH_MAX];
     char diverged_directory[PATH_MAX];
     char fresh_directory[PATH_MAX]; /* <data_directory>.new: one that is not complete */
-    char old_directory[PATH_MAX];   /* <data_directory>.old: what a clone took the place of */
+    char fresh_mark[PATH_MAX];      /* exists while that one is ours: an operator may use the same name */
+    char old_directory[PATH_MAX];   /* <data_directory>.ttorch-old: what a clone took the place of */
 
     struct guard *guard;
     struct guard_state guard_state;

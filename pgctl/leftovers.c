@@ -1,8 +1,10 @@
 #include "pgctl/leftovers.h"
 
+#include <errno.h>
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "base/file.h"
 #include "guard/process.h"
@@ -31,8 +33,23 @@ void leftovers_end(struct pgctl *pgctl) { processes_visit(copier_visit, pgctl); 
 
 /* ---- files ---- */
 
+static bool fresh_is_ours(const struct pgctl *pgctl) { return file_exists(pgctl->fresh_mark); }
+
+status leftovers_claim_fresh(const struct pgctl *pgctl, struct error *error) {
+    if (!fresh_is_ours(pgctl) && rmdir(pgctl->fresh_directory) != 0 && errno != ENOENT)
+        return error_set(error, "%s exists, and ttorch needs that name; rename it, or remove it if nobody needs it",
+                         pgctl->fresh_directory);
+    return file_touch(pgctl->fresh_mark, error);
+}
+
+void leftovers_release_fresh(const struct pgctl *pgctl) {
+    if (!file_exists(pgctl->fresh_directory))
+        unlink(pgctl->fresh_mark);
+}
+
 void leftovers_removal(const struct pgctl *pgctl, struct removal *ret_removal) {
-    const char *const leftovers[] = {pgctl->fresh_directory, pgctl->old_directory};
+    const char *const leftovers[] = {pgctl->old_directory, pgctl->fresh_directory};
+    unsigned count = fresh_is_ours(pgctl) ? 2 : 1;
     const char **at = ret_removal->argv;
     struct paths *tablespaces = &ret_removal->tablespaces;
     tablespaces->count = 0;
@@ -40,14 +57,14 @@ void leftovers_removal(const struct pgctl *pgctl, struct removal *ret_removal) {
     *at++ = "-rf";
     *at++ = "--one-file-system"; /* somebody may have mounted an archive in the data directory */
     *at++ = "--";
-    for (unsigned i = 0; i < sizeof leftovers / sizeof *leftovers; i++)
+    for (unsigned i = 0; i < count; i++)
         tablespaces_of_leftover(tablespaces, leftovers[i], pgctl->config->postgresql.data_directory,
                                 pgctl->config->member, pgctl->server_version / 10000);
-    for (unsigned i = 0; i < sizeof leftovers / sizeof *leftovers; i++)
+    for (unsigned i = 0; i < count; i++)
         waldir_of_leftover(tablespaces, leftovers[i], pgctl->config->postgresql.data_directory);
     for (unsigned i = 0; i < tablespaces->count; i++) /* first: the links tell of them */
         *at++ = tablespaces->list[i];
-    for (unsigned i = 0; i < sizeof leftovers / sizeof *leftovers; i++)
+    for (unsigned i = 0; i < count; i++)
         *at++ = leftovers[i];
     fetched_wal_path(ret_removal->fetched_wal, pgctl->config->postgresql.data_directory);
     *at++ = ret_removal->fetched_wal;
@@ -58,13 +75,15 @@ static void on_removed(void *user, const struct child_result *result) {
     struct error error;
     if (child_succeeded(result, &error) == FAILED)
         pgctl_notice(user, "an old data directory was not removed: %s", error.text);
+    leftovers_release_fresh(user);
 }
 
 void leftovers_remove(struct pgctl *pgctl) {
     struct removal removal;
     struct child_config config = {.argv = removal.argv, .ended = on_removed, .user = pgctl};
     struct error error;
-    bool none = !file_exists(pgctl->fresh_directory) && !file_exists(pgctl->old_directory) &&
+    leftovers_release_fresh(pgctl);
+    bool none = !fresh_is_ours(pgctl) && !file_exists(pgctl->old_directory) &&
                 !fetched_wal_waits(pgctl->config->postgresql.data_directory);
     if (none || pgctl->remover != NULL)
         return;

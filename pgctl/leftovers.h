@@ -10,6 +10,10 @@ struct pgctl;
  * which outlives a killed daemon. It would keep the slot, and our standby could not stream, until it needs the next WAL
  * file. */
 void leftovers_end(struct pgctl *pgctl);
+/* Records that the directory of a new copy is ttorch's, before there is one. FAILED: somebody else's has that name. */
+status leftovers_claim_fresh(const struct pgctl *pgctl, struct error *error) must_check;
+/* Gives that name up, if the directory is gone. */
+void leftovers_release_fresh(const struct pgctl *pgctl);
 /* Deletes them, with their tablespaces, in the background. */
 void leftovers_remove(struct pgctl *pgctl);
 /* The command line that does that, for an operation that has to wait for its end. */

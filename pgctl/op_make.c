@@ -23,7 +23,12 @@ enum { MAKE_CLEAN, MAKE_RUN, CLONE_KEEP, CLONE_PRUNE, CLONE_LIST, CLONE_TABLESPA
  * is removed first. */
 static void make_clean(struct pgctl *pgctl) {
     struct removal removal;
+    struct error error;
     child_cancel(&pgctl->remover);
+    if (leftovers_claim_fresh(pgctl, &error) == FAILED) {
+        op_failed(pgctl, &error);
+        return;
+    }
     leftovers_removal(pgctl, &removal);
     op_spawn(pgctl, removal.argv, NULL);
     paths_free(&removal.tablespaces);
@@ -72,6 +77,7 @@ static status swap_in(struct pgctl *pgctl) {
     }
     if (rename(pgctl->fresh_directory, pgctl->old_directory) != 0 && errno != ENOENT)
         pgctl_notice(pgctl, "%s: %s", pgctl->old_directory, strerror(errno));
+    leftovers_release_fresh(pgctl);
     diverged_tell(pgctl);
     if (keeps_old)
         snprintf(pgctl->op.result.diverged.path, sizeof pgctl->op.result.diverged.path, "%.159s", before);

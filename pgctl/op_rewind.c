@@ -63,8 +63,8 @@ static void rewind_check(struct pgctl *pgctl) {
     if (op_need_down(pgctl) == FAILED)
         return;
     pgctl_search_data(pgctl);
-    if (tablespaces_overlap(pgctl->config->postgresql.data_directory, other))
-        op_refuse(pgctl, "a tablespace of another data directory is in the same place: %.200s", other);
+    if (tablespaces_overlap(pgctl->config->postgresql.data_directory, pgctl->server_version / 10000, other))
+        op_refuse(pgctl, "a tablespace shares its place with other files, which pg_rewind would remove: %.200s", other);
     else if (tablespaces_lie_inside(pgctl->config->postgresql.data_directory))
         op_refuse(pgctl, "a tablespace is inside the data directory, where pg_rewind can remove its files");
     else if (pgctl->data.state == DATA_REFUSED)
@@ -106,7 +106,21 @@ static void rewind_checksums_read(struct pgctl *pgctl, const struct child_result
     op_enter(pgctl, REWIND_SOURCE);
 }
 
-#define READY "'ready, checksums ' || current_setting('data_checksums')"
+/* After that come the tablespaces that a restore has moved beside the source's data directory. */
+#define READY                                                                                                   \
+    "'ready, checksums ' || current_setting('data_checksums') || ' ' || array_to_string(ARRAY(SELECT oid FROM " \
+    "pg_tablespace WHERE pg_tablespace_location(oid) ~ '[.]restored-[0-9]+[.]tablespaces/'), ' ')"
+
+/* The former location is free on the source, so a new tablespace can get it. Here it would then hold two. */
+static bool has_former_location(const struct pgctl *pgctl, const char *oids) {
+    char link[PATH_MAX], target[PATH_MAX], *end;
+    for (unsigned long oid; (oid = strtoul(oids, &end, 10)) != 0; oids = end) {
+        snprintf(link, sizeof link, "%s/pg_tblspc/%lu", pgctl->config->postgresql.data_directory, oid);
+        if (realpath(link, target) != NULL && !tablespace_place_is_private(target))
+            return true;
+    }
+    return false;
+}
 
 /* Finds the database that lets pg_rewind in. Up to PostgreSQL 15, pg_rewind also takes the source's timeline from its
  * last checkpoint. So it would find nothing to do before the first checkpoint after the promotion. */
@@ -125,12 +139,15 @@ static void rewind_source(struct pgctl *pgctl) {
  */
 static void rewind_source_seen(struct pgctl *pgctl, const struct child_result *result) {
     char checksums[4];
+    int length = 0;
     if (!op_could_ask(pgctl, result))
         return;
-    if (sscanf(result->output, "ready, checksums %3s", checksums) != 1)
+    if (sscanf(result->output, "ready, checksums %3s%n", checksums, &length) != 1)
         op_again(pgctl, 100);
     else if (strcmp(checksums, "on") == 0 && !pgctl->op.has_checksums)
         op_refuse(pgctl, "%s has data checksums, and this member has none", pgctl->op.operation.upstream.name);
+    else if (has_former_location(pgctl, result->output + length))
+        op_refuse(pgctl, "a restore has moved the tablespaces of %s", pgctl->op.operation.upstream.name);
     else
         rewind_compare_or_keep(pgctl);
 }

@@ -119,7 +119,8 @@ static status make_paths(struct pgctl *pgctl, struct error *error) {
     snprintf(pgctl->log_path, PATH_MAX, "%s/postgresql.log", directory);
     snprintf(pgctl->diverged_directory, PATH_MAX, "%s/diverged", directory);
     snprintf(pgctl->fresh_directory, PATH_MAX, "%s.new", pgctl->config->postgresql.data_directory);
-    snprintf(pgctl->old_directory, PATH_MAX, "%s.old", pgctl->config->postgresql.data_directory);
+    snprintf(pgctl->fresh_mark, PATH_MAX, "%s.ttorch-made-new", pgctl->config->postgresql.data_directory);
+    snprintf(pgctl->old_directory, PATH_MAX, "%s.ttorch-old", pgctl->config->postgresql.data_directory);
     return OK;
 }
 

@@ -62,6 +62,10 @@ static int location_length(const char *path) {
     return is_ours(name, NULL) && name > path + 1 ? (int)(name - path - 1) : (int)strlen(path);
 }
 
+bool tablespace_place_is_private(const char *path) {
+    return is_ours(last_name(path), NULL) || strstr(path, ".tablespaces/") != NULL;
+}
+
 /* ---- of a clone ---- */
 
 static bool is_below(const char *path, const char *directory, char *ret_rest) {
@@ -249,13 +253,29 @@ bool tablespaces_lie_inside(const char *data_directory) {
     return is_inside;
 }
 
-bool tablespaces_overlap(const char *data_directory, char *ret_path) {
+/* Adds all in `target` that is not this PostgreSQL's, such as the files of another major version. */
+static void strangers_of(struct paths *paths, const char *target, unsigned major) {
+    struct paths entries = {0};
+    char own[24];
+    snprintf(own, sizeof own, "PG_%u_", major);
+    entries_of(&entries, target, "", NULL);
+    for (unsigned i = 0; i < entries.count; i++) {
+        const char *name = last_name(entries.list[i]);
+        if (strcmp(name, ".") != 0 && strcmp(name, "..") != 0 && strncmp(name, own, strlen(own)) != 0)
+            paths_add(paths, entries.list[i]);
+    }
+    paths_free(&entries);
+}
+
+bool tablespaces_overlap(const char *data_directory, unsigned major, char *ret_path) {
     struct paths links = {0}, others = {0};
     char location[PATH_MAX];
     links_of(&links, data_directory);
     for (unsigned i = 0; i < links.count; i++) {
+        strangers_of(&others, links.list[i], major);
         snprintf(location, sizeof location, "%.*s", location_length(links.list[i]), links.list[i]);
-        entries_of(&others, location, strcmp(location, links.list[i]) == 0 ? OURS : "PG_", NULL);
+        if (strcmp(location, links.list[i]) != 0)
+            entries_of(&others, location, "PG_", NULL);
     }
     bool overlap = others.count > 0;
     if (overlap)

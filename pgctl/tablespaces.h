@@ -38,9 +38,12 @@ void tablespaces_of_leftover(struct paths *paths, const char *leftover, const ch
 status tablespaces_set_aside(const char *kept, const char *live, uint32_t number, unsigned major,
                              struct error *error) must_check;
 
+/* ttorch has made this directory for one data directory, in a clone or a restore: no statement names it. */
+bool tablespace_place_is_private(const char *path);
+
 /* One of its tablespaces is inside the data directory itself. */
 bool tablespaces_lie_inside(const char *data_directory);
 
-/* Another data directory on this machine has its tablespace in ours, or ours is in its: pg_rewind, which goes by the
- * files below a link, would take the one for a part of the other. `ret_path` (PATH_MAX) is that place. */
-bool tablespaces_overlap(const char *data_directory, char *ret_path);
+/* A tablespace's directory holds files of somebody else, or lies in another data directory's tablespace. pg_rewind
+ * removes all below a link that the source lacks. `ret_path` (PATH_MAX) is one such place. */
+bool tablespaces_overlap(const char *data_directory, unsigned major, char *ret_path);

@@ -230,6 +230,8 @@ def rehearse(spare, repository):
     spare.cluster.wait(done.exists, 60, "the archiver has passed that WAL")
     assert "another cluster" in spare.ttorch("backup", "now", check=False).stderr
     spare.ttorch("backup", "disable", "--yes")
+    assert spare.query("SELECT setting FROM pg_file_settings WHERE name = 'archive_command' AND sourcefile LIKE '%%/postgresql.conf' "
+                       "ORDER BY seqno DESC LIMIT 1") == "/bin/true"
     assert "ttorch backup claim" in enable_backups(spare, f"{repository}/", check=False).stderr
     spare.cluster.wait(lambda: "ttorch backup claim" in spare.ttorch("status", check=False).stdout, 10, "status warns")
     assert names_in(repository) == before
@@ -255,10 +257,13 @@ def test_rehearsal_stays_out_of_the_history(live, make_cluster):
     committed = "SELECT pg_xact_commit_timestamp(xmin) FROM orders WHERE id = 200"
     committed_at = live.query(committed)
     sql_in(live, "postgres", "BEGIN", "PREPARE TRANSACTION 'open'")
-    xid = live.query("SELECT pg_current_xact_id()")
+    live.query("CREATE DATABASE dropped")
+    before_drop = live.query("SELECT clock_timestamp()").isoformat()
+    live.query("DROP DATABASE dropped")  # the copy's log names the last commit before hundreds of history files
     live.query("INSERT INTO orders VALUES (201)")
     undone_at = live.query("SELECT clock_timestamp()").isoformat()
-    said = live.ttorch("backup", "restore", "--to-xid", xid, "--yes", timeout=180)
+    said = live.ttorch("backup", "restore", "--to-time", before_drop, "--yes", timeout=180)
+    sql_in(live, "dropped", "SELECT 1")
     assert live.query(committed) == committed_at
     assert "The restored tablespaces are in" in said and "prepared transaction 'open'" in said
     assert "do not send the rows again" in said and "The subscription news" in said

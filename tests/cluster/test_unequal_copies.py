@@ -45,6 +45,25 @@ def test_a_clone_that_lacks_a_linked_database_replaces_nothing(trio):
     primary.query("DROP DATABASE moved WITH (FORCE)")
 
 
+@pytest.mark.limit(150)
+def test_an_operators_copies_beside_the_data_stay(trio):
+    primary, member = trio.primary(), trio.standbys()[0]
+    copies = [member.directory / name for name in ("data.old", "data.new")]
+    member.stop()
+    for copy in copies:
+        run(member, "cp", "-a", member.pgdata / "global", copy)
+    member.start()
+    trio.wait_redundant(60)
+    primary.ttorch("reclone", member.name, "--yes", "--timeout", "1", check=False)
+    trio.wait(lambda: "data.new exists" in trio.row(member)["trouble"], 30, "the clone asks for the name")
+    copies[1] = copies[1].rename(member.directory / "data.mine")
+    trio.wait(lambda: not trio.status()["jobs"], 60, "the clone is done")
+    trio.wait_redundant(60)
+    for copy in copies:
+        assert (copy / "pg_control").exists()
+        shutil.rmtree(copy)
+
+
 def test_psql_takes_the_database_from_either_side(trio):
     primary = trio.primary()
     primary.query('CREATE DATABASE "it\'s a=b"')

@@ -23,11 +23,14 @@ static void test_backups_are_due(void **state) {
         uint32_t failed; /* the member on which the last one failed */
         bool no_archive; /* the primary has to restart first */
         bool restarts, another;
-        bool lost; /* m3 */
+        bool lost;    /* m3 */
+        bool differs; /* m2 has no data checksums, and the others have */
     } rows[] = {
         {"there is none yet", 2, 0, 0, 0, true, .due = true, .kind = BACKUP_FULL},
         {"the primary is spared", 1, 0, 0, 0, true, .due = false},
         {"one standby is enough", 3, 0, 0, 0, true, .due = false},
+        {"its pages do not fit the primary's pg_control", 2, 0, 0, 0, true, .due = false, .differs = true},
+        {"the next standby makes it then", 3, 0, 0, 0, true, .due = true, .kind = BACKUP_FULL, .differs = true},
         {"it failed on a standby", 1, 0, 0, 0, true, .due = true, .kind = BACKUP_FULL, .failed = 2},
         {"the standby does not try again", 2, 0, 0, 0, true, .due = false, .failed = 2},
         {"it failed on the primary, too", 2, 0, 0, 0, true, .due = true, .kind = BACKUP_FULL, .failed = 1},
@@ -75,7 +78,10 @@ static void test_backups_are_due(void **state) {
             seen->attached_epoch = core.topology.epoch;
             seen->server = SERVER_STANDBY;
             seen->backs_up = rows[i].another && id == 3;
+            seen->checksums = rows[i].differs && id == 2 ? CHECKSUMS_OFF : CHECKSUMS_ON;
         }
+        core.seen[0].checksums = CHECKSUMS_ON;
+        core.facts.checksums = core.seen[rows[i].self - 1].checksums;
         BackupKind kind = BACKUP_FULL;
         bool due = backup_is_due(&core, &kind);
         if (due != rows[i].due || (due && kind != rows[i].kind))
@@ -100,6 +106,11 @@ static void test_what_is_wrong_is_told(void **state) {
     assert_string_equal(problems.list[0].text, "the last backup is 48 h old");
     assert_string_equal(problems.list[1].text, "the restore test of the latest backup failed: no space left");
     assert_true(problems.list[1].critical);
+    core.history.backup.own_archive = true;
+    core.facts.archives = false;
+    problems.count = 0;
+    backup_problems(&core, &problems);
+    assert_string_equal(problems.list[0].kind, "archive_off");
 }
 
 /* Such as one whose repository is only a directory on its own disk. */

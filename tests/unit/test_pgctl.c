@@ -526,7 +526,7 @@ static void a_stopped_postmaster_is_seen(void) {
 
 static bool left_nothing(const struct host *host) {
     char path[96];
-    snprintf(path, sizeof path, "%s.old", host->data);
+    snprintf(path, sizeof path, "%s.ttorch-old", host->data);
     return !file_exists(path);
 }
 

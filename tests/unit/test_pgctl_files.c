@@ -820,11 +820,15 @@ static void tablespaces_go_with_their_data_directory(void **state) {
         paths_free(&gone);
     }
     link_tablespace("new", "ts");
-    assert_true(tablespaces_overlap(new, path));
+    assert_true(tablespaces_overlap(new, 15, path));
     link_tablespace("new", "ts/ttorch-m2-7");
-    assert_true(tablespaces_overlap(new, path)); /* below the one of somebody else */
+    assert_true(tablespaces_overlap(new, 15, path)); /* below the one of somebody else */
     link_tablespace("new", "ts/others");
-    assert_false(tablespaces_overlap(new, path));
+    assert_false(tablespaces_overlap(new, 15, path));
+    make_directories((const char *const[]){"ts/others/PG_15_2022", NULL});
+    assert_false(tablespaces_overlap(new, 15, path));
+    make_directories((const char *const[]){"ts/others/PG_14_2021", NULL}); /* as pg_upgrade leaves it */
+    assert_true(tablespaces_overlap(new, 15, path));
     assert_false(tablespaces_lie_inside(new));
     link_tablespace("new", "old/../new/pg_tblspc");
     assert_true(tablespaces_lie_inside(new));

@@ -33,13 +33,17 @@ static void test_a_failover_reports_who_can_miss_rows(void **state) {
         const char *what;
         uint32_t version, chosen;
         uint64_t m3_lsn, shutdown_lsn;
-        bool m2_is_ready, unready, ahead, is_upgrading, syncs, is_physical;
+        bool m2_is_ready, unready, ahead, is_upgrading, syncs, is_physical, ran_by_hand, is_unheard;
     } rows[] = {
         {"the ready one of two equals", .version = 170000, .m3_lsn = BASE, .chosen = 3},
         {"more WAL counts first", .version = 170000, .m3_lsn = BASE - 1, .chosen = 2, .unready = true},
         {"PostgreSQL 16 holds nobody back", .version = 160000, .m3_lsn = BASE, .chosen = 3, .ahead = true},
         {"no version holds a physical subscriber back", .version = 170000, .m3_lsn = BASE, .is_physical = true,
          .chosen = 3, .ahead = true},
+        {"a server in recovery holds nobody back", .version = 170000, .m3_lsn = BASE, .ran_by_hand = true, .chosen = 3,
+         .ahead = true},
+        {"nobody knows what ran on its host", .version = 170000, .m3_lsn = BASE, .is_unheard = true, .chosen = 3,
+         .ahead = true},
         {"a clean stop", .version = 160000, .m3_lsn = BASE, .m2_is_ready = true, .shutdown_lsn = BASE - 120,
          .chosen = 2},
         {"a clean stop that no standby saw", .version = 160000, .m3_lsn = BASE, .shutdown_lsn = BASE, .chosen = 3,
@@ -56,10 +60,13 @@ static void test_a_failover_reports_who_can_miss_rows(void **state) {
         replicated.history.slots[0].logical = !rows[i].is_physical;
         snapshot_comes();
         epoch_is_sealed();
-        if (rows[i].shutdown_lsn != 0) {
+        if (rows[i].is_unheard) {
+            core.heard_at[member_place(1)] = 0;
+        } else {
             says[1] = (Observation){.member = 1,
                                     .server = SERVER_DOWN,
-                                    .shutdown = {4, rows[i].shutdown_lsn},
+                                    .hand = rows[i].ran_by_hand ? HAND_SERVER : HAND_NONE,
+                                    .shutdown = {rows[i].shutdown_lsn != 0 ? 4 : 0, rows[i].shutdown_lsn},
                                     .slots_syncing = rows[i].syncs};
             member_is_heard(1);
         }
