@@ -72,13 +72,14 @@ struct operation {
                                 * data directory may have afterwards; 0 = there is no epoch yet */
     Position answer;           /* VERIFY in a sealed epoch: what `upstream` has answered to the seal */
     bool keeps_old;            /* CLONE, REPLACE: the old data directory may have commits of its own, and stays */
-    Position archived;         /* PROMOTE: how far the last primary was heard to have archived; see struct slots */
-    struct rule_setting rule;  /* PROMOTE, RULE */
-    bool hidden;               /* START: let nobody in but ttorch, until an ADMIT */
-    bool keep_unlogged;        /* START: it is the last primary, and may be the next: its unlogged tables stay */
-    bool may_recover;       /* START: a RECOVER is possible. If PostgreSQL needs that, the server is down again at the
-                             * end, and result.must_recover is set */
-    uint16_t lineage_count; /* COMPARE */
+    uint64_t writes_from; /* REWIND: from this LSN on the member wrote its WAL itself; before it, it was a standby */
+    Position archived;    /* PROMOTE: how far the last primary was heard to have archived; see struct slots */
+    struct rule_setting rule; /* PROMOTE, RULE */
+    bool hidden;              /* START: let nobody in but ttorch, until an ADMIT */
+    bool keep_unlogged;       /* START: it is the last primary, and may be the next: its unlogged tables stay */
+    bool may_recover;         /* START: a RECOVER is possible. If PostgreSQL needs that, the server is down again at the
+                               * end, and result.must_recover is set */
+    uint16_t lineage_count;   /* COMPARE */
     struct lineage_part lineage[LINEAGE_PARTS_MAX];
     uint32_t deadline_ms;
 };

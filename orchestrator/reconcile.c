@@ -257,6 +257,17 @@ static void fill_promotion(const struct core *core, struct operation *operation)
     }
 }
 
+/* Where the epochs begin in which this member wrote the end of its WAL; UINT64_MAX if it received that end. */
+static uint64_t find_own_writing(const struct core *core) {
+    const Topology *topology = &core->topology;
+    const Epoch *epoch = topology_epoch_of_timeline(topology, core->standby.left_lineage_at.timeline);
+    if (epoch == NULL || epoch->primary.member != core->self)
+        return UINT64_MAX;
+    while (epoch > topology->epochs && epoch[-1].primary.member == core->self)
+        epoch--;
+    return epoch->base.lsn;
+}
+
 static void fill_operation(const struct core *core, struct operation *operation) {
     const Topology *topology = &core->topology;
     const Member *self = topology_member(topology, core->self); /* NULL: told to stop before the cluster is known */
@@ -295,6 +306,7 @@ static void fill_operation(const struct core *core, struct operation *operation)
         fill_stop(core, operation);
         break;
     case OP_REWIND:
+        operation->writes_from = find_own_writing(core);
         if (!core->standby.is_unproven && !proof_is_doubted(core))
             operation->base = core->standby.left_lineage_at;
         break;

@@ -263,6 +263,15 @@ static status mark(struct pgctl *pgctl, status (*change)(const char *path, struc
     return FAILED;
 }
 
+/* Readers set hint bits on the pages that a standby has yet to write, and no WAL records that. pg_rewind copies only
+ * pages that WAL names. So rows would stay marked by a commit that the history has given up, or by the abort that a
+ * promotion by hand means for each open transaction. */
+static bool may_have_wrong_hints(const struct pgctl *pgctl) {
+    const struct diverged *diverged = &pgctl->diverged;
+    bool may_have_commits = diverged->told.commits > 0 || diverged->told.bytes == 0 || diverged->left_out > 0;
+    return (may_have_commits || pgctl->data.doubted) && pgctl->op.diverged.lsn < pgctl->op.operation.writes_from;
+}
+
 /* Nothing can start from the data directory until the mark goes, at the end. */
 static void rewind_run(struct pgctl *pgctl) {
     const struct datadir *data = &pgctl->data;
@@ -271,6 +280,9 @@ static void rewind_run(struct pgctl *pgctl) {
         (struct label){.data_id = data->data_id, .ticket = data->ticket, .former_ticket = data->former_ticket};
     if (diverged_lacks_commits(pgctl))
         op_refuse(pgctl, "it ran outside of ttorch, and not all WAL of that time can be kept");
+    else if (may_have_wrong_hints(pgctl))
+        op_refuse(pgctl,
+                  "it left the history as a standby, and pg_rewind cannot undo the hint bits that readers have set");
     else if (mark(pgctl, rewinding_mark) == OK)
         pg_rewind(pgctl, "--progress", rewind_progress);
 }

@@ -38,12 +38,14 @@ def test_a_cancelled_reclone_keeps_the_data(trio):
     trio.wait(lambda: not (cloned.directory / "data.new").exists(), 10, "the unfinished copy is removed")
 
 
-def test_a_promoted_standby_is_rewound_only_after_it_has_left_the_rule(trio, ledger):
+@pytest.mark.limit(120)
+def test_a_promoted_standby_is_replaced_only_after_it_has_left_the_rule(trio, ledger):
     standby = trio.standbys()[0]
     before = len(standby.log())
     standby.query("SELECT pg_promote(wait => false)")
-    trio.wait(lambda: "rewind done" in standby.log()[before:], 40, f"{standby} is rewound")
+    trio.wait(lambda: "replace done" in standby.log()[before:], 60, f"{standby} is cloned")
     log = standby.log()[before:]
-    assert f"commits now wait for ANY 1 ({trio.standbys()[1]})" in log[:log.index("rewind done")]
+    assert "rewind done" not in log  # a reader may have marked the rows of open transactions as aborted
+    assert f"commits now wait for ANY 1 ({trio.standbys()[1]})" in log[:log.index("replace done")]
     trio.wait_redundant(60)
     trio.check_ledger(ledger)
