@@ -24,6 +24,7 @@
 #include "cli/restore_kept.h"
 #include "cli/run.h"
 #include "cli/text.h"
+#include "config/hba_removed.h"
 #include "model/backup_access.h"
 #include "model/document.h"
 #include "model/topology.h"
@@ -161,22 +162,6 @@ static status end_archiving(const struct restored *restored, struct error *error
     return result;
 }
 
-/* This cluster does not know which lines the other one has removed, and would bring them back. With a second "#" they
- * are plain comments. */
-static status keep_lines_removed(const char *directory, struct error *error) {
-    char path[PATH_MAX];
-    snprintf(path, sizeof path, "%s/pg_hba.conf", directory);
-    char *text = file_read(path);
-    if (text == NULL)
-        return errno == ENOENT ? OK : error_set(error, "%s: %s", path, strerror(errno));
-    for (char *at = text; (at = strstr(at, HBA_REMOVED_MARK)) != NULL;)
-        at[1] = '#';
-    const struct file_options options = file_options_of(path);
-    status result = file_replace(path, &options, text, error);
-    free(text);
-    return result;
-}
-
 /* The settings that belong to ttorch are written anew at the start. The server ran without fsync. */
 static status make_ours(const struct restored *restored, bool is_foreign, struct error *error) {
     static const char *const own_files[] = {"ttorch.auto.conf", "ttorch.restored.conf", "ttorch.hba", "ttorch.log",
@@ -185,7 +170,7 @@ static status make_ours(const struct restored *restored, bool is_foreign, struct
     snprintf(aside, sizeof aside, "%s/ttorch.auto.conf", restored->directory);
     snprintf(path, sizeof path, "%s/postgresql.auto.conf", restored->directory);
     if (write_auto_conf(aside, path, is_foreign, error) != OK ||
-        (is_foreign && (keep_lines_removed(restored->directory, error) != OK || end_archiving(restored, error) != OK)))
+        (is_foreign && (hba_keep_removed(restored->directory, error) != OK || end_archiving(restored, error) != OK)))
         return FAILED;
     snprintf(path, sizeof path, "%s/standby.signal", restored->directory);
     if (file_touch(path, error) != OK)

@@ -51,6 +51,8 @@ static enum verdict judge_start(const json_t *cluster) {
         printf("PostgreSQL on %s runs as the primary, and accepts writes.\n", given.member);
     else if (strcmp(state, "streaming") == 0 || strcmp(state, "catching up") == 0)
         printf("PostgreSQL on %s runs as a standby, and is %s.\n", given.member, state);
+    else if (is_waiting && primary[0] == '\0')
+        printf("PostgreSQL on %s runs as a standby, and waits for a primary: see \"ttorch why\"\n", given.member);
     else if (is_waiting && strcmp(state_of(cluster, primary), "running") != 0)
         printf("PostgreSQL on %s runs as a standby, and waits for the primary: ttorch start %s\n", given.member,
                primary);
@@ -129,7 +131,7 @@ static status check_request(const json_t *cluster, bool starts, struct error *er
     bool is_silent = strcmp(state, "unreachable") == 0 || strcmp(state, "unknown") == 0;
     if (is_paused && is_silent && !starts) {
         error_set(error, "ttorchd on %s does not answer, so it cannot stop PostgreSQL now", given.member);
-        return error_hint(error, "Run \"systemctl start ttorchd\" there first.");
+        return error_hint(error, "Start it there first: see \"ttorch doctor\".");
     }
     if (is_paused)
         return OK;

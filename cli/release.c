@@ -12,6 +12,7 @@
 #include "cli/run.h"
 #include "cli/text.h"
 #include "config/config.h"
+#include "model/backup_access.h"
 
 static struct {
     bool yes;
@@ -68,14 +69,18 @@ static int stop_daemon(const struct client *client) {
 
 /* ---- this host ---- */
 
-/* The log of a PostgreSQL that goes on, the settings by which it archives, and WAL that a failover left out, stay. */
+/* Removes ttorchd's files by their names, because the directory may also hold the database, or another cluster's state.
+ * The log of a PostgreSQL that goes on, the settings by which it archives, and WAL that a failover left out, stay. */
 static void remove_files(const struct config *config, const struct home *home) {
     static const char script[] =
-        "cd -P \"$1\" || exit 0; find . -mindepth 1 -maxdepth 1 ! -name postgresql ! -name pgbackrest.conf -exec rm "
-        "-rf {} +; "
-        "cd postgresql 2>/dev/null || exit 0; find . -mindepth 1 -maxdepth 1 ! -name diverged ! -name "
-        "postgresql.log -exec rm -rf {} +; [ \"$2\" = keep ] || rm -f postgresql.log; cd ..; rmdir "
-        "postgresql/diverged postgresql 2>/dev/null; true";
+        "cd -P \"$1\" || exit 0; rm -rf raft last_good; "
+        "for name in addresses cluster.settings* hosts postgresql.pem replication.password topology.json* ttorchd.* "
+        "restore.kept restore.lock restored.lock drill.lock pgbackrest.tried.conf pgbackrest/*.lock; do "
+        "[ -d \"$name\" ] || rm -f \"$name\"; done; rmdir pgbackrest 2>/dev/null; "
+        "[ -d postgresql ] && [ ! -e postgresql/PG_VERSION ] || exit 0; "
+        "find postgresql -mindepth 1 -maxdepth 1 ! -type d ! -name postgresql.log -delete; "
+        "[ \"$2\" = keep ] || rm -f postgresql/postgresql.log; "
+        "rmdir postgresql/diverged postgresql 2>/dev/null; true";
     const char *const argv[] = {"sh", "-c", script, "sh", config->data_directory, home->guard != 0 ? "keep" : "", NULL};
     const struct file_options owner = file_options_of(config->postgresql.data_directory);
     struct error error;
@@ -88,16 +93,32 @@ static void remove_files(const struct config *config, const struct home *home) {
         (void)unlink(config->key_file);
 }
 
+/* A later ttorchd on this host would else remove the file, which may have the only copy of the passphrase. */
+static void give_away(const char *path, const char *text) {
+    const struct file_options owner = file_options_of(path);
+    struct error error = {"out of memory"};
+    char *marked = NULL;
+    if (asprintf(&marked, "%s" BACKUP_RELEASED_LINE, text) < 0)
+        marked = NULL;
+    if (marked == NULL || file_replace(path, &owner, marked, &error) == FAILED)
+        fprintf(stderr, "ttorch: %s\n", error.text);
+    free(marked);
+}
+
 /* The archive_command of the backups names their settings file. */
 static void tell_of_backups(const struct config *config) {
     char path[PATH_MAX], stanza[NAME_MAX_LENGTH + 1];
     snprintf(path, sizeof path, "%s/pgbackrest.conf", config->data_directory);
     char *text = file_read(path);
-    if (text != NULL && sscanf(text, "# Written by ttorchd for the backups of %31s", stanza) == 1)
+    if (text != NULL && strstr(text, BACKUP_READ_ONLY_LINE) != NULL)
+        printf("PostgreSQL archives no WAL, and no backups are made: the repository belongs to another cluster.\n");
+    else if (text != NULL && sscanf(text, "# Written by ttorchd for the backups of %31s", stanza) == 1)
         printf("PostgreSQL continues to archive its WAL with pgBackRest, which needs %s. Schedule the backups "
                "yourself, as "
                "the user postgres on the primary:\n\n    pgbackrest --config=%s --stanza=%s backup\n\n",
                path, path, stanza);
+    if (text != NULL && strstr(text, BACKUP_RELEASED_LINE) == NULL)
+        give_away(path, text);
     free(text);
 }
 

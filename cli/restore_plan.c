@@ -140,6 +140,15 @@ status restore_plan_make(struct restore_plan *ret_plan, const struct backups *ba
         result = choose(&plan, sets, count, error);
     if (result == OK && strcmp(target->type, "time") == 0)
         lineage_warn_of_restores(plan.lineage, plan.timeline, stderr);
+    uint32_t replaced = result == OK && strcmp(target->type, "xid") == 0 && target->follow == 0
+                            ? lineage_find_replaced(plan.lineage, (int64_t)(sets[0].ended_ms / 1000))
+                            : 0;
+    if (replaced != 0)
+        fprintf(stderr,
+                "ttorch: warning: PostgreSQL has used transaction numbers again since an earlier restore, and this "
+                "restore takes the present ones\n"
+                "hint: For a transaction that the earlier restore has undone, add --timeline %u.\n",
+                replaced);
     if (result == OK)
         result = check_room(backups, plan.bytes, error);
     free(sets);

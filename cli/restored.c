@@ -485,6 +485,11 @@ static status reach_transaction(struct restored *restored, struct restore_plan *
         bool is_older = began_before_backup(restored, xid), has_earlier;
         if (!is_older && recover(restored, plan, target, error) == OK)
             return OK;
+        if (!is_older && restored->gap_lsn == 0 && find_in_log(restored, "before configured recovery target", rest)) {
+            error_set(error, "the archive has no end of transaction %s", xid);
+            return error_hint(error,
+                              "The number of a savepoint, as xmin may show it, is no target. Name a time instead.");
+        }
         if (!is_older && !find_in_log(restored, TOO_EARLY, rest))
             return FAILED;
         if (restore_plan_go_back(plan, &has_earlier, error) != OK)

@@ -31,6 +31,15 @@ static void settings_path(const struct config *config, char *path) {
     snprintf(path, PATH_MAX, "%s/pgbackrest.conf", config->data_directory);
 }
 
+/* NULL if there is no such file, or if `ttorch release` has left it to the operator. */
+static char *read_own_settings(const char *path) {
+    char *text = file_read(path);
+    if (text == NULL || strstr(text, BACKUP_RELEASED_LINE) == NULL)
+        return text;
+    free(text);
+    return NULL;
+}
+
 /* ---- how PostgreSQL archives ---- */
 
 /* A value of the user's stays. */
@@ -73,7 +82,7 @@ struct config *backup_config(const struct config *config) {
     char path[PATH_MAX], stanza[NAME_MAX_LENGTH + 1];
     struct config *copy = sparse_clone(config, sizeof *config);
     settings_path(config, path);
-    char *text = file_read(path);
+    char *text = read_own_settings(path);
     if (text != NULL && strstr(text, BACKUP_READ_ONLY_LINE) != NULL) {
         archive_nothing(copy);
     } else if (text != NULL && sscanf(text, FIRST_LINE "%31s", stanza) == 1 && strstr(text, OWN_ARCHIVE) == NULL) {
@@ -135,11 +144,14 @@ static char *make_text(struct daemon *daemon, const Backup *backup) {
 
 static bool take_settings(struct daemon *daemon) {
     const Backup *backup = &daemon->core.history.backup;
-    char path[PATH_MAX];
+    char path[PATH_MAX], aside[PATH_MAX + 16];
     struct error error;
     settings_path(daemon->config, path);
-    char *before = file_read(path), *now = backup->settings.size > 0 ? make_text(daemon, backup) : NULL;
+    char *before = read_own_settings(path), *now = backup->settings.size > 0 ? make_text(daemon, backup) : NULL;
     bool changed = (before == NULL) != (now == NULL) || (now != NULL && strcmp(before, now) != 0);
+    snprintf(aside, sizeof aside, "%s.released", path);
+    if (changed && before == NULL && rename(path, aside) == 0)
+        log_info("moved the earlier settings for backups to %s", aside);
     if (changed && now != NULL && file_write(path, 0600, now, &error) != OK)
         log_error("the settings for backups: %s", error.text);
     if (changed && now == NULL && unlink(path) != 0)

@@ -7,9 +7,13 @@
 /* ttorchd writes this line into pgBackRest's settings file while the repository is read-only. */
 #define BACKUP_READ_ONLY_LINE "# The repository belongs to another cluster: nothing is written to it\n"
 
-/* Begins each archive_command that ttorch writes. One of these files exists as long as ttorch controls what the server
- * writes (pgctl/custody.h). ttorchd removes the first one after it has made the second, hence their order. */
-#define ARCHIVE_GUARD "test -e ttorch.writes || test -e standby.signal || exit 1; "
+/* `ttorch release` adds this one: the file is the operator's from then on. */
+#define BACKUP_RELEASED_LINE "# ttorch release has left this file for PostgreSQL's archive_command\n"
+
+/* Begins each archive_command that ttorch writes. One of these files exists, the second with its text, as long as
+ * ttorch controls what the server writes (pgctl/custody.h). ttorchd removes the first one after it has made the second,
+ * hence their order. */
+#define ARCHIVE_GUARD "test -e ttorch.writes || test -s standby.signal || exit 1; "
 
 bool backup_is_read_only(const Backup *backup);
 /* Marks the present repository and stanza as another cluster's. */

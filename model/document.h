@@ -18,8 +18,6 @@
 
 /* Lines that no member's pg_hba.conf may have outside the cluster's own. It needs PROTOCOL_OF_GRANTS. */
 #define HBA_REMOVED_LIST "pg_hba_removed"
-/* Such a line follows this mark in pg_hba.conf, and returns when the list no longer has it. */
-#define HBA_REMOVED_MARK "# removed by ttorch config: "
 
 struct document {
     uint64_t index; /* of the command that recorded a change last */

@@ -425,7 +425,7 @@ static bool settle_heir(struct core *core, struct choice *choice) {
     const Intent *accepted = answer_accepted_failover(core);
     uint32_t heir = proof_find_heir(core);
     bool is_barred = heir != 0 && !pause_may_promote(core, topology_member(&core->topology, heir));
-    bool is_taken = accepted != NULL && accepted->to != 0 ? accepted->to == heir : !is_barred;
+    bool is_taken = accepted != NULL ? accepted->to == 0 || accepted->to == heir : !is_barred;
     core->coordinator.heir = is_taken ? heir : 0;
     core->coordinator.leaves_heir = heir != 0 && !is_taken;
     if (!is_barred || accepted != NULL)

@@ -17,10 +17,11 @@ bool checksums_differ(const struct core *core, uint32_t member) {
 }
 
 void checksums_problems(const struct core *core, struct problems *problems) {
-    char remedy[NAME_MAX_LENGTH + 20];
+    char remedy[2 * NAME_MAX_LENGTH + 32];
     if (!checksums_differ(core, core->self))
         return;
-    snprintf(remedy, sizeof remedy, "ttorch reclone %s", core->config.name);
+    snprintf(remedy, sizeof remedy, "ttorch reclone %s --from %s", core->config.name,
+             core_member_name(core, core->topology.primary.member));
     problem_add(problems, "checksums_differ", PROBLEM_WARNING, remedy,
                 "data_checksums is %s here, but not on the primary: run pg_checksums on all members, or clone this one",
                 core->facts.checksums == CHECKSUMS_ON ? "on" : "off");

@@ -11,6 +11,7 @@
 
 #include "base/file.h"
 #include "config/hba.h"
+#include "config/hba_removed.h"
 #include "model/document.h"
 #include "pgctl/cluster_settings.h"
 #include "pgctl/hosts.h"

@@ -158,10 +158,11 @@ static const Problem *find_problem(const struct problems *problems, const Proble
 
 /* `ttorch backup restore` holds its lock until the restored data is in use. */
 static void add_restored_data(const struct config *config, struct problems *problems) {
-    char path[PATH_MAX], lock[PATH_MAX];
+    char path[PATH_MAX], lock[PATH_MAX], note[PATH_MAX];
+    snprintf(note, sizeof note, "%s/restore.kept", config->data_directory); /* else that directory is an operator's */
     snprintf(path, sizeof path, "%s" RESTORED_SUFFIX, config->postgresql.data_directory);
     snprintf(lock, sizeof lock, "%s/restore.lock", config->data_directory);
-    int fd = file_exists(path) ? open(lock, O_RDONLY | O_CLOEXEC) : -1;
+    int fd = file_exists(path) && file_exists(note) ? open(lock, O_RDONLY | O_CLOEXEC) : -1;
     if (fd < 0)
         return;
     if (flock(fd, LOCK_SH | LOCK_NB) == 0)

@@ -7,6 +7,7 @@
 
 #include "base/companion.h"
 #include "base/file.h"
+#include "config/hba_removed.h"
 #include "pgctl/custody.h"
 #include "pgctl/fetched_wal.h"
 #include "pgctl/files.h"
@@ -137,6 +138,8 @@ const struct op_steps initdb_steps = {steps_of_initdb, MAKE_CLEAN, 300000};
 /* The first data directory is the cluster's history. Any later one is doubted until its WAL was compared. */
 static status label_adopted(struct pgctl *pgctl, struct error *error) {
     const char *path = pgctl->config->postgresql.data_directory;
+    if (hba_keep_removed(path, error) == FAILED)
+        return FAILED;
     return pgctl->op.operation.epoch == 0 ? op_label_known(pgctl, path, error) : label_doubted(pgctl, path, error);
 }
 

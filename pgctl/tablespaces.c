@@ -11,7 +11,6 @@
 #include <unistd.h>
 
 #include "base/file.h"
-#include "config/config.h"
 
 #define FIRST_LINE "locations\n"
 #define OURS       "ttorch-"
@@ -167,31 +166,53 @@ static void entries_of(struct paths *paths, const char *path, const char *prefix
         closedir(directory);
 }
 
-/* Of a directory that ttorch has made: that one, and others of this member beside it. Else those that PostgreSQL has
- * made. */
+/* Adds all in `target` that is not this PostgreSQL's, such as the files of another major version. */
+static void strangers_of(struct paths *paths, const char *target, unsigned major) {
+    struct paths entries = {0};
+    char own[24];
+    snprintf(own, sizeof own, "PG_%u_", major);
+    entries_of(&entries, target, "", NULL);
+    for (unsigned i = 0; i < entries.count; i++) {
+        const char *name = last_name(entries.list[i]);
+        if (strcmp(name, ".") != 0 && strcmp(name, "..") != 0 && strncmp(name, own, strlen(own)) != 0)
+            paths_add(paths, entries.list[i]);
+    }
+    paths_free(&entries);
+}
+
+/* Of a directory that ttorch has made: that one, and others of this member beside it, unless they hold files of another
+ * major version. Else those that PostgreSQL has made. */
 static void content_of(struct paths *paths, const char *target, const char *member, unsigned major) {
     char location[PATH_MAX], prefix[24];
     snprintf(location, sizeof location, "%.*s", location_length(target), target);
     snprintf(prefix, sizeof prefix, "PG_%u_", major);
     if (strcmp(location, target) == 0)
         entries_of(paths, location, prefix, NULL);
-    entries_of(paths, location, OURS, member);
+    struct paths made = {0};
+    entries_of(&made, location, OURS, member);
+    for (unsigned i = 0; i < made.count; i++) {
+        struct paths strangers = {0};
+        strangers_of(&strangers, made.list[i], major);
+        if (strangers.count == 0)
+            paths_add(paths, made.list[i]);
+        paths_free(&strangers);
+    }
+    paths_free(&made);
 }
 
-/* Of the data directory, and of those that stay beside it: old ones that were set aside, and a restored one. */
-static void links_in_use(struct paths *links, const char *current) {
-    char parent[PATH_MAX], path[PATH_MAX], before[PATH_MAX], restored[PATH_MAX], wal[PATH_MAX];
-    const char *slash = strrchr(current, '/'), *name = slash != NULL ? slash + 1 : current;
+/* Of the data directory, and of all that stay beside it: old ones, a restored one, and an operator's copies. */
+static void links_in_use(struct paths *links, const char *current, const char *leftover) {
+    char parent[PATH_MAX], path[PATH_MAX], wal[PATH_MAX];
+    const char *name = last_name(current);
     snprintf(parent, sizeof parent, "%.*s.", (int)(name - current), current);
-    snprintf(before, sizeof before, "%s" BEFORE_INFIX, name);
-    snprintf(restored, sizeof restored, "%s" RESTORED_SUFFIX, name);
     links_of(links, current);
     snprintf(path, sizeof path, "%s/pg_wal", current);
     if (realpath(path, wal) != NULL)
         paths_add(links, wal);
     DIR *directory = opendir(parent);
     for (const struct dirent *entry; directory != NULL && (entry = readdir(directory)) != NULL;)
-        if ((strncmp(entry->d_name, before, strlen(before)) == 0 || strcmp(entry->d_name, restored) == 0) &&
+        if (entry->d_name[0] != '.' && strcmp(entry->d_name, name) != 0 &&
+            strcmp(entry->d_name, last_name(leftover)) != 0 &&
             snprintf(path, sizeof path, "%s/%s", parent, entry->d_name) < (int)sizeof path)
             links_of(links, path);
     if (directory != NULL)
@@ -229,7 +250,7 @@ void tablespaces_of_leftover(struct paths *paths, const char *leftover, const ch
                              unsigned major) {
     struct paths links = {0}, used = {0}, found = {0};
     links_of(&links, leftover);
-    links_in_use(&used, current);
+    links_in_use(&used, current, leftover);
     /* If that list is full, it may lack one. Then nothing is removed. */
     for (unsigned i = 0; i < links.count && used.count < sizeof used.list / sizeof *used.list; i++)
         if (!is_any(links.list[i], &used))
@@ -251,20 +272,6 @@ bool tablespaces_lie_inside(const char *data_directory) {
         is_inside |= place_is_inside(links.list[i], data_directory, rest);
     paths_free(&links);
     return is_inside;
-}
-
-/* Adds all in `target` that is not this PostgreSQL's, such as the files of another major version. */
-static void strangers_of(struct paths *paths, const char *target, unsigned major) {
-    struct paths entries = {0};
-    char own[24];
-    snprintf(own, sizeof own, "PG_%u_", major);
-    entries_of(&entries, target, "", NULL);
-    for (unsigned i = 0; i < entries.count; i++) {
-        const char *name = last_name(entries.list[i]);
-        if (strcmp(name, ".") != 0 && strcmp(name, "..") != 0 && strncmp(name, own, strlen(own)) != 0)
-            paths_add(paths, entries.list[i]);
-    }
-    paths_free(&entries);
 }
 
 bool tablespaces_overlap(const char *data_directory, unsigned major, char *ret_path) {

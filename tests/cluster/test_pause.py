@@ -170,7 +170,7 @@ def test_an_operator_ends_the_pause_of_a_primary_that_is_off(trio, ledger):
     assert "still answers" in standby.ttorch("resume", "--primary-is-off", "--yes", check=False).stderr
     assert api.post(standby.socket, "/v1/resume", {"switched_off": primary.name}) == 409
     assert "a standby still streams" in standby.ttorch("status", check=False).stdout
-    assert "systemctl start ttorchd" in standby.ttorch("stop", primary.name, "--yes", check=False).stderr
+    assert "does not answer" in standby.ttorch("stop", primary.name, "--yes", check=False).stderr
     primary.kill_everything()
     trio.wait(lambda: "--primary-is-off" in standby.ttorch("status", check=False).stdout, 20, "status names the way out")
     assert standby.ttorch("resume", "--primary-is-off", check=False).returncode == 1  # nobody has confirmed

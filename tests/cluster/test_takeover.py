@@ -257,6 +257,26 @@ def test_in_and_out_again(make_cluster):
     assert sizes[1] == sizes[2]
 
 
+@pytest.mark.limit(150)
+def test_out_and_in_again_loses_and_revives_nothing(make_cluster):
+    """A dump beside ttorchd's files, the settings of the archive, and a line of pg_hba.conf that was removed."""
+    cluster = make_cluster(1)
+    member, rule = cluster["m1"], "host all app 10.9.9.0/24 scram-sha-256"
+    byhand.make(member, hba=f"{rule}\n")
+    cluster.bootstrap()
+    member.ttorch("config", "unset", f"hba={rule}", "--yes")
+    repository, dumps = cluster.directory / "repository", member.directory / "ttorch" / "dumps"
+    byhand.run(member, "mkdir", repository, dumps)
+    member.ttorch("backup", "enable", "--yes", "--repository", str(repository), timeout=120)
+    release(member)
+    assert {path.name for path in dumps.parent.iterdir()} == {"dumps", "pgbackrest.conf", "postgresql"}
+    member.write_config()
+    take_over(member)
+    cluster.wait(lambda: cluster.primary() is member, 30, "its epoch is open")
+    assert not [line for line in who_comes_in(member) if "app" in line]
+    assert (dumps.parent / "pgbackrest.conf").exists()
+
+
 def test_a_replaced_file_elsewhere(make_cluster):
     """Until its next start PostgreSQL uses the pg_hba.conf that it had before. Another program replaces that file."""
     cluster = make_cluster(1)

@@ -786,6 +786,8 @@ static void tablespaces_go_with_their_data_directory(void **state) {
                                               "ts/ttorch-m2-7",
                                               "ts/ttorch-m22-5",
                                               "ts/ttorch-m2-x",
+                                              "ts/ttorch-m2-3",
+                                              "ts/ttorch-m2-3/PG_14_2021",
                                               "ts/others",
                                               NULL};
     static const struct {

@@ -1,0 +1,24 @@
+#include "config/hba_removed.h"
+
+#include <errno.h>
+#include <limits.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/file.h"
+
+status hba_keep_removed(const char *data_directory, struct error *error) {
+    char path[PATH_MAX];
+    snprintf(path, sizeof path, "%s/pg_hba.conf", data_directory);
+    char *text = file_read(path);
+    if (text == NULL)
+        return errno == ENOENT ? OK : error_set(error, "%s: %s", path, strerror(errno));
+    bool has_marks = strstr(text, HBA_REMOVED_MARK) != NULL;
+    for (char *at = text; (at = strstr(at, HBA_REMOVED_MARK)) != NULL;)
+        at[1] = '#';
+    const struct file_options options = file_options_of(path);
+    status result = has_marks ? file_replace(path, &options, text, error) : OK;
+    free(text);
+    return result;
+}
