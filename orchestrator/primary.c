@@ -42,6 +42,13 @@ static bool is_at_base(const struct core *core) {
            position_compare(core->standby.detached.position, epoch->base) == 0;
 }
 
+/* An operator's older copy of the data can end exactly at the base. A promotion that has failed is killed first. */
+static bool was_promoted(const struct core *core) {
+    uint32_t epoch = core->topology.epoch;
+    return is_at_base(core) && core->primary.failed_promotion_epoch != epoch &&
+           (core->topology.open || core->primary.promotion_epoch == epoch);
+}
+
 static const char *why_down(const struct core *core) {
     if (wants_switchover(core))
         return "PostgreSQL was stopped for the switchover";
@@ -73,6 +80,8 @@ static void judge_primacy(struct core *core, struct actions *actions) {
         relinquish(core, actions, facts->damaged);
     else if (is_standby && facts->position.timeline == primary_timeline(core))
         relinquish(core, actions, "PostgreSQL was restarted as a standby");
+    else if (is_standby && core->standby.detached.valid && !core->op.running && was_promoted(core))
+        relinquish(core, actions, "its data directory was set back to a state before its promotion");
     else if (is_standby && core->standby.detached.valid && !core->op.running && !is_at_base(core))
         relinquish(core, actions,
                    topology_epoch(&core->topology, core->topology.epoch) == NULL

@@ -667,9 +667,20 @@ static void test_the_target_of_a_switchover_starts_at_once(void **state) {
     assert_int_equal(operation(), OP_START);
 }
 
+/* An operator has put an older copy there, which ends exactly where the epoch began. */
+static void test_no_second_promotion_in_an_epoch(void **state) {
+    (void)state;
+    member_starts(1);
+    primary_serves();
+    standby_detaches(topology_epoch(&core.topology, 3)->base);
+    assert_int_equal(operation(), OP_NONE);
+    assert_int_equal(tells()->relinquished_epoch, 3);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_serving),
+        cmocka_unit_test(test_no_second_promotion_in_an_epoch),
         cmocka_unit_test(test_only_its_own_wal_may_grow),
         cmocka_unit_test(test_a_restored_primary_adds_nothing),
         cmocka_unit_test(test_a_primary_without_its_last_wal_adds_nothing),
