@@ -17,7 +17,8 @@ void verify_ask(struct pgctl *pgctl, uint64_t lsn) {
         op_fail(pgctl, "there is no WAL to compare");
         return;
     }
-    wal_digest_sql(sql, lsn, segment_size);
+    uint32_t answered = pgctl->op.operation.answer.timeline;
+    wal_digest_sql(sql, lsn, answered != 0 ? answered : UINT32_MAX, segment_size);
     op_ask_upstream(pgctl, sql);
 }
 

@@ -26,7 +26,7 @@ static struct extent find_extent(uint64_t lsn, uint64_t segment_size) {
     return (struct extent){segment, lsn - segment * segment_size};
 }
 
-void wal_digest_sql(char ret_sql[WAL_DIGEST_SQL_MAX], uint64_t lsn, uint64_t segment_size) {
+void wal_digest_sql(char ret_sql[WAL_DIGEST_SQL_MAX], uint64_t lsn, uint32_t newest_timeline, uint64_t segment_size) {
     struct extent extent = find_extent(lsn, segment_size);
     uint64_t in_name = ((uint64_t)1 << 32) / segment_size;
     snprintf(ret_sql, WAL_DIGEST_SQL_MAX,
@@ -34,8 +34,10 @@ void wal_digest_sql(char ret_sql[WAL_DIGEST_SQL_MAX], uint64_t lsn, uint64_t seg
              "least(%u, %" PRIu64 " - at), true)), ''::bytea ORDER BY at)), 'hex')) "
              "FROM generate_series(0::bigint, %" PRIu64 " - 1, %u) at, "
              "(SELECT 'pg_wal/' || max(name COLLATE \"C\") AS file FROM pg_ls_dir('pg_wal', false, false) name "
-             "WHERE name ~ '^[0-9A-F]{8}%08" PRIX64 "%08" PRIX64 "$') newest",
-             PART_BYTES, extent.length, extent.length, PART_BYTES, extent.segment / in_name, extent.segment % in_name);
+             "WHERE name ~ '^[0-9A-F]{8}%08" PRIX64 "%08" PRIX64 "$' AND left(name, 8) COLLATE \"C\" <= '%08" PRIX32
+             "') newest",
+             PART_BYTES, extent.length, extent.length, PART_BYTES, extent.segment / in_name, extent.segment % in_name,
+             newest_timeline);
 }
 
 /* `ret_fd` is -1 if there is no such segment. */

@@ -156,3 +156,19 @@ def test_the_primary_is_restarted_and_promoted_in_a_pause(trio):
         assert has_table(member, "promoted_by_hand")
         assert "verify done" in member.log() or member is primary
     primary.query("DROP TABLE promoted_by_hand")
+
+
+def test_a_standby_was_cut_off_at_the_beginning_of_the_new_timeline(pair):
+    """It has made the new timeline's first file, and has not filled it. Its WAL is in the file of the old timeline."""
+    primary, standby = pair.primary(), pair.standbys()[0]
+    primary.ttorch("pause", "10min")
+    primary.ttorch("stop", standby.name, "--yes")
+    primary.ttorch("stop", primary.name, "--yes")
+    pg_ctl(primary, "start")
+    pg_ctl(primary, "promote")
+    segment = primary.query("SELECT pg_walfile_name(pg_current_wal_lsn())")
+    write_alone(primary, "after_the_cut")
+    run(standby, "truncate", "--size=16M", standby.pgdata / "pg_wal" / segment)
+    primary.ttorch("resume", "--yes")
+    pair.wait_redundant(60)
+    assert has_table(pair.primary(), "after_the_cut")
