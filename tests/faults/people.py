@@ -21,6 +21,7 @@ from hosts import enter
 PEOPLE = []
 RESCUER = "rescuer"  # a second superuser: somebody has to let the first one in again
 CONNECT_SECONDS = 2
+COMMIT_SECONDS = 20  # statement_timeout does not end a wait for standbys, which other faults may keep away until they are healed
 
 
 def people(name):
@@ -78,9 +79,14 @@ def sql(name, *statements, undone=(), database="postgres"):
             connection = session(primary, database)
         except psycopg2.Error:
             return None
+        impatience = threading.Timer(COMMIT_SECONDS, connection.cancel)
+        impatience.start()
         with contextlib.closing(connection), contextlib.suppress(psycopg2.Error):
-            for statement in statements:
-                connection.cursor().execute(statement)
+            try:
+                for statement in statements:
+                    connection.cursor().execute(statement)
+            finally:
+                impatience.cancel()
 
         def undo():
             now = cluster.primary()
