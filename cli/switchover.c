@@ -253,7 +253,7 @@ static status wait_for_slots(const struct client *client, const char *to, json_t
 
 static int plan_and_switch_over(const struct client *client, const char *to, bool yes, double timeout) {
     struct error error;
-    json_t *cluster;
+    json_t *cluster = NULL;
     struct switchover_plan plan;
     if (wait_for_slots(client, to, &cluster, &error) != OK)
         return cli_failed(&error);

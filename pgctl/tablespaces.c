@@ -305,14 +305,14 @@ static status link_again(const char *link, const char *target, struct error *err
 
 static status move_files(const char *location, const char *aside, unsigned major, struct error *error) {
     struct paths found = {0};
-    char prefix[24], to[2 * PATH_MAX];
+    char prefix[24], to[2 * PATH_MAX + NAME_MAX + 2];
     status result = OK;
     if (mkdir(aside, 0700) != 0 && errno != EEXIST)
         return error_set(error, "%s: %s", aside, strerror(errno));
     snprintf(prefix, sizeof prefix, "PG_%u_", major);
     entries_of(&found, location, prefix, NULL);
     for (unsigned i = 0; result == OK && i < found.count; i++) {
-        snprintf(to, sizeof to, "%s/%s", aside, last_name(found.list[i]));
+        snprintf(to, sizeof to, "%s/%.255s", aside, last_name(found.list[i]));
         if (rename(found.list[i], to) != 0)
             result = error_set(error, "rename %s to %s: %s", found.list[i], to, strerror(errno));
     }
