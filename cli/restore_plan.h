@@ -13,9 +13,9 @@ struct restore_target {
 struct restore_plan {
     struct restore_target target;
     struct lineage *lineage;
-    char label[40]; /* the backup to begin with */
+    char label[40];    /* the backup to begin with */
     uint32_t timeline; /* on which it ended */
-    uint64_t bytes; /* of its databases */
+    uint64_t bytes;    /* of its databases */
     /* 0 = the copy is for a look only. Else it becomes the cluster's: its new timeline is this one or a later one, and
      * it asks for no more connections and the like than the cluster did. */
     uint32_t new_timeline;
