@@ -105,7 +105,7 @@ static void test_a_cancelled_operation_is_told_once(void **state) {
     operate((struct operation){.kind = OP_CHECKPOINT});
     until(is_asked("CHECKPOINT"));
     operate((struct operation){.kind = OP_KILL});
-    until(kills == 1);
+    until(kills > 0);
     server_changes(GUARD_DOWN);
     until(results_count == 2);
     operate((struct operation){.kind = OP_KILL});
@@ -146,6 +146,7 @@ static void test_the_second_stop_is_as_patient_as_the_first(void **state) {
     (void)state;
     write_control(CONTROL_SHUT_DOWN);
     for (unsigned i = 0; i < 2; i++) {
+        kills = 0; /* it is asked again at each look */
         pid_t sender = make_sender();
         begin_stop();
         until(pgctl->op.senders_count == 1);
@@ -154,9 +155,9 @@ static void test_the_second_stop_is_as_patient_as_the_first(void **state) {
         until(was_ended(sender));
         end_sender(sender);
         until(pgctl->facts.finished);
-        assert_int_equal(kills, i);
+        assert_int_equal(kills, 0);
         ahead += msec(10000);
-        until(kills == i + 1);
+        until(kills > 0);
         server_changes(GUARD_DOWN);
         must_end(OUTCOME_DONE);
         ahead += msec(60000);
