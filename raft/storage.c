@@ -102,6 +102,25 @@ static void on_snapshot_put(struct raft_io_snapshot_put *request, int result) {
         done(original, result);
 }
 
+/* libraft 0.22 can take a snapshot after it has applied a change of the voters, but before it has noted that change as
+ * committed. The snapshot would name the earlier voters, and this member would use them once the change has left its
+ * log. raft_uv encodes the voters before it returns, so they are exchanged only for that call. */
+static int put_with_present_voters(struct consensus *consensus, unsigned trailing, struct write *write,
+                                   const struct raft_snapshot *given) {
+    const struct raft *raft = &consensus->engine.raft;
+    struct raft_snapshot *snapshot = (struct raft_snapshot *)(uintptr_t)given, as_given = *given;
+    raft_index changed_at = raft->configuration_uncommitted_index;
+    if (trailing != 0 && changed_at != 0 && changed_at <= snapshot->index) {
+        snapshot->configuration = raft->configuration;
+        snapshot->configuration_index = changed_at;
+    }
+    int result = consensus->storage.uv.snapshot_put(&consensus->engine.io, trailing, &write->request.put, snapshot,
+                                                    on_snapshot_put);
+    snapshot->configuration = as_given.configuration;
+    snapshot->configuration_index = as_given.configuration_index;
+    return result;
+}
+
 static int watched_snapshot_put(struct raft_io *io, unsigned trailing, struct raft_io_snapshot_put *request,
                                 const struct raft_snapshot *snapshot, raft_io_snapshot_put_cb done) {
     struct consensus *consensus = consensus_of_io(io);
@@ -117,7 +136,7 @@ static int watched_snapshot_put(struct raft_io *io, unsigned trailing, struct ra
     write->original.put = request;
     write->done.put = done;
     storage->snapshots_writing++;
-    int result = storage->uv.snapshot_put(io, trailing, &write->request.put, snapshot, on_snapshot_put);
+    int result = put_with_present_voters(consensus, trailing, write, snapshot);
     if (result != 0) {
         write_free(write);
         storage->snapshots_writing--;

@@ -364,10 +364,37 @@ static void test_an_observer_takes_nothing_late(void **state) {
     assert_int_equal(nodes[observer].count, count);
 }
 
+static bool has_snapshot(void *user) {
+    char pattern[200];
+    glob_t found;
+    snprintf(pattern, sizeof pattern, "%s/log/snapshot-*.meta", nodes[*(unsigned *)user].directory);
+    bool is_there = glob(pattern, 0, NULL, &found) == 0;
+    globfree(&found);
+    return is_there && nodes[*(unsigned *)user].consensus->storage.snapshots_writing == 0;
+}
+
+/* The member applies every change of the voters, and enough commands for a snapshot, in one step. */
+static void test_a_snapshot_has_the_voters_of_its_time(void **state) {
+    (void)state;
+    unsigned leader = cluster_start(), follower = (leader + 1) % NODES;
+    uint64_t count = many(leader, 600);
+    for (unsigned start = 0; start < 2; start++) {
+        settle(count);
+        run_until(has_snapshot, &follower);
+        node_stop(follower);
+        if (start == 0)
+            in_directory_of(follower, "rm log/snapshot-*"); /* as if it had stopped before it wrote that */
+        node_start(follower);
+    }
+    settle(count);
+    assert_true(engine_settled(nodes[follower].consensus));
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         consensus_test(test_far_behind_after_a_long_time),
         consensus_test(test_a_change_that_failed_is_tried_again),
+        consensus_test(test_a_snapshot_has_the_voters_of_its_time),
         consensus_test(test_an_old_refusal_is_forgotten),
         consensus_test(test_leadership_goes_to_and_fro),
         consensus_test(test_a_new_leader_wakes_for_its_first_heartbeat),
