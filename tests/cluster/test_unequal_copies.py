@@ -36,12 +36,11 @@ def test_a_clone_that_lacks_a_linked_database_replaces_nothing(trio):
     files.symlink_to(elsewhere)
     primary.ttorch("reclone", cloned.name, "--from", primary.name, "--yes", "--timeout", "1", check=False)
     trio.wait(lambda: "the copy lacks data behind a link" in trio.row(cloned)["trouble"], 30, "the clone fails")
-    primary.ttorch("cancel")
-    trio.wait(cloned.postmaster, 20, f"{cloned} starts again")
-    trio.wait_redundant(60)
     assert (cloned.pgdata / "global" / "pg_control").stat().st_ino == before
     files.unlink()
     elsewhere.rename(files)
+    trio.wait(lambda: not trio.status()["jobs"], 60, "the next try succeeds")
+    trio.wait_redundant(60)
     primary.query("DROP DATABASE moved WITH (FORCE)")
 
 
