@@ -95,8 +95,9 @@ def test_commits_by_hand_beyond_the_limit_keep_the_whole_directory(trio):
     for number in range(5):
         promoted.query(f"SET synchronous_commit = local; CREATE TABLE by_hand_{number} ()")
         promoted.query("SELECT pg_switch_wal()")
+    earlier = set(promoted.directory.glob("data.before-*"))  # of other tests that shared the cluster
     primary.ttorch("resume", "--yes")
-    kept, = trio.wait(lambda: list(promoted.directory.glob("data.before-*")), 60, "the old data is set aside")
+    kept, = trio.wait(lambda: set(promoted.directory.glob("data.before-*")) - earlier, 60, "the old data is set aside")
     trio.wait(lambda: f"kept in {kept}" in primary.ttorch("history"), 20, "the history names it")
     promoted.write_config()
     promoted.signal(signal.SIGHUP)
