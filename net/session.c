@@ -469,7 +469,10 @@ bool session_is_alive(struct session *session) {
 }
 
 bool session_is_denied(const struct session *session) {
-    static const char *const states[] = {"42501", "28000", "28P01", "3D000", "55000"};
+    static const char *const states[] = {"42501", "28000", "28P01", "3D000"};
+    /* A closed database refuses the login with this code. A statement gets it too, if a promotion overtakes it. */
+    if (strcmp(session->refusal, "55000") == 0)
+        return session->connection == NULL;
     for (size_t i = 0; i < sizeof states / sizeof *states; i++)
         if (strcmp(session->refusal, states[i]) == 0)
             return true;
