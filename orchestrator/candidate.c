@@ -148,9 +148,11 @@ static bool has_released(const struct core *core, const Member *member) {
 }
 
 /* The voters that could release the epoch exist no more, as they lost their state. But the last primary's own data
- * directory answers the seal as a standby, so nobody writes to it. */
+ * directory answers the seal as a standby, so nobody writes to it. That also holds if its WAL is doubted. */
 static bool primary_releases(const struct core *core) {
-    return votes_are_lost(&core->topology) && reports_data(core, rule_newest(&core->topology), core->topology.primary);
+    DataId primary = core->topology.primary;
+    return votes_are_lost(&core->topology) && answer_is_given(core, primary.member) &&
+           core_observation(core, primary.member)->data_id == primary.data_id;
 }
 
 static bool majority_released(const struct core *core, struct choice *choice) {

@@ -137,8 +137,8 @@ void pause_propose(struct core *core, struct actions *actions) {
 /* The guard has taken a deadline of the lease after all that it got for the pause: requests come in order. */
 static bool lease_rules_again(const struct core *core) {
     const struct facts *facts = &core->facts;
-    nsec least = core->topology.pause.ends ? core->lease.lowered_to : core->pause.until;
-    if (lease_is_endless(core))
+    nsec least = core->lease.lowered_to;
+    if (!core->topology.pause.ends || lease_is_endless(core))
         return core->topology.pause.ends;
     return least != 0 && core->lease.epoch == core->topology.epoch && facts->guard_epoch == core->topology.epoch &&
            facts->guard_deadline >= least && facts->guard_deadline <= core->lease.until;

@@ -612,14 +612,23 @@ static void check_claim(struct world *world, unsigned member) {
 
 #define REWINDS_FAIL_FOR msec(9000)
 
+/* A standby can catch up between the last look at it and its stop. Its member cannot know that. */
+static void note_stop(struct world *world, unsigned member) {
+    struct modelled_member *self = &world->members[member];
+    const struct modelled_postgres *source = &world->members[host_of(world, world->topology.primary.member)].postgres;
+    const struct facts *facts = &self->core.facts;
+    uint64_t seen_end = facts->receive_lsn > facts->position.lsn ? facts->receive_lsn : facts->position.lsn;
+    self->was_seen_without_wal = !facts->streaming && seen_end < LSN_OF(postgres_oldest(world, source));
+}
+
 static void check_clone(struct world *world, unsigned member) {
     const struct modelled_member *self = &world->members[member];
     const struct modelled_postgres *source = &world->members[host_of(world, world->topology.primary.member)].postgres;
-    bool lacks_wal = self->postgres.length < postgres_oldest(world, source);
+    bool lacks_wal = self->postgres.length < postgres_oldest(world, source) || self->was_seen_without_wal;
     bool cannot_be_rewound = self->rewinds_fail_since != 0 && world->now >= self->rewinds_fail_since + REWINDS_FAIL_FOR;
     bool is_last_standby = world->topology.settings.durability == DURABILITY_STRICT &&
                            wal_common_length(&self->postgres, source) < self->postgres.length;
-    bool ran_by_hand = self->postgres.custody.doubted; /* between two tries of a clone, for example */
+    bool ran_by_hand = self->postgres.custody.doubted || wal_fork(&self->postgres).lsn != 0; /* or its upstream did */
     if (topology_member(&world->topology, id_of(world, member)) == NULL)
         return; /* it was removed, and does not know yet that its reclone has ended */
     if (self->postgres.data == DATA_COMPLETE && !has_a_job(world, id_of(world, member)) && !lacks_wal && !ran_by_hand &&
@@ -686,6 +695,8 @@ void check_operation(struct world *world, unsigned member, const struct operatio
         !planted(NOBROKEN))
         violated(world, "I21: m%u discards its data in a sealed epoch", member + 1);
     check_claim(world, member);
+    if (operation->kind == OP_STOP && judges_time && topology->open)
+        note_stop(world, member);
     if (operation->kind == OP_CLONE && judges_time)
         check_clone(world, member);
     if (operation->kind != OP_FETCH && operation->kind != OP_RECOVER)

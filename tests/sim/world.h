@@ -307,9 +307,10 @@ struct modelled_member {
     bool operating;
     struct operation operation;
     nsec operation_began;
-    bool carried_out;        /* the operation waits for its effect */
-    nsec rewinds_fail_since; /* of its data directory; 0 = none has failed */
-    bool cloned_in_vain;     /* the last clone was reported as failed, though it may have done its work */
+    bool carried_out;          /* the operation waits for its effect */
+    nsec rewinds_fail_since;   /* of its data directory; 0 = none has failed */
+    bool was_seen_without_wal; /* at its last stop, its facts showed that the primary lacks the next WAL */
+    bool cloned_in_vain;       /* the last clone was reported as failed, though it may have done its work */
     struct facts facts;
     uint32_t slots_told; /* in the transcript */
     nsec postgres_restart_at;

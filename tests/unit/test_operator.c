@@ -237,6 +237,14 @@ static void test_a_pause_is_over_after_its_time(void **state) {
     assert_int_equal(tells()->pause_over, core.topology.pause.number);
 }
 
+static void test_a_pause_that_is_shorter_than_the_lease_lasts_its_time(void **state) {
+    (void)state;
+    m1_is_paused_for(1);
+    core.lease.until = facts.guard_deadline = core.now + msec(1900);
+    pgctl_looks();
+    assert_int_equal(tells()->pause_over, 0);
+}
+
 /* It was cut off during one pause and the beginning of the next one, and cannot know how long that has lasted. */
 static void test_a_pause_that_is_learned_late_lasts_as_long(void **state) {
     (void)state;
@@ -301,6 +309,7 @@ int main(void) {
         cmocka_unit_test(test_a_pause_of_another_daemon_gives_no_deadline),
         cmocka_unit_test(test_nothing_is_sealed_or_started_in_a_pause),
         cmocka_unit_test(test_a_pause_is_over_after_its_time),
+        cmocka_unit_test(test_a_pause_that_is_shorter_than_the_lease_lasts_its_time),
         cmocka_unit_test(test_a_pause_that_is_learned_late_lasts_as_long),
         cmocka_unit_test(test_a_restarted_daemon_counts_from_the_recorded_time),
         cmocka_unit_test(test_new_steps_of_a_pause_need_their_protocol),
