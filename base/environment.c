@@ -13,7 +13,8 @@ static bool is_of_libpq(const char *name) {
 }
 
 /* What tells who the caller is, and nothing about which server is meant. */
-static const char *const login_names[] = {"PGPASSFILE", "PGPASSWORD", "PGSSLROOTCERT", "PGSSLCERT", "PGSSLKEY"};
+static const char *const login_names[] = {"PGPASSFILE", "PGPASSWORD", "PGSSLROOTCERT",
+                                          "PGSSLCERT",  "PGSSLKEY",   "LANGUAGE"};
 #define LOGIN_NAMES (sizeof login_names / sizeof *login_names)
 static char *login_values[LOGIN_NAMES]; /* NULL = not set */
 
@@ -29,6 +30,7 @@ void environment_clean(void) {
         const char *value = getenv(login_names[i]);
         login_values[i] = value != NULL ? strdup(value) : NULL;
     }
+    unsetenv("LANGUAGE"); /* it overrules LC_ALL=C.UTF-8, and ttorch reads the English answers of other programs */
     for (char **at = environ; at != NULL && *at != NULL;) {
         snprintf(name, sizeof name, "%.*s", (int)strcspn(*at, "="), *at);
         if (is_of_libpq(name))

@@ -43,6 +43,18 @@ static bool keep_rights(void) {
 /* PostgreSQL's programs fail in a working directory that their user cannot enter, such as /root. */
 static bool leave_directory(void) { return access(".", X_OK) == 0 || chdir("/") == 0; }
 
+/* pgBackRest's variables overrule its settings file. ttorchd's own calls have none of them either. */
+static void drop_pgbackrest_variables(void) {
+    char name[128];
+    for (size_t i = 0; environ[i] != NULL;) {
+        snprintf(name, sizeof name, "%.*s", (int)strcspn(environ[i], "="), environ[i]);
+        if (strncmp(name, "PGBACKREST_", 11) == 0 && getenv(name) != NULL)
+            unsetenv(name); /* moves those behind it up */
+        else
+            i++;
+    }
+}
+
 static pid_t begin(const char *const argv[], int output, int errors, bool dies_with_us) {
     pid_t child = fork();
     if (child == 0) {
@@ -56,6 +68,7 @@ static pid_t begin(const char *const argv[], int output, int errors, bool dies_w
             prctl(PR_SET_PDEATHSIG, SIGTERM);
         }
         setenv("LC_ALL", "C.UTF-8", 1); /* what is read of its answers is English */
+        drop_pgbackrest_variables();
         if (sql_program_variable(argv[0]) != NULL)
             putenv((char *)(uintptr_t)sql_program_variable(argv[0]));
         execvp(argv[0], (char *const *)argv);

@@ -58,7 +58,9 @@ static void test_environment(void **state) {
     setenv("PGCONNECT_TIMEOUT", "1", 1);
     setenv("PGBACKREST_STANZA", "main", 1);
     setenv("PGPASSFILE", "/home/ops/.pgpass", 1);
+    setenv("LANGUAGE", "de", 1);
     environment_clean();
+    assert_null(getenv("LANGUAGE"));
     assert_null(getenv("PGCONNECT_TIMEOUT"));
     assert_string_equal(getenv("PGBACKREST_STANZA"), "main"); /* for archive_command */
     assert_null(getenv("PGHOST"));
