@@ -142,7 +142,9 @@ static unsigned list_weaknesses(struct table *table, const json_t *cluster) {
     bool is_alone = json_array_size(json_object_get(cluster, "members")) == 1;
     if (json_is_object(json_object_get(cluster, "paused")))
         finding(table, "all", "the cluster is paused: no member takes over", true, "ttorch resume");
-    else if (json_is_object(takeover) && *text_of(takeover, "by") == '\0')
+    else if (!json_is_true(json_object_get(cluster, "fresh")) || !json_is_object(takeover))
+        finding(table, "all", "this member knows of no primary that serves clients", true, "ttorch status");
+    else if (*text_of(takeover, "by") == '\0')
         finding(table, "all", text_of(takeover, "why_nobody"), true, is_alone ? "ttorch member add m2" : "ttorch why");
     else
         return 0;
