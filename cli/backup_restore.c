@@ -32,9 +32,28 @@ static const char with_partitions[] =
     "SELECT format('%I.%I', nspname, relname) FROM tree JOIN pg_class c ON c.oid = id JOIN pg_namespace n ON n.oid = "
     "relnamespace";
 
+/* What pg_dump leaves out of a table's dump without a word: its rows, and the large objects that they refer to. */
+static const char left_out[] =
+    "SELECT CASE WHEN relkind = 'm' THEN 'a materialized view' WHEN relkind = 'f' THEN 'a foreign table' "
+    "WHEN EXISTS (SELECT FROM pg_depend d JOIN pg_extension e ON e.oid = refobjid WHERE classid = 'pg_class'::regclass "
+    "AND objid = c.oid AND deptype = 'e' AND c.oid <> ALL (coalesce(extconfig, '{}'))) THEN 'part of an extension' "
+    "END, "
+    "EXISTS (SELECT FROM pg_largeobject_metadata) AND EXISTS (SELECT FROM pg_attribute JOIN pg_type t ON t.oid = "
+    "atttypid "
+    "WHERE attrelid = c.oid AND attnum > 0 AND 'oid'::regtype IN (t.oid, typbasetype, typelem)) "
+    "FROM pg_class c WHERE c.oid = $1::oid";
+
+/* A dump has amounts in the format of lc_monetary, and does not record that setting. */
+static const char monetary[] =
+    "SELECT regexp_replace(current_setting('lc_monetary'), '[^[:alnum:]_.@-]', '', 'g') WHERE EXISTS (SELECT FROM "
+    "pg_attribute "
+    "JOIN pg_type t ON t.oid = atttypid WHERE 'money'::regtype IN (t.oid, typbasetype, typelem))";
+
 struct tables {
     char database[64];
-    PGresult *names; /* one a row, quoted as pg_dump reads them */
+    char monetary[64];      /* lc_monetary of the dump, if it has values of type money */
+    PGresult *names;        /* one a row, quoted as pg_dump reads them */
+    bool has_large_objects; /* a column may refer to some, and pg_dump leaves them out with a table */
 };
 
 static status tell_choice(const char *table, const PGresult *found, struct error *error) {
@@ -61,6 +80,31 @@ static PGresult *find_roots(PGconn *connection, const char *table) {
     return PQexecParams(connection, roots, 1, NULL, &table, NULL, NULL, 0);
 }
 
+static status check_dumpable(PGconn *connection, const char *root, const char *table, struct tables *tables,
+                             struct error *error) {
+    PGresult *found = PQexecParams(connection, left_out, 1, NULL, &root, NULL, NULL, 0);
+    status result = OK;
+    if (PQntuples(found) != 1) {
+        result = error_set(error, "%s: %s", tables->database, PQresultErrorMessage(found));
+    } else if (!PQgetisnull(found, 0, 0)) {
+        error_set(error, "\"%s\" was %s, so a dump would not have its rows", table, PQgetvalue(found, 0, 0));
+        result = error_hint(error, "Restore with --serve instead of --table and --into, and copy the rows from there.");
+    } else {
+        tables->has_large_objects = PQgetvalue(found, 0, 1)[0] == 't';
+    }
+    PQclear(found);
+    return result;
+}
+
+static status find_monetary(const struct restored *restored, struct tables *tables, struct error *error) {
+    PGresult *found = restored_ask(restored, tables->database, monetary, error);
+    if (found == NULL)
+        return FAILED;
+    snprintf(tables->monetary, sizeof tables->monetary, "%s", PQntuples(found) == 1 ? PQgetvalue(found, 0, 0) : "");
+    PQclear(found);
+    return OK;
+}
+
 static status look_into(const struct restored *restored, const char *database, const char *table, struct tables *tables,
                         struct error *error) {
     PGconn *connection = restored_connect(restored, database, error);
@@ -79,6 +123,7 @@ static status look_into(const struct restored *restored, const char *database, c
         const char *root = PQgetvalue(found, 0, 0);
         snprintf(tables->database, sizeof tables->database, "%s", database);
         tables->names = PQexecParams(connection, with_partitions, 1, NULL, &root, NULL, NULL, 0);
+        result = check_dumpable(connection, root, table, tables, error);
     }
     PQclear(found);
     PQfinish(connection);
@@ -169,9 +214,11 @@ static status write_dump(const struct restored *restored, const struct tables *t
 
 /* root has no role in PostgreSQL, and the user postgres cannot open the file. Without one transaction, the dump would
  * add its rows to a table that still exists, and set that table's sequences back. */
-static void print_loading(const char *file, bool is_sql) {
-    printf("To load it, run on the primary: runuser -u postgres -- %s -d DATABASE < '",
-           is_sql ? "psql -X -1 -v ON_ERROR_STOP=1 -f -" : "pg_restore --single-transaction");
+static void print_loading(const char *file, bool is_sql, const char *locale) {
+    fputs("To load it, run on the primary: runuser -u postgres -- ", stdout);
+    if (*locale != '\0')
+        printf("env PGOPTIONS=-clc_monetary=%s ", locale);
+    printf("%s -d DATABASE < '", is_sql ? "psql -X -1 -v ON_ERROR_STOP=1 -f -" : "pg_restore --single-transaction");
     for (const char *at = file; *at != '\0'; at++)
         fputs(*at == '\'' ? "'\\''" : (char[]){*at, '\0'}, stdout);
     puts("'\nThat command fails, and changes nothing, if a table of the dump exists there. It also needs the "
@@ -188,13 +235,23 @@ static status dump(const struct restored *restored, const struct restore_words *
     if (result == OK)
         result = find_tables(restored, words, &tables, error);
     if (result == OK)
+        result = find_monetary(restored, &tables, error);
+    if (result == OK)
         result = write_dump(restored, &tables, file, is_sql, error);
     PQclear(tables.names);
+    if (result == OK && tables.monetary[0] != '\0')
+        fprintf(stderr,
+                "ttorch: warning: values of type money are right only if you load the dump with lc_monetary = %s\n",
+                tables.monetary);
+    if (result == OK && tables.has_large_objects)
+        fputs("ttorch: warning: the dump has none of the large objects to which the table may refer\n"
+              "hint: To get them too, restore the whole database with --database instead of --table.\n",
+              stderr);
     if (result != OK || file->is_stream)
         return result;
     printf("%s has %s%s of database %s. ", into, table != NULL ? "table " : "all", table != NULL ? table : "",
            tables.database);
-    print_loading(into, is_sql);
+    print_loading(into, is_sql, tables.monetary);
     return OK;
 }
 
