@@ -479,6 +479,7 @@ json_t *status_object(const struct view *view, const struct output *outputs, uns
     json_object_set_new(more, "takeover", takeover(view));
     json_object_set_new(more, "failover", failover(view));
     json_object_set_new(more, "backup", backup(view));
+    json_object_set_new(more, "unclaimed", json_boolean(backup_is_of_copy(&view->history->backup)));
     json_object_set_new(more, "restoring", json_boolean(topology->restoring != 0));
     json_object_set_new(more, "newest_timeline", json_integer((json_int_t)topology->timeline_offset + topology->epoch));
     json_object_set_new(more, "max_loss_bytes", json_integer((json_int_t)topology->settings.max_loss_bytes));

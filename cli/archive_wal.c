@@ -36,22 +36,8 @@ status archive_get(const struct backups *backups, const char *data_directory, co
     return error_set(error, "could not fetch %s from the archive: %.*s", name, (int)strcspn(errors, "\n"), errors);
 }
 
-void archive_line_parse(struct archive_line *ret_line, uint32_t timeline, const char *text) {
-    struct archive_line *line = ret_line;
-    *line = (struct archive_line){.timeline = timeline};
-    while (text != NULL && line->parents_count < ARCHIVE_PARENTS_MAX) {
-        unsigned parent, high, low;
-        if (sscanf(text, " %u %X/%X", &parent, &high, &low) == 3) {
-            line->parents[line->parents_count].timeline = parent;
-            line->parents[line->parents_count++].end = (uint64_t)high << 32 | low;
-        }
-        text = strchr(text, '\n');
-        text += text != NULL;
-    }
-}
-
-status archive_line_read(struct archive_line *ret_line, const struct backups *backups, uint32_t timeline,
-                         const char *data_directory, struct error *error) {
+status archive_read_timelines(struct timelines *ret_line, const struct backups *backups, uint32_t timeline,
+                              const char *data_directory, struct error *error) {
     char name[24], path[PATH_MAX];
     bool is_there;
     snprintf(name, sizeof name, "%08X.history", timeline);
@@ -59,31 +45,17 @@ status archive_line_read(struct archive_line *ret_line, const struct backups *ba
     if (archive_get(backups, data_directory, name, path, &is_there, error) != OK)
         return FAILED;
     char *text = is_there ? file_read(path) : NULL;
-    archive_line_parse(ret_line, timeline, text);
+    timelines_parse(ret_line, timeline, text);
     free(text);
     unlink(path);
     return OK;
 }
 
-bool archive_line_has(const struct archive_line *line, uint32_t timeline, uint64_t lsn) {
-    for (unsigned i = 0; i < line->parents_count; i++)
-        if (line->parents[i].timeline == timeline)
-            return lsn <= line->parents[i].end;
-    return timeline == line->timeline;
-}
-
-/* A segment in which a timeline begins has the end of its parent, too: so the newest one is taken. */
-static uint32_t timeline_of(const struct archive_line *line, uint64_t segment, uint64_t segment_size) {
-    for (unsigned i = 0; i < line->parents_count; i++)
-        if (segment < line->parents[i].end / segment_size)
-            return line->parents[i].timeline;
-    return line->timeline;
-}
-
-/* PostgreSQL looks for later timelines one by one. The archive has an empty file for each that was skipped. */
-static status fetch_histories(const struct archive_line *line, const struct backups *backups,
-                              const char *data_directory, uint32_t above, struct error *error) {
-    for (uint32_t timeline = above + 1; timeline <= line->timeline; timeline++) {
+/* PostgreSQL looks for later timelines one by one. The archive has an empty file for each that was skipped. A WAL
+ * receiver also asks for the file of its first timeline, which a primary that was cloned later does not have. */
+static status fetch_histories(const struct timelines *line, const struct backups *backups, const char *data_directory,
+                              uint32_t first, struct error *error) {
+    for (uint32_t timeline = first > 1 ? first : 2; timeline <= line->newest; timeline++) {
         char name[24], path[PATH_MAX];
         bool is_there;
         snprintf(name, sizeof name, "%08X.history", timeline);
@@ -98,7 +70,7 @@ static status fetch_histories(const struct archive_line *line, const struct back
     return OK;
 }
 
-status archive_fetch(const struct archive_line *line, const struct backups *backups, const char *data_directory,
+status archive_fetch(const struct timelines *line, const struct backups *backups, const char *data_directory,
                      uint32_t timeline, uint64_t lsn, uint64_t segment_size, unsigned *ret_segments,
                      struct error *error) {
     uint64_t per_name = (1ull << 32) / segment_size;
@@ -111,8 +83,8 @@ status archive_fetch(const struct archive_line *line, const struct backups *back
     if (fetch_histories(line, backups, data_directory, timeline, error) != OK)
         return FAILED;
     for (uint64_t segment = lsn / segment_size; is_there; segment++) {
-        char name[40];
-        snprintf(name, sizeof name, "%08X%08X%08X", timeline_of(line, segment, segment_size),
+        char name[40]; /* a segment in which a timeline begins has the end of its parent, too */
+        snprintf(name, sizeof name, "%08X%08X%08X", timelines_find(line, (segment + 1) * segment_size - 1),
                  (unsigned)(segment / per_name), (unsigned)(segment % per_name));
         snprintf(path, sizeof path, "%s/" FETCHED_WAL "/%s", data_directory, name);
         if (archive_get(backups, data_directory, name, path, &is_there, error) != OK)

@@ -2,31 +2,17 @@
  * whatever timeline the archive has, an abandoned one too. */
 #pragma once
 #include "cli/pgbackrest.h"
+#include "model/timelines.h"
 
 /* Copies one file of the archive to `path`. pgBackRest reads pg_control in `data_directory`. */
 status archive_get(const struct backups *backups, const char *data_directory, const char *name, const char *path,
                    bool *ret_is_there, struct error *error) must_check;
 
-#define ARCHIVE_PARENTS_MAX 1024
-
-struct archive_line {
-    uint32_t timeline;
-    unsigned parents_count;
-    struct {
-        uint32_t timeline;
-        uint64_t end; /* LSN at which it was left */
-    } parents[ARCHIVE_PARENTS_MAX];
-};
-
 /* The history of `timeline`. The first one of an archive has no parents there. `data_directory`: any of the cluster. */
-status archive_line_read(struct archive_line *ret_line, const struct backups *backups, uint32_t timeline,
-                         const char *data_directory, struct error *error) must_check;
-/* The same from the text of a history file; NULL = there is none. */
-void archive_line_parse(struct archive_line *ret_line, uint32_t timeline, const char *text);
-/* Whether WAL up to `lsn` on that timeline is part of this history. */
-bool archive_line_has(const struct archive_line *line, uint32_t timeline, uint64_t lsn);
+status archive_read_timelines(struct timelines *ret_line, const struct backups *backups, uint32_t timeline,
+                              const char *data_directory, struct error *error) must_check;
 /* Gets all WAL that the archive has from `lsn` on into FETCHED_WAL of `data_directory`, with the history files that
  * PostgreSQL needs to follow it. `ret_segments`: how many files of WAL came. */
-status archive_fetch(const struct archive_line *line, const struct backups *backups, const char *data_directory,
+status archive_fetch(const struct timelines *line, const struct backups *backups, const char *data_directory,
                      uint32_t timeline, uint64_t lsn, uint64_t segment_size, unsigned *ret_segments,
                      struct error *error) must_check;

@@ -13,6 +13,7 @@
 #include "cli/moment.h"
 #include "cli/pgbackrest.h"
 #include "cli/restart.h"
+#include "cli/rival.h"
 #include "cli/text.h"
 #include "model/backup_remedy.h"
 
@@ -167,6 +168,18 @@ static status hint_at_present_repository(const struct backup_plan *plan, struct 
         text_of(plan->current, "repository"), text_of(plan->current, "stanza"));
 }
 
+/* A repository that the cluster uses already was judged when it began to. */
+static bool is_of_rival(const struct backup_plan *plan, const json_t *own) {
+    struct config *config = calloc(1, sizeof *config);
+    bool is_in_use = strcmp(text_of(plan->current, "repository"), plan->settings.place) == 0 &&
+                     strcmp(text_of(plan->current, "stanza"), plan->stanza) == 0;
+    bool is = !is_in_use && plan->info != NULL && config != NULL && number_of(own, "timeline") > 0 &&
+              config_load_for_client(config, cli_settings_file(), cli_print_complaint, NULL) == OK &&
+              rival_has_archived(config, (uint32_t)number_of(own, "timeline"), plan->info);
+    free(config);
+    return is;
+}
+
 /* Looks into the repository, and prints the plan. `ret_expires`: it removes backups. */
 static status make_body(const json_t *own, json_t **ret_body, bool *ret_expires, struct error *error) {
     struct backup_plan plan = {.current = json_object_get(own, "backup"), .now_s = time_wall_ms() / 1000};
@@ -187,9 +200,14 @@ static status make_body(const json_t *own, json_t **ret_body, bool *ret_expires,
     if (result == OK)
         result = backup_plan_make(&plan, error);
     *ret_expires = result == OK && backup_plan_print(&plan, stdout) > 0;
+    bool is_rivals = result == OK && is_of_rival(&plan, own);
     json_decref(info);
     if (result != OK)
         return FAILED;
+    if (is_rivals)
+        puts("This repository has the backups of a cluster with the same origin, and another history. One of the two "
+             "is a restored "
+             "copy.");
     if (*other != '\0')
         printf("The repository also has backups named %s. If this cluster replaces that one, run this again with "
                "--stanza %s, and then: ttorch backup restore --latest\n",
@@ -199,6 +217,8 @@ static status make_body(const json_t *own, json_t **ret_body, bool *ret_expires,
         json_pack("{s:s, s:s, s:s, s:I, s:I}", "repository", plan.settings.place, "stanza", plan.stanza, "settings",
                   plan.settings.lines, "keep_days", (json_int_t)(has_days ? plan.retention.number : KEEP_DAYS_MAX),
                   "every_s", (json_int_t)every_s);
+    if (is_rivals)
+        json_object_set_new(*ret_body, "read_only", json_true());
     return *ret_body != NULL ? OK : error_set(error, "the settings for pgBackRest are not valid UTF-8");
 }
 
@@ -382,17 +402,21 @@ static int claim(const struct client *client) {
     if (own == NULL)
         return EXIT_FAILED;
     int code = EXIT_FAILED;
-    if (!json_is_true(last_of(own, "read_only"))) {
+    bool is_read_only = json_is_true(last_of(own, "read_only"));
+    if (!json_is_true(json_object_get(own, "unclaimed"))) {
         (void)cli_failed(&(struct error){"there is nothing to claim: this cluster uses no other cluster's repository"});
     } else {
-        printf(
-            "This cluster will archive and back up into %s, and expire the backups there. Do this only if the cluster "
-            "that made them is gone for good.\n",
-            text_of(json_object_get(own, "backup"), "repository"));
+        if (is_read_only)
+            printf("This cluster will archive and back up into %s, and expire the backups there. Do this only if the "
+                   "cluster that made them is gone for good.\n",
+                   text_of(json_object_get(own, "backup"), "repository"));
+        else
+            puts("An archive_command in this cluster's settings will be used again. Do this only if it does not write "
+                 "into the archive of the cluster from which this one was restored, or if that is gone for good.");
         if (given.yes || cli_confirmed())
             code = cli_post(client, "/v1/backup", json_pack("{s:b}", "read_only", false));
     }
-    if (code == EXIT_DONE)
+    if (code == EXIT_DONE && is_read_only)
         code = wait_end(client, own, false);
     json_decref(own);
     return code;

@@ -46,13 +46,13 @@ static status look_at(struct contents *ret_contents, const struct config *config
 /* ---- the WAL alone ---- */
 
 /* True if PostgreSQL can go on with what it has. One segment proves nothing: it may be the one that is there. */
-static bool catches_up(const struct backups *backups, const struct archive_line *line) {
+static bool catches_up(const struct backups *backups, const struct timelines *line) {
     const char *live = backups->config->postgresql.data_directory;
     struct contents contents;
     struct error error;
     unsigned segments;
     return look_at(&contents, backups->config, live, &error) == OK &&
-           archive_line_has(line, contents.timeline, contents.lsn) &&
+           timelines_have(line, contents.timeline, contents.lsn) &&
            archive_fetch(line, backups, live, contents.timeline, contents.lsn, contents.segment_size, &segments,
                          &error) == OK &&
            segments > 1;
@@ -62,7 +62,7 @@ static bool catches_up(const struct backups *backups, const struct archive_line 
 
 /* The newest one that is part of this history: after `ttorch backup restore` later ones are not. Without a data
  * directory the history is not known yet. */
-static status choose_set(const struct backups *backups, const struct archive_line *line, struct backup_set *ret_set,
+static status choose_set(const struct backups *backups, const struct timelines *line, struct backup_set *ret_set,
                          struct error *error) {
     unsigned count;
     bool found = false;
@@ -71,12 +71,12 @@ static status choose_set(const struct backups *backups, const struct archive_lin
         return error_set(error, "out of memory");
     status result = backups_list(backups, sets, &count, error);
     for (unsigned i = 0; result == OK && i < count; i++)
-        if (line->timeline == 0 || archive_line_has(line, sets[i].timeline, sets[i].stop_lsn)) {
+        if (line->newest == 0 || timelines_have(line, sets[i].timeline, sets[i].stop_lsn)) {
             *ret_set = sets[i];
             found = true;
         }
     free(sets);
-    return result != OK || found ? result : error_set(error, "no backup is part of timeline %u", line->timeline);
+    return result != OK || found ? result : error_set(error, "no backup is part of timeline %u", line->newest);
 }
 
 /* ttorch gives those places of their own, which pgBackRest does not know. */
@@ -89,8 +89,7 @@ static status check_places(const struct backups *backups, struct error *error) {
                : OK;
 }
 
-static status restore(const struct backups *backups, struct archive_line *line, uint32_t timeline,
-                      struct error *error) {
+static status restore(const struct backups *backups, struct timelines *line, uint32_t timeline, struct error *error) {
     char fresh[PATH_MAX - 64], label[PATH_MAX], path[PATH_MAX], set[64];
     struct backup_set chosen;
     struct contents contents;
@@ -110,9 +109,9 @@ static status restore(const struct backups *backups, struct archive_line *line, 
     if (backups_run(backups, "restore", (const char *const[]){path, set, "--type=none", "--process-max=2", NULL},
                     error) != OK)
         return FAILED;
-    if (line->timeline == 0 && archive_line_read(line, backups, timeline, fresh, error) != OK)
+    if (line->newest == 0 && archive_read_timelines(line, backups, timeline, fresh, error) != OK)
         return FAILED;
-    if (!archive_line_has(line, chosen.timeline, chosen.stop_lsn))
+    if (!timelines_have(line, chosen.timeline, chosen.stop_lsn))
         return error_set(error, "the latest backup is not part of timeline %u", timeline);
     snprintf(label, sizeof label, "%s/backup_label", fresh);
     char *text = file_read(label);
@@ -162,7 +161,7 @@ int backup_clone(const struct client *client) {
     }
     char primary[NAME_MAX_LENGTH + 1];
     snprintf(primary, sizeof primary, "%s", text_of(own, "primary"));
-    struct archive_line *line = calloc(1, sizeof *line);
+    struct timelines *line = calloc(1, sizeof *line);
     status result = line != NULL ? open_backups(&backups, own, &error) : FAILED;
     json_decref(own);
     if (result == OK && (result = check_stopped(backups.config, &error)) != OK)
@@ -175,7 +174,7 @@ int backup_clone(const struct client *client) {
         /* ttorchd will compare the newest archived segment with the primary's, which an idle primary has removed. */
         backup_archive_now(&backups, primary);
         if (has_data)
-            result = archive_line_read(line, &backups, (uint32_t)timeline, live, &error);
+            result = archive_read_timelines(line, &backups, (uint32_t)timeline, live, &error);
         if (result == OK && !(has_data && catches_up(&backups, line)))
             result = restore(&backups, line, (uint32_t)timeline, &error);
         backups_close(&backups);

@@ -27,10 +27,10 @@
 #include "config/hba_removed.h"
 #include "model/backup_access.h"
 #include "model/document.h"
+#include "model/restore.h"
 #include "model/topology.h"
 
 #define SETTINGS_TRIES 100 /* of cli_wait() */
-#define TIMELINES_FREE 50  /* for primaries that follow each other while the backup is restored; see model/restore.c */
 
 /* ---- before ---- */
 
@@ -470,7 +470,7 @@ static int restore_anew(const struct client *client, const struct backups *backu
     struct error error;
     if (check_next(backups, &error) != OK || restore_plan_make(&plan, backups, client, target, &error) != OK)
         return cli_failed(&error);
-    struct kept kept = {.followed = plan.lineage->line.timeline, .is_foreign = plan.lineage->is_foreign};
+    struct kept kept = {.followed = plan.lineage->line.newest, .is_foreign = plan.lineage->is_foreign};
     snprintf(kept.target, sizeof kept.target, "%s%s", strcmp(target->type, "xid") == 0 ? "just after transaction " : "",
              target->value != NULL ? target->value : "the end of its archive");
     status result = choose_new_timeline(own, &plan, &error);

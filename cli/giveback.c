@@ -15,6 +15,7 @@
 #include "cli/conf_files.h"
 #include "cli/host.h"
 #include "cli/run.h"
+#include "config/marks.h"
 #include "guard/process.h"
 #include "model/backup_access.h"
 
@@ -187,7 +188,8 @@ static const char limits_question[] =
     "SELECT coalesce(string_agg(format('%s = %L%s', name, setting, chr(10)), ''), '') FROM (SELECT DISTINCT ON (name) "
     "name, "
     "setting FROM pg_file_settings WHERE name IN ('max_connections', 'max_worker_processes', 'max_wal_senders', "
-    "'max_prepared_transactions', 'max_locks_per_transaction', 'max_replication_slots', 'wal_level', "
+    "'max_prepared_transactions', 'max_locks_per_transaction', 'max_replication_slots', 'max_slot_wal_keep_size', "
+    "'wal_level', "
     "'archive_mode', 'archive_command', 'archive_library', 'archive_timeout') "
     "AND NOT starts_with(setting, '" ARCHIVE_GUARD "') "
     "ORDER BY name, seqno DESC) last";
@@ -223,8 +225,9 @@ static char *settings_in_force(const struct running *running, const struct confi
         add(out, "ssl_cert_file", certificate);
         add(out, "ssl_key_file", certificate);
     }
-    for (unsigned i = 0; i < config->postgresql.all.count; i++)
-        add(out, config->postgresql.all.list[i].name, config->postgresql.all.list[i].value);
+    for (unsigned i = 0; i < config->postgresql.all.count; i++) /* `limits` says how it archives now */
+        if (!mark_is_set(config, MARK_COPY) || strncasecmp(config->postgresql.all.list[i].name, "archive_", 8) != 0)
+            add(out, config->postgresql.all.list[i].name, config->postgresql.all.list[i].value);
     fclose(out);
     return text;
 }
@@ -366,7 +369,7 @@ status giveback_settings(const struct running *running, const struct config *con
 /* ---- processes ---- */
 
 struct search {
-    const char *state_directory;
+    char socket[PATH_SIZE];
     pid_t guard;
 };
 
@@ -381,8 +384,9 @@ static void guard_visit(void *user, pid_t pid) {
     size_t length = file != NULL ? fread(line, 1, sizeof line - 1, file) : 0;
     if (file != NULL)
         fclose(file);
-    if (memmem(line, length, search->state_directory, strlen(search->state_directory)) != NULL)
-        search->guard = pid;
+    for (const char *word = line; word < line + length; word += strlen(word) + 1)
+        if (strcmp(word, search->socket) == 0)
+            search->guard = pid;
 }
 
 /* A service of systemd takes processes in only while it starts: so for once it starts by fetching them. */
@@ -422,8 +426,9 @@ static status move_into_unit(const struct running *running, const struct home *h
 
 status giveback_processes(const struct running *running, const struct config *config, const struct home *home,
                           struct error *error) {
-    struct search search = {.state_directory = config->data_directory};
+    struct search search = {0};
     char path[PATH_SIZE];
+    snprintf(search.socket, sizeof search.socket, "%s/postgresql/guard.sock", config->data_directory);
     processes_visit(guard_visit, &search);
     if (search.guard != 0 && kill(search.guard, SIGUSR1) != 0)
         return error_set(error, "ttorch-guard %d: %s", (int)search.guard, strerror(errno));

@@ -54,8 +54,7 @@ void archive_index_free(struct archive_index *index) {
     index->listing = NULL;
 }
 
-/* Moves `cursor` through a listing. Returns the timeline of the next entry; 0 = there is none. */
-static uint32_t next_timeline(const char **cursor, bool only_wal) {
+uint32_t archive_index_next(const char **cursor, bool only_wal) {
     while (**cursor != '\0') {
         char digits[9] = "";
         const char *name = *cursor;
@@ -69,7 +68,7 @@ static uint32_t next_timeline(const char **cursor, bool only_wal) {
 
 static uint32_t find_newest(const struct archive_index *index, bool only_wal) {
     uint32_t newest = 0, timeline;
-    for (const char *cursor = index->listing; (timeline = next_timeline(&cursor, only_wal)) != 0;)
+    for (const char *cursor = index->listing; (timeline = archive_index_next(&cursor, only_wal)) != 0;)
         newest = timeline > newest ? timeline : newest;
     return newest;
 }
@@ -114,7 +113,7 @@ static uint32_t find_local_timeline(const struct backups *backups) {
     DIR *directory = opendir(path);
     for (const struct dirent *entry; directory != NULL && (entry = readdir(directory)) != NULL;) {
         const char *name = entry->d_name;
-        uint32_t timeline = next_timeline(&name, false);
+        uint32_t timeline = archive_index_next(&name, false);
         char *text = timeline > newest ? read_local(backups, timeline) : NULL;
         if (has_content(text))
             newest = timeline;
@@ -167,11 +166,11 @@ static const json_t *find_record(const json_t *own, uint32_t timeline) {
 
 /* Takes `text` if it has the recorded switch point, and frees it otherwise. */
 static bool take_text(struct lineage *lineage, uint32_t timeline, char *text, const json_t *record) {
-    struct archive_line *line = &lineage->line;
-    archive_line_parse(line, timeline, text);
-    unsigned count = line->parents_count;
-    if (count > 0 && (record == NULL || (line->parents[count - 1].timeline == number_of(record, "parent") &&
-                                         line->parents[count - 1].end == read_lsn(text_of(record, "lsn"))))) {
+    struct timelines *line = &lineage->line;
+    timelines_parse(line, timeline, text);
+    unsigned count = line->count;
+    if (count > 0 && (record == NULL || (line->ends[count - 1].timeline == number_of(record, "parent") &&
+                                         line->ends[count - 1].lsn == read_lsn(text_of(record, "lsn"))))) {
         lineage->text = text;
         return true;
     }
@@ -206,7 +205,7 @@ static status read_history(struct lineage *lineage, const json_t *own, uint32_t 
 
 static status check_archived(const struct lineage *lineage, uint32_t wanted, struct error *error) {
     uint32_t timeline;
-    for (const char *cursor = lineage->index.listing; (timeline = next_timeline(&cursor, false)) != 0;)
+    for (const char *cursor = lineage->index.listing; (timeline = archive_index_next(&cursor, false)) != 0;)
         if (timeline == wanted)
             return OK;
     error_set(error, "the archive has no timeline %u", wanted);
@@ -278,7 +277,7 @@ static status find_end_in(const struct lineage *lineage, const char *directory, 
         if (sscanf(name, "%8X%8X%8X%c", &timeline, &high, &low, &dash) != 4 || dash != '-')
             continue;
         uint64_t begin = ((uint64_t)high << 32) + low * segment_size;
-        if (archive_line_has(&lineage->line, timeline, begin + 1) && begin >= *ret_lsn)
+        if (timelines_have(&lineage->line, timeline, begin + 1) && begin >= *ret_lsn)
             *ret_lsn = begin + segment_size;
     }
     free(names);
@@ -294,7 +293,7 @@ status lineage_find_end(const struct lineage *lineage, uint64_t segment_size, ui
         const char *name = listing + at;
         if ((at > 0 && name[-1] != '\n') || strspn(name, "0123456789ABCDEF") != NAME_LENGTH ||
             sscanf(name, "%8X%8X", &timeline, &high) != 2 ||
-            !archive_line_has(&lineage->line, timeline, ((uint64_t)high << 32) + 1))
+            !timelines_have(&lineage->line, timeline, ((uint64_t)high << 32) + 1))
             continue;
         if (find_end_in(lineage, name, segment_size, ret_lsn, error) != OK)
             return FAILED;
@@ -318,19 +317,19 @@ void lineage_warn(const struct lineage *lineage, const json_t *own, FILE *out) {
     const json_t *oldest = json_array_get(records_of(own), 0);
     uint32_t timeline, told = 0;
     if (!lineage->is_foreign)
-        told = oldest != NULL ? (uint32_t)number_of(oldest, "parent") : lineage->line.timeline;
-    for (const char *cursor = lineage->index.listing; (timeline = next_timeline(&cursor, true)) != 0;) {
-        if (timeline <= told || archive_line_has(&lineage->line, timeline, 0) ||
+        told = oldest != NULL ? (uint32_t)number_of(oldest, "parent") : lineage->line.newest;
+    for (const char *cursor = lineage->index.listing; (timeline = archive_index_next(&cursor, true)) != 0;) {
+        if (timeline <= told || timelines_have(&lineage->line, timeline, 0) ||
             (!lineage->is_foreign && is_recorded(own, timeline)))
             continue;
         fprintf(out,
                 "ttorch: warning: the archive has WAL of timeline %u, which is not part of %s; this restore follows "
                 "timeline %u\n",
                 timeline, lineage->is_foreign ? "the restored history" : "this cluster's history",
-                lineage->line.timeline);
+                lineage->line.newest);
         told = timeline;
     }
-    if (told > lineage->line.timeline && !lineage->is_foreign)
+    if (told > lineage->line.newest && !lineage->is_foreign)
         fputs("hint: Check whether a restored copy of this cluster writes into the repository.\n", out);
 }
 
@@ -345,7 +344,7 @@ int lineage_prefix_length(const struct lineage *lineage, uint32_t timeline) {
         line += length + (line[length] == '\n');
         end = is_entry ? line : end;
     }
-    return timeline == lineage->line.timeline ? (int)strlen(text) : -1;
+    return timeline == lineage->line.newest ? (int)strlen(text) : -1;
 }
 
 status lineage_compare(const struct lineage *lineage, uint32_t timeline, bool *ret_agrees, struct error *error) {
@@ -410,7 +409,7 @@ static uint32_t find_replaced(const char *history, uint32_t timeline, int64_t at
 }
 
 uint32_t lineage_find_replaced(const struct lineage *lineage, int64_t at_s) {
-    return find_replaced(lineage->text, lineage->line.timeline, at_s);
+    return find_replaced(lineage->text, lineage->line.newest, at_s);
 }
 
 bool lineage_was_restored(const struct backups *backups, const json_t *own, unsigned within_days) {

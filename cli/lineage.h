@@ -17,6 +17,8 @@ struct archive_index {
 status archive_index_read(struct archive_index *ret_index, const struct backups *backups,
                           struct error *error) must_check;
 void archive_index_free(struct archive_index *index);
+/* Moves `cursor` through a listing. Returns the timeline of the next entry; 0 = there is none. */
+uint32_t archive_index_next(const char **cursor, bool only_wal);
 bool archive_index_has_history(const struct archive_index *index, uint32_t timeline);
 /* The highest timeline of which the archive has WAL or a history file. */
 uint32_t archive_index_newest(const struct archive_index *index);
@@ -24,8 +26,8 @@ uint32_t archive_index_newest(const struct archive_index *index);
 struct lineage {
     const struct backups *backups;
     struct archive_index index;
-    struct archive_line line;
-    char *text;      /* the history file of line.timeline; "" = it has no parent */
+    struct timelines line;
+    char *text;      /* the history file of line.newest; "" = it has no parent */
     bool is_foreign; /* the repository has the backups of another cluster */
 };
 

@@ -1,3 +1,4 @@
+#include <glob.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -11,16 +12,18 @@
 #include "cli/host.h"
 #include "cli/run.h"
 #include "cli/text.h"
-#include "config/config.h"
+#include "config/marks.h"
 #include "model/backup_access.h"
 
 static struct {
-    bool yes;
+    bool yes, without_daemon;
     double timeout;
 } given = {.timeout = 60};
 
 static const struct option options[] = {
     {"--yes", OPTION_FLAG, NULL, "do not ask", &given.yes, .letter = 'y'},
+    {"--without-ttorchd", OPTION_FLAG, NULL, "ttorchd cannot run here, and runs on no other host any more",
+     &given.without_daemon},
     {"--timeout", OPTION_SECONDS, "SECONDS", "how long to wait until ttorchd has stopped", &given.timeout},
     {0}};
 
@@ -30,6 +33,15 @@ static const struct option options[] = {
 static int release_cluster(const struct client *client, const json_t *own) {
     if (json_is_true(json_object_get(own, "released")))
         return EXIT_DONE;
+    size_t i;
+    const json_t *member;
+    json_array_foreach(json_object_get(own, "members"), i, member) {
+        const char *state = text_of(member, "state");
+        if (strcmp(state, "unreachable") == 0 || strcmp(state, "unknown") == 0)
+            printf(
+                "%s does not answer, and cannot be released later. Start it first, or keep its ttorchd off for good.\n",
+                text_of(member, "name"));
+    }
     printf("Every PostgreSQL of %s keeps running without ttorch, and its standbys keep streaming. There is no "
            "automatic failover any more, and commits wait for no standby. ",
            text_of(own, "cluster"));
@@ -69,6 +81,17 @@ static int stop_daemon(const struct client *client) {
 
 /* ---- this host ---- */
 
+/* `ttorch init` uses the key of the host's first cluster for a second one too. */
+static bool has_other_settings(void) {
+    char pattern[PATH_MAX];
+    glob_t found;
+    const char *file = cli_settings_file(), *slash = strrchr(file, '/');
+    snprintf(pattern, sizeof pattern, "%.*s*.yaml", slash != NULL ? (int)(slash + 1 - file) : 0, file);
+    bool has = glob(pattern, 0, NULL, &found) == 0;
+    globfree(&found);
+    return has;
+}
+
 /* Removes ttorchd's files by their names, because the directory may also hold the database, or another cluster's state.
  * The log of a PostgreSQL that goes on, the settings by which it archives, and WAL that a failover left out, stay. */
 static void remove_files(const struct config *config, const struct home *home) {
@@ -89,7 +112,7 @@ static void remove_files(const struct config *config, const struct home *home) {
     run_as_root();
     (void)rmdir(config->data_directory);
     (void)unlink(cli_settings_file());
-    if (config->key_file[0] != '\0')
+    if (config->key_file[0] != '\0' && !has_other_settings())
         (void)unlink(config->key_file);
 }
 
@@ -122,11 +145,26 @@ static void tell_of_backups(const struct config *config) {
     free(text);
 }
 
+/* Only ttorchd advanced a standby's slots for the other members, so they would keep all WAL from now on. */
+static status drop_slots(const struct running *running, const struct config *config, char *ret_idle, size_t size,
+                         struct error *error) {
+    static const char drop[] = "SELECT count(pg_drop_replication_slot(slot_name)) FROM pg_replication_slots "
+                               "WHERE NOT active AND starts_with(slot_name, 'ttorch_') AND pg_is_in_recovery()";
+    static const char idle[] =
+        "SELECT coalesce(string_agg(slot_name, ', '), '') FROM pg_replication_slots WHERE NOT active";
+    const char *user = config->postgresql.superuser;
+    return running_ask(running, user, drop, ret_idle, size, error) == OK
+               ? running_ask(running, user, idle, ret_idle, size, error)
+               : FAILED;
+}
+
 static int release_host(const struct config *config) {
     struct running running;
     struct home home;
+    char idle[512];
     struct error error;
     if (running_find(&running, config->postgresql.data_directory, config->postgresql.superuser, &error) == FAILED ||
+        drop_slots(&running, config, idle, sizeof idle, &error) == FAILED ||
         giveback_find_home(&running, &home, &error) == FAILED ||
         giveback_settings(&running, config, &home, &error) == FAILED ||
         giveback_processes(&running, config, &home, &error) == FAILED)
@@ -142,8 +180,30 @@ static int release_host(const struct config *config) {
     if (running.standby)
         printf("This standby needs the role %s and the slot %s on its primary, so ttorch keeps them.\n",
                config->replication.user, running.slot);
+    if (idle[0] != '\0')
+        printf("These slots are not in use, and keep WAL until you drop them with pg_drop_replication_slot: %s\n",
+               idle);
     tell_of_backups(config);
     return EXIT_DONE;
+}
+
+/* A cluster that was not released would choose another primary beside this host's. */
+static int check_released(const struct config *config) {
+    struct error error;
+    if (mark_is_set(config, MARK_RELEASED))
+        return EXIT_DONE;
+    if (!given.without_daemon) {
+        (void)error_set_hint(&error,
+                             "Start ttorchd, and repeat this command. If ttorchd runs on no other host any more, add "
+                             "--without-ttorchd.",
+                             "ttorchd does not answer, so the cluster cannot be released");
+        return cli_failed(&error);
+    }
+    printf("This removes ttorch from this host without telling the cluster. If ttorchd still runs on other hosts, they "
+           "can choose another primary, and two primaries then accept writes. ");
+    if (given.yes)
+        puts("");
+    return given.yes || cli_confirmed() ? EXIT_DONE : EXIT_FAILED;
 }
 
 static int run(void) {
@@ -153,8 +213,10 @@ static int run(void) {
         cli_connect(&client) != OK)
         return EXIT_FAILED;
     json_t *own;
-    int code = EXIT_DONE;
-    if (client_get(&client, "/v1/status", &own, NULL) == OK) { /* else an earlier try has stopped it */
+    int code;
+    if (client_get(&client, "/v1/status", &own, NULL) != OK) {
+        code = check_released(&config);
+    } else {
         code = release_cluster(&client, own);
         json_decref(own);
         if (code == EXIT_DONE)

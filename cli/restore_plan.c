@@ -9,6 +9,7 @@
 #include "cli/cli.h"
 #include "cli/hint.h"
 #include "cli/moment.h"
+#include "cli/rival.h"
 #include "cli/text.h"
 
 /* ---- the timeline ---- */
@@ -39,6 +40,8 @@ static status find_lineage(struct restore_plan *plan, const struct backups *back
         !json_is_true(json_object_get(json_object_get(own, "backup"), "read_only")))
         wanted = find_given_up(client, &plan->target);
     status result = lineage_find(&plan->lineage, backups, own, wanted, error);
+    if (result == OK && plan->target.follow == 0 && plan->lineage->is_foreign)
+        result = rival_check(plan->lineage, error);
     while (result == OK && plan->target.follow == 0 && strcmp(plan->target.type, "time") == 0 &&
            (wanted = lineage_find_replaced(plan->lineage, moment_seconds(plan->target.value))) != 0) {
         restore_plan_free(plan);
@@ -67,7 +70,7 @@ static status take_latest(struct restore_plan *plan, const struct backup_set *se
     *ret_found = false;
     for (unsigned i = count; !*ret_found && i-- > 0;) {
         if ((int64_t)(sets[i].ended_ms / 1000) >= at_s ||
-            !archive_line_has(&plan->lineage->line, sets[i].timeline, sets[i].stop_lsn))
+            !timelines_have(&plan->lineage->line, sets[i].timeline, sets[i].stop_lsn))
             continue;
         if (lineage_compare(plan->lineage, sets[i].timeline, ret_found, error) != OK)
             return FAILED;
@@ -105,7 +108,7 @@ static status choose(struct restore_plan *plan, const struct backup_set *sets, u
         return FAILED;
     if (found)
         return OK;
-    error_set(error, "no backup before the target is part of the history of timeline %u", plan->lineage->line.timeline);
+    error_set(error, "no backup before the target is part of the history of timeline %u", plan->lineage->line.newest);
     return error_hint(error, "The latest backup is of timeline %u. To follow that one, add --timeline %u.",
                       sets[count - 1].timeline, sets[count - 1].timeline);
 }

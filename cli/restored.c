@@ -25,7 +25,8 @@
 #define ORIGINS_MAX           65535 /* a replication origin has a number of 16 bits */
 #define FIRST_ORIGINS_SETTING 18    /* before that release, max_replication_slots also limits the origins */
 
-#define TOO_EARLY "before consistent recovery point" /* PostgreSQL's words for a target within the backup */
+#define SEGMENT_LABEL "Bytes per WAL segment:"
+#define TOO_EARLY     "before consistent recovery point" /* PostgreSQL's words for a target within the backup */
 
 static volatile sig_atomic_t interrupted;
 
@@ -81,9 +82,11 @@ static status read_control(const struct restored *restored, const char *director
                            struct error *error) {
     char program[PATH_MAX];
     snprintf(program, sizeof program, "%s/pg_controldata", restored->programs);
-    return run_and_read_all((const char *const[]){program, "-D", directory, NULL}, ret_text, CONTROL_MAX, error) == OK
+    if (run_and_read_all((const char *const[]){program, "-D", directory, NULL}, ret_text, CONTROL_MAX, error) != OK)
+        return error_set(error, "pg_controldata failed: %.300s", ret_text);
+    return strstr(ret_text, SEGMENT_LABEL) != NULL
                ? OK
-               : error_set(error, "pg_controldata failed: %.300s", ret_text);
+               : error_set(error, "pg_controldata gave an unknown answer: %.200s", ret_text);
 }
 
 static unsigned long find_number(const char *control, const char *label) {
@@ -131,14 +134,15 @@ static bool raise_limits(const struct restored *restored, const char *directory,
 /* Without hot_standby the server lets nobody in before it has replayed all. With track_commit_timestamp off it would
  * then erase the commit timestamps: the cluster's own setting decides that later. */
 static status write_settings(const struct restored *restored, const struct restore_plan *plan, const char *target,
-                             const unsigned long limits[static LIMITS], struct error *error) {
+                             const unsigned long limits[static LIMITS], const char *control, struct error *error) {
+    unsigned long segment_mb = find_number(control, SEGMENT_LABEL) >> 20;
     char path[PATH_MAX], *text = NULL;
     size_t length;
     FILE *out = open_memstream(&text, &length);
     if (out == NULL)
         return error_set(error, "out of memory");
     fprintf(out, "restore_command = '%s'\nrecovery_target_action = 'promote'\nrecovery_target_timeline = '%u'\n%s",
-            RESTORED_WAL_COMMAND, plan->lineage->line.timeline, target);
+            RESTORED_WAL_COMMAND, plan->lineage->line.newest, target);
     fprintf(out,
             "hot_standby = off\narchive_mode = off\nlisten_addresses = ''\nport = 5432\n"
             "unix_socket_directories = '%s'\nunix_socket_permissions = 0700\nhba_file = '%s/ttorch.hba'\n"
@@ -150,6 +154,7 @@ static status write_settings(const struct restored *restored, const struct resto
             read_major(restored->directory) >= FIRST_ORIGINS_SETTING ? "max_active_replication_origins"
                                                                      : "max_replication_slots",
             ORIGINS_MAX);
+    fprintf(out, "min_wal_size = '%luMB'\nmax_wal_size = '%luMB'\n", 2 * segment_mb, 1024 + segment_mb);
     for (unsigned i = 0; i < LIMITS; i++)
         fprintf(out, "%s = %lu\n", limit_kinds[i].name, limits[i]);
     fclose(out);
@@ -331,7 +336,7 @@ static status start(struct restored *restored, const struct restore_plan *plan, 
     int ends[2];
     struct restored_wal wal = {.lineage = plan->lineage,
                                .directory = restored->directory,
-                               .segment_size = find_number(control, "Bytes per WAL segment:"),
+                               .segment_size = find_number(control, SEGMENT_LABEL),
                                .new_timeline = plan->new_timeline};
     restored->gap_lsn = 0;
     if (lineage_find_end(plan->lineage, wal.segment_size, &restored->archived_lsn, error) != OK)
@@ -365,7 +370,7 @@ static status recover(struct restored *restored, const struct restore_plan *plan
     raise_limits(restored, restored->directory, limits);
     raise_limits(restored, restored->backups->config->postgresql.data_directory, limits);
     do {
-        if (write_settings(restored, plan, target, limits, error) != OK)
+        if (write_settings(restored, plan, target, limits, control, error) != OK)
             return FAILED;
         if (start(restored, plan, control, error) == OK)
             return OK;

@@ -45,7 +45,7 @@ static status give_history(struct restored_wal *wal, const char *name, uint32_t 
     char path[PATH_MAX];
     int length = lineage_prefix_length(lineage, timeline);
     snprintf(path, sizeof path, "%s/pg_wal/RECOVERYHISTORY", wal->directory);
-    if (timeline > lineage->line.timeline)
+    if (timeline > lineage->line.newest)
         return skip_timeline(wal, name, timeline, path, ret_found, error);
     if (length < 0) { /* PostgreSQL only keeps such a file for its standbys */
         *ret_found = false;
@@ -71,7 +71,7 @@ static status give_segment(struct restored_wal *wal, const char *name, uint32_t 
     bool agrees = true;
     uint64_t begin = ((uint64_t)read_part(name, 1) << 32) + read_part(name, 2) * wal->segment_size;
     *ret_found = false;
-    if (!archive_line_has(&wal->lineage->line, timeline, begin + 1))
+    if (!timelines_have(&wal->lineage->line, timeline, begin + 1))
         return OK; /* the timeline went on there after this history had left it */
     if (timeline != wal->compared && lineage_compare(wal->lineage, timeline, &agrees, error) != OK)
         return FAILED;

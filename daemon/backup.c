@@ -17,6 +17,8 @@
 #include "base/log.h"
 #include "base/panic.h"
 #include "base/sparse.h"
+#include "config/marks.h"
+#include "daemon/former.h"
 #include "model/backup_access.h"
 #include "model/backup_options.h"
 #include "orchestrator/backup.h"
@@ -56,19 +58,15 @@ static void add_parameter(struct config_parameters *list, const char *name, cons
     snprintf(parameter->value, sizeof parameter->value, "%s", value);
 }
 
-/* The user's own command may write to the same repository, so it is replaced too. */
-static void archive_nothing(struct config *config) {
-    struct config_parameters *lists[] = {&config->postgresql.all, &config->postgresql.primary,
-                                         &config->postgresql.standby};
-    for (unsigned i = 0; i < sizeof lists / sizeof(struct config_parameters *); i++)
-        for (unsigned j = 0; j < lists[i]->count; j++) {
-            struct config_parameter *parameter = &lists[i]->list[j];
-            if (strcasecmp(parameter->name, "archive_command") == 0)
-                snprintf(parameter->value, sizeof parameter->value, ARCHIVE_NOOP);
-            if (strcasecmp(parameter->name, "archive_library") == 0)
-                parameter->value[0] = '\0';
-        }
-    add_parameter(&config->postgresql.all, "archive_command", ARCHIVE_NOOP);
+static void drop_users_archive(struct config_parameters *list) {
+    unsigned kept = 0;
+    for (unsigned i = 0; i < list->count; i++) {
+        if (strcasecmp(list->list[i].name, "archive_library") == 0)
+            list->list[i].value[0] = '\0';
+        if (strcasecmp(list->list[i].name, "archive_command") != 0)
+            list->list[kept++] = list->list[i];
+    }
+    list->count = kept;
 }
 
 static void archive_by_pgbackrest(struct config *config, const char *path, const char *stanza) {
@@ -83,11 +81,17 @@ struct config *backup_config(const struct config *config) {
     struct config *copy = sparse_clone(config, sizeof *config);
     settings_path(config, path);
     char *text = read_own_settings(path);
-    if (text != NULL && strstr(text, BACKUP_READ_ONLY_LINE) != NULL) {
-        archive_nothing(copy);
-    } else if (text != NULL && sscanf(text, FIRST_LINE "%31s", stanza) == 1 && strstr(text, OWN_ARCHIVE) == NULL) {
-        archive_by_pgbackrest(copy, path, stanza);
+    bool is_copy = mark_is_set(config, MARK_COPY);
+    bool may_write = text != NULL && strstr(text, BACKUP_READ_ONLY_LINE) == NULL;
+    if (is_copy) {
+        drop_users_archive(&copy->postgresql.all);
+        drop_users_archive(&copy->postgresql.primary);
+        drop_users_archive(&copy->postgresql.standby);
     }
+    if (may_write && sscanf(text, FIRST_LINE "%31s", stanza) == 1 && (is_copy || strstr(text, OWN_ARCHIVE) == NULL))
+        archive_by_pgbackrest(copy, path, stanza);
+    else if (is_copy)
+        add_parameter(&copy->postgresql.all, "archive_command", ARCHIVE_NOOP);
     free(text);
     return copy;
 }
@@ -142,23 +146,35 @@ static char *make_text(struct daemon *daemon, const Backup *backup) {
     return text;
 }
 
+/* The file may have the only copy of it, and the backups in the repository stay. */
+static bool loses_passphrase(const char *before, const char *now) {
+    const char *old = before != NULL ? backup_option(before, "repo1-cipher-pass") : NULL;
+    const char *kept = now != NULL ? backup_option(now, "repo1-cipher-pass") : NULL;
+    return old != NULL && (kept == NULL || strncmp(old, kept, strcspn(old, "\n") + 1) != 0);
+}
+
 static bool take_settings(struct daemon *daemon) {
     const Backup *backup = &daemon->core.history.backup;
     char path[PATH_MAX], aside[PATH_MAX + 16];
     struct error error;
     settings_path(daemon->config, path);
     char *before = read_own_settings(path), *now = backup->settings.size > 0 ? make_text(daemon, backup) : NULL;
+    bool was_copy = mark_is_set(daemon->config, MARK_COPY);
+    if (mark_set(daemon->config, MARK_COPY, backup_is_of_copy(backup), &error) != OK)
+        log_error("%s", error.text);
     bool changed = (before == NULL) != (now == NULL) || (now != NULL && strcmp(before, now) != 0);
     snprintf(aside, sizeof aside, "%s.released", path);
     if (changed && before == NULL && rename(path, aside) == 0)
         log_info("moved the earlier settings for backups to %s", aside);
+    if (changed && loses_passphrase(before, now))
+        (void)former_set_aside(path);
     if (changed && now != NULL && file_write(path, 0600, now, &error) != OK)
         log_error("the settings for backups: %s", error.text);
-    if (changed && now == NULL && unlink(path) != 0)
+    if (changed && now == NULL && unlink(path) != 0 && errno != ENOENT)
         log_error("%s: %s", path, strerror(errno));
     free(before);
     free(now);
-    return changed;
+    return changed || was_copy != mark_is_set(daemon->config, MARK_COPY);
 }
 
 /* ---- what is due ---- */

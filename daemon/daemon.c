@@ -12,6 +12,7 @@
 #include "base/panic.h"
 #include "base/sparse.h"
 #include "base/version.h"
+#include "config/marks.h"
 #include "config/peer_keys.h"
 #include "daemon/actions.h"
 #include "daemon/addresses.h"
@@ -223,7 +224,7 @@ static void reload_pgctl(struct daemon *daemon) {
     free(archiving);
 }
 
-static void consensus_directory(const struct config *config, char *buffer, size_t size) {
+void daemon_raft_directory(const struct config *config, char *buffer, size_t size) {
     snprintf(buffer, size, "%s/raft", config->data_directory);
 }
 
@@ -285,7 +286,7 @@ static const char *find_former(const struct config *config, char *buffer, size_t
 static status open_consensus(struct daemon *daemon, struct error *error) {
     const struct config *config = daemon->config;
     char directory[PATH_MAX_LENGTH + 32], former[2 * PATH_MAX_LENGTH];
-    consensus_directory(config, directory, sizeof directory);
+    daemon_raft_directory(config, directory, sizeof directory);
     _Static_assert(sizeof(struct consensus_shared_line) == sizeof(struct config_shared_line),
                    "one and the same layout");
     struct consensus_config consensus = {
@@ -567,7 +568,8 @@ int daemon_run(struct config *config, bool is_last_good) {
     char directory[PATH_MAX_LENGTH + 32];
     int exit_status;
     enum afterwards afterwards;
-    consensus_directory(config, directory, sizeof directory);
+    daemon_raft_directory(config, directory, sizeof directory);
+    (void)!mark_set(config, MARK_RELEASED, false, NULL); /* the next stop looks again */
     while ((afterwards = live(config, &is_last_good, &refused, &told, &exit_status)) != AFTERWARDS_EXIT) {
         if ((afterwards == AFTERWARDS_REJOIN && consensus_reset(directory, &refused) == OK) ||
             (afterwards == AFTERWARDS_RECOVER && consensus_recover(directory, &refused) == OK))

@@ -10,6 +10,7 @@
 #include "config/config.h"
 #include "daemon/check.h"
 #include "daemon/daemon.h"
+#include "daemon/former.h"
 #include "daemon/last_good.h"
 #include "daemon/libraries.h"
 #include "daemon/memory.h"
@@ -71,7 +72,8 @@ static int run(void) {
     }
     signal(SIGPIPE, SIG_IGN); /* a connection that breaks is an error to handle, not a signal to die of */
     struct config *config = calloc(1, sizeof *config);
-    if (config != NULL && !given.check && config_load(config, given.config, complain, NULL) == OK)
+    if (config != NULL && !given.check && config_load(config, given.config, complain, NULL) == OK &&
+        (!former_set_files_aside(config) || config_load(config, given.config, ignore, NULL) == OK))
         return daemon_run(config, false);
     if (config != NULL && !given.check && last_good_load(config, given.config) == OK)
         return daemon_run(config, true);

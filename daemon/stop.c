@@ -2,6 +2,7 @@
 
 #include "base/log.h"
 #include "base/panic.h"
+#include "config/marks.h"
 #include "daemon/backup.h"
 #include "systemd/notify.h"
 
@@ -21,6 +22,9 @@ void daemon_end(struct daemon *daemon, bool keep, int exit_status, const char *w
         log_line(exit_status == 0 ? LOG_LEVEL_NOTICE : LOG_LEVEL_ERROR, "exiting: %s", why);
         notify_stopping();
     }
+    struct error error;
+    if (mark_set(daemon->config, MARK_RELEASED, core_is_released(&daemon->core), &error) != OK)
+        log_error("%s", error.text);
     daemon->closing = 1; /* ourselves, so that parts which close at once do not stop the loop too early */
     backup_close(daemon);
     if (daemon->api != NULL) {

@@ -408,7 +408,7 @@ paths:
                 keep_days: {type: integer, minimum: 1}
                 every_s: {type: integer, minimum: 60}
                 own_archive: {type: boolean, description: "PostgreSQL already archives with its own command"}
-                read_only: {type: boolean, description: "alone in the body: true stops all writes to the repository, false claims it for this cluster"}
+                read_only: {type: boolean, description: "true stops all writes to the repository; false, alone in the body, claims it for this cluster"}
               additionalProperties: false
       responses: *change
   /v1/backup/run:
@@ -917,6 +917,7 @@ components:
         bearable_failures: {type: integer, minimum: 0, description: "hosts that can fail, one after the other, before writes stop"}
         newest_timeline: {type: integer, minimum: 0, description: "newest timeline of the cluster"}
         restoring: {type: boolean, description: "the cluster is being restored from a backup"}
+        unclaimed: {type: boolean, description: "the cluster was restored from another one's backup, and does not use your own archive_command before ttorch backup claim"}
         backup:
           type: object
           nullable: true

@@ -12,11 +12,14 @@ static enum applied set_access(Backup *backup, BackupAccess access, uint64_t ind
         backup_set_read_only(backup);
         return APPLIED;
     }
-    if (!backup_is_read_only(backup))
+    if (!backup_is_of_copy(backup))
         return void_because(why, "this cluster already writes to its repository");
+    if (backup_is_read_only(backup)) {
+        backup->own_archive = false; /* the restore has switched off a command in postgresql.conf */
+        backup->asked = index;
+        backup->asked_kind = BACKUP_FULL;
+    }
     backup->foreign_place = 0;
-    backup->asked = index;
-    backup->asked_kind = BACKUP_FULL;
     return APPLIED;
 }
 
@@ -24,15 +27,18 @@ static enum applied set_access(Backup *backup, BackupAccess access, uint64_t ind
 enum applied apply_set_backup(Topology *topology, History *history, uint64_t index, const Command *command,
                               struct error *why) {
     Backup *backup = &history->backup, wanted = command->body.set_backup;
-    if (wanted.settings.size == 0 && backup->settings.size == 0)
+    if (wanted.settings.size == 0 && backup->settings.size == 0 && wanted.access != ACCESS_CLAIMED)
         return void_because(why, "backups are not enabled");
-    if (wanted.access != ACCESS_UNCHANGED) {
+    if (wanted.access != ACCESS_UNCHANGED && wanted.settings.size == 0) {
         if (set_access(backup, wanted.access, index, why) != APPLIED)
             return VOID_COMMAND;
         remember(history, index, command, HISTORY_NOTE, topology->epoch, 0);
         return APPLIED;
     }
     wanted.foreign_place = backup->foreign_place;
+    if (wanted.access == ACCESS_READ_ONLY)
+        backup_set_read_only(&wanted);
+    wanted.access = ACCESS_UNCHANGED;
     if (strcmp(wanted.repository, backup->repository) == 0 && strcmp(wanted.stanza, backup->stanza) == 0) {
         wanted.last = backup->last;
         wanted.full = backup->full;

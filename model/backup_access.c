@@ -12,6 +12,8 @@ static uint64_t hash_place(const Backup *backup) {
     return add_text(add_text(add_text(0xcbf29ce484222325u, backup->repository), "\n"), backup->stanza) | 1;
 }
 
+bool backup_is_of_copy(const Backup *backup) { return backup->foreign_place != 0; }
+
 bool backup_is_read_only(const Backup *backup) {
     return backup->settings.size > 0 && backup->foreign_place == hash_place(backup);
 }

@@ -47,6 +47,7 @@ struct facts {
     uint32_t server_version;    /* of the programs in the bin directory, as 150020 */
     bool standby_signal;
     bool doubted;            /* it may have written WAL outside of ttorch's control; see orchestrator/proof.h */
+    bool only_fetched;       /* it is doubted only for WAL from the archive */
     uint32_t given_timeline; /* the newest timeline that ttorch let it have; 0 = not recorded */
     bool hidden;             /* pg_hba.conf lets nobody in but ttorch */
     uint32_t pledged_epoch;  /* it never attaches to a primary of this epoch, or an older one, again; on disk */

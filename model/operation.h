@@ -72,8 +72,9 @@ struct operation {
                                 * data directory may have afterwards; 0 = there is no epoch yet */
     Position answer;           /* VERIFY in a sealed epoch: what `upstream` has answered to the seal */
     bool keeps_old;            /* CLONE, REPLACE: the old data directory may have commits of its own, and stays */
-    uint64_t writes_from; /* REWIND: from this LSN on the member wrote its WAL itself; before it, it was a standby */
-    Position archived;    /* PROMOTE: how far the last primary was heard to have archived; see struct slots */
+    uint64_t writes_from;   /* REWIND: from this LSN on the member wrote its WAL itself; before it, it was a standby */
+    bool history_may_go_on; /* REWIND: on the timeline that this member has left by a promotion, if it has */
+    Position archived;      /* PROMOTE: how far the last primary was heard to have archived; see struct slots */
     struct rule_setting rule; /* PROMOTE, RULE */
     bool hidden;              /* START: let nobody in but ttorch, until an ADMIT */
     bool keep_unlogged;       /* START: it is the last primary, and may be the next: its unlogged tables stay */
@@ -111,6 +112,7 @@ struct operation_result {
     struct diverged_wal {
         uint64_t bytes;   /* 0 = none was kept */
         uint32_t commits; /* in it; those of ttorch's own probe do not count */
+        bool has_more;    /* not all of it was listed */
         char path[160];   /* directory that holds it, with a list in transactions.txt */
     } diverged;           /* REWIND, REPLACE; with `bytes` 0, `path` is the old data directory, if that stays */
     struct error error;

@@ -11,6 +11,9 @@ enum applied restore_apply(Topology *topology, uint64_t index, const Restore *re
 /* While the cluster goes back to a backup, no other data directory can be the next primary's. */
 bool restore_excludes(const Topology *topology, DataId data_id);
 
+/* A restore skips at least so many timelines, for primaries that follow each other while the backup is restored. */
+#define TIMELINES_FREE 50
+
 /* As the source of a clone: the latest backup, unless a member has that name. */
 #define CLONE_FROM_BACKUP "backup"
 /* Such a clone puts the archive's WAL here, below the data directory that needs it (pgctl/fetched_wal.h). */

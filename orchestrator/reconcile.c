@@ -268,6 +268,13 @@ static uint64_t find_own_writing(const struct core *core) {
     return epoch->base.lsn;
 }
 
+/* The history has left the same timeline at the same place, by a promotion of its own. */
+static bool history_forks_with_us(const struct core *core) {
+    const Topology *topology = &core->topology;
+    const Epoch *epoch = topology_epoch_of_timeline(topology, core->standby.left_lineage_at.timeline);
+    return epoch != NULL && lineage_end(topology, topology->epoch, epoch->base.timeline) == epoch->base.lsn;
+}
+
 static void fill_operation(const struct core *core, struct operation *operation) {
     const Topology *topology = &core->topology;
     const Member *self = topology_member(topology, core->self); /* NULL: told to stop before the cluster is known */
@@ -307,6 +314,7 @@ static void fill_operation(const struct core *core, struct operation *operation)
         break;
     case OP_REWIND:
         operation->writes_from = find_own_writing(core);
+        operation->history_may_go_on = !history_forks_with_us(core);
         if (!core->standby.is_unproven && !proof_is_doubted(core))
             operation->base = core->standby.left_lineage_at;
         break;
@@ -448,9 +456,10 @@ static void note_diverged(struct core *core, const struct operation_result *resu
     const struct diverged_wal *diverged = &result->diverged;
     char size[SIZE_TEXT_MAX];
     if (diverged->bytes != 0)
-        core_note(core, "%s was %s: %u commit%s (%s of WAL) that no primary has, kept in %s", core->config.name,
-                  result->kind == OP_REWIND ? "rewound" : "cloned", diverged->commits,
-                  diverged->commits == 1 ? "" : "s", size_text(diverged->bytes, size), diverged->path);
+        core_note(core, "%s was %s: %s%u commit%s (%s of WAL) that no primary has, kept in %s", core->config.name,
+                  result->kind == OP_REWIND ? "rewound" : "cloned", diverged->has_more ? "at least " : "",
+                  diverged->commits, diverged->commits == 1 ? "" : "s", size_text(diverged->bytes, size),
+                  diverged->path);
     else if (diverged->path[0] != '\0')
         core_note(core, "%s was cloned: its old data may have commits that no primary has, and is kept in %s",
                   core->config.name, diverged->path);

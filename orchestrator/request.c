@@ -342,7 +342,7 @@ static bool backup_refused(struct core *core, struct actions *actions, const str
     else if (event->request.kind == REQUEST_KIND_SET_BACKUP && wanted->settings.size > 0 && !wanted->own_archive &&
              backup->settings.size == 0 && core->archived.lsn != 0 && !core->archives_nothing)
         why = "PostgreSQL already archives its WAL with your own archive_command; remove it from postgresql.parameters "
-              "first, or keep your tool";
+              "or postgresql.conf and reload, or keep your tool";
     if (why != NULL)
         answer(actions, event->request.serial, 409, "%s", why);
     return why != NULL;
@@ -366,7 +366,9 @@ static void request_backup(struct core *core, struct actions *actions, const str
                            event->request.backup.access == ACCESS_CLAIMED
                                ? "%s claimed the repository %s for this cluster"
                                : "%s made the repository %s read-only, because it belongs to another cluster",
-                           asker(event), core->history.backup.repository);
+                           asker(event),
+                           event->request.backup.settings.size > 0 ? event->request.backup.repository
+                                                                   : core->history.backup.repository);
     } else if (kind == REQUEST_KIND_SET_BACKUP) {
         command->body.set_backup = event->request.backup;
         command_set_reason(

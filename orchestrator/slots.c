@@ -156,9 +156,10 @@ static bool has_all_wal(const struct core *core, const Epoch *last, Position bas
            base.lsn > seen->shutdown.lsn;
 }
 
-/* An operator may have started its data directory: it said so last, or has said nothing since the last pause. */
+/* An operator may have started its data directory: it said so last, it was stopped during a pause, or it has said
+ * nothing since the last pause. */
 static bool may_have_run_by_hand(const struct core *core, uint32_t member) {
-    return core_observation(core, member)->hand != HAND_NONE ||
+    return core_observation(core, member)->hand != HAND_NONE || core->slots.idle_epoch == core->topology.epoch ||
            core->heard_at[member_place(member)] <= core->slots.paused_at;
 }
 
@@ -210,7 +211,7 @@ void slots_judge_assignment(const struct core *core, Command *command) {
 static bool has_written_alone(const struct core *core) {
     const Observation *own = core_observation(core, core->self);
     bool writes_our_history = core_is_primary(core) && core_running_epoch(core) == core->topology.epoch;
-    if (!core->facts.doubted || core_is_observer(core) || writes_our_history)
+    if (!core->facts.doubted || core->facts.only_fetched || core_is_observer(core) || writes_our_history)
         return false;
     return core->facts.server == SERVER_PRIMARY || own->fork.lsn != 0 || (own->cloning && own->slots_ready != 0) ||
            (core->standby.detached.valid && core->standby.detached.verified.verdict == WAL_DIFFERS);
@@ -255,6 +256,9 @@ void slots_step(struct core *core, struct actions *actions) {
     report_writing_alone(core, actions);
     if (topology_is_paused(&core->topology))
         core->slots.paused_at = core->now;
+    if (topology_is_paused(&core->topology) && core->topology.open &&
+        core_observation(core, core->topology.primary.member)->running_epoch != core->topology.epoch)
+        core->slots.idle_epoch = core->topology.epoch;
     core_since(core, &core->slots.abandoned_since, any_is_abandoned(core));
     bool lags = our_lag_ms(core) > LAGS_MS;
     bool abandoned = core_has_lasted(core, core->slots.abandoned_since, ABANDONED_FOR);

@@ -15,7 +15,6 @@
 
 #define LOOK_EVERY     msec(1000)
 #define WAITS_TOO_LONG msec(60000) /* archive_timeout and a slow repository need less */
-#define PARENTS_MAX    256
 
 /* PostgreSQL archives a file without a mark once it would remove it: NEVER prevents that. */
 enum mark { MARK_NONE, MARK_READY, MARK_DONE, MARK_NEVER };
@@ -128,36 +127,6 @@ void archive_problems(const struct pgctl *pgctl, struct problems *problems) {
 
 /* ---- before a promotion ---- */
 
-/* Where each timeline was left, by the history file of its newest descendant. */
-struct lineage {
-    unsigned count;
-    Position ends[PARENTS_MAX];
-};
-
-static void read_lineage(struct lineage *ret_lineage, const char *data_directory, Position base) {
-    char path[PATH_MAX];
-    snprintf(path, sizeof path, "%s/pg_wal/%08" PRIX32 ".history", data_directory, base.timeline);
-    char *text = file_read(path);
-    ret_lineage->ends[0] = base;
-    ret_lineage->count = 1;
-    for (const char *line = text; line != NULL && ret_lineage->count < PARENTS_MAX;) {
-        unsigned timeline, high, low;
-        if (sscanf(line, " %u %X/%X", &timeline, &high, &low) == 3)
-            ret_lineage->ends[ret_lineage->count++] =
-                (Position){.timeline = timeline, .lsn = (uint64_t)high << 32 | low};
-        line = strchr(line, '\n');
-        line += line != NULL;
-    }
-    free(text);
-}
-
-static uint64_t end_of(const struct lineage *lineage, uint32_t timeline) {
-    for (unsigned i = 0; i < lineage->count; i++)
-        if (lineage->ends[i].timeline == timeline)
-            return lineage->ends[i].lsn;
-    return 0; /* nothing of it is part of the history */
-}
-
 /* Needs no fsync: after a crash the server is promoted anew, and this is done again. */
 static status set_mark(const char *data_directory, const char *name, enum mark mark, struct error *error) {
     char is[PATH_MAX], other[PATH_MAX];
@@ -182,8 +151,8 @@ static status set_mark(const char *data_directory, const char *name, enum mark m
 struct marking {
     const char *data_directory;
     uint64_t segment_size;
-    struct lineage lineage;
-    Position archived;
+    struct timelines timelines;
+    Position base, archived;
     uint32_t timeline;
     uint64_t first; /* where the first segment begins that the archive lacks and that is there */
 };
@@ -201,9 +170,9 @@ static status mark_file(struct marking *marking, const char *name, struct error 
     if (!wal_is_segment(name, marking->segment_size, &timeline, &number))
         return OK;
     uint64_t begins = number * marking->segment_size, ends = begins + marking->segment_size;
-    Position base = marking->lineage.ends[0];
+    Position base = marking->base;
     bool is_unused = timeline > base.timeline || (timeline == base.timeline && begins >= base.lsn);
-    if (ends > end_of(&marking->lineage, timeline))
+    if (ends > base.lsn || !timelines_have(&marking->timelines, timeline, ends))
         return set_mark(marking->data_directory, name, is_unused ? MARK_NONE : MARK_NEVER, error);
     if (ends <= marking->archived.lsn && timeline <= marking->archived.timeline)
         return set_mark(marking->data_directory, name, MARK_DONE, error);
@@ -221,9 +190,10 @@ status archive_mark(const char *data_directory, Position archived, Position base
         return error_set(error, "out of memory");
     *marking = (struct marking){.data_directory = data_directory,
                                 .segment_size = wal_segment_size(data_directory),
+                                .base = base,
                                 .archived = archived,
                                 .timeline = timeline};
-    read_lineage(&marking->lineage, data_directory, base);
+    history_read(&marking->timelines, data_directory, base.timeline);
     snprintf(wal, sizeof wal, "%s/pg_wal", data_directory);
     DIR *directory = marking->segment_size != 0 ? opendir(wal) : NULL;
     status result = directory != NULL ? OK : error_set(error, "%s: %s", wal, strerror(errno));

@@ -43,12 +43,18 @@ bool custody_is_broken(const struct datadir *datadir, const char *path) {
     case CUSTODY_UNRECORDED:
         return !datadir->standby_signal;
     case CUSTODY_LOST:
+    case CUSTODY_FETCHED:
         return true;
     case CUSTODY_STANDBY:
         return !is_signed(path) || ran_as_primary(path);
     default:
         return !is_signed(path) && !is_marked(path);
     }
+}
+
+void custody_look(struct datadir *datadir, const char *path) {
+    datadir->doubted = custody_is_broken(datadir, path);
+    datadir->only_fetched = datadir->doubted && datadir->custody.kind == CUSTODY_FETCHED && is_signed(path);
 }
 
 status custody_sign(const char *path, struct error *error) {
@@ -76,7 +82,7 @@ static status record(struct pgctl *pgctl, struct custody custody, struct error *
 }
 
 static bool look(struct pgctl *pgctl) {
-    pgctl->data.doubted = custody_is_broken(&pgctl->data, own_path(pgctl));
+    custody_look(&pgctl->data, own_path(pgctl));
     return pgctl->data.doubted;
 }
 
@@ -90,7 +96,7 @@ status custody_begin(struct pgctl *pgctl, struct custody custody, struct error *
 
 status custody_extend(struct pgctl *pgctl, uint32_t timeline, struct error *error) {
     struct custody custody = pgctl->data.custody;
-    if (custody.kind == CUSTODY_UNRECORDED || custody.kind == CUSTODY_LOST || !is_signed(own_path(pgctl)))
+    if ((custody.kind != CUSTODY_HELD && custody.kind != CUSTODY_STANDBY) || !is_signed(own_path(pgctl)))
         return OK;
     custody = (struct custody){CUSTODY_STANDBY, timeline > custody.timeline ? timeline : custody.timeline};
     return record(pgctl, custody, error);
@@ -116,7 +122,7 @@ status custody_before_start(struct pgctl *pgctl, struct error *error) {
     bool is_doubted = look(pgctl);
     if (is_doubted)
         is_doubted = look(pgctl);
-    if (!is_doubted && pgctl->data.custody.kind != CUSTODY_UNRECORDED)
+    if ((!is_doubted && pgctl->data.custody.kind != CUSTODY_UNRECORDED) || pgctl->data.only_fetched)
         return custody_sign(path, error);
     if (is_doubted && (is_signed(path) || !has_newer_history(pgctl)) &&
         record(pgctl, (struct custody){.kind = CUSTODY_LOST}, error) == FAILED)
@@ -126,5 +132,9 @@ status custody_before_start(struct pgctl *pgctl, struct error *error) {
 
 Position custody_find_fork(const struct pgctl *pgctl, Position end) {
     uint32_t given = pgctl->data.custody.timeline;
-    return given != 0 && end.timeline > given ? history_left_at(own_path(pgctl), end.timeline, given) : (Position){0};
+    struct timelines timelines;
+    if (given == 0 || end.timeline <= given)
+        return (Position){0};
+    history_read(&timelines, own_path(pgctl), end.timeline);
+    return timelines_left_at(&timelines, given);
 }

@@ -12,9 +12,12 @@
 
 struct pgctl;
 
-/* The directory at `path`, as `datadir` describes it, may have run as a primary outside of ttorch's control. */
+/* The directory at `path`, as `datadir` describes it, may have WAL that no primary of the cluster wrote. */
 bool custody_is_broken(const struct datadir *datadir, const char *path);
-/* Writes ttorch's standby.signal, and removes the mark. Only for a directory whose WAL is known. */
+/* Sets `doubted` to that, and `only_fetched` if
+ * such WAL can only have come from the archive: then no client has written there. */
+void custody_look(struct datadir *datadir, const char *path);
+/* Writes ttorch's standby.signal, and removes the mark. Only for a directory that has written no unknown WAL. */
 status custody_sign(const char *path, struct error *error) must_check;
 
 /* ---- for the member's own data directory ---- */

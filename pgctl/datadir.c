@@ -70,7 +70,7 @@ static status label_read(struct label *ret_label, const char *path, const char *
                                        of, &label.data_id, &label.system_identifier, &label.ticket,
                                        &label.former_ticket, &custody, &label.custody.timeline);
     bool malformed = text != NULL && fields != 5 && fields != 7; /* releases up to 0.3.0 read and write five */
-    label.custody.kind = custody <= CUSTODY_LOST ? (enum custody_kind)custody : CUSTODY_LOST;
+    label.custody.kind = custody <= CUSTODY_FETCHED ? (enum custody_kind)custody : CUSTODY_LOST;
     free(text);
     if (malformed)
         return error_set(error, "%s is malformed", file);
@@ -447,21 +447,12 @@ uint32_t history_newest(const char *data_directory) {
     return histories(data_directory, 0, note_highest, &highest, NULL) == OK ? highest : 0;
 }
 
-/* Each line names a timeline, and the position at which the next one began. */
-Position history_left_at(const char *data_directory, uint32_t timeline, uint32_t ancestor) {
+void history_read(struct timelines *ret_timelines, const char *data_directory, uint32_t timeline) {
     char path[PATH_MAX];
-    Position left = {0};
     history_path(path, data_directory, timeline);
     char *text = file_read(path);
-    for (const char *line = text; line != NULL; line = strchr(line + 1, '\n')) {
-        unsigned parent, high, low;
-        if (sscanf(line, " %u %X/%X", &parent, &high, &low) == 3 && parent <= ancestor)
-            left = (Position){.timeline = parent, .lsn = (uint64_t)high << 32 | low};
-        if (*line == '\0')
-            break;
-    }
+    timelines_parse(ret_timelines, timeline, text);
     free(text);
-    return left;
 }
 
 static status remove_one(void *user, const char *path, uint32_t timeline, bool real, struct error *error) {

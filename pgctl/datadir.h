@@ -2,6 +2,7 @@
  * says, and its WAL and timelines. Nothing here needs a running server. */
 #pragma once
 #include "model/facts.h"
+#include "model/timelines.h"
 #include "pgctl/version.h"
 
 /* What ttorch has let a data directory do (custody.h). Labels store these numbers. */
@@ -9,7 +10,8 @@ enum custody_kind {
     CUSTODY_UNRECORDED = 0, /* the label is of release 0.3.0 or older */
     CUSTODY_HELD = 1,
     CUSTODY_STANDBY = 2, /* and it has run as a standby since: its pg_control must say so */
-    CUSTODY_LOST = 3
+    CUSTODY_LOST = 3,
+    CUSTODY_FETCHED = 4 /* it has WAL from the archive, which any server can have written */
 };
 struct custody {
     enum custody_kind kind;
@@ -47,7 +49,7 @@ struct datadir {
     uint64_t ticket, former_ticket;
     uint64_t system_identifier;
     struct custody custody;
-    bool doubted; /* custody.c sets it */
+    bool doubted, only_fetched; /* custody_look sets them */
     bool standby_signal;
     bool shut_down;     /* the server has ended cleanly */
     bool label_damaged; /* nobody knows its data id, so the directory is refused */
@@ -119,8 +121,8 @@ status wal_segment_look(bool *ret_written, const char *path, uint64_t start, str
  * But before a standby starts, those above its highest real timeline must go: it would try to reach them. */
 /* The highest timeline that has a real history file; 0 = none has. */
 uint32_t history_newest(const char *data_directory);
-/* Where the history of `timeline` left the last timeline up to `ancestor`; lsn 0 = its file does not say. */
-Position history_left_at(const char *data_directory, uint32_t timeline, uint32_t ancestor);
+/* Without a history file, the timeline has no ancestors. */
+void history_read(struct timelines *ret_timelines, const char *data_directory, uint32_t timeline);
 status placeholders_remove_trailing(const char *data_directory, struct error *error) must_check;
 status placeholders_write(const char *data_directory, uint32_t above, uint32_t below, struct error *error) must_check;
 /* Renames the history files of timelines above `above`, which never came to be. `ret_count` is how many there were. */

@@ -109,7 +109,7 @@ bool diverged_is_kept(const struct pgctl *pgctl, Position from) {
 bool diverged_lacks_commits(const struct pgctl *pgctl) {
     const struct diverged *diverged = &pgctl->diverged;
     bool is_whole = diverged->has_beginning && diverged->left_out == 0 && diverged->data_id == pgctl->data.data_id;
-    return pgctl->data.doubted && !is_whole;
+    return pgctl->data.doubted && !pgctl->data.only_fetched && !is_whole;
 }
 
 void diverged_forget(struct pgctl *pgctl) {
@@ -328,6 +328,9 @@ static void finish_list(struct pgctl *pgctl, const char *operation) {
     transactions_sum(diverged->transactions, &sum);
     diverged->told.bytes = sum.end > diverged->from.lsn ? sum.end - diverged->from.lsn : 0;
     diverged->told.commits = sum.commits;
+    diverged->told.has_more = diverged->left_out > 0 || sum.records >= TRANSACTIONS_RECORDS_MAX;
+    diverged->begins_with_promotion = sum.begins_with_promotion;
+    diverged->has_only_probes = sum.records > 0 && sum.commits + sum.unfinished == 0 && !diverged->told.has_more;
     memcpy(diverged->told.path, diverged->directory, sizeof diverged->told.path);
     if (write_list(pgctl, operation, &sum, &error) == FAILED)
         pgctl_notice(pgctl, "the diverged WAL was kept, but could not be listed: %s", error.text);

@@ -100,7 +100,7 @@ static void look_at_directory(struct pgctl *pgctl) {
     snprintf(note, sizeof note, "%.*s/postgresql/mount", PATH_MAX - 20, pgctl->config->data_directory);
     const struct mount_files files = {"/proc/self/mounts", "/etc/fstab", note};
     datadir_look(&pgctl->data, directory, pgctl->config->member, pgctl->version);
-    pgctl->data.doubted = custody_is_broken(&pgctl->data, directory);
+    custody_look(&pgctl->data, directory);
     pgctl->not_mounted = pgctl->data.state == DATA_EMPTY && mount_is_missing(&files, directory, mount);
     if (pgctl->not_mounted) {
         pgctl->data.state = DATA_REFUSED;
@@ -182,7 +182,8 @@ static void tell_problems(struct pgctl *pgctl) {
     problems_join(now, &pgctl->refused);
     problems_join(now, &pgctl->start_problems);
     archive_problems(pgctl, now);
-    add_restored_data(pgctl->config, now);
+    if (pgctl->op.result.kind != OP_RESTORE) /* else the cluster waits for that data */
+        add_restored_data(pgctl->config, now);
     problems_join(now, &pgctl->overrides.problems);
     if (pgctl->facts.pending_restart && pgctl->slots.restart_for[0] != '\0')
         problem_add(now, "restart", PROBLEM_WARNING, "ttorch restart --pending", "PostgreSQL must restart for %s",
@@ -233,8 +234,9 @@ void pgctl_tell_facts(struct pgctl *pgctl) {
     facts->system_identifier = pgctl->data.system_identifier;
     facts->standby_signal = pgctl->data.standby_signal;
     if (facts->server == SERVER_DOWN && !pgctl_is_busy(pgctl)) /* an operator may be at work */
-        pgctl->data.doubted = custody_is_broken(&pgctl->data, pgctl->config->postgresql.data_directory);
+        custody_look(&pgctl->data, pgctl->config->postgresql.data_directory);
     facts->doubted = pgctl->data.doubted;
+    facts->only_fetched = pgctl->data.only_fetched;
     facts->given_timeline = pgctl->data.custody.timeline;
     facts->hidden = pgctl->hidden;
     facts->rehearsing = time_now() < pgctl->rehearsal.awaited_until;

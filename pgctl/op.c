@@ -11,6 +11,7 @@
 #include "pgctl/custody.h"
 #include "pgctl/files.h"
 #include "pgctl/internal.h"
+#include "pgctl/leftovers.h"
 #include "pgctl/main_conf.h"
 #include "pgctl/server_log.h"
 #include "pgctl/unlogged.h"
@@ -81,6 +82,7 @@ static void end(struct pgctl *pgctl, enum operation_outcome outcome, const struc
     else
         drop_work(pgctl);
     pgctl->op.operation.kind = OP_NONE;
+    leftovers_release_fresh(pgctl);
     pgctl_look_at_data(pgctl);
     result.ended_at = time_now();
     if (outcome == OUTCOME_DONE && changes_primary(result.kind))

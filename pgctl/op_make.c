@@ -40,13 +40,22 @@ static void make_cleaned(struct pgctl *pgctl, const struct child_result *result)
     op_enter(pgctl, MAKE_RUN);
 }
 
-/* Moves the data directory to where nothing removes it. */
+static bool name_before(char ret_before[PATH_MAX], const char *live, uint32_t number) {
+    snprintf(ret_before, PATH_MAX, "%s" BEFORE_INFIX "%u", live, number);
+    return file_exists(ret_before);
+}
+
+/* Moves the data directory to where nothing removes it. An earlier cluster on this host may have used the number. If
+ * an earlier try has moved it already, it has the last number that is in use. */
 static status set_aside(struct pgctl *pgctl, char ret_before[PATH_MAX], struct error *error) {
     const char *live = pgctl->config->postgresql.data_directory;
-    snprintf(ret_before, PATH_MAX, "%s" BEFORE_INFIX "%u", live, pgctl->op.operation.data_id);
+    uint32_t number = pgctl->op.operation.data_id;
+    while (name_before(ret_before, live, file_exists(live) ? number : number + 1))
+        number++;
+    (void)name_before(ret_before, live, number);
     if (rename(live, ret_before) != 0 && errno != ENOENT)
         return error_set(error, "rename %s to %s: %s", live, ret_before, strerror(errno));
-    return tablespaces_set_aside(ret_before, live, pgctl->op.operation.data_id, pgctl->server_version / 10000, error);
+    return tablespaces_set_aside(ret_before, live, number, pgctl->server_version / 10000, error);
 }
 
 static status label_doubted(struct pgctl *pgctl, const char *path, struct error *error) {
@@ -55,9 +64,14 @@ static status label_doubted(struct pgctl *pgctl, const char *path, struct error 
     return op_label(pgctl, path, (struct custody){.kind = CUSTODY_LOST}, error);
 }
 
-/* The doubt is on disk before the WAL that causes it. */
+/* The doubt is on disk before the WAL that causes it. An earlier doubt stays. */
 static status take_fetched_wal(struct pgctl *pgctl, const char *path, struct error *error) {
-    return label_doubted(pgctl, path, error) == OK ? fetched_wal_take(path, error) : FAILED;
+    bool was_doubted = path != pgctl->fresh_directory && pgctl->data.doubted && !pgctl->data.only_fetched;
+    if (was_doubted ? label_doubted(pgctl, path, error) == FAILED
+                    : op_label(pgctl, path, (struct custody){.kind = CUSTODY_FETCHED}, error) == FAILED ||
+                          custody_sign(path, error) == FAILED)
+        return FAILED;
+    return fetched_wal_take(path, error);
 }
 
 static status label_fresh(struct pgctl *pgctl, struct error *error) {
@@ -78,7 +92,6 @@ static status swap_in(struct pgctl *pgctl) {
     }
     if (rename(pgctl->fresh_directory, pgctl->old_directory) != 0 && errno != ENOENT)
         pgctl_notice(pgctl, "%s: %s", pgctl->old_directory, strerror(errno));
-    leftovers_release_fresh(pgctl);
     diverged_tell(pgctl);
     if (keeps_old)
         snprintf(pgctl->op.result.diverged.path, sizeof pgctl->op.result.diverged.path, "%.159s", before);

@@ -27,7 +27,7 @@
 #include "pgctl/internal.h"
 #include "pgctl/op_verify.h"
 #include "pgctl/password.h"
-#include "pgctl/tablespaces.h"
+#include "pgctl/waldir.h"
 
 enum {
     REWIND_CHECK,
@@ -65,6 +65,8 @@ static void rewind_check(struct pgctl *pgctl) {
     pgctl_search_data(pgctl);
     if (tablespaces_overlap(pgctl->config->postgresql.data_directory, pgctl->server_version / 10000, other))
         op_refuse(pgctl, "a tablespace shares its place with other files, which pg_rewind would remove: %.200s", other);
+    else if (waldir_is_shared(pgctl->config->postgresql.data_directory, other))
+        op_refuse(pgctl, "pg_wal shares its place with other files, which pg_rewind would remove: %.200s", other);
     else if (tablespaces_lie_inside(pgctl->config->postgresql.data_directory))
         op_refuse(pgctl, "a tablespace is inside the data directory, where pg_rewind can remove its files");
     else if (pgctl->data.state == DATA_REFUSED)
@@ -264,12 +266,14 @@ static status mark(struct pgctl *pgctl, status (*change)(const char *path, struc
 }
 
 /* Readers set hint bits on the pages that a standby has yet to write, and no WAL records that. pg_rewind copies only
- * pages that WAL names. So rows would stay marked by a commit that the history has given up, or by the abort that a
- * promotion by hand means for each open transaction. */
+ * pages that WAL names. So rows would stay marked by a commit or rollback that the history has given up. A promotion
+ * aborts each open transaction, which a history without that promotion can commit. */
 static bool may_have_wrong_hints(const struct pgctl *pgctl) {
     const struct diverged *diverged = &pgctl->diverged;
-    bool may_have_commits = diverged->told.commits > 0 || diverged->told.bytes == 0 || diverged->left_out > 0;
-    return (may_have_commits || pgctl->data.doubted) && pgctl->op.diverged.lsn < pgctl->op.operation.writes_from;
+    const struct operation *operation = &pgctl->op.operation;
+    if (diverged->begins_with_promotion && operation->history_may_go_on)
+        return true;
+    return (!diverged->has_only_probes || pgctl->data.doubted) && pgctl->op.diverged.lsn < operation->writes_from;
 }
 
 /* Nothing can start from the data directory until the mark goes, at the end. */

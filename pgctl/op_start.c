@@ -231,12 +231,17 @@ static bool waits_for_others(struct pgctl *pgctl) {
     return waits;
 }
 
+static bool has_upstream(const struct pgctl *pgctl) {
+    const struct upstream *upstream = &pgctl->op.operation.upstream;
+    return upstream->host[0] != '\0' && strcmp(upstream->name, pgctl->config->member) != 0;
+}
+
 /* It replays; or it was killed in the moment in which it went over to a newer timeline. Then its files end before what
  * it had written into its tables, and PostgreSQL lets nobody in before it has the rest. So after a while it may stream
  * that, under a name that counts for no commit. */
 static void start_is_silent(struct pgctl *pgctl, const struct error *error) {
     const struct upstream *upstream = &pgctl->op.operation.upstream;
-    bool may_stream = upstream->host[0] != '\0' && strcmp(upstream->name, pgctl->config->member) != 0;
+    bool may_stream = has_upstream(pgctl);
     bool waits = waits_for_others(pgctl), may_recover = pgctl->op.may_recover && pgctl->op.consistent;
     if (waits && (may_recover || pgctl->op.looks > (may_stream ? LOOKS_STREAMING : LOOKS_ALONE))) {
         op_enter(pgctl, START_END);
@@ -301,6 +306,9 @@ static void start_end_seen(struct pgctl *pgctl) {
         op_fail(pgctl, LOCKED_OUT);
     else if (pgctl->op.consistent)
         op_fail(pgctl, "PostgreSQL is " WAITS_FOR ", and there is no primary to send it");
+    else if (has_upstream(pgctl))
+        op_fail(pgctl, "it lacks WAL that %s does not send; run ttorch reclone %s", pgctl->op.operation.upstream.name,
+                pgctl->config->member);
     else
         op_fail(pgctl, LACKS_WAL);
 }

@@ -9,6 +9,7 @@
 #include "guard/process.h"
 #include "pgctl/files.h"
 #include "pgctl/internal.h"
+#include "pgctl/leftovers.h"
 #include "pgctl/login.h"
 #include "pgctl/main_conf.h"
 #include "pgctl/rehearse_start.h"
@@ -556,6 +557,8 @@ static void look(struct pgctl *pgctl) {
     look_whether_readable(pgctl);
     if (!pgctl_server_running(pgctl)) {
         look_whether_gone(pgctl);
+        if (!pgctl_is_busy(pgctl)) /* an operator may remove an unfinished copy */
+            leftovers_release_fresh(pgctl);
         rehearse_start(pgctl);
         pgctl_tell_facts(pgctl);
         look_later(pgctl);

@@ -61,6 +61,8 @@ static int location_length(const char *path) {
     return is_ours(name, NULL) && name > path + 1 ? (int)(name - path - 1) : (int)strlen(path);
 }
 
+bool place_is_ours(const char *path) { return is_ours(last_name(path), NULL); }
+
 bool tablespace_place_is_private(const char *path) {
     return is_ours(last_name(path), NULL) || strstr(path, ".tablespaces/") != NULL;
 }

@@ -22,6 +22,8 @@ void paths_free(struct paths *paths);
 
 /* `path` is in `directory`, also if only links lead there. `ret_rest` (PATH_MAX) is then the part below it: "/name". */
 bool place_is_inside(const char *path, const char *directory, char *ret_rest);
+/* Its name is one that ttorch gives to a directory of its own: ttorch-MEMBER-NUMBER. */
+bool place_is_ours(const char *path);
 
 /* Options of pg_basebackup for the upstream's tablespaces. `listing` is what psql said: a line "locations", then one
  * line each. FAILED: too many, or nobody could name them on a command line. */

@@ -208,6 +208,8 @@ void transactions_take(struct transactions *transactions, const char *line) {
     transactions->sum.records++;
     transactions->sum.end = (lsn + total + 7) & ~(uint64_t)7;
     description += strlen("desc: ");
+    if (transactions->sum.records == 1)
+        transactions->sum.begins_with_promotion = strncmp(description, "END_OF_RECOVERY", 15) == 0;
     if (strcmp(rmgr, "Transaction") == 0) {
         take_transaction_record(transactions, xid, lsn, description);
         return;

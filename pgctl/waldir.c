@@ -18,27 +18,35 @@ static bool wal_link(char *ret_path, const char *data_directory) {
     return lstat(link, &at) == 0 && S_ISLNK(at.st_mode) && realpath(link, ret_path) != NULL;
 }
 
-/* The last part of the path, if ttorch made that directory; NULL if an administrator did. */
-static char *own_part(char *path) {
-    char *slash = strrchr(path, '/');
-    return slash != NULL && strncmp(slash + 1, OURS, strlen(OURS)) == 0 ? slash : NULL;
-}
-
 bool waldir_of_clone(char *ret_path, const char *current, const char *member, uint32_t data_id) {
     char wal[PATH_MAX], rest[PATH_MAX];
     if (!wal_link(wal, current) || place_is_inside(wal, current, rest)) /* it would be removed with the old data */
         return false;
-    char *own = own_part(wal);
-    if (own != NULL)
-        *own = '\0';
+    if (place_is_ours(wal))
+        *strrchr(wal, '/') = '\0';
     int length = snprintf(ret_path, PATH_MAX, "%s/" OURS "%s-%u", wal, member, data_id);
     return length > 0 && length < PATH_MAX;
 }
 
 static bool is_of_postgresql(const char *name) {
     return strspn(name, "0123456789ABCDEF") == 24 ||
-           (strspn(name, "0123456789ABCDEF") == 8 && strcmp(name + 8, ".history") == 0) ||
-           strcmp(name, "archive_status") == 0 || strcmp(name, "summaries") == 0;
+           (strspn(name, "0123456789ABCDEF") == 8 && strncmp(name + 8, ".history", 8) == 0) ||
+           strcmp(name, "archive_status") == 0 || strcmp(name, "summaries") == 0 ||
+           strncmp(name, "xlogtemp.", 9) == 0 || strncmp(name, "RECOVERY", 8) == 0;
+}
+
+bool waldir_is_shared(const char *data_directory, char *ret_other) {
+    char wal[PATH_MAX];
+    bool is_shared = false;
+    DIR *directory = wal_link(wal, data_directory) ? opendir(wal) : NULL;
+    for (const struct dirent *entry; !is_shared && directory != NULL && (entry = readdir(directory)) != NULL;) {
+        const char *name = entry->d_name;
+        is_shared = strcmp(name, ".") != 0 && strcmp(name, "..") != 0 && !is_of_postgresql(name);
+        snprintf(ret_other, PATH_MAX, "%.*s/%s", PATH_MAX - 300, wal, name);
+    }
+    if (directory != NULL)
+        closedir(directory);
+    return is_shared;
 }
 
 /* An administrator's directory stays, as ttorch may not be able to make it again, and so do the administrator's files
@@ -64,9 +72,11 @@ void waldir_of_leftover(struct paths *paths, const char *leftover, const char *c
     if (!wal_link(wal, leftover) || (wal_link(used, current) && strcmp(used, wal) == 0) ||
         paths->count == sizeof paths->list / sizeof *paths->list)
         return;
-    if (own_part(wal) == NULL)
+    char other[PATH_MAX];
+    bool goes_whole = place_is_ours(wal) && !waldir_is_shared(leftover, other);
+    if (!goes_whole)
         set_content_aside(wal, aside);
-    char *path = strdup(own_part(wal) != NULL ? wal : aside);
+    char *path = strdup(goes_whole ? wal : aside);
     if (path != NULL)
         paths->list[paths->count++] = path;
 }

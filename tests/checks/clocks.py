@@ -18,6 +18,7 @@ ALLOWED = {
     "daemon/daemon.c": "whether a certificate runs out",
     "daemon/document.c": "the history",
     "daemon/events.c": "the history",
+    "daemon/former.c": "a name that no other file has",
     "daemon/inbox.c": "the history",
     "pgctl/diverged.c": "names and lists of diverged WAL",
     "guard/say.c": "the time of a line",

@@ -9,8 +9,8 @@ def run(member, *command):
                    cwd=member.cluster.directory)
 
 
-def initdb(member):
-    run(member, postgres_programs() / "initdb", "-D", member.pgdata, "-U", "postgres", "--no-sync", "-A", "trust")
+def initdb(member, *options):
+    run(member, postgres_programs() / "initdb", "-D", member.pgdata, "-U", "postgres", "--no-sync", "-A", "trust", *options)
 
 
 def make(member, *statements, settings="", hba=""):

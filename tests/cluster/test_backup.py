@@ -182,7 +182,12 @@ def test_backup_and_restore(backed_up):
     cluster.primary().query("CREATE TABLE later AS SELECT 1 AS number")
     given_up = str(cluster.primary().query("SELECT clock_timestamp()"))
     archive_all(cluster)
+    cluster.primary().ttorch("switchover", "--yes")  # the restored history file will name a switch that it never reaches
+    cluster.wait_redundant(60)
+    archive_all(cluster)
     restore_all(cluster, cluster.standbys()[0], "--to-time", moment)
+    archive_all(cluster)
+    lose_a_data_directory(cluster)
     assert [member.query("SELECT count(*) FROM orders") for member in cluster.data_members] == [1001, 1001]
     dump = cluster.directory / "later.sql"
     cluster.standbys()[0].ttorch("backup", "restore", "--to-time", given_up, "--table", "later", "--into", str(dump), timeout=180)

@@ -10,6 +10,7 @@ import pytest
 from cluster import Cluster, as_user, give, postgres_programs
 
 PARAMETERS = {"parameters": {"wal_level": "logical", "track_commit_timestamp": "on"}}
+COPIED_COMMAND = "true from the settings of the first cluster"
 REMOVED_RULE = "host all bob 127.0.0.1/32 trust"
 
 
@@ -145,6 +146,19 @@ def test_owners_function_does_not_run_and_the_dump_is_private(live):
 
 
 @pytest.mark.limit(200)
+def test_a_dump_says_what_it_lacks(live, monkeypatch):
+    monkeypatch.setenv("PGBACKREST_REPO1_PATH", str(live.cluster.directory / "of-another-job"))
+    live.query("CREATE DATABASE prices")
+    sql_in(live, "prices", "CREATE TABLE priced AS SELECT 5::money AS price, lo_create(0) AS picture",
+           "CREATE MATERIALIZED VIEW summed AS SELECT sum(price) FROM priced")
+    done = restore_table(live, "priced")[1]
+    assert "env PGOPTIONS=-clc_monetary=C" in done.stdout and "none of the large objects" in done.stderr
+    refused = live.ttorch("backup", "restore", "--latest", "--table", "summed", "--into", str(live.directory / "summed.sql"),
+                          timeout=120, check=False)
+    assert refused.returncode == 1 and "was a materialized view" in refused.stderr
+
+
+@pytest.mark.limit(200)
 def test_table_is_found_in_any_encoding_and_behind_a_prepared_lock(live):
     """Another database is half dropped, as it is just before the commit of DROP DATABASE."""
     live.query("CREATE DATABASE latin ENCODING LATIN1 LOCALE 'C' TEMPLATE template0")
@@ -229,9 +243,15 @@ def rehearse(spare, repository):
     done = spare.pgdata / "pg_wal" / "archive_status" / f"{spare.query('SELECT pg_walfile_name(pg_switch_wal())')}.done"
     spare.cluster.wait(done.exists, 60, "the archiver has passed that WAL")
     assert "another cluster" in spare.ttorch("backup", "now", check=False).stderr
+    spare.ttorch("config", "set", f"archive_command={COPIED_COMMAND}", "--yes")
     spare.ttorch("backup", "disable", "--yes")
     assert spare.query("SELECT setting FROM pg_file_settings WHERE name = 'archive_command' AND sourcefile LIKE '%%/postgresql.conf' "
                        "ORDER BY seqno DESC LIMIT 1") == "/bin/true"
+    enable_backups(spare, make_directory(spare.cluster.directory / "own"))
+    assert COPIED_COMMAND not in spare.query("SHOW archive_command")
+    spare.ttorch("config", "unset", "archive_command", "--yes")
+    (spare.directory / "linked").symlink_to(repository)
+    assert "ttorch backup claim" in enable_backups(spare, spare.directory / "linked", check=False).stderr
     assert "ttorch backup claim" in enable_backups(spare, f"{repository}/", check=False).stderr
     spare.cluster.wait(lambda: "ttorch backup claim" in spare.ttorch("status", check=False).stdout, 10, "status warns")
     assert names_in(repository) == before

@@ -205,6 +205,8 @@ def test_in_and_out(make_cluster, restarted):
         cursor.execute("SELECT pg_is_in_recovery()")
         assert cursor.fetchone() == (True,)
     cluster.wait(lambda: follows(primary) == 1, 30, "the standby streams")
+    assert standby.query("SELECT count(*) FROM pg_replication_slots") == 0
+    assert primary.query("SHOW max_slot_wal_keep_size") != "-1"
     assert [pid_in(member.pgdata) for member in (primary, standby)] == before
     assert primary.query("SHOW synchronous_standby_names") == ""
     for member in (primary, standby):
@@ -319,6 +321,11 @@ def test_broken_off(make_cluster):
     cluster.wait(lambda: cluster.primary() is member, 30, "its epoch is open")
     steady.check()
 
+    member.signal(signal.SIGUSR1)
+    cluster.wait(lambda: not member.runs(), 30, "ttorchd has exited")
+    assert "Start ttorchd" in release_refused(member) and member.config.exists()
+    member.start()
+    cluster.wait(lambda: cluster.primary() is member, 30, "its epoch is open")
     words = [cluster.program("ttorch"), "--config", member.config, "release", "--yes"]
     with subprocess.Popen(as_user(words), stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, text=True) as typed:
         while "Stop ttorchd now" not in typed.stdout.readline():

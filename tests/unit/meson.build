@@ -36,6 +36,7 @@ core_world_dep = declare_dependency(sources: 'core_world.c', dependencies: [orch
 unit_tests = {
   'test_model': [model_dep],
   'test_view': [model_dep],
+  'test_timelines': [model_dep],
   'test_standby': [core_world_dep],
   'test_primary': [core_world_dep],
   'test_founding': [core_world_dep],

@@ -14,8 +14,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "pgctl/tablespaces.h"
 #include "pgctl/wal_digest.h"
+#include "pgctl/waldir.h"
 
 #define SEGMENT_BYTES (32u << 20)
 
@@ -53,6 +53,32 @@ static void test_every_byte_before_the_position_counts(void **state) {
     close(fd);
 }
 
+/* An administrator can choose a name like ttorch's, and can put files into ttorch's directory too. */
+static void test_other_files_beside_the_wal_stay(void **state) {
+    static const char *const names[] = {"ttorch-wal", "ttorch-m2-7"};
+    char name[64], other[PATH_MAX], data[PATH_MAX];
+    (void)state;
+    make_directories((const char *const[]){"linked", NULL});
+    snprintf(data, sizeof data, "%s", below("linked"));
+    for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
+        struct paths removed = {0};
+        snprintf(name, sizeof name, "%s/archive_status", names[i]);
+        make_directories((const char *const[]){names[i], name, NULL});
+        assert_int_equal(symlink(below(names[i]), below("linked/pg_wal")), 0);
+        assert_false(waldir_is_shared(data, other));
+        assert_true(waldir_of_clone(other, data, "m2", 8));
+        assert_string_equal(other, below(i == 0 ? "ttorch-wal/ttorch-m2-8" : "ttorch-m2-8"));
+        snprintf(name, sizeof name, "%s/dumps", names[i]);
+        make_directories((const char *const[]){name, NULL});
+        assert_true(waldir_is_shared(data, other));
+        waldir_of_leftover(&removed, data, "/live");
+        assert_int_equal(removed.count, 1);
+        assert_string_not_equal(removed.list[0], below(names[i]));
+        paths_free(&removed);
+        assert_int_equal(unlink(below("linked/pg_wal")), 0);
+    }
+}
+
 static void test_tablespaces_of_a_kept_directory_stay(void **state) {
     struct paths removed = {0};
     char current[PATH_MAX];
@@ -87,6 +113,7 @@ static int remove_root(void **state) {
 
 int main(void) {
     const struct CMUnitTest tests[] = {cmocka_unit_test(test_every_byte_before_the_position_counts),
+                                       cmocka_unit_test(test_other_files_beside_the_wal_stay),
                                        cmocka_unit_test(test_tablespaces_of_a_kept_directory_stay)};
     return cmocka_run_group_tests(tests, make_root, remove_root);
 }

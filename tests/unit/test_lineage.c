@@ -11,10 +11,12 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/file.h"
 #include "cli/restored_wal.h"
+#include "cli/rival.h"
 #include "cli/run.h"
 
 #define ARCHIVE     "archive/shop/15-1/"
@@ -40,7 +42,7 @@ static status find(uint32_t wanted) {
 static void assert_follows(uint32_t wanted, uint32_t timeline, const char *text) {
     if (find(wanted) != OK)
         fail_msg("%s", error.text);
-    assert_int_equal(lineage->line.timeline, timeline);
+    assert_int_equal(lineage->line.newest, timeline);
     assert_string_equal(lineage->text, text);
 }
 
@@ -125,6 +127,49 @@ static void test_other_cluster_is_followed_to_its_end(void **state) {
     assert_true(lineage->is_foreign);
 }
 
+static void test_a_timeline_that_went_on_after_a_restore_needs_a_choice(void **state) {
+    (void)state;
+    json_object_set_new(json_object_get(own, "backup"), "system_identifier", json_string("88"));
+    put(ARCHIVE "00000099.history", REHEARSAL_9);
+    put(ARCHIVE "0000009900000000", "{\"a\": {\"time\": 500}, \"b\": {\"time\": 900}}");
+    put(ARCHIVE "0000000400000000", "{\"a\": {\"time\": 100}, \"b\": {\"time\": 499}}");
+    assert_follows(0, 0x99, REHEARSAL_9);
+    assert_int_equal(rival_check(lineage, &error), OK);
+    put(ARCHIVE "0000000400000001", "{\"c\": {\"time\": 600}}");
+    assert_follows(0, 0x99, REHEARSAL_9);
+    assert_int_equal(rival_check(lineage, &error), FAILED);
+    assert_non_null(strstr(error.hint, "first, add --timeline 4."));
+}
+
+static uint32_t own_timeline = 9;
+
+static bool is_of_rival(const char *newest, json_int_t identifier) {
+    json_t *info = json_pack("{s:[{s:s}], s:[{s:I}]}", "archive", "max", newest, "db", "system-id", identifier);
+    bool is = rival_has_archived(backups.config, own_timeline, info);
+    json_decref(info);
+    return is;
+}
+
+static void test_a_copy_sees_that_the_archive_went_on_without_it(void **state) {
+    const json_int_t identifier = 0x3737373737373737;
+    (void)state;
+    assert_int_equal(mkdir("data/global", 0700), 0);
+    put("data/global/pg_control", "77777777");
+    put("data/pg_wal/00000009.history", REHEARSAL_9);
+    put("data/pg_wal/000000090000000000000006", "");
+    assert_int_equal(truncate("data/pg_wal/000000090000000000000006", 1 << 24), 0);
+    assert_false(is_of_rival("000000040000000000000005", identifier));
+    assert_false(is_of_rival("000000090000000000000007", identifier));
+    assert_true(is_of_rival("000000040000000000000006", identifier));
+    assert_true(is_of_rival("000000050000000000000005", identifier));
+    assert_false(is_of_rival("000000050000000000000005", 1)); /* pgBackRest refuses that itself */
+    put("data/pg_wal/00000009.history", "1\t0/5800000\n");
+    assert_false(is_of_rival("000000010000000000000005", identifier));
+    assert_int_equal(rename("data/pg_wal/00000009.history", "data/pg_wal/00000099.history"), 0);
+    own_timeline = 0x99;
+    assert_true(is_of_rival("000000010000000000000005", identifier));
+}
+
 static void test_only_wal_of_this_history_is_fetched(void **state) {
     (void)state;
     assert_follows(0, 4, HISTORY_4);
@@ -156,7 +201,8 @@ static int begin(void **state) {
         run_program((const char *const[]){"mkdir", "-p", ARCHIVE, "data/pg_wal", "copy/pg_wal", NULL}, NULL) != OK)
         return 1;
     strcpy(backups.config->postgresql.data_directory, "data");
-    put("pgbackrest", "#!/bin/sh\nfor last; do :; done\ncase $1 in repo-ls) ls $last ;; repo-get) cat $last ;; esac\n");
+    put("pgbackrest",
+        "#!/bin/sh\nfor last; do :; done\ncase $* in *json* | repo-get*) cat $last ;; repo-ls*) ls $last ;; esac\n");
     put("archive/shop/archive.info", "[db]\ndb-id=1\ndb-system-id=77\ndb-version=\"15\"\n");
     put(ARCHIVE "00000002.history", HISTORY_2);
     put(ARCHIVE "00000003.history", "");
@@ -186,6 +232,8 @@ int main(void) {
         cmocka_unit_test_setup_teardown(test_timeline_that_never_began_is_left_out, begin, end),
         cmocka_unit_test_setup_teardown(test_member_without_the_majority_does_not_guess, begin, end),
         cmocka_unit_test_setup_teardown(test_other_cluster_is_followed_to_its_end, begin, end),
+        cmocka_unit_test_setup_teardown(test_a_timeline_that_went_on_after_a_restore_needs_a_choice, begin, end),
+        cmocka_unit_test_setup_teardown(test_a_copy_sees_that_the_archive_went_on_without_it, begin, end),
         cmocka_unit_test_setup_teardown(test_only_wal_of_this_history_is_fetched, begin, end),
         cmocka_unit_test_setup_teardown(test_new_timeline_is_above_the_archive, begin, end),
     };

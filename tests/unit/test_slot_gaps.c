@@ -28,12 +28,23 @@ static void standby_answers(uint32_t id, uint64_t lsn, bool is_ready, uint32_t v
     member_is_heard(id);
 }
 
+static void primary_is_down_in_a_pause(void) {
+    replicated.topology.pause = (Pause){.number = 50, .duration_s = 100};
+    snapshot_comes();
+    says[1] = (Observation){.member = 1, .server = SERVER_DOWN};
+    member_is_heard(1);
+    replicated.topology.pause = (Pause){0};
+    snapshot_comes();
+    time_passes(10);
+}
+
 static void test_a_failover_reports_who_can_miss_rows(void **state) {
     static const struct {
         const char *what;
         uint32_t version, chosen;
         uint64_t m3_lsn, shutdown_lsn;
-        bool m2_is_ready, unready, ahead, is_upgrading, syncs, is_physical, ran_by_hand, is_unheard;
+        bool m2_is_ready, unready, ahead, is_upgrading, syncs, is_physical, ran_by_hand, is_unheard,
+            was_down_in_a_pause;
     } rows[] = {
         {"the ready one of two equals", .version = 170000, .m3_lsn = BASE, .chosen = 3},
         {"more WAL counts first", .version = 170000, .m3_lsn = BASE - 1, .chosen = 2, .unready = true},
@@ -42,6 +53,8 @@ static void test_a_failover_reports_who_can_miss_rows(void **state) {
          .chosen = 3, .ahead = true},
         {"a server in recovery holds nobody back", .version = 170000, .m3_lsn = BASE, .ran_by_hand = true, .chosen = 3,
          .ahead = true},
+        {"a server may have run by hand, and have ended", .version = 170000, .m3_lsn = BASE,
+         .was_down_in_a_pause = true, .chosen = 3, .ahead = true},
         {"nobody knows what ran on its host", .version = 170000, .m3_lsn = BASE, .is_unheard = true, .chosen = 3,
          .ahead = true},
         {"a clean stop", .version = 160000, .m3_lsn = BASE, .m2_is_ready = true, .shutdown_lsn = BASE - 120,
@@ -59,6 +72,8 @@ static void test_a_failover_reports_who_can_miss_rows(void **state) {
         cluster_has_a_slot(rows[i].is_upgrading ? PROTOCOL_OF_JOBS : PROTOCOL_OF_GRANTS);
         replicated.history.slots[0].logical = !rows[i].is_physical;
         snapshot_comes();
+        if (rows[i].was_down_in_a_pause)
+            primary_is_down_in_a_pause();
         epoch_is_sealed();
         if (rows[i].is_unheard) {
             core.heard_at[member_place(1)] = 0;
@@ -129,6 +144,18 @@ static void test_a_standby_that_was_promoted_by_hand_reports_the_slots(void **st
     assert_int_equal(slot_after_a_look()->gap_epoch, 0);
 }
 
+static void test_wal_from_the_archive_is_no_work_by_hand(void **state) {
+    (void)state;
+    member_starts(2);
+    cluster_has_a_slot(PROTOCOL_OF_GRANTS);
+    facts.doubted = facts.only_fetched = true;
+    standby_detaches((Position){4, BASE});
+    core.standby.detached.verified.verdict = WAL_DIFFERS;
+    assert_int_equal(slot_after_a_look()->gap_epoch, 0);
+    facts.only_fetched = false;
+    assert_true(slot_after_a_look()->gap_by_hand);
+}
+
 static void test_a_stop_waits_a_while_for_the_slots(void **state) {
     (void)state;
     member_starts(1);
@@ -164,6 +191,7 @@ int main(void) {
         cmocka_unit_test(test_a_failover_reports_who_can_miss_rows),
         cmocka_unit_test(test_only_the_report_that_was_read_ends),
         cmocka_unit_test(test_a_standby_that_was_promoted_by_hand_reports_the_slots),
+        cmocka_unit_test(test_wal_from_the_archive_is_no_work_by_hand),
         cmocka_unit_test(test_a_stop_waits_a_while_for_the_slots),
         cmocka_unit_test(test_a_planned_change_waits_for_a_slot_that_is_being_created),
     };

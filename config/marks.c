@@ -1,0 +1,29 @@
+#include "config/marks.h"
+
+#include <errno.h>
+#include <limits.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/file.h"
+
+static void name_mark(char ret_path[static PATH_MAX], const struct config *config, const char *name) {
+    snprintf(ret_path, PATH_MAX, "%s/%s", config->data_directory, name);
+}
+
+bool mark_is_set(const struct config *config, const char *name) {
+    char path[PATH_MAX];
+    name_mark(path, config, name);
+    return file_exists(path);
+}
+
+status mark_set(const struct config *config, const char *name, bool is_set, struct error *error) {
+    char path[PATH_MAX];
+    name_mark(path, config, name);
+    if (file_exists(path) == is_set)
+        return OK;
+    if (is_set)
+        return file_touch(path, error);
+    return unlink(path) == 0 ? OK : error_set(error, "could not remove %s: %s", path, strerror(errno));
+}

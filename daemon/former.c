@@ -1,0 +1,37 @@
+#include "daemon/former.h"
+
+#include <errno.h>
+#include <limits.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/file.h"
+#include "base/log.h"
+#include "base/time.h"
+#include "daemon/daemon.h"
+
+bool former_set_aside(const char *path) {
+    char aside[PATH_MAX + 32];
+    snprintf(aside, sizeof aside, "%s.before-%llu", path, (unsigned long long)(time_wall_ms() / 1000));
+    if (rename(path, aside) == 0) {
+        log_info("moved %s to %s", path, aside);
+        return true;
+    }
+    if (errno != ENOENT)
+        log_error("could not move %s away: %s", path, strerror(errno));
+    return false;
+}
+
+bool former_set_files_aside(const struct config *config) {
+    char path[PATH_MAX];
+    daemon_raft_directory(config, path, sizeof path);
+    if (file_exists(path))
+        return false;
+    snprintf(path, sizeof path, "%s/ttorch.label", config->postgresql.data_directory);
+    if (file_exists(path))
+        return false;
+    snprintf(path, sizeof path, "%s/postgresql/pledge", config->data_directory);
+    bool has_moved = former_set_aside(path);
+    config_cluster_path(config, path, sizeof path);
+    return former_set_aside(path) || has_moved;
+}
