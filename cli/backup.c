@@ -28,7 +28,8 @@ static struct {
     double timeout;
 } given = {.timeout = 86400, .timeline = NO_TIMELINE};
 
-#define PENDING_WITHIN msec(30000)
+#define ARCHIVING_ENDS_WITHIN msec(4000)
+#define PENDING_WITHIN        msec(30000)
 
 static const char *const actions[] = {"enable", "now", "list", "restore", "drill", "claim", "disable", "run", NULL};
 
@@ -288,6 +289,15 @@ static int restart_all(const struct client *client) {
     return code;
 }
 
+/* Just after `ttorch backup disable`, the primary still reports that it archives. */
+static status post_settings(const struct client *client, json_t *body, json_t **ret_answer, struct error *error) {
+    for (nsec deadline = time_now() + ARCHIVING_ENDS_WITHIN;; cli_wait()) {
+        status result = client_post(client, "/v1/backup", body, ret_answer, error);
+        if (result == OK || strstr(error->text, "archive_command") == NULL || time_now() >= deadline)
+            return result;
+    }
+}
+
 /* Where pgBackRest is in use already, PostgreSQL archives by a command that calls it, and goes on to do so. */
 static int enable(const struct client *client) {
     struct error error;
@@ -302,7 +312,7 @@ static int enable(const struct client *client) {
             json_decref(before);
             return EXIT_FAILED;
         }
-        result = client_post(client, "/v1/backup", body, &answer, &error);
+        result = post_settings(client, body, &answer, &error);
         if (result != OK && given.repository == NULL && strstr(error.text, "archive_command") != NULL) {
             json_object_set_new(body, "own_archive", json_true());
             result = client_post(client, "/v1/backup", body, &answer, &error);

@@ -1,5 +1,6 @@
 #include "cli/backup_restore.h"
 
+#include <errno.h>
 #include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -202,6 +203,9 @@ static status write_dump(const struct restored *restored, const struct tables *t
     status result = dump_file_begin(file, error);
     if (result == OK)
         result = run_as(backups->user, backups->group, error);
+    if (result == OK && is_sql && tables->monetary[0] != '\0' &&
+        dprintf(file->fd, "SET lc_monetary = '%s';\n", tables->monetary) < 0)
+        result = error_set(error, "could not write the dump: %s", strerror(errno));
     if (result == OK)
         result = run_dump(restored, tables, file->fd, is_sql, error);
     run_as_root();
@@ -239,7 +243,7 @@ static status dump(const struct restored *restored, const struct restore_words *
     if (result == OK)
         result = write_dump(restored, &tables, file, is_sql, error);
     PQclear(tables.names);
-    if (result == OK && tables.monetary[0] != '\0')
+    if (result == OK && !is_sql && tables.monetary[0] != '\0')
         fprintf(stderr,
                 "ttorch: warning: values of type money are right only if you load the dump with lc_monetary = %s\n",
                 tables.monetary);
@@ -251,7 +255,7 @@ static status dump(const struct restored *restored, const struct restore_words *
         return result;
     printf("%s has %s%s of database %s. ", into, table != NULL ? "table " : "all", table != NULL ? table : "",
            tables.database);
-    print_loading(into, is_sql, tables.monetary);
+    print_loading(into, is_sql, is_sql ? "" : tables.monetary);
     return OK;
 }
 
