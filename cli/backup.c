@@ -23,7 +23,7 @@ static struct {
     const char *action, *kind;
     const char *repository, *keep, *every, *settings, *stanza;
     struct restore_words restore;
-    bool latest, serve, full, yes, continues;
+    bool latest, serve, full, yes, continues, claims;
     unsigned timeline;
     double timeout;
 } given = {.timeout = 86400, .timeline = NO_TIMELINE};
@@ -46,6 +46,8 @@ static const struct option options[] = {
      &given.settings},
     {"--stanza", OPTION_TEXT, "NAME", "enable: name of the backups in the repository (default: the cluster's name)",
      &given.stanza},
+    {"--claim", OPTION_FLAG, NULL,
+     "enable: use a repository into which a copy of this cluster, or its origin, has written", &given.claims},
     {"--full", OPTION_FLAG, NULL, "now: copy everything, not only changes since the last backup", &given.full},
     {"--to-time", OPTION_TEXT, "TIME", "restore: to this time, such as \"2026-12-20 09:12\"", &given.restore.to_time,
      .excludes = 1},
@@ -103,7 +105,8 @@ static bool is_repeated(const json_t *own, const json_t *failed) {
     if (strcmp(text_of(failed, "member"), text_of(own, "primary")) == 0)
         return false;
     tell_failure(failed, "backup");
-    fprintf(stderr, "ttorch: %s makes it now\n", text_of(own, "primary"));
+    fprintf(stderr, "ttorch: %s makes it now\n",
+            *text_of(own, "primary") != '\0' ? text_of(own, "primary") : "another member");
     return true;
 }
 
@@ -169,16 +172,42 @@ static status hint_at_present_repository(const struct backup_plan *plan, struct 
         text_of(plan->current, "repository"), text_of(plan->current, "stanza"));
 }
 
-/* A repository that the cluster uses already was judged when it began to. */
+/* A repository that the cluster uses already was judged when it began to. A copy trusts only an empty one. */
 static bool is_of_rival(const struct backup_plan *plan, const json_t *own) {
+    if (strcmp(text_of(plan->current, "repository"), plan->settings.place) == 0 &&
+        strcmp(text_of(plan->current, "stanza"), plan->stanza) == 0)
+        return false;
+    if (json_is_true(json_object_get(own, "unclaimed")))
+        return !backup_plan_is_empty(plan);
     struct config *config = calloc(1, sizeof *config);
-    bool is_in_use = strcmp(text_of(plan->current, "repository"), plan->settings.place) == 0 &&
-                     strcmp(text_of(plan->current, "stanza"), plan->stanza) == 0;
-    bool is = !is_in_use && plan->info != NULL && config != NULL && number_of(own, "timeline") > 0 &&
+    bool is = plan->info != NULL && config != NULL && number_of(own, "timeline") > 0 &&
               config_load_for_client(config, cli_settings_file(), cli_print_complaint, NULL) == OK &&
               rival_has_archived(config, (uint32_t)number_of(own, "timeline"), plan->info);
     free(config);
     return is;
+}
+
+/* A clone or a restore replaces the data directory, with all that is in it. */
+static status check_outside(const char *place, struct error *error) {
+    char repository[PATH_MAX], data[PATH_MAX];
+    struct config *config = calloc(1, sizeof *config);
+    bool is_inside = config != NULL && realpath(place, repository) != NULL &&
+                     config_load_for_client(config, cli_settings_file(), cli_print_complaint, NULL) == OK &&
+                     realpath(config->postgresql.data_directory, data) != NULL &&
+                     strncmp(repository, data, strlen(data)) == 0 && strchr("/", repository[strlen(data)]) != NULL;
+    free(config);
+    if (!is_inside)
+        return OK;
+    error_set(error, "the repository is inside PostgreSQL's data directory, which a clone or a restore replaces");
+    return error_hint(error, "Name a directory outside of %.300s.", data);
+}
+
+static status check_passphrase(const char *settings, struct error *error) {
+    if (getenv("PGBACKREST_REPO1_CIPHER_PASS") == NULL || backup_is_encrypted(settings))
+        return OK;
+    error_set(error,
+              "PGBACKREST_REPO1_CIPHER_PASS is set, but ttorchd does not get that variable, and would not encrypt");
+    return error_hint(error, "Add --settings FILE, with repo1-cipher-pass=PASSPHRASE in it.");
 }
 
 /* Looks into the repository, and prints the plan. `ret_expires`: it removes backups. */
@@ -196,19 +225,23 @@ static status make_body(const json_t *own, json_t **ret_body, bool *ret_expires,
                                                         : text_of(own, "cluster");
     if (!name_is_valid(plan.stanza))
         return error_set(error, "--stanza: invalid name \"%s\"", plan.stanza);
+    if (check_outside(plan.settings.place, error) != OK || check_passphrase(plan.settings.lines, error) != OK)
+        return FAILED;
     status result = backups_try(cli_settings_file(), plan.stanza, plan.settings.lines, other, &info, error);
     plan.info = info;
     if (result == OK)
         result = backup_plan_make(&plan, error);
     *ret_expires = result == OK && backup_plan_print(&plan, stdout) > 0;
-    bool is_rivals = result == OK && is_of_rival(&plan, own);
+    bool is_rivals = result == OK && !given.claims && is_of_rival(&plan, own);
     json_decref(info);
     if (result != OK)
         return FAILED;
-    if (is_rivals)
-        puts("This repository has the backups of a cluster with the same origin, and another history. One of the two "
-             "is a restored "
-             "copy.");
+    if (is_rivals && !json_is_true(json_object_get(own, "unclaimed"))) {
+        error_set(error, "a restored copy of this cluster, or the cluster from which this one was restored, has "
+                         "written into this repository");
+        return error_hint(error, "If that cluster is gone for good, add --claim. Otherwise name another --repository. "
+                                 "For a rehearsal, begin with \"ttorch init --new\".");
+    }
     if (*other != '\0')
         printf("The repository also has backups named %s. If this cluster replaces that one, run this again with "
                "--stanza %s, and then: ttorch backup restore --latest\n",
@@ -485,6 +518,7 @@ static const char *find_stray_option(const char *action) {
                 {"--settings", "enable", given.settings != NULL},
                 {"--keep", "enable", given.keep != NULL},
                 {"--every", "enable", given.every != NULL},
+                {"--claim", "enable", given.claims},
                 {"--to-time", "restore", words->to_time != NULL},
                 {"--to-xid", "restore", words->to_xid != NULL},
                 {"--table", "restore", words->table != NULL},

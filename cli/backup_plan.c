@@ -57,7 +57,7 @@ static status check_cipher(const struct backup_plan *plan, struct error *error) 
                              "repo1-cipher-type=none to stop encrypting.");
 }
 
-static bool is_empty(const struct backup_plan *plan) {
+bool backup_plan_is_empty(const struct backup_plan *plan) {
     const json_t *archive;
     size_t i;
     json_array_foreach(json_object_get(plan->info, "archive"), i, archive) {
@@ -78,9 +78,9 @@ static struct retention choose_retention(const struct backup_plan *plan) {
         return (struct retention){RETENTION_DAYS, plan->keep_days};
     if (written.kind != RETENTION_UNSET)
         return written;
-    if (current.kind != RETENTION_UNSET && (is_same || is_empty(plan)))
+    if (current.kind != RETENTION_UNSET && (is_same || backup_plan_is_empty(plan)))
         return current;
-    if (is_empty(plan) && !plan->settings.is_taken_over)
+    if (backup_plan_is_empty(plan) && !plan->settings.is_taken_over)
         return (struct retention){RETENTION_DAYS, DEFAULT_DAYS};
     return (struct retention){RETENTION_FOREVER, 0};
 }

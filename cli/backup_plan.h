@@ -27,3 +27,5 @@ status backup_plan_make(struct backup_plan *plan, struct error *error) must_chec
 unsigned backup_plan_print(const struct backup_plan *plan, FILE *out);
 /* Returns the oldest backup whose later WAL pgBackRest keeps. Older backups have only the WAL up to their own end. */
 unsigned backup_plan_find_oldest(const char *settings, const struct backup_set *sets, unsigned count);
+/* The repository was read, and the stanza has neither backups nor WAL. */
+bool backup_plan_is_empty(const struct backup_plan *plan);

@@ -4,9 +4,12 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
+#include "cli/archive_wal.h"
 #include "cli/backup_remote.h"
 #include "cli/cli.h"
+#include "config/marks.h"
 #include "net/sql.h"
 
 #define ARCHIVE_TRIES 150 /* of cli_wait() */
@@ -71,10 +74,22 @@ static PGresult *ask(PGconn *connection, const char *sql) {
     return NULL;
 }
 
+/* PostgreSQL also takes a command that keeps nothing for a success. A copy of another cluster has such a one. */
+static status check_archived(const struct backups *backups, const char *segment, struct error *error) {
+    char path[PATH_MAX];
+    bool is_there = false;
+    if (mark_is_set(backups->config, MARK_COPY))
+        return OK;
+    snprintf(path, sizeof path, "%s/ttorchd.segment-%d", backups->config->data_directory, (int)getpid());
+    status result = archive_get(backups, backups->config->postgresql.data_directory, segment, path, &is_there, error);
+    unlink(path);
+    return result != OK || is_there ? result : error_set(error, "archive_command does not write into the repository");
+}
+
 /* A restore to a time ends at the first commit after it. So there must be one. */
 static status archive_as_primary(const struct backups *backups, struct error *error) {
     const struct config *config = backups->config;
-    char port[16], sql[200] = "";
+    char port[16], name[25] = "", sql[200] = "";
     snprintf(port, sizeof port, "%u", config->postgresql.port);
     PGconn *connection = sql_connect(&(struct sql_login){.role = SQL_SUPERUSER,
                                                          .host = config->postgresql.socket_directory,
@@ -84,10 +99,12 @@ static status archive_as_primary(const struct backups *backups, struct error *er
     PQclear(PQexec(connection, "SELECT pg_current_xact_id()"));
     PGresult *segment = ask(connection, "SELECT pg_walfile_name(pg_switch_wal())");
     if (segment != NULL)
+        snprintf(name, sizeof name, "%s", PQgetvalue(segment, 0, 0));
+    if (segment != NULL)
         snprintf(sql, sizeof sql,
                  "SELECT count(*) FILTER (WHERE name = '%.24s.ready'), count(*) FILTER (WHERE name ~ 'history.ready') "
                  "FROM pg_ls_archive_statusdir()",
-                 PQgetvalue(segment, 0, 0));
+                 name);
     PQclear(segment);
     bool waits = *sql != '\0';
     int histories = 0; /* they go first, and a restore leaves hundreds: the time counts only while none is archived */
@@ -103,7 +120,7 @@ static status archive_as_primary(const struct backups *backups, struct error *er
     }
     status result = *sql == '\0' ? error_set(error, "%s", PQerrorMessage(connection))
                     : waits      ? error_set(error, "archive_command fails, or is slow")
-                                 : OK;
+                                 : check_archived(backups, name, error);
     PQfinish(connection);
     return result;
 }

@@ -36,8 +36,8 @@ static const char with_partitions[] =
 /* What pg_dump leaves out of a table's dump without a word: its rows, and the large objects that they refer to. */
 static const char left_out[] =
     "SELECT CASE WHEN relkind = 'm' THEN 'a materialized view' WHEN relkind = 'f' THEN 'a foreign table' "
-    "WHEN EXISTS (SELECT FROM pg_depend d JOIN pg_extension e ON e.oid = refobjid WHERE classid = 'pg_class'::regclass "
-    "AND objid = c.oid AND deptype = 'e' AND c.oid <> ALL (coalesce(extconfig, '{}'))) THEN 'part of an extension' "
+    "WHEN EXISTS (SELECT FROM pg_depend WHERE classid = 'pg_class'::regclass "
+    "AND objid = c.oid AND deptype = 'e') THEN 'part of an extension' "
     "END, "
     "EXISTS (SELECT FROM pg_largeobject_metadata) AND EXISTS (SELECT FROM pg_attribute JOIN pg_type t ON t.oid = "
     "atttypid "
@@ -88,7 +88,7 @@ static status check_dumpable(PGconn *connection, const char *root, const char *t
     if (PQntuples(found) != 1) {
         result = error_set(error, "%s: %s", tables->database, PQresultErrorMessage(found));
     } else if (!PQgetisnull(found, 0, 0)) {
-        error_set(error, "\"%s\" was %s, so a dump would not have its rows", table, PQgetvalue(found, 0, 0));
+        error_set(error, "\"%s\" was %s, so a dump would not be complete", table, PQgetvalue(found, 0, 0));
         result = error_hint(error, "Restore with --serve instead of --table and --into, and copy the rows from there.");
     } else {
         tables->has_large_objects = PQgetvalue(found, 0, 1)[0] == 't';

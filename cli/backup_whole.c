@@ -16,6 +16,7 @@
 #include <unistd.h>
 
 #include "base/file.h"
+#include "base/mounted.h"
 #include "base/time.h"
 #include "cli/backup_primary.h"
 #include "cli/cli.h"
@@ -88,6 +89,11 @@ static status check_place(const json_t *own, const struct backups *backups, stru
     if ((!is_stranded(own) && job_check_not_paused(own, error) != OK) ||
         cli_find_member(own, text_of(own, "self"), &self, error) != OK)
         return FAILED;
+    char mount[PATH_MAX];
+    if (mounted_find_below(MOUNTED_TABLE, backups->config->postgresql.data_directory, NULL, mount)) {
+        error_set(error, "the data directory cannot be replaced, because %.200s is a mount point", mount);
+        return error_hint(error, "First " MOUNTED_REMEDY ".");
+    }
     if (number_of(self, "priority") != 0)
         return OK;
     error_set(error, "%s cannot become primary, because its priority is 0", text_of(own, "self"));
@@ -344,7 +350,8 @@ static status note_restore(const struct backups *backups, const json_t *now, con
     char next[PATH_MAX];
     uint32_t replaced = kept->is_foreign ? 0 : lineage_last_timeline(now);
     kept_name_directory(backups, next);
-    return lineage_note_restore(next, kept->timeline, replaced != 0 ? replaced : kept->followed, error);
+    return lineage_note_restore(next, kept->timeline, replaced != 0 ? replaced : kept->followed, !kept->is_foreign,
+                                error);
 }
 
 static status post(const struct client *client, const char *path, json_t *body, struct error *error) {

@@ -376,9 +376,11 @@ status lineage_archive(const struct backups *backups, const json_t *own, struct 
 /* ---- earlier restores ---- */
 
 #define RESTORE_NOTE "# ttorch: a restore replaced timeline %u at Unix time %lld\n"
+#define OWN_NOTE     "# ttorch: the cluster restored its own backup\n"
 
 /* The note stands before the last entry, so that lineage_prefix_length counts it as part of this timeline's file. */
-status lineage_note_restore(const char *directory, uint32_t timeline, uint32_t replaced, struct error *error) {
+status lineage_note_restore(const char *directory, uint32_t timeline, uint32_t replaced, bool is_own,
+                            struct error *error) {
     char path[PATH_MAX + 32], *noted = NULL;
     snprintf(path, sizeof path, "%s/pg_wal/%08X.history", directory, timeline);
     char *text = file_read(path);
@@ -388,14 +390,33 @@ status lineage_note_restore(const char *directory, uint32_t timeline, uint32_t r
     for (const char *at = text; (at = strchr(at, '\n')) != NULL;)
         if (*++at >= '0' && *at <= '9')
             last = at;
-    if (asprintf(&noted, "%.*s" RESTORE_NOTE "%s", (int)(last - text), text, replaced,
-                 (long long)(time_wall_ms() / 1000), last) < 0)
+    if (asprintf(&noted, "%.*s" RESTORE_NOTE "%s%s", (int)(last - text), text, replaced,
+                 (long long)(time_wall_ms() / 1000), is_own ? OWN_NOTE : "", last) < 0)
         noted = NULL;
     const struct file_options options = file_options_of(path);
     status result = noted != NULL ? file_replace(path, &options, noted, error) : error_set(error, "out of memory");
     free(noted);
     free(text);
     return result;
+}
+
+bool lineage_is_own_restore(const struct lineage *lineage, uint32_t timeline) {
+    int from = 0, to = lineage_prefix_length(lineage, timeline);
+    for (unsigned i = 0; i < lineage->line.count && lineage->line.ends[i].timeline < timeline; i++)
+        from = lineage_prefix_length(lineage, lineage->line.ends[i].timeline);
+    return from >= 0 && to > from &&
+           memmem(lineage->text + from, (size_t)(to - from), OWN_NOTE, strlen(OWN_NOTE)) != NULL;
+}
+
+bool lineage_text_is_of_copy(const char *text) {
+    for (const char *at = text; (at = strchr(at, '#')) != NULL; at++) {
+        unsigned replaced;
+        long long restored_s;
+        if (sscanf(at, RESTORE_NOTE, &replaced, &restored_s) == 2 &&
+            strncmp(strchrnul(at, '\n'), "\n" OWN_NOTE, sizeof OWN_NOTE) != 0)
+            return true;
+    }
+    return false;
 }
 
 static uint32_t find_replaced(const char *history, uint32_t timeline, int64_t at_s) {

@@ -54,8 +54,12 @@ status lineage_archive(const struct backups *backups, const json_t *own, struct 
 
 /* Writes into the history file of the restored `timeline` in `directory` that it replaces the timeline `replaced` now.
  * PostgreSQL ignores the comment, and copies it into the history files of all later timelines. */
-status lineage_note_restore(const char *directory, uint32_t timeline, uint32_t replaced,
+status lineage_note_restore(const char *directory, uint32_t timeline, uint32_t replaced, bool is_own,
                             struct error *error) must_check;
+/* By those comments, this timeline began with a restore that ended the cluster's earlier history. */
+bool lineage_is_own_restore(const struct lineage *lineage, uint32_t timeline);
+/* By those comments in this history file, the data was once restored from another cluster's backup. */
+bool lineage_text_is_of_copy(const char *text);
 /* The timeline that the first restore after this time has replaced, by those comments; 0 = none has. */
 uint32_t lineage_find_replaced(const struct lineage *lineage, int64_t at_s);
 /* Such a comment in this host's history file is that recent. */

@@ -181,8 +181,7 @@ static int release_host(const struct config *config) {
         printf("This standby needs the role %s and the slot %s on its primary, so ttorch keeps them.\n",
                config->replication.user, running.slot);
     if (idle[0] != '\0')
-        printf("These slots are not in use, and keep WAL until you drop them with pg_drop_replication_slot: %s\n",
-               idle);
+        printf("These slots are not in use, and keep WAL until somebody uses or drops them: %s\n", idle);
     tell_of_backups(config);
     return EXIT_DONE;
 }
@@ -217,7 +216,7 @@ static int run(void) {
     if (client_get(&client, "/v1/status", &own, NULL) != OK) {
         code = check_released(&config);
     } else {
-        code = release_cluster(&client, own);
+        code = mark_is_set(&config, MARK_RELEASED) ? EXIT_DONE : release_cluster(&client, own);
         json_decref(own);
         if (code == EXIT_DONE)
             code = stop_daemon(&client);

@@ -105,6 +105,19 @@ static const char *preloaded(const struct config *config) {
 
 /* ---- its settings ---- */
 
+/* Values of type money that go from the copy to the cluster as text keep their amount only with the same lc_monetary.
+ */
+static void add_monetary(const struct restored *restored, FILE *out) {
+    const char *live = restored->backups->config->postgresql.data_directory;
+    char program[PATH_MAX], file[PATH_MAX + 32], locale[128];
+    struct error ignored;
+    snprintf(program, sizeof program, "%s/postgres", restored->programs);
+    snprintf(file, sizeof file, "config_file=%s/ttorch_main.conf", live);
+    if (run_and_read((const char *const[]){program, "-C", "lc_monetary", "-D", live, "-c", file, NULL}, locale,
+                     sizeof locale, &ignored) == OK)
+        fprintf(out, "lc_monetary = '%.*s'\n", (int)strcspn(locale, "'\\\n"), locale);
+}
+
 /* These settings size the tables that the replay fills with prepared transactions and their locks. PostgreSQL records
  * them in pg_control, and the restored cluster would keep a higher value. So only a copy for a look gets spare room. */
 static const struct {
@@ -154,6 +167,7 @@ static status write_settings(const struct restored *restored, const struct resto
             read_major(restored->directory) >= FIRST_ORIGINS_SETTING ? "max_active_replication_origins"
                                                                      : "max_replication_slots",
             ORIGINS_MAX);
+    add_monetary(restored, out);
     fprintf(out, "min_wal_size = '%luMB'\nmax_wal_size = '%luMB'\n", 2 * segment_mb, 1024 + segment_mb);
     for (unsigned i = 0; i < LIMITS; i++)
         fprintf(out, "%s = %lu\n", limit_kinds[i].name, limits[i]);

@@ -71,13 +71,14 @@ bool rival_has_archived(const struct config *config, uint32_t timeline, const js
     snprintf(path, sizeof path, "%s/pg_wal/%08X.history", data, timeline);
     char *text = file_read(path);
     timelines_parse(&own, timeline, text);
+    bool is_copy = text != NULL && lineage_text_is_of_copy(text);
     free(text);
     json_array_foreach(json_object_get(info, "archive"), i, archive) {
         unsigned archived, high, low;
         if (sscanf(text_of(archive, "max"), "%8X%8X%8X", &archived, &high, &low) != 3 ||
             !has_identifier(data, find_identifier(info, json_object_get(archive, "database"))))
             continue;
-        if (!timelines_have(&own, archived, ((uint64_t)high << 32) + low * find_segment_size(data) + 1) ||
+        if (is_copy || !timelines_have(&own, archived, ((uint64_t)high << 32) + low * find_segment_size(data) + 1) ||
             find_restored_above(&own, archived) != 0)
             return true;
     }
@@ -86,36 +87,38 @@ bool rival_has_archived(const struct config *config, uint32_t timeline, const js
 
 /* ---- before a restore ---- */
 
-struct arrivals {
-    int64_t first_s, last_s; /* when the repository got the first and the last file; 0 = it has none */
+/* Segments by their place in the WAL, whatever their size is. */
+struct segments {
+    uint64_t first, last;
+    bool has_any;
 };
 
-/* `directory` is an entry of the archive's index. */
-static status add_arrivals(struct arrivals *arrivals, const struct lineage *lineage, const char *directory,
+/* `directory` is an entry of the archive's index. pgBackRest names a segment "SEGMENT-CHECKSUM". */
+static status add_segments(struct segments *segments, const struct lineage *lineage, const char *directory,
                            struct error *error) {
-    char path[160], *text = malloc(LISTING_MAX);
-    const char *name;
-    json_t *file;
-    if (text == NULL)
+    char path[160], *rest, *names = malloc(LISTING_MAX);
+    if (names == NULL)
         return error_set(error, "out of memory");
     snprintf(path, sizeof path, "%s/%.16s", lineage->index.path, directory);
-    status result = backups_read(lineage->backups, "repo-ls", (const char *const[]){"--output=json", path, NULL}, text,
-                                 LISTING_MAX, error);
-    json_t *listing = result == OK ? json_loads(text, 0, NULL) : NULL;
-    free(text);
-    json_object_foreach(listing, name, file) {
-        int64_t time_s = number_of(file, "time");
-        if (time_s != 0 && (arrivals->first_s == 0 || time_s < arrivals->first_s))
-            arrivals->first_s = time_s;
-        if (time_s > arrivals->last_s)
-            arrivals->last_s = time_s;
+    status result =
+        backups_read(lineage->backups, "repo-ls", (const char *const[]){path, NULL}, names, LISTING_MAX, error);
+    for (const char *name = result == OK ? strtok_r(names, "\n", &rest) : NULL; name != NULL;
+         name = strtok_r(NULL, "\n", &rest)) {
+        unsigned high, low;
+        char dash;
+        if (sscanf(name, "%*8X%8X%8X%c", &high, &low, &dash) != 3 || dash != '-')
+            continue;
+        uint64_t place = (uint64_t)high << 32 | low;
+        segments->first = !segments->has_any || place < segments->first ? place : segments->first;
+        segments->last = place > segments->last ? place : segments->last;
+        segments->has_any = true;
     }
-    json_decref(listing);
+    free(names);
     return result;
 }
 
-/* The index is sorted, so the first and the last directory of a timeline have both times. */
-static status find_arrivals(struct arrivals *ret_arrivals, const struct lineage *lineage, uint32_t timeline,
+/* The index is sorted, so the first and the last directory of a timeline have both ends. */
+static status find_segments(struct segments *ret_segments, const struct lineage *lineage, uint32_t timeline,
                             struct error *error) {
     const char *first = NULL, *last = NULL;
     char prefix[9];
@@ -125,47 +128,31 @@ static status find_arrivals(struct arrivals *ret_arrivals, const struct lineage 
             first = first != NULL ? first : name;
             last = name;
         }
-    *ret_arrivals = (struct arrivals){0};
-    if (first != NULL && add_arrivals(ret_arrivals, lineage, first, error) != OK)
+    *ret_segments = (struct segments){0};
+    if (first != NULL && add_segments(ret_segments, lineage, first, error) != OK)
         return FAILED;
-    return last != first ? add_arrivals(ret_arrivals, lineage, last, error) : OK;
+    return last != first ? add_segments(ret_segments, lineage, last, error) : OK;
 }
 
-/* When the first WAL of this history from `timeline` on arrived. */
-static status find_beginning(int64_t *ret_time_s, const struct lineage *lineage, uint32_t timeline,
-                             struct error *error) {
-    struct arrivals arrivals = {0};
-    for (unsigned i = 0; i <= lineage->line.count && arrivals.first_s == 0; i++) {
-        uint32_t next = i < lineage->line.count ? lineage->line.ends[i].timeline : lineage->line.newest;
-        if (next >= timeline && find_arrivals(&arrivals, lineage, next, error) != OK)
-            return FAILED;
-    }
-    *ret_time_s = arrivals.first_s;
-    return OK;
-}
-
-/* After a failover the new primary archives some WAL of the old timeline, so only restores count. */
+/* Goes down from the newest timeline, as far as a restore by which the cluster gave up everything before it. */
 status rival_check(const struct lineage *lineage, struct error *error) {
-    uint32_t rival = 0, known = 0;
-    int64_t began_s = 0;
-    const char *cursor = lineage->index.listing;
-    for (uint32_t timeline, previous = 0; (timeline = archive_index_next(&cursor, true)) != 0; previous = timeline) {
-        uint32_t restored = find_restored_above(&lineage->line, timeline);
-        struct arrivals arrivals;
-        if (restored == 0 || timeline == previous)
-            continue;
-        if ((restored != known && find_beginning(&began_s, lineage, restored, error) != OK) ||
-            find_arrivals(&arrivals, lineage, timeline, error) != OK)
+    uint64_t left_at = UINT64_MAX; /* the first segment that this history has on a later timeline */
+    for (uint32_t timeline = lineage->line.newest; timeline > 0; timeline--) {
+        struct segments segments;
+        bool is_ours = timelines_have(&lineage->line, timeline, 0);
+        if (find_segments(&segments, lineage, timeline, error) != OK)
             return FAILED;
-        known = restored;
-        rival = began_s != 0 && arrivals.last_s > began_s ? timeline : rival;
+        if (segments.has_any && (!is_ours || segments.last >= left_at)) {
+            error_set(error, "the archive has two histories: timeline %u has WAL that is not part of timeline %u",
+                      timeline, lineage->line.newest);
+            return error_hint(error,
+                              "If timeline %u is of a restore test or another copy, add --timeline %u. If the cluster "
+                              "went on with it, add --timeline %u.",
+                              lineage->line.newest, timeline, lineage->line.newest);
+        }
+        if (is_ours && lineage_is_own_restore(lineage, timeline))
+            break;
+        left_at = segments.has_any ? segments.first : left_at;
     }
-    if (rival == 0)
-        return OK;
-    error_set(error,
-              "two clusters have written into this archive: timeline %u went on after a restore had begun timeline %u",
-              rival, lineage->line.newest);
-    return error_hint(
-        error, "For the cluster that was there first, add --timeline %u. For its restored copy, add --timeline %u.",
-        rival, lineage->line.newest);
+    return OK;
 }

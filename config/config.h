@@ -257,6 +257,8 @@ status config_lookup(const char *text, const char *path, char *ret_value, size_t
 void config_socket_path(const struct config *config, char *buffer, size_t size);
 /* The password with which standbys come; ttorchd makes the file unless replication.password_file names one. */
 void config_password_path(const struct config *config, char *buffer, size_t size);
+/* The directory of the Raft log. */
+void config_raft_path(const struct config *config, char *buffer, size_t size);
 /* The settings that all members have in common, as ttorchd writes them: <data_directory>/cluster.settings. */
 void config_cluster_path(const struct config *config, char *buffer, size_t size);
 /* Why this parameter of PostgreSQL cannot be set to that value; NULL if it can. */

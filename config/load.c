@@ -217,6 +217,10 @@ void config_password_path(const struct config *config, char *buffer, size_t size
         snprintf(buffer, size, "%s/replication.password", config->data_directory);
 }
 
+void config_raft_path(const struct config *config, char *buffer, size_t size) {
+    snprintf(buffer, size, "%s/raft", config->data_directory);
+}
+
 void config_cluster_path(const struct config *config, char *buffer, size_t size) {
     snprintf(buffer, size, "%s/cluster.settings", config->data_directory);
 }

@@ -5,7 +5,7 @@
 
 /* The cluster was restored from another one's backup, and has not claimed its place (model/backup_access.h). */
 #define MARK_COPY "ttorchd.copy"
-/* The cluster was released when ttorchd stopped. */
+/* `ttorch release` has released the cluster. */
 #define MARK_RELEASED "ttorchd.released"
 
 bool mark_is_set(const struct config *config, const char *name);

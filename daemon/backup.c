@@ -155,7 +155,7 @@ static bool loses_passphrase(const char *before, const char *now) {
 
 static bool take_settings(struct daemon *daemon) {
     const Backup *backup = &daemon->core.history.backup;
-    char path[PATH_MAX], aside[PATH_MAX + 16];
+    char path[PATH_MAX];
     struct error error;
     settings_path(daemon->config, path);
     char *before = read_own_settings(path), *now = backup->settings.size > 0 ? make_text(daemon, backup) : NULL;
@@ -163,10 +163,7 @@ static bool take_settings(struct daemon *daemon) {
     if (mark_set(daemon->config, MARK_COPY, backup_is_of_copy(backup), &error) != OK)
         log_error("%s", error.text);
     bool changed = (before == NULL) != (now == NULL) || (now != NULL && strcmp(before, now) != 0);
-    snprintf(aside, sizeof aside, "%s.released", path);
-    if (changed && before == NULL && rename(path, aside) == 0)
-        log_info("moved the earlier settings for backups to %s", aside);
-    if (changed && loses_passphrase(before, now))
+    if (changed && (before == NULL || loses_passphrase(before, now))) /* `ttorch release` may have left one */
         (void)former_set_aside(path);
     if (changed && now != NULL && file_write(path, 0600, now, &error) != OK)
         log_error("the settings for backups: %s", error.text);
@@ -243,14 +240,17 @@ bool backup_tick(struct daemon *daemon) {
     static const char *const names[] = {"full", "incremental", "drill"};
     BackupKind kind;
     uint64_t asked = daemon->core.history.backup.asked;
+    uint32_t epoch = daemon->core.topology.epoch;
     if (!daemon->core.synced || daemon->pgctl == NULL || daemon->ending)
         return false;
     bool changed = take_settings(daemon);
     if (changed) /* what runs uses the old repository */
         child_cancel(&daemon->backup.child);
-    if (changed || asked != daemon->backup.asked) /* an operator does not wait until it is tried again */
+    /* An operator does not wait until it is tried again. Nor does a backup that the loss of the primary has ended. */
+    if (changed || asked != daemon->backup.asked || epoch != daemon->backup.epoch)
         daemon->backup.again_at = daemon->backup.drill_again_at = 0;
     daemon->backup.asked = asked;
+    daemon->backup.epoch = daemon->backup.child == NULL ? epoch : daemon->backup.epoch;
     if (!changed && daemon->backup.child == NULL && backup_is_due(&daemon->core, &kind) &&
         time_now() >= *again_at(daemon, kind))
         start(daemon, kind, names[kind]);

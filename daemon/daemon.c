@@ -12,7 +12,6 @@
 #include "base/panic.h"
 #include "base/sparse.h"
 #include "base/version.h"
-#include "config/marks.h"
 #include "config/peer_keys.h"
 #include "daemon/actions.h"
 #include "daemon/addresses.h"
@@ -224,10 +223,6 @@ static void reload_pgctl(struct daemon *daemon) {
     free(archiving);
 }
 
-void daemon_raft_directory(const struct config *config, char *buffer, size_t size) {
-    snprintf(buffer, size, "%s/raft", config->data_directory);
-}
-
 static void reload_keys(struct daemon *daemon) {
     struct keys keys;
     struct error error;
@@ -286,7 +281,7 @@ static const char *find_former(const struct config *config, char *buffer, size_t
 static status open_consensus(struct daemon *daemon, struct error *error) {
     const struct config *config = daemon->config;
     char directory[PATH_MAX_LENGTH + 32], former[2 * PATH_MAX_LENGTH];
-    daemon_raft_directory(config, directory, sizeof directory);
+    config_raft_path(config, directory, sizeof directory);
     _Static_assert(sizeof(struct consensus_shared_line) == sizeof(struct config_shared_line),
                    "one and the same layout");
     struct consensus_config consensus = {
@@ -448,6 +443,7 @@ static void on_watchdog(uv_timer_t *timer) {
     notify_status(line);
     notify_watchdog();
     memory_tick(daemon, time_now());
+    daemon_note_release(daemon);
     if (backup_tick(daemon))
         reload_pgctl(daemon);
     if (!daemon->ending && backup_loses_wal(&daemon->core, (uint64_t)daemon->backup.queue_max_mb << 20))
@@ -568,8 +564,7 @@ int daemon_run(struct config *config, bool is_last_good) {
     char directory[PATH_MAX_LENGTH + 32];
     int exit_status;
     enum afterwards afterwards;
-    daemon_raft_directory(config, directory, sizeof directory);
-    (void)!mark_set(config, MARK_RELEASED, false, NULL); /* the next stop looks again */
+    config_raft_path(config, directory, sizeof directory);
     while ((afterwards = live(config, &is_last_good, &refused, &told, &exit_status)) != AFTERWARDS_EXIT) {
         if ((afterwards == AFTERWARDS_REJOIN && consensus_reset(directory, &refused) == OK) ||
             (afterwards == AFTERWARDS_RECOVER && consensus_recover(directory, &refused) == OK))

@@ -12,4 +12,3 @@ int daemon_run(struct config *config, bool is_last_good);
 
 /* Path of ttorch-guard: beside ttorchd, or in the build tree where meson puts it. */
 status daemon_find_guard(char *buffer, size_t size, struct error *error) must_check;
-void daemon_raft_directory(const struct config *config, char *buffer, size_t size);

@@ -8,6 +8,7 @@
 #include "base/file.h"
 #include "base/log.h"
 #include "base/panic.h"
+#include "config/marks.h"
 #include "daemon/backup_server.h"
 #include "daemon/document.h"
 #include "daemon/invite.h"
@@ -399,7 +400,11 @@ static void on_recover(struct daemon *daemon, const struct api_request *request,
     consensus_status(daemon->consensus, &consensus);
     const Member *ahead = membership_ahead(&daemon->core);
     struct api_answer refused = {.http_status = 409};
-    if (view_cannot_start(&daemon->core) && !has_restored_data(daemon->config))
+    if (mark_is_set(daemon->config, MARK_RELEASED))
+        snprintf(
+            refused.text, sizeof refused.text,
+            "the cluster is released, and its primary runs without ttorch; run \"ttorch release\" on this host too");
+    else if (view_cannot_start(&daemon->core) && !has_restored_data(daemon->config))
         snprintf(refused.text, sizeof refused.text,
                  "PostgreSQL does not start on this host; start the other members, or run \"ttorch recover\" on one of "
                  "them");

@@ -8,7 +8,7 @@
 #include "base/file.h"
 #include "base/log.h"
 #include "base/time.h"
-#include "daemon/daemon.h"
+#include "config/marks.h"
 
 bool former_set_aside(const char *path) {
     char aside[PATH_MAX + 32];
@@ -24,12 +24,13 @@ bool former_set_aside(const char *path) {
 
 bool former_set_files_aside(const struct config *config) {
     char path[PATH_MAX];
-    daemon_raft_directory(config, path, sizeof path);
+    config_raft_path(config, path, sizeof path);
     if (file_exists(path))
         return false;
     snprintf(path, sizeof path, "%s/ttorch.label", config->postgresql.data_directory);
     if (file_exists(path))
         return false;
+    (void)!mark_set(config, MARK_RELEASED, false, NULL);
     snprintf(path, sizeof path, "%s/postgresql/pledge", config->data_directory);
     bool has_moved = former_set_aside(path);
     config_cluster_path(config, path, sizeof path);

@@ -86,6 +86,7 @@ struct daemon {
         nsec drill_again_at; /* no other restore test before */
         nsec cleaned_at;     /* when it was last looked for what an interrupted restore has left */
         uint64_t asked;      /* see Backup.asked */
+        uint32_t epoch;      /* in which the last one began, or a later one */
         unsigned long long queue_max_mb;
     } backup;
     bool response_known; /* whether response_ms says how long PostgreSQL took to answer last */

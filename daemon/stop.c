@@ -13,6 +13,13 @@ static void on_part_closed(void *user) {
         uv_stop(daemon->loop);
 }
 
+void daemon_note_release(const struct daemon *daemon) {
+    struct error error;
+    bool is_released = core_is_released(&daemon->core);
+    if ((is_released || daemon->core.synced) && mark_set(daemon->config, MARK_RELEASED, is_released, &error) != OK)
+        log_error("%s", error.text);
+}
+
 void daemon_end(struct daemon *daemon, bool keep, int exit_status, const char *why) {
     if (daemon->ending)
         return;
@@ -22,9 +29,7 @@ void daemon_end(struct daemon *daemon, bool keep, int exit_status, const char *w
         log_line(exit_status == 0 ? LOG_LEVEL_NOTICE : LOG_LEVEL_ERROR, "exiting: %s", why);
         notify_stopping();
     }
-    struct error error;
-    if (mark_set(daemon->config, MARK_RELEASED, core_is_released(&daemon->core), &error) != OK)
-        log_error("%s", error.text);
+    daemon_note_release(daemon);
     daemon->closing = 1; /* ourselves, so that parts which close at once do not stop the loop too early */
     backup_close(daemon);
     if (daemon->api != NULL) {

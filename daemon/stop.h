@@ -7,3 +7,5 @@ void daemon_end(struct daemon *daemon, bool keep, int exit_status, const char *w
 
 /* Ends all parts, to open them again in the same process. PostgreSQL runs on. */
 void daemon_again(struct daemon *daemon, enum afterwards afterwards, const char *why);
+/* Keeps MARK_RELEASED up to date: once the other hosts are released, no majority is left to ask. */
+void daemon_note_release(const struct daemon *daemon);

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/version.h"
+#include "config/marks.h"
 #include "daemon/libraries.h"
 #include "daemon/names.h"
 #include "net/tls.h"
@@ -40,9 +41,13 @@ static void add_start_problem(const struct core *core, struct consensus_status *
 
 /* `ttorch recover` gives up what only the others have. It is no way out where PostgreSQL cannot start, or while
  * somebody with more WAL is heard. */
-static void advise_recovery(struct core *core, struct consensus_status *consensus) {
+static void advise_recovery(struct daemon *daemon, struct consensus_status *consensus) {
+    struct core *core = &daemon->core;
     size_t length = strlen(consensus->waiting);
-    if (consensus->stranded && !view_cannot_start(core) && membership_ahead(core) == NULL)
+    if (consensus->stranded && mark_is_set(daemon->config, MARK_RELEASED))
+        snprintf(consensus->waiting, sizeof consensus->waiting,
+                 "the cluster is released; run \"ttorch release\" on this host too");
+    else if (consensus->stranded && !view_cannot_start(core) && membership_ahead(core) == NULL)
         snprintf(consensus->waiting + length, sizeof consensus->waiting - length,
                  "; if they are lost for good, run \"ttorch recover\" to continue without them");
 }
@@ -52,7 +57,7 @@ void view_fill(void *user, struct view *ret_view) {
     struct core *core = &daemon->core;
     static struct consensus_status consensus; /* the texts in the view point into it */
     consensus_status(daemon->consensus, &consensus);
-    advise_recovery(core, &consensus);
+    advise_recovery(daemon, &consensus);
     add_start_problem(core, &consensus);
     nsec now = time_now();
     core_show(core, now, ret_view);

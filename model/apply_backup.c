@@ -14,12 +14,14 @@ static enum applied set_access(Backup *backup, BackupAccess access, uint64_t ind
     }
     if (!backup_is_of_copy(backup))
         return void_because(why, "this cluster already writes to its repository");
-    if (backup_is_read_only(backup)) {
-        backup->own_archive = false; /* the restore has switched off a command in postgresql.conf */
-        backup->asked = index;
-        backup->asked_kind = BACKUP_FULL;
+    if (!backup_is_read_only(backup)) {
+        backup->foreign_place = 0;
+        return APPLIED;
     }
-    backup->foreign_place = 0;
+    backup_claim_place(backup);
+    backup->own_archive = false; /* a copy archives by ttorch's command */
+    backup->asked = index;
+    backup->asked_kind = BACKUP_FULL;
     return APPLIED;
 }
 

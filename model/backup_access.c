@@ -18,4 +18,7 @@ bool backup_is_read_only(const Backup *backup) {
     return backup->settings.size > 0 && backup->foreign_place == hash_place(backup);
 }
 
+/* No hash is even. */
+void backup_claim_place(Backup *backup) { backup->foreign_place = 2; }
+
 void backup_set_read_only(Backup *backup) { backup->foreign_place = hash_place(backup); }

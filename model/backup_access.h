@@ -15,9 +15,11 @@
  * hence their order. */
 #define ARCHIVE_GUARD "test -e ttorch.writes || test -s standby.signal || exit 1; "
 
-/* The cluster was restored from another one's backup, and nobody has said that the other one is gone. The user's own
+/* The cluster was restored from another one's backup, and nobody has claimed its archive_command. The user's own
  * archive_command may then be the other cluster's, whatever the repository is now. */
 bool backup_is_of_copy(const Backup *backup);
 bool backup_is_read_only(const Backup *backup);
+/* Lets the cluster write to its repository. It still counts as a copy. */
+void backup_claim_place(Backup *backup);
 /* Marks the present repository and stanza as another cluster's. */
 void backup_set_read_only(Backup *backup);

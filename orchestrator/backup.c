@@ -116,6 +116,11 @@ bool backup_loses_wal(const struct core *core, uint64_t most_bytes) {
 
 void backup_problems(const struct core *core, struct problems *problems) {
     const Backup *backup = &core->history.backup;
+    if (core_is_primary(core) && backup_is_of_copy(backup) && backup->settings.size == 0)
+        problem_add(
+            problems, "backup_read_only", PROBLEM_WARNING, "ttorch backup claim",
+            "this cluster archives no WAL, also not with your own archive_command, because it was restored from "
+            "another one; if that one is gone for good");
     if (!core_is_primary(core) || !may_work(core))
         return;
     if (backup_is_read_only(backup)) {
@@ -130,6 +135,10 @@ void backup_problems(const struct core *core, struct problems *problems) {
     else if (backup->own_archive && core->facts.server == SERVER_PRIMARY && !core->facts.archives)
         problem_add(problems, "archive_off", PROBLEM_CRITICAL, "ttorch backup disable, and then ttorch backup enable",
                     "no backups are made: they rely on your own archive_command, and PostgreSQL has none now");
+    else if (backup->complete_ms != 0 && core->facts.server == SERVER_PRIMARY && !core->facts.archives)
+        problem_add(problems, "archive", PROBLEM_CRITICAL,
+                    "ALTER SYSTEM RESET archive_command; SELECT pg_reload_conf(); then ttorch backup now",
+                    "archive_command keeps no WAL, so later commits cannot be restored");
     if (backup->failed.ended_ms != 0 && backup->failed.member == core->self) /* else it is made here now */
         problem_add(problems, "backup", PROBLEM_WARNING, "ttorch backup now", "the last backup failed: %.150s",
                     backup->failed.failure);

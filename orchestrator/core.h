@@ -314,7 +314,7 @@ struct core {
         nsec dropped_since;     /* a slot is marked as dropped; 0 = none is */
         bool wrote_alone;       /* at the last step there was evidence that our PostgreSQL wrote outside the cluster */
         bool owes_report;       /* the list of subscribers' slots does not show that yet */
-        uint32_t idle_epoch;    /* its primary was seen not to write during a pause */
+        uint32_t idle_epoch;    /* its primary did not write during a pause, and no later one has opened; 0 = none */
         nsec paused_at;         /* the last step at which the cluster was paused; 0 = none */
     } slots;
 

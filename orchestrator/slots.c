@@ -159,7 +159,7 @@ static bool has_all_wal(const struct core *core, const Epoch *last, Position bas
 /* An operator may have started its data directory: it said so last, it was stopped during a pause, or it has said
  * nothing since the last pause. */
 static bool may_have_run_by_hand(const struct core *core, uint32_t member) {
-    return core_observation(core, member)->hand != HAND_NONE || core->slots.idle_epoch == core->topology.epoch ||
+    return core_observation(core, member)->hand != HAND_NONE || core->slots.idle_epoch != 0 ||
            core->heard_at[member_place(member)] <= core->slots.paused_at;
 }
 
@@ -256,6 +256,8 @@ void slots_step(struct core *core, struct actions *actions) {
     report_writing_alone(core, actions);
     if (topology_is_paused(&core->topology))
         core->slots.paused_at = core->now;
+    if (core->topology.open && core->topology.epoch != core->slots.idle_epoch)
+        core->slots.idle_epoch = 0;
     if (topology_is_paused(&core->topology) && core->topology.open &&
         core_observation(core, core->topology.primary.member)->running_epoch != core->topology.epoch)
         core->slots.idle_epoch = core->topology.epoch;

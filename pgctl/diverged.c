@@ -330,6 +330,7 @@ static void finish_list(struct pgctl *pgctl, const char *operation) {
     diverged->told.commits = sum.commits;
     diverged->told.has_more = diverged->left_out > 0 || sum.records >= TRANSACTIONS_RECORDS_MAX;
     diverged->begins_with_promotion = sum.begins_with_promotion;
+    diverged->has_same_parameters = !sum.changes_parameters && !diverged->told.has_more;
     diverged->has_only_probes = sum.records > 0 && sum.commits + sum.unfinished == 0 && !diverged->told.has_more;
     memcpy(diverged->told.path, diverged->directory, sizeof diverged->told.path);
     if (write_list(pgctl, operation, &sum, &error) == FAILED)

@@ -7,6 +7,7 @@
 
 #include "base/companion.h"
 #include "base/file.h"
+#include "base/mounted.h"
 #include "config/hba_removed.h"
 #include "pgctl/custody.h"
 #include "pgctl/fetched_wal.h"
@@ -38,6 +39,15 @@ static void make_clean(struct pgctl *pgctl) {
 static void make_cleaned(struct pgctl *pgctl, const struct child_result *result) {
     (void)result;
     op_enter(pgctl, MAKE_RUN);
+}
+
+/* FAILED: the data directory cannot be replaced, and the operation has ended. */
+static status need_no_mount(struct pgctl *pgctl) {
+    char mount[PATH_MAX];
+    if (!mounted_find_below(MOUNTED_TABLE, pgctl->config->postgresql.data_directory, NULL, mount))
+        return OK;
+    op_refuse(pgctl, "%.100s is a mount point; " MOUNTED_REMEDY, mount);
+    return FAILED;
 }
 
 static bool name_before(char ret_before[PATH_MAX], const char *live, uint32_t number) {
@@ -255,7 +265,7 @@ static status put_in_place(struct pgctl *pgctl, struct error *error) {
 
 static void restore(struct pgctl *pgctl) {
     struct error error;
-    if (op_need_down(pgctl) == FAILED)
+    if (op_need_down(pgctl) == FAILED || need_no_mount(pgctl) == FAILED)
         return;
     pgctl_search_data(pgctl);
     if (pgctl->data.state == DATA_REFUSED)
@@ -273,7 +283,7 @@ const struct op_steps restore_steps = {steps_of_restore, 0, 60000};
 
 static void clone_begin(struct pgctl *pgctl) {
     struct error error;
-    if (op_need_down(pgctl) == FAILED)
+    if (op_need_down(pgctl) == FAILED || need_no_mount(pgctl) == FAILED)
         return;
     pgctl_search_data(pgctl);
     pgctl->op.cloned_beside = pgctl->data;
@@ -521,7 +531,7 @@ static bool is_what_was_granted(const struct pgctl *pgctl) {
 static void replace(struct pgctl *pgctl) {
     const char *live = pgctl->config->postgresql.data_directory;
     struct error error;
-    if (op_need_down(pgctl) == FAILED)
+    if (op_need_down(pgctl) == FAILED || need_no_mount(pgctl) == FAILED)
         return;
     pgctl_search_data(pgctl);
     if (pgctl->data.state == DATA_REFUSED)

@@ -23,6 +23,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/mounted.h"
 #include "pgctl/custody.h"
 #include "pgctl/internal.h"
 #include "pgctl/op_verify.h"
@@ -65,6 +66,8 @@ static void rewind_check(struct pgctl *pgctl) {
     pgctl_search_data(pgctl);
     if (tablespaces_overlap(pgctl->config->postgresql.data_directory, pgctl->server_version / 10000, other))
         op_refuse(pgctl, "a tablespace shares its place with other files, which pg_rewind would remove: %.200s", other);
+    else if (mounted_find_below(MOUNTED_TABLE, pgctl->config->postgresql.data_directory, "pg_wal", other))
+        op_refuse(pgctl, "pg_rewind would change the file system at %.200s", other);
     else if (waldir_is_shared(pgctl->config->postgresql.data_directory, other))
         op_refuse(pgctl, "pg_wal shares its place with other files, which pg_rewind would remove: %.200s", other);
     else if (tablespaces_lie_inside(pgctl->config->postgresql.data_directory))
@@ -284,6 +287,8 @@ static void rewind_run(struct pgctl *pgctl) {
         (struct label){.data_id = data->data_id, .ticket = data->ticket, .former_ticket = data->former_ticket};
     if (diverged_lacks_commits(pgctl))
         op_refuse(pgctl, "it ran outside of ttorch, and not all WAL of that time can be kept");
+    else if (!pgctl->op.has_checksums && !pgctl->diverged.has_same_parameters) /* pg_rewind sees only the last value */
+        op_refuse(pgctl, "it has no data checksums, and may have run without wal_log_hints");
     else if (may_have_wrong_hints(pgctl))
         op_refuse(pgctl,
                   "it left the history as a standby, and pg_rewind cannot undo the hint bits that readers have set");

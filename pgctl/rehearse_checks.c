@@ -10,6 +10,7 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
+#include "base/mounted.h"
 #include "base/redact.h"
 #include "pgctl/differences.h"
 #include "pgctl/internal.h"
@@ -76,6 +77,16 @@ static struct session *new_session(struct pgctl *pgctl, bool replication) {
 static void keep_session(struct pgctl *pgctl, enum reserve_kind kind) {
     reserve_keep(pgctl, kind, pgctl->rehearsal.session);
     pgctl->rehearsal.session = NULL;
+}
+
+/* ---- mount points ---- */
+
+static void check_mounts(struct pgctl *pgctl) {
+    char mount[PATH_MAX];
+    if (mounted_find_below(MOUNTED_TABLE, pgctl->config->postgresql.data_directory, NULL, mount))
+        problem_add(found(pgctl), "mount_inside", PROBLEM_WARNING, MOUNTED_REMEDY,
+                    "ttorch cannot clone or restore this member, because %.120s is a mount point", mount);
+    next(pgctl);
 }
 
 /* ---- the user's postgresql.conf ---- */
@@ -500,6 +511,7 @@ static void check_differences(struct pgctl *pgctl) {
 
 const struct check rehearse_checks[] = {
     {"files of the data directory", readable_check},
+    {"mount points", check_mounts},
     {"the user's postgresql.conf", check_user_settings},
     {"a new session, and the settings files", check_login},
     {"the questions of a failover", check_questions},

@@ -210,6 +210,7 @@ void transactions_take(struct transactions *transactions, const char *line) {
     description += strlen("desc: ");
     if (transactions->sum.records == 1)
         transactions->sum.begins_with_promotion = strncmp(description, "END_OF_RECOVERY", 15) == 0;
+    transactions->sum.changes_parameters |= strncmp(description, "PARAMETER_CHANGE", 16) == 0;
     if (strcmp(rmgr, "Transaction") == 0) {
         take_transaction_record(transactions, xid, lsn, description);
         return;

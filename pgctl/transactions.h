@@ -10,7 +10,7 @@ struct transactions_sum {
     unsigned commits;
     unsigned probes;     /* commits of ttorch's durable write alone; `commits` does not count them */
     unsigned unfinished; /* transactions that wrote and did not commit */
-    bool begins_with_promotion;
+    bool begins_with_promotion, changes_parameters;
     uint64_t records;
     uint64_t end; /* LSN after the last record, 0 if there was none */
 };

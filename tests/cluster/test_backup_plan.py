@@ -52,6 +52,10 @@ def test_a_passphrase_encrypts(member):
     assert "spelling" in refusal(member, repository, "repo1-cypher-pass=hush\n")
     assert "no setting \"repo1-passphrase\"" in refusal(member, repository, "repo1-passphrase=hush\n")
     assert "cannot have keys" in refusal(member, "s3://key:hush@backups/shop", "")
+    assert "inside PostgreSQL's data directory" in refusal(member, member.pgdata / "base", "")
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setenv("PGBACKREST_REPO1_CIPHER_PASS", "hush")
+        assert "would not encrypt" in refusal(member, repository, "")
     enable(member, repository, "repo1-cipher-pass=hush\n", "--yes")
     assert (repository / "backup/test/backup.info").read_bytes().startswith(b"Salted__")
     assert "encrypted with aes-256-cbc" in member.ttorch("status")

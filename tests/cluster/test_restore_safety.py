@@ -152,7 +152,7 @@ def test_a_dump_says_what_it_lacks(live, monkeypatch):
     sql_in(live, "prices", "CREATE TABLE priced AS SELECT 5::money AS price, lo_create(0) AS picture",
            "CREATE MATERIALIZED VIEW summed AS SELECT sum(price) FROM priced")
     assert "none of the large objects" in restore_table(live, "priced")[1].stderr
-    assert (live.cluster.directory / "priced.sql").read_text(encoding="utf-8").startswith("SET lc_monetary = 'C';")
+    assert (live.cluster.directory / "priced.sql").read_text(encoding="utf-8").startswith("SET lc_monetary = 'C.UTF-8';")
     refused = live.ttorch("backup", "restore", "--latest", "--table", "summed", "--into", str(live.directory / "summed.sql"),
                           timeout=120, check=False)
     assert refused.returncode == 1 and "was a materialized view" in refused.stderr

@@ -23,6 +23,13 @@ def test_a_new_cluster_inherits_nothing_and_loses_no_passphrase(make_cluster, mo
         (member.directory / f"data.before-{number}" / "base").mkdir(parents=True)
     member.ttorch("backup", "restore", "--latest", "--yes", timeout=120)
     assert (member.directory / "data.before-5" / "PG_VERSION").exists()
+    cluster.wait(lambda: not cluster.status()["backup"]["asked"], 90, "the backup after the restore has ended")
+    member.query("ALTER SYSTEM SET archive_command = '/bin/true'")
+    member.query("SELECT pg_reload_conf()")
+    cluster.wait(lambda: "archive_command keeps no WAL" in member.ttorch("status"), 20, "status warns")
+    missed = member.ttorch("backup", "restore", "--latest", "--table", "missing", "--into", str(cluster.directory / "dump"),
+                           timeout=120, check=False)
+    assert "does not write into the repository" in missed.stderr
     member.ttorch("config", "set", "work_mem=7MB", "--yes")
     member.ttorch("restart", "--yes", timeout=60)
     member.stop()

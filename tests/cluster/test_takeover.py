@@ -199,6 +199,13 @@ def test_in_and_out(make_cluster, restarted):
     assert "run \"ttorch release\" there first" in release_refused(standby)
     print(release(primary))
     steady.check()
+    if restarted:
+        cluster.wait((standby.directory / "ttorch" / "ttorchd.released").exists, 10, "the standby knows of the release")
+        standby.signal(signal.SIGUSR1)
+        cluster.wait(lambda: not standby.runs(), 30, "its ttorchd has exited")
+        standby.start()
+        cluster.wait(lambda: "the cluster is released" in standby.ttorch("recover", "--yes", check=False).stderr, 30,
+                     "no second primary can be made")
     print(release(standby))
     steady.check()
     with reader.cursor() as cursor:

@@ -225,6 +225,17 @@ def test_an_update_replaces_the_programs(three):
     three.wait(lambda: "replaced" not in problems(three, host), 15, "it is solved")
 
 
+def test_a_disk_inside_the_data_directory_is_not_replaced(three):
+    host = three.standbys()[0]
+    disk = host.pgdata / "dumps"
+    host.type(f"mkdir {disk}; mount -t tmpfs -o uid=postgres none {disk}; touch {disk}/shop.sql")
+    host.type("ttorch reclone --yes --timeout 1 " + host.name + " || true")
+    three.wait(lambda: "is a mount point" in three.row(host)["trouble"], 30, "the clone refuses")
+    host.type(f"rm {disk}/shop.sql; umount {disk}; rmdir {disk}")
+    three.wait(lambda: not three.status()["jobs"], 60, "the next try succeeds")
+    three.wait_redundant(60)
+
+
 def test_postgresql_conf_is_lost(three):
     """PostgreSQL starts without it, and ttorch writes a new one with nothing but its own lines."""
     host = three.standbys()[0]

@@ -14,6 +14,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/file.h"
+#include "base/mounted.h"
 #include "pgctl/wal_digest.h"
 #include "pgctl/waldir.h"
 
@@ -79,6 +81,20 @@ static void test_other_files_beside_the_wal_stay(void **state) {
     }
 }
 
+static void test_mount_points_inside_a_directory_are_found(void **state) {
+    char table[PATH_MAX], text[4 * PATH_MAX], mount[PATH_MAX];
+    struct error error;
+    (void)state;
+    make_directories((const char *const[]){"main", "mai", NULL});
+    snprintf(table, sizeof table, "%s", below("mounts"));
+    snprintf(text, sizeof text, "a %s/main ext4 rw 0 0\nb %s/main/pg_wal ext4 rw 0 0\n", root, root);
+    assert_int_equal(file_write(table, 0600, text, &error), OK);
+    assert_true(mounted_find_below(table, below("main/"), NULL, mount));
+    assert_string_equal(mount, below("main/pg_wal"));
+    assert_false(mounted_find_below(table, below("main"), "pg_wal", mount));
+    assert_false(mounted_find_below(table, below("mai"), NULL, mount));
+}
+
 static void test_tablespaces_of_a_kept_directory_stay(void **state) {
     struct paths removed = {0};
     char current[PATH_MAX];
@@ -114,6 +130,7 @@ static int remove_root(void **state) {
 int main(void) {
     const struct CMUnitTest tests[] = {cmocka_unit_test(test_every_byte_before_the_position_counts),
                                        cmocka_unit_test(test_other_files_beside_the_wal_stay),
+                                       cmocka_unit_test(test_mount_points_inside_a_directory_are_found),
                                        cmocka_unit_test(test_tablespaces_of_a_kept_directory_stay)};
     return cmocka_run_group_tests(tests, make_root, remove_root);
 }

@@ -131,14 +131,22 @@ static void test_a_timeline_that_went_on_after_a_restore_needs_a_choice(void **s
     (void)state;
     json_object_set_new(json_object_get(own, "backup"), "system_identifier", json_string("88"));
     put(ARCHIVE "00000099.history", REHEARSAL_9);
-    put(ARCHIVE "0000009900000000", "{\"a\": {\"time\": 500}, \"b\": {\"time\": 900}}");
-    put(ARCHIVE "0000000400000000", "{\"a\": {\"time\": 100}, \"b\": {\"time\": 499}}");
+    put(ARCHIVE "0000009900000000", "000000990000000000000006-a\n000000990000000000000007-a\n");
+    put(ARCHIVE "0000000400000000", "000000040000000000000005-a\n000000040000000000000006.partial-a\n");
     assert_follows(0, 0x99, REHEARSAL_9);
     assert_int_equal(rival_check(lineage, &error), OK);
-    put(ARCHIVE "0000000400000001", "{\"c\": {\"time\": 600}}");
+    put(ARCHIVE "0000000400000000", "000000040000000000000005-a\n000000040000000000000006-a\n");
+    assert_int_equal(rival_check(lineage, &error), FAILED);
+    assert_non_null(strstr(error.hint, "copy, add --timeline 4."));
+    put(ARCHIVE "0000000500000000", "000000050000000000000006-a\n");
     assert_follows(0, 0x99, REHEARSAL_9);
     assert_int_equal(rival_check(lineage, &error), FAILED);
-    assert_non_null(strstr(error.hint, "first, add --timeline 4."));
+    assert_non_null(strstr(error.hint, "copy, add --timeline 5."));
+    assert_int_equal(rename(ARCHIVE "00000099.history", "copy/pg_wal/00000099.history"), 0);
+    assert_int_equal(lineage_note_restore("copy", 0x99, 4, true, &error), OK);
+    assert_int_equal(rename("copy/pg_wal/00000099.history", ARCHIVE "00000099.history"), 0);
+    assert_int_equal(find(0), OK);
+    assert_int_equal(rival_check(lineage, &error), OK);
 }
 
 static uint32_t own_timeline = 9;
@@ -168,6 +176,9 @@ static void test_a_copy_sees_that_the_archive_went_on_without_it(void **state) {
     assert_int_equal(rename("data/pg_wal/00000009.history", "data/pg_wal/00000099.history"), 0);
     own_timeline = 0x99;
     assert_true(is_of_rival("000000010000000000000005", identifier));
+    assert_false(is_of_rival("000000990000000000000007", identifier));
+    assert_int_equal(lineage_note_restore("data", 0x99, 1, false, &error), OK);
+    assert_true(is_of_rival("000000990000000000000007", identifier)); /* another copy can have the same number */
 }
 
 static void test_only_wal_of_this_history_is_fetched(void **state) {
@@ -201,8 +212,8 @@ static int begin(void **state) {
         run_program((const char *const[]){"mkdir", "-p", ARCHIVE, "data/pg_wal", "copy/pg_wal", NULL}, NULL) != OK)
         return 1;
     strcpy(backups.config->postgresql.data_directory, "data");
-    put("pgbackrest",
-        "#!/bin/sh\nfor last; do :; done\ncase $* in *json* | repo-get*) cat $last ;; repo-ls*) ls $last ;; esac\n");
+    put("pgbackrest", "#!/bin/sh\nfor last; do :; done\ncase $1 in repo-ls) [ -d $last ] && ls $last || cat $last ;; "
+                      "repo-get) cat $last ;; esac\n");
     put("archive/shop/archive.info", "[db]\ndb-id=1\ndb-system-id=77\ndb-version=\"15\"\n");
     put(ARCHIVE "00000002.history", HISTORY_2);
     put(ARCHIVE "00000003.history", "");

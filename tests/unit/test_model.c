@@ -1042,6 +1042,9 @@ static void test_repository_of_another_cluster(void **state) {
     assert_true(backup_is_read_only(&history.backup) && history.backup.asked == 0);
     assert_int_equal(apply(claim), APPLIED);
     assert_true(!backup_is_read_only(&history.backup) && history.backup.asked != 0);
+    assert_true(backup_is_of_copy(&history.backup)); /* the user's archive_command needs a claim of its own */
+    assert_int_equal(apply(claim), APPLIED);
+    assert_false(backup_is_of_copy(&history.backup));
 }
 
 /* The archive may have gaps before backups were enabled, whatever is in the repository. */

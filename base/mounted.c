@@ -1,0 +1,23 @@
+#include "base/mounted.h"
+
+#include <mntent.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+bool mounted_find_below(const char *table, const char *directory, const char *except, char ret_mount[static PATH_MAX]) {
+    char real[PATH_MAX], line[4 * PATH_MAX];
+    struct mntent entry;
+    bool is_found = false;
+    FILE *mounts = realpath(directory, real) != NULL ? setmntent(table, "re") : NULL;
+    if (mounts == NULL)
+        return false;
+    size_t length = strlen(real);
+    while (!is_found && getmntent_r(mounts, &entry, line, sizeof line) != NULL) {
+        is_found = strncmp(entry.mnt_dir, real, length) == 0 && entry.mnt_dir[length] == '/' &&
+                   (except == NULL || strcmp(entry.mnt_dir + length + 1, except) != 0);
+        snprintf(ret_mount, PATH_MAX, "%s", entry.mnt_dir);
+    }
+    endmntent(mounts);
+    return is_found;
+}
