@@ -329,9 +329,7 @@ static void finish_list(struct pgctl *pgctl, const char *operation) {
     diverged->told.bytes = sum.end > diverged->from.lsn ? sum.end - diverged->from.lsn : 0;
     diverged->told.commits = sum.commits;
     diverged->told.has_more = diverged->left_out > 0 || sum.records >= TRANSACTIONS_RECORDS_MAX;
-    diverged->begins_with_promotion = sum.begins_with_promotion;
-    diverged->has_same_parameters = !sum.changes_parameters && !diverged->told.has_more;
-    diverged->has_only_probes = sum.records > 0 && sum.commits + sum.unfinished == 0 && !diverged->told.has_more;
+    diverged->sum = sum;
     memcpy(diverged->told.path, diverged->directory, sizeof diverged->told.path);
     if (write_list(pgctl, operation, &sum, &error) == FAILED)
         pgctl_notice(pgctl, "the diverged WAL was kept, but could not be listed: %s", error.text);

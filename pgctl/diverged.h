@@ -17,10 +17,8 @@ struct diverged {
     uint32_t data_id;
     char directory[160];
     unsigned segments, left_out;
-    bool has_only_probes; /* all of it was listed, and no transaction but ttorch's own has written or ended */
-    bool begins_with_promotion;
-    bool has_same_parameters; /* all of it was listed, and settings such as wal_log_hints did not change in it */
-    bool has_beginning;       /* of the diverged WAL: checkpoints may have removed it */
+    struct transactions_sum sum; /* once it is listed */
+    bool has_beginning;          /* of the diverged WAL: checkpoints may have removed it */
     struct diverged_timeline {
         uint32_t timeline;
         uint64_t start;

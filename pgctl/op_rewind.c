@@ -25,6 +25,7 @@
 
 #include "base/mounted.h"
 #include "pgctl/custody.h"
+#include "pgctl/hints.h"
 #include "pgctl/internal.h"
 #include "pgctl/op_verify.h"
 #include "pgctl/password.h"
@@ -268,15 +269,14 @@ static status mark(struct pgctl *pgctl, status (*change)(const char *path, struc
     return FAILED;
 }
 
-/* Readers set hint bits on the pages that a standby has yet to write, and no WAL records that. pg_rewind copies only
- * pages that WAL names. So rows would stay marked by a commit or rollback that the history has given up. A promotion
- * aborts each open transaction, which a history without that promotion can commit. */
-static bool may_have_wrong_hints(const struct pgctl *pgctl) {
-    const struct diverged *diverged = &pgctl->diverged;
+static const char *judge_hints(const struct pgctl *pgctl) {
     const struct operation *operation = &pgctl->op.operation;
-    if (diverged->begins_with_promotion && operation->history_may_go_on)
-        return true;
-    return (!diverged->has_only_probes || pgctl->data.doubted) && pgctl->op.diverged.lsn < operation->writes_from;
+    return hints_forbid_rewind(&(struct rewound){.diverged = pgctl->diverged.sum,
+                                                 .is_listed = !pgctl->diverged.told.has_more,
+                                                 .has_checksums = pgctl->op.has_checksums,
+                                                 .is_doubted = pgctl->data.doubted,
+                                                 .was_standby = pgctl->op.diverged.lsn < operation->writes_from,
+                                                 .history_may_go_on = operation->history_may_go_on});
 }
 
 /* Nothing can start from the data directory until the mark goes, at the end. */
@@ -287,11 +287,8 @@ static void rewind_run(struct pgctl *pgctl) {
         (struct label){.data_id = data->data_id, .ticket = data->ticket, .former_ticket = data->former_ticket};
     if (diverged_lacks_commits(pgctl))
         op_refuse(pgctl, "it ran outside of ttorch, and not all WAL of that time can be kept");
-    else if (!pgctl->op.has_checksums && !pgctl->diverged.has_same_parameters) /* pg_rewind sees only the last value */
-        op_refuse(pgctl, "it has no data checksums, and may have run without wal_log_hints");
-    else if (may_have_wrong_hints(pgctl))
-        op_refuse(pgctl,
-                  "it left the history as a standby, and pg_rewind cannot undo the hint bits that readers have set");
+    else if (judge_hints(pgctl) != NULL)
+        op_refuse(pgctl, "%s", judge_hints(pgctl));
     else if (mark(pgctl, rewinding_mark) == OK)
         pg_rewind(pgctl, "--progress", rewind_progress);
 }

@@ -54,6 +54,7 @@ unit_tests = {
   'test_discard': [core_world_dep],
   'test_proof': [core_world_dep],
   'test_kept_data': [pgctl_dep],
+  'test_hints': [pgctl_dep],
   'test_handover': [core_world_dep],
   'test_flows': [world_dep],
   'test_publish': [publish_world_dep],
