@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "base/file.h"
+#include "pgctl/datadir.h"
 
 #define FIRST_LINE "locations\n"
 #define OURS       "ttorch-"
@@ -89,6 +90,15 @@ static void put_escaped(FILE *out, const char *path) {
         fprintf(out, "%s%c", *path == '=' ? "\\" : "", *path);
 }
 
+uint32_t place_find_number(const char *parent, const char *member, uint32_t data_id) {
+    char path[PATH_MAX + 64];
+    for (;; data_id++) {
+        snprintf(path, sizeof path, "%s/" OURS "%s-%" PRIu32, parent, member, data_id);
+        if (access(path, R_OK) != 0 || datadir_is_gone(path))
+            return data_id;
+    }
+}
+
 static char *mapping(const char *from, const char *data_directory, const char *member, uint32_t data_id) {
     char *text = NULL, location[PATH_MAX], rest[PATH_MAX];
     size_t size;
@@ -99,13 +109,10 @@ static char *mapping(const char *from, const char *data_directory, const char *m
     fputs("--tablespace-mapping=", out);
     put_escaped(out, from);
     fputc('=', out);
-    if (place_is_inside(location, data_directory, rest)) {
-        put_escaped(out, data_directory);
-        fputs(".tablespaces", out);
-        put_escaped(out, rest);
-    } else
-        put_escaped(out, location);
-    fprintf(out, "/" OURS "%s-%" PRIu32, member, data_id);
+    if (place_is_inside(location, data_directory, rest))
+        snprintf(location, sizeof location, "%.1000s.tablespaces%.3000s", data_directory, rest);
+    put_escaped(out, location);
+    fprintf(out, "/" OURS "%s-%" PRIu32, member, place_find_number(location, member, data_id));
     fclose(out);
     return text;
 }

@@ -22,6 +22,8 @@ void paths_free(struct paths *paths);
 
 /* `path` is in `directory`, also if only links lead there. `ret_rest` (PATH_MAX) is then the part below it: "/name". */
 bool place_is_inside(const char *path, const char *directory, char *ret_rest);
+/* The number of a clone's directory in `parent`: the data id, unless an earlier cluster has left files under it. */
+uint32_t place_find_number(const char *parent, const char *member, uint32_t data_id);
 /* Its name is one that ttorch gives to a directory of its own: ttorch-MEMBER-NUMBER. */
 bool place_is_ours(const char *path);
 

@@ -24,7 +24,7 @@ bool waldir_of_clone(char *ret_path, const char *current, const char *member, ui
         return false;
     if (place_is_ours(wal))
         *strrchr(wal, '/') = '\0';
-    int length = snprintf(ret_path, PATH_MAX, "%s/" OURS "%s-%u", wal, member, data_id);
+    int length = snprintf(ret_path, PATH_MAX, "%s/" OURS "%s-%u", wal, member, place_find_number(wal, member, data_id));
     return length > 0 && length < PATH_MAX;
 }
 

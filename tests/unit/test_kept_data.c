@@ -70,6 +70,7 @@ static void test_other_files_beside_the_wal_stay(void **state) {
         assert_false(waldir_is_shared(data, other));
         assert_true(waldir_of_clone(other, data, "m2", 8));
         assert_string_equal(other, below(i == 0 ? "ttorch-wal/ttorch-m2-8" : "ttorch-m2-8"));
+        assert_int_equal(place_find_number(root, "m2", 7), 7 + i); /* the second one is in use */
         snprintf(name, sizeof name, "%s/dumps", names[i]);
         make_directories((const char *const[]){name, NULL});
         assert_true(waldir_is_shared(data, other));
