@@ -12,6 +12,7 @@
 #include "base/panic.h"
 #include "base/sparse.h"
 #include "base/version.h"
+#include "config/marks.h"
 #include "config/peer_keys.h"
 #include "daemon/actions.h"
 #include "daemon/addresses.h"
@@ -315,6 +316,7 @@ static void start_core(struct daemon *daemon) {
         .probe_timeout_ms = daemon->config->probe_timeout_ms,
         .tls = daemon->config->replication.tls,
         .poolers = daemon->config->pgbouncer.poolers.count > 0,
+        .was_released = mark_is_set(daemon->config, MARK_RELEASED),
     };
     snprintf(core.name, sizeof core.name, "%s", daemon->config->member);
     const struct config_member *self = &daemon->config->members[daemon->config->self];

@@ -153,7 +153,9 @@ uint32_t core_newest_pledge(const struct core *core) {
     return topology->sealed || topology->epoch == 0 ? topology->epoch : topology->epoch - 1;
 }
 
-bool core_is_released(const struct core *core) { return core->topology.intent.kind == INTENT_RELEASE; }
+bool core_is_released(const struct core *core) {
+    return core->topology.intent.kind == INTENT_RELEASE || core->config.was_released;
+}
 
 bool core_data_is_foreign(const struct core *core) {
     uint64_t found = core->facts.system_identifier, wanted = core->topology.system_identifier;

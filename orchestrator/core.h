@@ -21,6 +21,7 @@ struct core_config {
     bool tls;                                /* our PostgreSQL takes members over TLS only */
     char clone_from[NAME_MAX_LENGTH + 1];    /* a member; "" = whoever is best */
     bool poolers;                            /* there are some that hold clients back during a switchover */
+    bool was_released; /* an earlier process saw the release; the others may be gone, and no majority can tell us */
 };
 
 /* ---- voter.c: what this voter granted ---- */

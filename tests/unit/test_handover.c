@@ -177,6 +177,21 @@ static void test_a_released_server_goes_on(void **state) {
     assert_int_equal(operation(), OP_NONE);
 }
 
+/* The other hosts have been released, so no majority tells a restarted daemon of the release. */
+static void test_a_release_outlasts_a_restart(void **state) {
+    (void)state;
+    settings.was_released = true;
+    member_starts(2);
+    assert_false(core_is_released(&core));
+    settings.was_released = true;
+    member_starts_without_quorum(2);
+    facts.server = SERVER_STANDBY;
+    time_passes(100);
+    daemon_is_told_to_stop();
+    assert_true(did(ACTION_EXIT)->exit.keep);
+    assert_int_equal(operation(), OP_NONE);
+}
+
 /* The start of PostgreSQL would take processor time from a pooler on this host, whose clients have waited. */
 static void test_it_starts_again_when_the_clients_are_back(void **state) {
     (void)state;
@@ -238,6 +253,7 @@ int main(void) {
         cmocka_unit_test(test_it_hands_over_and_ends),
         cmocka_unit_test(test_its_vote_is_needed),
         cmocka_unit_test(test_a_released_server_goes_on),
+        cmocka_unit_test(test_a_release_outlasts_a_restart),
         cmocka_unit_test(test_it_starts_again_when_the_clients_are_back),
         cmocka_unit_test(test_it_ends_when_nothing_is_left_to_do),
         cmocka_unit_test(test_it_is_told_to_stop_before_it_knows_the_cluster),
