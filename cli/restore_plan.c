@@ -32,8 +32,15 @@ static uint32_t find_given_up(const struct client *client, const struct restore_
     return timeline;
 }
 
+static uint32_t find_lowest_timeline(const struct backup_set *sets, unsigned count) {
+    uint32_t lowest = UINT32_MAX;
+    for (unsigned i = 0; i < count; i++)
+        lowest = sets[i].timeline < lowest ? sets[i].timeline : lowest;
+    return lowest;
+}
+
 static status find_lineage(struct restore_plan *plan, const struct backups *backups, const struct client *client,
-                           struct error *error) {
+                           uint32_t oldest, struct error *error) {
     json_t *own = NULL;
     uint32_t wanted = plan->target.follow;
     if (client != NULL && client_get(client, "/v1/status", &own, NULL) == OK && wanted == 0 &&
@@ -41,7 +48,7 @@ static status find_lineage(struct restore_plan *plan, const struct backups *back
         wanted = find_given_up(client, &plan->target);
     status result = lineage_find(&plan->lineage, backups, own, wanted, error);
     if (result == OK && plan->target.follow == 0 && plan->lineage->is_foreign)
-        result = rival_check(plan->lineage, error);
+        result = rival_check(plan->lineage, oldest, error);
     while (result == OK && plan->target.follow == 0 && strcmp(plan->target.type, "time") == 0 &&
            (wanted = lineage_find_replaced(plan->lineage, moment_seconds(plan->target.value))) != 0) {
         restore_plan_free(plan);
@@ -138,7 +145,7 @@ status restore_plan_make(struct restore_plan *ret_plan, const struct backups *ba
     if (result == OK && count == 0)
         result = error_set_hint(error, "Run: ttorch backup now", "the repository has no backup");
     if (result == OK)
-        result = find_lineage(&plan, backups, client, error);
+        result = find_lineage(&plan, backups, client, find_lowest_timeline(sets, count), error);
     if (result == OK)
         result = choose(&plan, sets, count, error);
     if (result == OK && strcmp(target->type, "time") == 0)

@@ -135,9 +135,9 @@ static status find_segments(struct segments *ret_segments, const struct lineage 
 }
 
 /* Goes down from the newest timeline, as far as a restore by which the cluster gave up everything before it. */
-status rival_check(const struct lineage *lineage, struct error *error) {
+status rival_check(const struct lineage *lineage, uint32_t oldest, struct error *error) {
     uint64_t left_at = UINT64_MAX; /* the first segment that this history has on a later timeline */
-    for (uint32_t timeline = lineage->line.newest; timeline > 0; timeline--) {
+    for (uint32_t timeline = lineage->line.newest; timeline >= oldest && timeline > 0; timeline--) {
         struct segments segments;
         bool is_ours = timelines_have(&lineage->line, timeline, 0);
         if (find_segments(&segments, lineage, timeline, error) != OK)

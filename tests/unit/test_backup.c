@@ -96,6 +96,7 @@ static void test_what_is_wrong_is_told(void **state) {
     primary_serves();
     core.wall_ms = NOW_MS;
     core.history.backup = (Backup){.every_s = 86400, .settings.size = 1, .complete_ms = 1};
+    core.facts.archives = true;
     core.history.backup.last.ended_ms = NOW_MS - DAY_MS;
     backup_problems(&core, &problems);
     assert_int_equal(problems.count, 0);
@@ -106,8 +107,11 @@ static void test_what_is_wrong_is_told(void **state) {
     assert_string_equal(problems.list[0].text, "the last backup is 48 h old");
     assert_string_equal(problems.list[1].text, "the restore test of the latest backup failed: no space left");
     assert_true(problems.list[1].critical);
-    core.history.backup.own_archive = true;
     core.facts.archives = false;
+    problems.count = 0;
+    backup_problems(&core, &problems);
+    assert_string_equal(problems.list[0].kind, "archive");
+    core.history.backup.own_archive = true;
     problems.count = 0;
     backup_problems(&core, &problems);
     assert_string_equal(problems.list[0].kind, "archive_off");
@@ -122,6 +126,7 @@ static void test_a_standby_that_cannot_make_them_is_told(void **state) {
     primary_serves();
     core.wall_ms = NOW_MS;
     core.history.backup = (Backup){.every_s = 86400, .settings.size = 1, .complete_ms = 1};
+    core.facts.archives = true;
     Command failed = {.version = 2,
                       .which_body = Command_backup_done_tag,
                       .body.backup_done = {.member = 2, .kind = BACKUP_FULL, .ended_ms = NOW_MS - 5000}},

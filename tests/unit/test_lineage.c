@@ -134,19 +134,20 @@ static void test_a_timeline_that_went_on_after_a_restore_needs_a_choice(void **s
     put(ARCHIVE "0000009900000000", "000000990000000000000006-a\n000000990000000000000007-a\n");
     put(ARCHIVE "0000000400000000", "000000040000000000000005-a\n000000040000000000000006.partial-a\n");
     assert_follows(0, 0x99, REHEARSAL_9);
-    assert_int_equal(rival_check(lineage, &error), OK);
+    assert_int_equal(rival_check(lineage, 1, &error), OK);
     put(ARCHIVE "0000000400000000", "000000040000000000000005-a\n000000040000000000000006-a\n");
-    assert_int_equal(rival_check(lineage, &error), FAILED);
+    assert_int_equal(rival_check(lineage, 1, &error), FAILED);
     assert_non_null(strstr(error.hint, "copy, add --timeline 4."));
+    assert_int_equal(rival_check(lineage, 5, &error), OK); /* every backup is of a later timeline */
     put(ARCHIVE "0000000500000000", "000000050000000000000006-a\n");
     assert_follows(0, 0x99, REHEARSAL_9);
-    assert_int_equal(rival_check(lineage, &error), FAILED);
+    assert_int_equal(rival_check(lineage, 1, &error), FAILED);
     assert_non_null(strstr(error.hint, "copy, add --timeline 5."));
     assert_int_equal(rename(ARCHIVE "00000099.history", "copy/pg_wal/00000099.history"), 0);
     assert_int_equal(lineage_note_restore("copy", 0x99, 4, true, &error), OK);
     assert_int_equal(rename("copy/pg_wal/00000099.history", ARCHIVE "00000099.history"), 0);
     assert_int_equal(find(0), OK);
-    assert_int_equal(rival_check(lineage, &error), OK);
+    assert_int_equal(rival_check(lineage, 1, &error), OK);
 }
 
 static uint32_t own_timeline = 9;
