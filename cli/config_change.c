@@ -170,21 +170,34 @@ static unsigned mark_restarts(json_t *cluster, const json_t *trials) {
     return restarts;
 }
 
-/* Prints the members whose own settings file overrides the change. Returns whether there are any. */
-static bool print_overridden(const json_t *trials) {
-    bool any = false;
+/* The command after which the user's archive_command counts; NULL if it does now. */
+static const char *find_end_of_archiving(const json_t *cluster) {
+    if (json_is_true(json_object_get(cluster, "unclaimed")))
+        return "ttorch backup claim";
+    return json_is_false(json_object_get(json_object_get(cluster, "backup"), "own_archive")) ? "ttorch backup disable"
+                                                                                             : NULL;
+}
+
+/* Prints the members on which ttorch or their own settings file overrides the change. Returns whether there are any. */
+static bool print_overridden(const json_t *cluster, const json_t *trials) {
+    const char *end = find_end_of_archiving(cluster);
+    bool by_file = false, by_ttorch = false;
     size_t i;
     const json_t *trial;
     json_array_foreach(trials, i, trial) {
-        if (*text_of(trial, "overridden") == '\0')
-            continue;
-        printf("This has no effect on %s, whose own settings file sets %s.\n", text_of(trial, "member"),
-               text_of(trial, "overridden"));
-        any = true;
+        const char *names = text_of(trial, "overridden");
+        if (end != NULL && strcmp(names, "archive_command") == 0)
+            by_ttorch = true;
+        else if (*names != '\0') {
+            printf("This has no effect on %s, whose own settings file sets %s.\n", text_of(trial, "member"), names);
+            by_file = true;
+        }
     }
-    if (any)
+    if (by_ttorch)
+        printf("This has no effect yet: ttorch sets archive_command until \"%s\".\n", end);
+    if (by_file)
         printf("To use the cluster's values there, remove those lines, or run \"ttorch config import\" there first.\n");
-    return any;
+    return by_file || by_ttorch;
 }
 
 /* Prints what changes, and who restarts in which order. `trials` is NULL if no member had to try anything. Returns how
@@ -195,7 +208,7 @@ static unsigned print_plan(const struct client *client, const struct config_chan
     config_lines_print(stdout, change->text, change->config, LINES_SHOWN);
     if (client_get(client, "/v1/status", &cluster, &error) != OK)
         return 0;
-    bool is_overridden = print_overridden(trials);
+    bool is_overridden = print_overridden(cluster, trials);
     unsigned restarts = mark_restarts(cluster, trials);
     if (restarts > 0 && strstr(change->text, "+all ") != NULL)
         mark_observers(cluster);

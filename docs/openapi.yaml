@@ -935,6 +935,7 @@ components:
             drill: {$ref: "#/components/schemas/BackupRun"}
             oldest_ms: {$ref: "#/components/schemas/CountIfKnown"}
             read_only: {type: boolean, description: "the repository belongs to another cluster, so nothing is written to it"}
+            own_archive: {type: boolean, description: "PostgreSQL archives with the user's archive_command, not with ttorch's"}
             system_identifier: {type: string, description: "PostgreSQL's identifier of this cluster's data"}
             timelines:
               type: array

@@ -243,7 +243,7 @@ def rehearse(spare, repository):
     done = spare.pgdata / "pg_wal" / "archive_status" / f"{spare.query('SELECT pg_walfile_name(pg_switch_wal())')}.done"
     spare.cluster.wait(done.exists, 60, "the archiver has passed that WAL")
     assert "another cluster" in spare.ttorch("backup", "now", check=False).stderr
-    spare.ttorch("config", "set", f"archive_command={COPIED_COMMAND}", "--yes")
+    assert 'until "ttorch backup claim"' in spare.ttorch("config", "set", f"archive_command={COPIED_COMMAND}", "--yes")
     spare.ttorch("backup", "disable", "--yes")
     assert spare.query("SELECT setting FROM pg_file_settings WHERE name = 'archive_command' AND sourcefile LIKE '%%/postgresql.conf' "
                        "ORDER BY seqno DESC LIMIT 1") == "/bin/true"
