@@ -5,7 +5,7 @@
 #include <stdbool.h>
 
 #define MOUNTED_TABLE  "/proc/self/mounts"
-#define MOUNTED_REMEDY "mount it outside of the data directory, and put a symbolic link in its place"
+#define MOUNTED_REMEDY "mount it elsewhere; use a link for pg_wal or logs, and a tablespace for tables"
 
 /* Finds a mount point below `directory` in `table`. `except` is the name of one that does not count, or NULL. */
 bool mounted_find_below(const char *table, const char *directory, const char *except, char ret_mount[static PATH_MAX]);

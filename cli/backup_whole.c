@@ -94,6 +94,14 @@ static status check_place(const json_t *own, const struct backups *backups, stru
         error_set(error, "the data directory cannot be replaced, because %.200s is a mount point", mount);
         return error_hint(error, "First " MOUNTED_REMEDY ".");
     }
+    const json_t *member;
+    size_t i;
+    json_array_foreach(json_object_get(own, "members"), i, member) {
+        if (member != self && job_check_clonable(member, error) != OK)
+            printf("%s has a mount point in its data directory, so it may not become a standby again. With durability "
+                   "strict, commits wait until a standby streams.\n",
+                   text_of(member, "name"));
+    }
     if (number_of(self, "priority") != 0)
         return OK;
     error_set(error, "%s cannot become primary, because its priority is 0", text_of(own, "self"));

@@ -139,3 +139,15 @@ int job_run(const struct client *client, json_t *body, double timeout) {
            text_time(at_ms, (int64_t)time_wall_ms(), when), (long long)number);
     return EXIT_DONE;
 }
+
+status job_check_clonable(const json_t *member, struct error *error) {
+    const json_t *problem;
+    size_t i;
+    json_array_foreach(json_object_get(member, "problems"), i, problem) {
+        if (strcmp(text_of(problem, "kind"), "mount_inside") != 0)
+            continue;
+        error_set(error, "%s: %s", text_of(member, "name"), text_of(problem, "text"));
+        return error_hint(error, "First %s.", text_of(problem, "remedy"));
+    }
+    return OK;
+}

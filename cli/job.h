@@ -12,3 +12,5 @@ status job_read_time(const char *text, uint64_t *ret_ms, struct error *error) mu
 /* Fails if the status `cluster` shows a pause, in which the daemon rejects every job. Commands call this before they
  * ask for confirmation. */
 status job_check_not_paused(const json_t *cluster, struct error *error) must_check;
+/* FAILED: by its row of the status, this member's data directory cannot be replaced. */
+status job_check_clonable(const json_t *member, struct error *error) must_check;

@@ -134,7 +134,7 @@ static status check_reclone(const json_t *cluster, const json_t *member, struct 
     }
     if (given.from != NULL && cli_find_member(cluster, given.from, &source, error) == FAILED)
         return FAILED;
-    return job_check_not_paused(cluster, error);
+    return job_check_clonable(member, error) == OK ? job_check_not_paused(cluster, error) : FAILED;
 }
 
 static int run_reclone(void) {

@@ -43,6 +43,7 @@
 #include "pgctl/slots.h"
 #include "pgctl/stranger.h"
 #include "pgctl/subscribers.h"
+#include "pgctl/tablespaces.h"
 #include "pgctl/trial.h"
 #include "pgctl/unwaited.h"
 
@@ -68,6 +69,7 @@ struct pgctl {
     char fresh_directory[PATH_MAX]; /* <data_directory>.new: one that is not complete */
     char fresh_mark[PATH_MAX];      /* exists while that one is ours: an operator may use the same name */
     char old_directory[PATH_MAX];   /* <data_directory>.ttorch-old: what a clone took the place of */
+    struct paths clone_places;      /* for the tablespaces and the WAL of the last clone, unless it was completed */
 
     struct guard *guard;
     struct guard_state guard_state;

@@ -62,6 +62,7 @@ void leftovers_removal(const struct pgctl *pgctl, struct removal *ret_removal) {
                                 pgctl->config->member, pgctl->server_version / 10000);
     for (unsigned i = 0; i < count; i++)
         waldir_of_leftover(tablespaces, leftovers[i], pgctl->config->postgresql.data_directory);
+    tablespaces_of_unfinished(tablespaces, &pgctl->clone_places, pgctl->config->postgresql.data_directory);
     for (unsigned i = 0; i < tablespaces->count; i++) /* first: the links tell of them */
         *at++ = tablespaces->list[i];
     for (unsigned i = 0; i < count; i++)
@@ -75,6 +76,7 @@ static void on_removed(void *user, const struct child_result *result) {
     struct error error;
     if (child_succeeded(result, &error) == FAILED)
         pgctl_notice(user, "an old data directory was not removed: %s", error.text);
+    paths_free(&((struct pgctl *)user)->clone_places);
     leftovers_release_fresh(user);
 }
 
@@ -83,7 +85,7 @@ void leftovers_remove(struct pgctl *pgctl) {
     struct child_config config = {.argv = removal.argv, .ended = on_removed, .user = pgctl};
     struct error error;
     leftovers_release_fresh(pgctl);
-    bool none = !fresh_is_ours(pgctl) && !file_exists(pgctl->old_directory) &&
+    bool none = !fresh_is_ours(pgctl) && pgctl->clone_places.count == 0 && !file_exists(pgctl->old_directory) &&
                 !fetched_wal_waits(pgctl->config->postgresql.data_directory);
     if (none || pgctl->remover != NULL)
         return;

@@ -441,6 +441,7 @@ static unsigned clone_rate_kb(const struct pgctl *pgctl) {
 }
 
 static void clone_backup(struct pgctl *pgctl) {
+    paths_free(&pgctl->clone_places);
     if (pgctl->op.operation.upstream.host[0] == '\0') {
         clone_from_backup(pgctl);
         return;
@@ -458,8 +459,9 @@ static void clone_backup(struct pgctl *pgctl) {
     size_t length = strlen(conninfo);
     snprintf(conninfo + length, sizeof conninfo - length,
              " options='-c wal_sender_timeout=10min -c client_min_messages=warning'");
-    if (tablespaces_map(&mappings, pgctl->op.tablespaces, pgctl->config->postgresql.data_directory,
-                        pgctl->config->member, pgctl->op.operation.data_id, &error) == FAILED) {
+    if (tablespaces_map(&mappings, &pgctl->clone_places, pgctl->op.tablespaces,
+                        pgctl->config->postgresql.data_directory, pgctl->config->member, pgctl->op.operation.data_id,
+                        &error) == FAILED) {
         op_failed(pgctl, &error);
         return;
     }
@@ -481,7 +483,7 @@ static void clone_backup(struct pgctl *pgctl) {
         snprintf(rate, sizeof rate, "--max-rate=%uk", clone_rate_kb(pgctl));
         argv[count++] = rate;
     }
-    if (waldir_of_clone(wal, pgctl->config->postgresql.data_directory, pgctl->config->member,
+    if (waldir_of_clone(wal, &pgctl->clone_places, pgctl->config->postgresql.data_directory, pgctl->config->member,
                         pgctl->op.operation.data_id)) {
         argv[count++] = "--waldir";
         argv[count++] = wal;
@@ -495,6 +497,7 @@ static void clone_backup(struct pgctl *pgctl) {
 
 static void clone_ended(struct pgctl *pgctl, const struct child_result *result) {
     (void)result;
+    paths_free(&pgctl->clone_places); /* the links of the copy tell of them now */
     if (pgctl->op.skipped[0] != '\0')
         op_fail(pgctl, "the copy lacks data behind a link on %s; replace the link with its files: %s",
                 pgctl->op.operation.upstream.name, pgctl->op.skipped);

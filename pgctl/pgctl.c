@@ -179,6 +179,7 @@ static status open_parts(struct pgctl *pgctl, struct error *error) {
 
 static void free_pgctl(struct pgctl *pgctl) {
     diverged_forget(pgctl);
+    paths_free(&pgctl->clone_places);
     free(pgctl->config);
     free(pgctl);
 }

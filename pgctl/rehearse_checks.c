@@ -10,10 +10,10 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
-#include "base/mounted.h"
 #include "base/redact.h"
 #include "pgctl/differences.h"
 #include "pgctl/internal.h"
+#include "pgctl/layout.h"
 #include "pgctl/login.h"
 #include "pgctl/password.h"
 #include "pgctl/readable.h"
@@ -79,13 +79,10 @@ static void keep_session(struct pgctl *pgctl, enum reserve_kind kind) {
     pgctl->rehearsal.session = NULL;
 }
 
-/* ---- mount points ---- */
+/* ---- links and mount points ---- */
 
-static void check_mounts(struct pgctl *pgctl) {
-    char mount[PATH_MAX];
-    if (mounted_find_below(MOUNTED_TABLE, pgctl->config->postgresql.data_directory, NULL, mount))
-        problem_add(found(pgctl), "mount_inside", PROBLEM_WARNING, MOUNTED_REMEDY,
-                    "ttorch cannot clone or restore this member, because %.120s is a mount point", mount);
+static void check_layout(struct pgctl *pgctl) {
+    layout_add_problems(found(pgctl), pgctl->config->postgresql.data_directory);
     next(pgctl);
 }
 
@@ -511,7 +508,7 @@ static void check_differences(struct pgctl *pgctl) {
 
 const struct check rehearse_checks[] = {
     {"files of the data directory", readable_check},
-    {"mount points", check_mounts},
+    {"links and mount points", check_layout},
     {"the user's postgresql.conf", check_user_settings},
     {"a new session, and the settings files", check_login},
     {"the questions of a failover", check_questions},

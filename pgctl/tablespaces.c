@@ -90,35 +90,35 @@ static void put_escaped(FILE *out, const char *path) {
         fprintf(out, "%s%c", *path == '=' ? "\\" : "", *path);
 }
 
-uint32_t place_find_number(const char *parent, const char *member, uint32_t data_id) {
-    char path[PATH_MAX + 64];
-    for (;; data_id++) {
-        snprintf(path, sizeof path, "%s/" OURS "%s-%" PRIu32, parent, member, data_id);
-        if (access(path, R_OK) != 0 || datadir_is_gone(path))
-            return data_id;
-    }
+bool place_choose(char *ret_path, struct paths *chosen, const char *parent, const char *member, uint32_t data_id) {
+    do {
+        if (snprintf(ret_path, PATH_MAX, "%s/" OURS "%s-%" PRIu32, parent, member, data_id++) >= PATH_MAX)
+            return false;
+    } while (paths_have(chosen, ret_path) || (access(ret_path, R_OK) == 0 && !datadir_is_gone(ret_path)));
+    paths_add(chosen, ret_path);
+    return true;
 }
 
-static char *mapping(const char *from, const char *data_directory, const char *member, uint32_t data_id) {
-    char *text = NULL, location[PATH_MAX], rest[PATH_MAX];
+static char *mapping(const char *from, struct paths *chosen, const char *data_directory, const char *member,
+                     uint32_t data_id) {
+    char *text = NULL, location[PATH_MAX], rest[PATH_MAX], place[PATH_MAX];
     size_t size;
-    FILE *out = open_memstream(&text, &size);
+    snprintf(location, sizeof location, "%.*s", location_length(from), from);
+    if (place_is_inside(location, data_directory, rest))
+        snprintf(location, sizeof location, "%.1000s.tablespaces%.3000s", data_directory, rest);
+    FILE *out = place_choose(place, chosen, location, member, data_id) ? open_memstream(&text, &size) : NULL;
     if (out == NULL)
         return NULL;
-    snprintf(location, sizeof location, "%.*s", location_length(from), from);
     fputs("--tablespace-mapping=", out);
     put_escaped(out, from);
     fputc('=', out);
-    if (place_is_inside(location, data_directory, rest))
-        snprintf(location, sizeof location, "%.1000s.tablespaces%.3000s", data_directory, rest);
-    put_escaped(out, location);
-    fprintf(out, "/" OURS "%s-%" PRIu32, member, place_find_number(location, member, data_id));
+    put_escaped(out, place);
     fclose(out);
     return text;
 }
 
-status tablespaces_map(struct paths *ret_options, const char *listing, const char *data_directory, const char *member,
-                       uint32_t data_id, struct error *error) {
+status tablespaces_map(struct paths *ret_options, struct paths *chosen, const char *listing, const char *data_directory,
+                       const char *member, uint32_t data_id, struct error *error) {
     struct paths options = {0};
     if (strncmp(listing, FIRST_LINE, strlen(FIRST_LINE)) != 0)
         return error_set(error, "the tablespaces of the upstream could not be listed");
@@ -131,7 +131,7 @@ status tablespaces_map(struct paths *ret_options, const char *listing, const cha
                              TABLESPACES_MAX);
         }
         snprintf(path, sizeof path, "%.*s", (int)length, line);
-        options.list[options.count] = mapping(path, data_directory, member, data_id);
+        options.list[options.count] = mapping(path, chosen, data_directory, member, data_id);
         options.count += options.list[options.count] != NULL;
         line += length + (line[length] == '\n');
     }
@@ -272,6 +272,28 @@ void tablespaces_of_leftover(struct paths *paths, const char *leftover, const ch
     paths_free(&found);
 }
 
+void tablespaces_of_unfinished(struct paths *paths, const struct paths *chosen, const char *current) {
+    struct paths used = {0};
+    links_in_use(&used, current, "");
+    for (unsigned i = 0; i < chosen->count && used.count < sizeof used.list / sizeof *used.list; i++)
+        if (file_exists(chosen->list[i]) && !holds_any(chosen->list[i], &used) && !paths_have(paths, chosen->list[i]))
+            paths_add(paths, chosen->list[i]);
+    paths_free(&used);
+}
+
+bool tablespaces_find_shared(const char *data_directory, char *ret_path) {
+    struct paths links = {0};
+    bool is_shared = false;
+    links_of(&links, data_directory);
+    for (unsigned i = 1; i < links.count && !is_shared; i++) {
+        for (unsigned j = 0; j < i; j++)
+            is_shared |= is_same_directory(links.list[i], links.list[j]);
+        snprintf(ret_path, PATH_MAX, "%s", links.list[i]);
+    }
+    paths_free(&links);
+    return is_shared;
+}
+
 bool tablespaces_lie_inside(const char *data_directory) {
     struct paths links = {0};
     char rest[PATH_MAX];
@@ -298,7 +320,7 @@ bool tablespaces_overlap(const char *data_directory, unsigned major, char *ret_p
         snprintf(ret_path, PATH_MAX, "%s", others.list[0]);
     paths_free(&links);
     paths_free(&others);
-    return overlap;
+    return overlap || tablespaces_find_shared(data_directory, ret_path);
 }
 
 /* ---- of a data directory that stays ---- */

@@ -22,20 +22,24 @@ void paths_free(struct paths *paths);
 
 /* `path` is in `directory`, also if only links lead there. `ret_rest` (PATH_MAX) is then the part below it: "/name". */
 bool place_is_inside(const char *path, const char *directory, char *ret_rest);
-/* The number of a clone's directory in `parent`: the data id, unless an earlier cluster has left files under it. */
-uint32_t place_find_number(const char *parent, const char *member, uint32_t data_id);
+/* Names a directory for a clone in `parent`, and adds it to `chosen`. Its number is the data id, or the next one that
+ * is neither in `chosen` nor has files. False: the path is too long. `ret_path` has PATH_MAX bytes. */
+bool place_choose(char *ret_path, struct paths *chosen, const char *parent, const char *member, uint32_t data_id);
 /* Its name is one that ttorch gives to a directory of its own: ttorch-MEMBER-NUMBER. */
 bool place_is_ours(const char *path);
 
 /* Options of pg_basebackup for the upstream's tablespaces. `listing` is what psql said: a line "locations", then one
  * line each. FAILED: too many, or nobody could name them on a command line. */
-status tablespaces_map(struct paths *ret_options, const char *listing, const char *data_directory, const char *member,
-                       uint32_t data_id, struct error *error) must_check;
+status tablespaces_map(struct paths *ret_options, struct paths *chosen, const char *listing, const char *data_directory,
+                       const char *member, uint32_t data_id, struct error *error) must_check;
 
 /* Adds the directories that have to be removed with the data directory `leftover`: those of its tablespaces that
  * neither `current` uses, nor a data directory that stays beside it. */
 void tablespaces_of_leftover(struct paths *paths, const char *leftover, const char *current, const char *member,
                              unsigned major);
+
+/* Adds what a clone that failed has left in the places that were `chosen` for it. No link tells of those. */
+void tablespaces_of_unfinished(struct paths *paths, const struct paths *chosen, const char *current);
 
 /* The data directory `live` has become `kept`. Its tablespaces move to LOCATION/ttorch-before-NUMBER, because the
  * cluster can create a tablespace at that location again, and would then use the same files. It can be repeated. */
@@ -48,6 +52,10 @@ bool tablespace_place_is_private(const char *path);
 /* One of its tablespaces is inside the data directory itself. */
 bool tablespaces_lie_inside(const char *data_directory);
 
-/* A tablespace's directory holds files of somebody else, or lies in another data directory's tablespace. pg_rewind
- * removes all below a link that the source lacks. `ret_path` (PATH_MAX) is one such place. */
+/* Two of its tablespaces have one directory, `ret_path` (PATH_MAX). A primary that was cloned accepts a second
+ * tablespace at a location, because its first one lies below that. */
+bool tablespaces_find_shared(const char *data_directory, char *ret_path);
+
+/* A tablespace's directory holds files of somebody else or of another tablespace, or lies in another data directory's
+ * tablespace. pg_rewind removes all below a link that the source lacks. `ret_path` (PATH_MAX) is one such place. */
 bool tablespaces_overlap(const char *data_directory, unsigned major, char *ret_path);

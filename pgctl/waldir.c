@@ -8,6 +8,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/mounted.h"
+#include "pgctl/datadir.h"
+
 #define OURS "ttorch-"
 
 /* Where the link pg_wal leads; false if it is a plain directory, or leads nowhere. */
@@ -18,14 +21,13 @@ static bool wal_link(char *ret_path, const char *data_directory) {
     return lstat(link, &at) == 0 && S_ISLNK(at.st_mode) && realpath(link, ret_path) != NULL;
 }
 
-bool waldir_of_clone(char *ret_path, const char *current, const char *member, uint32_t data_id) {
+bool waldir_of_clone(char *ret_path, struct paths *chosen, const char *current, const char *member, uint32_t data_id) {
     char wal[PATH_MAX], rest[PATH_MAX];
     if (!wal_link(wal, current) || place_is_inside(wal, current, rest)) /* it would be removed with the old data */
         return false;
     if (place_is_ours(wal))
         *strrchr(wal, '/') = '\0';
-    int length = snprintf(ret_path, PATH_MAX, "%s/" OURS "%s-%u", wal, member, place_find_number(wal, member, data_id));
-    return length > 0 && length < PATH_MAX;
+    return place_choose(ret_path, chosen, wal, member, data_id);
 }
 
 static bool is_of_postgresql(const char *name) {
@@ -35,14 +37,20 @@ static bool is_of_postgresql(const char *name) {
            strncmp(name, "xlogtemp.", 9) == 0 || strncmp(name, "RECOVERY", 8) == 0;
 }
 
+static bool wal_mount(char *ret_path, const char *data_directory) {
+    return mounted_find_below(MOUNTED_TABLE, data_directory, NULL, ret_path) &&
+           strcmp(strrchr(ret_path, '/'), "/pg_wal") == 0;
+}
+
 bool waldir_is_shared(const char *data_directory, char *ret_other) {
     char wal[PATH_MAX];
-    bool is_shared = false;
-    DIR *directory = wal_link(wal, data_directory) ? opendir(wal) : NULL;
+    bool is_shared = false, is_link = wal_link(wal, data_directory);
+    DIR *directory = is_link || wal_mount(wal, data_directory) ? opendir(wal) : NULL;
     for (const struct dirent *entry; !is_shared && directory != NULL && (entry = readdir(directory)) != NULL;) {
         const char *name = entry->d_name;
-        is_shared = strcmp(name, ".") != 0 && strcmp(name, "..") != 0 && !is_of_postgresql(name);
         snprintf(ret_other, PATH_MAX, "%.*s/%s", PATH_MAX - 300, wal, name);
+        bool is_harmless = !is_link && strcmp(name, "lost+found") == 0 && datadir_is_gone(ret_other);
+        is_shared = strcmp(name, ".") != 0 && strcmp(name, "..") != 0 && !is_of_postgresql(name) && !is_harmless;
     }
     if (directory != NULL)
         closedir(directory);

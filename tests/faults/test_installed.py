@@ -229,11 +229,18 @@ def test_a_disk_inside_the_data_directory_is_not_replaced(three):
     host = three.standbys()[0]
     disk = host.pgdata / "dumps"
     host.type(f"mkdir {disk}; mount -t tmpfs -o uid=postgres none {disk}; touch {disk}/shop.sql")
-    host.type("ttorch reclone --yes --timeout 1 " + host.name + " || true")
-    three.wait(lambda: "is a mount point" in three.row(host)["trouble"], 30, "the clone refuses")
+    rehearse(host)
+    three.wait(lambda: "mount_inside" in problems(three, host), 25, "the status shows it")
+    assert "is a mount point" in host.type(f"ttorch reclone --yes {host.name} || true") and not three.status()["jobs"]
     host.type(f"rm {disk}/shop.sql; umount {disk}; rmdir {disk}")
-    three.wait(lambda: not three.status()["jobs"], 60, "the next try succeeds")
-    three.wait_redundant(60)
+
+    wal = host.pgdata / "pg_wal"
+    host.type(f"mount --bind {wal} {wal}; touch {wal}/shop.sql")
+    host.query("SELECT pg_promote(wait => false)")
+    three.wait(lambda: "is a mount point" in three.row(host)["trouble"], 60, "the clone refuses")
+    assert "pg_wal shares its place" in host.log()
+    host.type(f"rm {wal}/shop.sql; umount {wal}")
+    three.wait_redundant(90)
 
 
 def test_postgresql_conf_is_lost(three):

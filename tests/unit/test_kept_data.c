@@ -16,6 +16,7 @@
 
 #include "base/file.h"
 #include "base/mounted.h"
+#include "pgctl/layout.h"
 #include "pgctl/wal_digest.h"
 #include "pgctl/waldir.h"
 
@@ -68,9 +69,9 @@ static void test_other_files_beside_the_wal_stay(void **state) {
         make_directories((const char *const[]){names[i], name, NULL});
         assert_int_equal(symlink(below(names[i]), below("linked/pg_wal")), 0);
         assert_false(waldir_is_shared(data, other));
-        assert_true(waldir_of_clone(other, data, "m2", 8));
+        assert_true(waldir_of_clone(other, &removed, data, "m2", 8));
         assert_string_equal(other, below(i == 0 ? "ttorch-wal/ttorch-m2-8" : "ttorch-m2-8"));
-        assert_int_equal(place_find_number(root, "m2", 7), 7 + i); /* the second one is in use */
+        paths_free(&removed);
         snprintf(name, sizeof name, "%s/dumps", names[i]);
         make_directories((const char *const[]){name, NULL});
         assert_true(waldir_is_shared(data, other));
@@ -94,6 +95,44 @@ static void test_mount_points_inside_a_directory_are_found(void **state) {
     assert_string_equal(mount, below("main/pg_wal"));
     assert_false(mounted_find_below(table, below("main"), "pg_wal", mount));
     assert_false(mounted_find_below(table, below("mai"), NULL, mount));
+}
+
+static void test_a_failed_clone_leaves_nothing_and_takes_nothing(void **state) {
+    struct paths chosen = {0}, removed = {0};
+    char place[PATH_MAX], parent[PATH_MAX];
+    (void)state;
+    make_directories((const char *const[]){"disk", "disk/ttorch-m2-7", "disk/ttorch-m2-7/PG_15_1", "main2",
+                                           "main2/pg_tblspc", NULL});
+    snprintf(parent, sizeof parent, "%s", below("disk"));
+    assert_true(place_choose(place, &chosen, parent, "m2", 7) && place_choose(place, &chosen, parent, "m2", 7));
+    assert_string_equal(place, below("disk/ttorch-m2-9"));
+    make_directories((const char *const[]){"disk/ttorch-m2-8", "disk/ttorch-m2-9", NULL});
+    assert_int_equal(symlink(place, below("main2/pg_tblspc/16384")), 0);
+    tablespaces_of_unfinished(&removed, &chosen, below("main2"));
+    assert_int_equal(removed.count, 1);
+    assert_string_equal(removed.list[0], below("disk/ttorch-m2-8"));
+    paths_free(&removed);
+    paths_free(&chosen);
+}
+
+static void test_links_that_break_a_rewind_or_a_clone_are_found(void **state) {
+    struct problems problems = {0};
+    char data[PATH_MAX], path[PATH_MAX];
+    (void)state;
+    make_directories((const char *const[]){"ssd", "hdd", "main3", "main3/base", "main3/pg_tblspc", NULL});
+    snprintf(data, sizeof data, "%s", below("main3"));
+    assert_int_equal(symlink(below("ssd"), below("main3/pg_tblspc/16384")), 0);
+    assert_int_equal(symlink(below("hdd"), below("main3/pg_tblspc/16385")), 0);
+    assert_int_equal(symlink(below("hdd"), below("main3/log")), 0);
+    layout_add_problems(&problems, data);
+    assert_int_equal(problems.count, 0);
+    assert_false(tablespaces_overlap(data, 15, path));
+    assert_int_equal(symlink(below("ssd/."), below("main3/pg_tblspc/16386")), 0);
+    assert_int_equal(symlink(below("hdd"), below("main3/base/16387")), 0);
+    layout_add_problems(&problems, data);
+    assert_string_equal(problems.list[0].kind, "link_inside");
+    assert_string_equal(problems.list[1].kind, "tablespace_shared");
+    assert_true(tablespaces_overlap(data, 15, path));
 }
 
 static void test_tablespaces_of_a_kept_directory_stay(void **state) {
@@ -132,6 +171,8 @@ int main(void) {
     const struct CMUnitTest tests[] = {cmocka_unit_test(test_every_byte_before_the_position_counts),
                                        cmocka_unit_test(test_other_files_beside_the_wal_stay),
                                        cmocka_unit_test(test_mount_points_inside_a_directory_are_found),
+                                       cmocka_unit_test(test_a_failed_clone_leaves_nothing_and_takes_nothing),
+                                       cmocka_unit_test(test_links_that_break_a_rewind_or_a_clone_are_found),
                                        cmocka_unit_test(test_tablespaces_of_a_kept_directory_stay)};
     return cmocka_run_group_tests(tests, make_root, remove_root);
 }

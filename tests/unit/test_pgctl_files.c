@@ -741,19 +741,22 @@ static void tablespaces_of_a_clone_are_mapped(void **state) {
         {"locations\n/data/ts\n/database\n",
          {"--tablespace-mapping=/data/ts=/data.tablespaces/ts/ttorch-m2-7",
           "--tablespace-mapping=/database=/database/ttorch-m2-7"}},
+        {"locations\n/fast/ttorch-m1-3\n/fast\n",
+         {"--tablespace-mapping=/fast/ttorch-m1-3=/fast/ttorch-m2-7", "--tablespace-mapping=/fast=/fast/ttorch-m2-8"}},
         {"locations\n/ttorch-m1\n", {"--tablespace-mapping=/ttorch-m1=/ttorch-m1/ttorch-m2-7"}},
     };
-    struct paths options;
+    struct paths options, chosen = {0};
     struct error error;
     for (unsigned i = 0; i < sizeof rows / sizeof *rows; i++) {
-        assert_int_equal(tablespaces_map(&options, rows[i].listing, "/data", "m2", 7, &error), OK);
+        assert_int_equal(tablespaces_map(&options, &chosen, rows[i].listing, "/data", "m2", 7, &error), OK);
         for (unsigned k = 0; k < options.count; k++)
             assert_string_equal(options.list[k], rows[i].options[k]);
         assert_null(rows[i].options[options.count]);
         paths_free(&options);
+        paths_free(&chosen);
     }
-    assert_int_equal(tablespaces_map(&options, "/cut/off\n", "/data", "m2", 7, &error), FAILED);
-    assert_int_equal(tablespaces_map(&options, "locations\nrelative\n", "/data", "m2", 7, &error), FAILED);
+    assert_int_equal(tablespaces_map(&options, &chosen, "/cut/off\n", "/data", "m2", 7, &error), FAILED);
+    assert_int_equal(tablespaces_map(&options, &chosen, "locations\nrelative\n", "/data", "m2", 7, &error), FAILED);
 }
 
 static void make_directories(const char *const *names) {
