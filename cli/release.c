@@ -105,7 +105,7 @@ static void remove_files(const struct config *config, const struct home *home) {
         "[ \"$2\" = keep ] || rm -f postgresql/postgresql.log; "
         "rmdir postgresql/diverged postgresql 2>/dev/null; true";
     const char *const argv[] = {"sh", "-c", script, "sh", config->data_directory, home->guard != 0 ? "keep" : "", NULL};
-    const struct file_options owner = file_options_of(config->postgresql.data_directory);
+    const struct file_options owner = file_options_of(config->data_directory);
     struct error error;
     if (run_as(owner.uid, owner.gid, &error) == FAILED || run_program(argv, &error) == FAILED)
         fprintf(stderr, "ttorch: %s\n", error.text);
@@ -163,8 +163,19 @@ static int release_host(const struct config *config) {
     struct home home;
     char idle[512];
     struct error error;
-    if (running_find(&running, config->postgresql.data_directory, config->postgresql.superuser, &error) == FAILED ||
-        drop_slots(&running, config, idle, sizeof idle, &error) == FAILED ||
+    if (!config_member_has_data(&config->members[config->self])) {
+        remove_files(config, &(struct home){0});
+        puts("ttorch is removed from this host, which has no PostgreSQL.");
+        return EXIT_DONE;
+    }
+    if (running_find(&running, config->postgresql.data_directory, config->postgresql.superuser, &error) == FAILED) {
+        (void)error_hint(&error,
+                         "As its user, run \"pg_ctl start -D %.100s -o --config_file=%.100s/ttorch_main.conf\", and "
+                         "repeat this command.",
+                         config->postgresql.data_directory, config->postgresql.data_directory);
+        return cli_failed(&error);
+    }
+    if (drop_slots(&running, config, idle, sizeof idle, &error) == FAILED ||
         giveback_find_home(&running, &home, &error) == FAILED ||
         giveback_settings(&running, config, &home, &error) == FAILED ||
         giveback_processes(&running, config, &home, &error) == FAILED)

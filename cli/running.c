@@ -446,7 +446,7 @@ status running_find(struct running *ret_running, const char *wanted, const char 
                                   "PostgreSQL \"%s\" does not exist here", wanted);
         return resolve(ret_running, wanted, error) == OK ? look(ret_running, user, error) : FAILED;
     }
-    if (strncmp(found.status, "online", 6) != 0)
+    if (strncmp(found.status, "online", 6) != 0 && !running_is_up(found.data_directory)) /* by another pid file */
         return error_set(error, "PostgreSQL %s is not running; start it with \"pg_ctlcluster %s %s start\"", wanted,
                          found.version, found.name);
     snprintf(ret_running->version, sizeof ret_running->version, "%s", found.version);

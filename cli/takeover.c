@@ -23,6 +23,7 @@
 #include "net/sql.h"
 
 #define WAS_AUTO  "# ttorch: was auto"
+#define DEBIANS   "/etc/postgresql/"
 #define PATH_SIZE (PATH_MAX_LENGTH + 256)
 
 static struct config *load(const char *settings_file, struct error *error) {
@@ -55,9 +56,13 @@ static bool is_same_file(const char *one, const char *other) {
 
 /* From now on `path` leads to `target`: ttorchd writes there, as it may not write below /etc. */
 static status lead_to(const char *path, const char *target, struct error *error) {
-    char fresh[PATH_SIZE];
-    if (is_same_file(path, target))
-        return OK;
+    char fresh[PATH_MAX + 8], released[PATH_MAX];
+    if (is_same_file(path, target)) {
+        /* `ttorch release` has left a link in the other direction, if the server has not restarted since. */
+        if (realpath(target, released) == NULL || strncmp(released, DEBIANS, strlen(DEBIANS)) != 0)
+            return OK;
+        path = released;
+    }
     snprintf(fresh, sizeof fresh, "%s.ttorch", path);
     if (copy_gathered(path, target, NULL, hba_gather, error) == FAILED)
         return FAILED;
