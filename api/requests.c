@@ -220,14 +220,17 @@ status read_set_member(const struct http_exchange *exchange, struct api_request 
 
 static const char *const backup_kinds[] = {"full", "incremental", "drill"};
 
+static uint32_t take_timeline(json_int_t number) { return number > 0 && number <= UINT32_MAX ? (uint32_t)number : 0; }
+
 static status take_backup(json_t *body, Backup *ret_backup, struct error *error) {
     json_error_t mistake;
     const char *repository = "", *stanza = "", *settings = "";
-    json_int_t keep_days = 14, every_s = 86400;
+    json_int_t keep_days = 14, every_s = 86400, timeline = 0;
     int own_archive = 0, read_only = 0;
-    if (json_unpack_ex(body, &mistake, JSON_STRICT, "{s?s, s?s, s?s, s?I, s?I, s?b, s?b}", "repository", &repository,
-                       "stanza", &stanza, "settings", &settings, "keep_days", &keep_days, "every_s", &every_s,
-                       "own_archive", &own_archive, "read_only", &read_only) != 0)
+    if (json_unpack_ex(body, &mistake, JSON_STRICT, "{s?s, s?s, s?s, s?I, s?I, s?b, s?b, s?I}", "repository",
+                       &repository, "stanza", &stanza, "settings", &settings, "keep_days", &keep_days, "every_s",
+                       &every_s, "own_archive", &own_archive, "read_only", &read_only, "archive_timeline",
+                       &timeline) != 0)
         return error_set(error, "the body must be {\"repository\": ..., \"stanza\": ..., \"settings\": ...}: %s",
                          mistake.text);
     if (strlen(settings) > sizeof ret_backup->settings.bytes)
@@ -247,6 +250,7 @@ static status take_backup(json_t *body, Backup *ret_backup, struct error *error)
     ret_backup->keep_days = (uint32_t)keep_days;
     ret_backup->every_s = (uint32_t)every_s;
     ret_backup->own_archive = own_archive != 0;
+    ret_backup->archive_timeline = take_timeline(timeline);
     ret_backup->access = read_only ? ACCESS_READ_ONLY : ACCESS_UNCHANGED;
     return OK;
 }
@@ -293,11 +297,11 @@ status read_backup_done(const struct http_exchange *exchange, struct api_request
     json_error_t mistake;
     json_t *body = json_loadb(exchange->body, exchange->body_length, JSON_REJECT_DUPLICATES, &mistake);
     const char *kind, *failure = "";
-    json_int_t began_ms, ended_ms, bytes = 0, oldest_ms = 0;
+    json_int_t began_ms, ended_ms, bytes = 0, oldest_ms = 0, timeline = 0;
     *ret_request = (struct api_request){.kind = REQUEST_BACKUP_DONE};
-    status result = json_unpack_ex(body, &mistake, JSON_STRICT, "{s:s, s:I, s:I, s?I, s?I, s?s}", "kind", &kind,
+    status result = json_unpack_ex(body, &mistake, JSON_STRICT, "{s:s, s:I, s:I, s?I, s?I, s?s, s?I}", "kind", &kind,
                                    "began_ms", &began_ms, "ended_ms", &ended_ms, "bytes", &bytes, "oldest_ms",
-                                   &oldest_ms, "failure", &failure) == 0
+                                   &oldest_ms, "failure", &failure, "archive_timeline", &timeline) == 0
                         ? take_backup_kind(kind, &ret_request->run.kind, error)
                         : error_set(error, "the body must be {\"kind\": ..., \"began_ms\": ..., \"ended_ms\": ...}: %s",
                                     mistake.text);
@@ -309,6 +313,7 @@ status read_backup_done(const struct http_exchange *exchange, struct api_request
         run->ended_ms = (uint64_t)ended_ms;
         run->bytes = (uint64_t)bytes;
         run->oldest_ms = (uint64_t)oldest_ms;
+        run->archive_timeline = take_timeline(timeline);
         snprintf(run->failure, sizeof run->failure, "%s", failure);
     }
     json_decref(body);

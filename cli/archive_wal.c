@@ -93,3 +93,38 @@ status archive_fetch(const struct timelines *line, const struct backups *backups
     }
     return OK;
 }
+
+/* Other files can be old segments that wait to be used again. Without archive_mode, a primary marks none. */
+static bool is_complete(const char *data_directory, const char *name) {
+    char ready[PATH_MAX], done[PATH_MAX];
+    snprintf(ready, sizeof ready, "%s/pg_wal/archive_status/%s.ready", data_directory, name);
+    snprintf(done, sizeof done, "%s/pg_wal/archive_status/%s.done", data_directory, name);
+    return file_exists(ready) || file_exists(done);
+}
+
+static bool have_same_bytes(FILE *a, FILE *b) {
+    char first[8192], second[sizeof first];
+    size_t length;
+    do {
+        length = fread(first, 1, sizeof first, a);
+        if (fread(second, 1, sizeof second, b) != length || memcmp(first, second, length) != 0)
+            return false;
+    } while (length == sizeof first);
+    return true;
+}
+
+enum wal_author archive_find_author(const struct backups *backups, const char *name, const char *path, bool is_passed) {
+    const char *data = backups->config->postgresql.data_directory;
+    char own[PATH_MAX];
+    snprintf(own, sizeof own, "%s/pg_wal/%s", data, name);
+    FILE *ours = is_passed || is_complete(data, name) ? fopen(own, "re") : NULL,
+         *archived = ours != NULL ? fopen(path, "re") : NULL;
+    enum wal_author author = archived == NULL                  ? WAL_AUTHOR_UNKNOWN
+                             : have_same_bytes(ours, archived) ? WAL_AUTHOR_US
+                                                               : WAL_AUTHOR_OTHER;
+    if (ours != NULL)
+        fclose(ours);
+    if (archived != NULL)
+        fclose(archived);
+    return file_exists(own) ? author : WAL_AUTHOR_UNKNOWN; /* PostgreSQL may have reused the file meanwhile */
+}

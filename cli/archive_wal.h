@@ -16,3 +16,8 @@ status archive_read_timelines(struct timelines *ret_line, const struct backups *
 status archive_fetch(const struct timelines *line, const struct backups *backups, const char *data_directory,
                      uint32_t timeline, uint64_t lsn, uint64_t segment_size, unsigned *ret_segments,
                      struct error *error) must_check;
+
+enum wal_author { WAL_AUTHOR_UNKNOWN, WAL_AUTHOR_US, WAL_AUTHOR_OTHER };
+/* Compares the segment `name`, which was fetched to `path`, with the one of this host's PostgreSQL. That is unknown
+ * unless this host still has the whole segment. `is_passed`: the server is beyond it, in the same history. */
+enum wal_author archive_find_author(const struct backups *backups, const char *name, const char *path, bool is_passed);

@@ -172,24 +172,42 @@ static status hint_at_present_repository(const struct backup_plan *plan, struct 
         text_of(plan->current, "repository"), text_of(plan->current, "stanza"));
 }
 
-/* A repository that the cluster uses already was judged when it began to. A copy trusts only an empty one. */
-static bool is_of_rival(const struct backup_plan *plan, const json_t *own) {
-    if (strcmp(text_of(plan->current, "repository"), plan->settings.place) == 0 &&
-        strcmp(text_of(plan->current, "stanza"), plan->stanza) == 0)
-        return false;
-    if (json_is_true(json_object_get(own, "unclaimed")))
-        return !backup_plan_is_empty(plan);
-    struct config *config = calloc(1, sizeof *config);
-    bool is = plan->info != NULL && config != NULL && number_of(own, "timeline") > 0 &&
-              config_load_for_client(config, cli_settings_file(), cli_print_complaint, NULL) == OK &&
-              rival_has_archived(config, (uint32_t)number_of(own, "timeline"), plan->info);
-    free(config);
-    return is;
+struct judging {
+    const json_t *own;
+    const struct backup_plan *plan;
+    bool is_present; /* the repository is the one that the cluster uses */
+    enum wal_author author;
+};
+
+/* pgBackRest's time of a backup lies within ttorch's. */
+static bool has_last_backup(const json_t *info, const json_t *last) {
+    const json_t *backup;
+    size_t i;
+    json_array_foreach(json_object_get(info, "backup"), i, backup) {
+        int64_t stop_s = number_of(json_object_get(backup, "timestamp"), "stop");
+        if (stop_s >= number_of(last, "began_ms") / 1000 && stop_s <= number_of(last, "ended_ms") / 1000)
+            return true;
+    }
+    return false;
+}
+
+/* The present repository was judged when the cluster began to use it. Its name proves nothing: pgBackRest's own file,
+ * an endpoint or a mount can lead elsewhere by now. */
+static void judge_repository(const struct backups *tried, const json_t *info, void *user) {
+    struct judging *judging = user;
+    const struct backup_plan *plan = judging->plan;
+    judging->is_present = strcmp(text_of(plan->current, "repository"), plan->settings.place) == 0 &&
+                          strcmp(text_of(plan->current, "stanza"), plan->stanza) == 0 &&
+                          has_last_backup(info, json_object_get(plan->current, "last"));
+    if (!judging->is_present)
+        judging->author = rival_find_author(tried, judging->own, info);
 }
 
 /* A clone or a restore replaces the data directory, with all that is in it. */
-static status check_outside(const char *place, struct error *error) {
-    char repository[PATH_MAX], data[PATH_MAX];
+static status check_outside(const char *settings, struct error *error) {
+    char place[PATH_MAX], repository[PATH_MAX], data[PATH_MAX];
+    const char *path = backup_option(settings, "repo1-path");
+    snprintf(place, sizeof place, "%.*s", path != NULL ? (int)strcspn(path, "\n") : 0, path != NULL ? path : "");
     struct config *config = calloc(1, sizeof *config);
     bool is_inside = config != NULL && realpath(place, repository) != NULL &&
                      config_load_for_client(config, cli_settings_file(), cli_print_complaint, NULL) == OK &&
@@ -210,8 +228,9 @@ static status check_passphrase(const char *settings, struct error *error) {
     return error_hint(error, "Add --settings FILE, with repo1-cipher-pass=PASSPHRASE in it.");
 }
 
-/* Looks into the repository, and prints the plan. `ret_expires`: it removes backups. */
-static status make_body(const json_t *own, json_t **ret_body, bool *ret_expires, struct error *error) {
+/* Looks into the repository, and prints the plan. `ret_asks`: it removes backups, or may be another cluster's. */
+static status make_body(const json_t *own, json_t **ret_body, bool *ret_asks, bool *ret_is_present,
+                        struct error *error) {
     struct backup_plan plan = {.current = json_object_get(own, "backup"), .now_s = time_wall_ms() / 1000};
     char other[NAME_MAX_LENGTH + 1];
     uint64_t every_s;
@@ -225,19 +244,30 @@ static status make_body(const json_t *own, json_t **ret_body, bool *ret_expires,
                                                         : text_of(own, "cluster");
     if (!name_is_valid(plan.stanza))
         return error_set(error, "--stanza: invalid name \"%s\"", plan.stanza);
-    if (check_outside(plan.settings.place, error) != OK || check_passphrase(plan.settings.lines, error) != OK)
+    if (check_outside(plan.settings.lines, error) != OK || check_passphrase(plan.settings.lines, error) != OK)
         return FAILED;
-    status result = backups_try(cli_settings_file(), plan.stanza, plan.settings.lines, other, &info, error);
+    struct judging judging = {own, &plan, .author = WAL_AUTHOR_US};
+    status result = backups_try(cli_settings_file(), plan.stanza, plan.settings.lines, other, &info, judge_repository,
+                                &judging, error);
     plan.info = info;
     if (result == OK)
         result = backup_plan_make(&plan, error);
-    *ret_expires = result == OK && backup_plan_print(&plan, stdout) > 0;
-    bool is_rivals = result == OK && !given.claims && is_of_rival(&plan, own);
+    *ret_asks = result == OK && backup_plan_print(&plan, stdout) > 0;
+    *ret_is_present = judging.is_present || info == NULL;
+    bool is_copy = json_is_true(json_object_get(own, "unclaimed")); /* which trusts only an empty repository */
+    bool is_rivals = !given.claims && !judging.is_present &&
+                     (is_copy ? !backup_plan_is_empty(&plan) : judging.author == WAL_AUTHOR_OTHER);
+    uint32_t timeline = rival_find_timeline(info);
     json_decref(info);
     if (result != OK)
         return FAILED;
-    if (is_rivals && !json_is_true(json_object_get(own, "unclaimed"))) {
-        error_set(error, "a restored copy of this cluster, or the cluster from which this one was restored, has "
+    if (judging.author == WAL_AUTHOR_UNKNOWN && !is_copy && !given.claims) {
+        puts("This host cannot check who has written the newest WAL in this repository. If this cluster is a copy of "
+             "one that still uses it, name another --repository: their WAL would be mixed.");
+        *ret_asks = true;
+    }
+    if (is_rivals && !is_copy) {
+        error_set(error, "a copy of this cluster, or the cluster from which this one was copied, has "
                          "written into this repository");
         return error_hint(error, "If that cluster is gone for good, add --claim. Otherwise name another --repository. "
                                  "For a rehearsal, begin with \"ttorch init --new\".");
@@ -251,6 +281,8 @@ static status make_body(const json_t *own, json_t **ret_body, bool *ret_expires,
         json_pack("{s:s, s:s, s:s, s:I, s:I}", "repository", plan.settings.place, "stanza", plan.stanza, "settings",
                   plan.settings.lines, "keep_days", (json_int_t)(has_days ? plan.retention.number : KEEP_DAYS_MAX),
                   "every_s", (json_int_t)every_s);
+    if (number_of(own, "protocol") >= PROTOCOL_OF_GRANTS)
+        json_object_set_new(*ret_body, "archive_timeline", json_integer(timeline));
     if (is_rivals)
         json_object_set_new(*ret_body, "read_only", json_true());
     return *ret_body != NULL ? OK : error_set(error, "the settings for pgBackRest are not valid UTF-8");
@@ -297,14 +329,14 @@ static unsigned count_off(const json_t *own, bool mark) {
     return count;
 }
 
-/* One question for the backups that expire, and for the restart. */
-static bool is_confirmed(json_t *own, bool expires, bool *ret_restarts) {
+/* One question for the plan, and for the restart. */
+static bool is_confirmed(json_t *own, bool asks, bool *ret_restarts) {
     *ret_restarts = count_off(own, true) > 0;
     if (*ret_restarts) {
         puts("PostgreSQL has to restart once before it can archive:");
         (void)restart_print_plan(own, NULL, true);
     }
-    return (!expires && !*ret_restarts) || given.yes || cli_confirmed();
+    return (!asks && !*ret_restarts) || given.yes || cli_confirmed();
 }
 
 /* Members need a moment to read the new settings, and to notice that they need a restart. */
@@ -335,12 +367,12 @@ static status post_settings(const struct client *client, json_t *body, json_t **
 static int enable(const struct client *client) {
     struct error error;
     json_t *before, *body = NULL, *answer;
-    bool restarts = false, expires = false;
+    bool restarts = false, asks = false, is_present = false;
     if (client_get(client, "/v1/status", &before, &error) != OK)
         return cli_failed(&error);
-    status result = make_body(before, &body, &expires, &error);
+    status result = make_body(before, &body, &asks, &is_present, &error);
     if (result == OK) {
-        if (!is_confirmed(before, expires, &restarts)) {
+        if (!is_confirmed(before, asks, &restarts)) {
             json_decref(body);
             json_decref(before);
             return EXIT_FAILED;
@@ -363,6 +395,12 @@ static int enable(const struct client *client) {
             json_decref(before);
             return EXIT_FAILED;
         }
+        if (given.claims && is_read_only(client)) {
+            int code = cli_post(client, "/v1/backup", json_pack("{s:b}", "read_only", false));
+            code = code == EXIT_DONE ? wait_end(client, before, false) : code;
+            json_decref(before);
+            return code;
+        }
         if (is_read_only(client)) {
             json_decref(before);
             return cli_failed(&(struct error){
@@ -371,6 +409,8 @@ static int enable(const struct client *client) {
         }
         if (has_backup(client)) {
             json_decref(before);
+            if (!is_present) /* the name is the same, but the repository lacks the last backup */
+                return ask(client, "full");
             puts("The settings are changed. They are in force from the next backup on.");
             return EXIT_DONE;
         }

@@ -9,7 +9,6 @@
 #include "cli/archive_wal.h"
 #include "cli/backup_remote.h"
 #include "cli/cli.h"
-#include "config/marks.h"
 #include "net/sql.h"
 
 #define ARCHIVE_TRIES 150 /* of cli_wait() */
@@ -74,11 +73,11 @@ static PGresult *ask(PGconn *connection, const char *sql) {
     return NULL;
 }
 
-/* PostgreSQL also takes a command that keeps nothing for a success. A copy of another cluster has such a one. */
+/* PostgreSQL also takes a command that keeps nothing for a success. A copy has such a one until it is claimed. */
 static status check_archived(const struct backups *backups, const char *segment, struct error *error) {
     char path[PATH_MAX];
     bool is_there = false;
-    if (mark_is_set(backups->config, MARK_COPY))
+    if (backups->is_read_only)
         return OK;
     snprintf(path, sizeof path, "%s/ttorchd.segment-%d", backups->config->data_directory, (int)getpid());
     status result = archive_get(backups, backups->config->postgresql.data_directory, segment, path, &is_there, error);

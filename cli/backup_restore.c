@@ -36,6 +36,7 @@ static const char with_partitions[] =
 /* What pg_dump leaves out of a table's dump without a word: its rows, and the large objects that they refer to. */
 static const char left_out[] =
     "SELECT CASE WHEN relkind = 'm' THEN 'a materialized view' WHEN relkind = 'f' THEN 'a foreign table' "
+    "WHEN relkind = 'v' THEN 'a view' "
     "WHEN EXISTS (SELECT FROM pg_depend WHERE classid = 'pg_class'::regclass "
     "AND objid = c.oid AND deptype = 'e') THEN 'part of an extension' "
     "END, "

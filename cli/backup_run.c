@@ -183,6 +183,20 @@ static void add_sizes(const struct backups *backups, json_t *report) {
     free(sets);
 }
 
+/* A ttorchd of release 0.3 would reject the field. */
+static void add_timeline(const struct client *client, const struct backups *backups, json_t *report) {
+    struct archive_index index;
+    struct error error;
+    json_t *own;
+    if (client_get(client, "/v1/status", &own, NULL) != OK)
+        return;
+    if (number_of(own, "protocol") >= PROTOCOL_OF_GRANTS && archive_index_read(&index, backups, &error) == OK) {
+        json_object_set_new(report, "archive_timeline", json_integer(archive_index_newest_wal(&index)));
+        archive_index_free(&index);
+    }
+    json_decref(own);
+}
+
 /* PostgreSQL on this host goes first, with the processor and with the disk. The programs that follow inherit this. */
 static void be_modest(void) {
     enum { IOPRIO_WHO_PROCESS = 1, BEST_EFFORT = 2 << 13, LOWEST = 7 };
@@ -220,6 +234,7 @@ int backup_run(const struct client *client, const char *kind) {
         result =
             strcmp(kind, "drill") == 0 ? drill(client, &backups, &error) : make_backup(client, &backups, kind, &error);
         add_sizes(&backups, report);
+        add_timeline(client, &backups, report);
         backups_close(&backups);
     }
     json_object_set_new(report, "ended_ms", json_integer((json_int_t)time_wall_ms()));

@@ -73,6 +73,8 @@ static uint32_t find_newest(const struct archive_index *index, bool only_wal) {
     return newest;
 }
 
+uint32_t archive_index_newest_wal(const struct archive_index *index) { return find_newest(index, true); }
+
 uint32_t archive_index_newest(const struct archive_index *index) { return find_newest(index, false); }
 
 bool archive_index_has_history(const struct archive_index *index, uint32_t timeline) {
@@ -239,6 +241,7 @@ status lineage_find(struct lineage **ret_lineage, const struct backups *backups,
     lineage->backups = backups;
     status result = archive_index_read(&lineage->index, backups, error);
     lineage->is_foreign = lineage->index.system_identifier != find_system_identifier(backups, own) ||
+                          backups->is_read_only ||
                           json_is_true(json_object_get(json_object_get(own, "backup"), "read_only"));
     if (result == OK && wanted == 0)
         result = choose_timeline(lineage, own, &wanted, error);

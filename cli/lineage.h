@@ -22,6 +22,7 @@ uint32_t archive_index_next(const char **cursor, bool only_wal);
 bool archive_index_has_history(const struct archive_index *index, uint32_t timeline);
 /* The highest timeline of which the archive has WAL or a history file. */
 uint32_t archive_index_newest(const struct archive_index *index);
+uint32_t archive_index_newest_wal(const struct archive_index *index);
 
 struct lineage {
     const struct backups *backups;

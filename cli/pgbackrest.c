@@ -12,6 +12,7 @@
 #include "cli/cli.h"
 #include "cli/run.h"
 #include "cli/text.h"
+#include "model/backup_access.h"
 #include "model/backup_remedy.h"
 #include "net/sql.h"
 
@@ -49,10 +50,13 @@ status backups_open(struct backups *ret_backups, const char *settings_file, stru
     if (result == OK && !config_member_has_data(&config->members[config->self])) {
         result = error_set(error, "%s has no PostgreSQL", config->member);
         error_hint(error, "Run this on a member that has one.");
-    } else if (result == OK && (text == NULL || sscanf(text, FIRST_LINE "%31s", ret_backups->stanza) != 1)) {
+    } else if (result == OK &&
+               (text == NULL || strstr(text, BACKUP_RELEASED_LINE) != NULL /* of an earlier cluster */ ||
+                sscanf(text, FIRST_LINE "%31s", ret_backups->stanza) != 1)) {
         result = error_set(error, "the cluster has no backups yet");
         error_hint(error, "Run \"ttorch backup enable --repository DIR\" first.");
     }
+    ret_backups->is_read_only = text != NULL && strstr(text, BACKUP_READ_ONLY_LINE) != NULL;
     free(text);
     if (result == OK)
         sql_set_major(read_major(config->postgresql.data_directory));
@@ -175,7 +179,9 @@ static status read_info(const struct backups *backups, json_t **ret_info, struct
 }
 
 status backups_try(const char *settings_file, const char *stanza, const char *settings,
-                   char ret_other[static NAME_MAX_LENGTH + 1], json_t **ret_info, struct error *error) {
+                   char ret_other[static NAME_MAX_LENGTH + 1], json_t **ret_info,
+                   void (*look)(const struct backups *tried, const json_t *info, void *user), void *user,
+                   struct error *error) {
     *ret_info = NULL;
     ret_other[0] = '\0';
     struct config *config = calloc(1, sizeof *config);
@@ -198,8 +204,10 @@ status backups_try(const char *settings_file, const char *stanza, const char *se
         result = check_names(settings, error);
     if (result == OK)
         result = read_info(&tried, ret_info, error);
-    if (result == OK)
+    if (result == OK) {
         find_other(&tried, ret_other);
+        look(&tried, *ret_info, user);
+    }
     unlink(tried.settings);
     run_as_root();
     free(text);
@@ -235,8 +243,13 @@ static void read_set(const json_t *json, struct backup_set *ret_set) {
     ret_set->began_ms = (uint64_t)number_of(times, "start") * 1000;
     ret_set->ended_ms = (uint64_t)number_of(times, "stop") * 1000;
     ret_set->bytes = (uint64_t)number_of(info, "size");
-    (void)sscanf(text_of(json_object_get(json, "archive"), "stop"), "%8X", &ret_set->timeline);
+    unsigned segment = 0;
+    (void)sscanf(text_of(json_object_get(json, "archive"), "stop"), "%8X%*8X%8X", &ret_set->timeline, &segment);
     ret_set->stop_lsn = read_lsn(text_of(json_object_get(json, "lsn"), "stop"));
+    ret_set->segment_size = 0;
+    for (uint64_t size = 1 << 20; size <= 1 << 30 && segment != 0; size *= 2)
+        if (((ret_set->stop_lsn - 1) & UINT32_MAX) / size == segment)
+            ret_set->segment_size = size;
     ret_set->stored_bytes = (uint64_t)number_of(json_object_get(info, "repository"), "delta");
 }
 

@@ -12,6 +12,7 @@ struct backups {
     char stanza[NAME_MAX_LENGTH + 1];
     uid_t user; /* of ttorchd */
     gid_t group;
+    bool is_read_only; /* the repository belongs to another cluster */
 };
 
 /* Becomes the user of ttorchd. FAILED: this host is no member with data, or the cluster has no backups. Free it by
@@ -29,9 +30,11 @@ status backups_read(const struct backups *backups, const char *command, const ch
 
 /* Whether pgBackRest can look into a repository, before the cluster uses it. OK also if this host has no member.
  * `ret_other`: a stanza that is there while `stanza` is not; "" = there is none. `ret_info`: what `pgbackrest info`
- * says of the stanza, which the caller frees; NULL if this host has no member. */
+ * says of the stanza, which the caller frees; NULL if this host has no member. `look` can read the repository. */
 status backups_try(const char *settings_file, const char *stanza, const char *settings,
-                   char ret_other[static NAME_MAX_LENGTH + 1], json_t **ret_info, struct error *error) must_check;
+                   char ret_other[static NAME_MAX_LENGTH + 1], json_t **ret_info,
+                   void (*look)(const struct backups *tried, const json_t *info, void *user), void *user,
+                   struct error *error) must_check;
 
 /* Whether ttorchd has written these settings on this host: it takes about a second. True if this host has no member. */
 bool backups_are_set(const char *settings_file, const char *stanza, const char *settings);
@@ -44,6 +47,7 @@ struct backup_set {
     uint64_t bytes, stored_bytes; /* of the databases; of what it added to the repository */
     uint32_t timeline;            /* on which it ended */
     uint64_t stop_lsn;
+    uint64_t segment_size; /* of the WAL; 0 = its numbers do not tell */
 };
 #define BACKUP_SETS_MAX 1024
 status backups_list(const struct backups *backups, struct backup_set ret_sets[BACKUP_SETS_MAX], unsigned *ret_count,

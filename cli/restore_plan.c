@@ -32,23 +32,36 @@ static uint32_t find_given_up(const struct client *client, const struct restore_
     return timeline;
 }
 
-static uint32_t find_lowest_timeline(const struct backup_set *sets, unsigned count) {
-    uint32_t lowest = UINT32_MAX;
-    for (unsigned i = 0; i < count; i++)
-        lowest = sets[i].timeline < lowest ? sets[i].timeline : lowest;
-    return lowest;
+/* Nothing tells a cluster from its restored copy once both are gone, so the operator has to choose. */
+static status check_histories(const struct restore_plan *plan, const struct backup_set *sets, unsigned count,
+                              struct error *error) {
+    char others[RIVAL_LIST_MAX];
+    uint32_t followed = plan->lineage->line.newest;
+    if (rival_list(plan->lineage, sets, count, others, error) != OK)
+        return FAILED;
+    if (others[0] == '\0')
+        return OK;
+    if (plan->target.follow != 0) {
+        fprintf(stderr, "ttorch: warning: timeline %u lacks WAL that the archive has of these timelines: %s\n",
+                followed, others);
+        return OK;
+    }
+    error_set(error, "the archive has several histories, which end on these timelines: %u, %s", followed, others);
+    return error_hint(error,
+                      "Choose one with --timeline N. A restore test or another copy has a higher number than the "
+                      "cluster had at that time. To look at one first, add --serve.");
 }
 
 static status find_lineage(struct restore_plan *plan, const struct backups *backups, const struct client *client,
-                           uint32_t oldest, struct error *error) {
+                           const struct backup_set *sets, unsigned count, struct error *error) {
     json_t *own = NULL;
     uint32_t wanted = plan->target.follow;
     if (client != NULL && client_get(client, "/v1/status", &own, NULL) == OK && wanted == 0 &&
         !json_is_true(json_object_get(json_object_get(own, "backup"), "read_only")))
         wanted = find_given_up(client, &plan->target);
     status result = lineage_find(&plan->lineage, backups, own, wanted, error);
-    if (result == OK && plan->target.follow == 0 && plan->lineage->is_foreign)
-        result = rival_check(plan->lineage, oldest, error);
+    if (result == OK && plan->lineage->is_foreign)
+        result = check_histories(plan, sets, count, error);
     while (result == OK && plan->target.follow == 0 && strcmp(plan->target.type, "time") == 0 &&
            (wanted = lineage_find_replaced(plan->lineage, moment_seconds(plan->target.value))) != 0) {
         restore_plan_free(plan);
@@ -145,7 +158,7 @@ status restore_plan_make(struct restore_plan *ret_plan, const struct backups *ba
     if (result == OK && count == 0)
         result = error_set_hint(error, "Run: ttorch backup now", "the repository has no backup");
     if (result == OK)
-        result = find_lineage(&plan, backups, client, find_lowest_timeline(sets, count), error);
+        result = find_lineage(&plan, backups, client, sets, count, error);
     if (result == OK)
         result = choose(&plan, sets, count, error);
     if (result == OK && strcmp(target->type, "time") == 0)

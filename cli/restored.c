@@ -105,6 +105,24 @@ static const char *preloaded(const struct config *config) {
 
 /* ---- its settings ---- */
 
+/* An adopted server uses the user's own files until its first restart. */
+static bool ask_monetary(const struct config *config, char *ret_locale, size_t size) {
+    char port[16];
+    snprintf(port, sizeof port, "%u", config->postgresql.port);
+    PGconn *connection = sql_connect(&(struct sql_login){.role = SQL_SUPERUSER,
+                                                         .host = config->postgresql.socket_directory,
+                                                         .port = port,
+                                                         .user = config->postgresql.superuser,
+                                                         .database = "postgres"});
+    PGresult *found = PQexec(connection, "SELECT reset_val FROM pg_settings WHERE name = 'lc_monetary'");
+    bool is_known = PQntuples(found) == 1;
+    if (is_known)
+        snprintf(ret_locale, size, "%s", PQgetvalue(found, 0, 0));
+    PQclear(found);
+    PQfinish(connection);
+    return is_known;
+}
+
 /* Values of type money that go from the copy to the cluster as text keep their amount only with the same lc_monetary.
  */
 static void add_monetary(const struct restored *restored, FILE *out) {
@@ -113,8 +131,10 @@ static void add_monetary(const struct restored *restored, FILE *out) {
     struct error ignored;
     snprintf(program, sizeof program, "%s/postgres", restored->programs);
     snprintf(file, sizeof file, "config_file=%s/ttorch_main.conf", live);
-    if (run_and_read((const char *const[]){program, "-C", "lc_monetary", "-D", live, "-c", file, NULL}, locale,
-                     sizeof locale, &ignored) == OK)
+    if (ask_monetary(restored->backups->config, locale, sizeof locale) ||
+        (file_exists(strchr(file, '=') + 1) &&
+         run_and_read((const char *const[]){program, "-C", "lc_monetary", "-D", live, "-c", file, NULL}, locale,
+                      sizeof locale, &ignored) == OK))
         fprintf(out, "lc_monetary = '%.*s'\n", (int)strcspn(locale, "'\\\n"), locale);
 }
 

@@ -82,6 +82,12 @@ static status give_segment(struct restored_wal *wal, const char *name, uint32_t 
     wal->compared = timeline;
     snprintf(path, sizeof path, "%s/pg_wal/RECOVERYXLOG", wal->directory);
     status result = fetch_file(wal, name, path, ret_found, error);
+    if (result == OK && *ret_found && !wal->lineage->is_foreign &&
+        archive_find_author(wal->lineage->backups, name, path, false) == WAL_AUTHOR_OTHER) {
+        error_set(error, "WAL segment %s in the archive differs from this member's", name);
+        return error_hint(error, "Another server has written into the repository. Restore to an earlier time, and give "
+                                 "this cluster a new --stanza or --repository with \"ttorch backup enable\".");
+    }
     if (result == OK && *ret_found && begin >= wal->given_lsn)
         wal->given_lsn = begin + wal->segment_size;
     return result;

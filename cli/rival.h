@@ -3,11 +3,15 @@
 #pragma once
 #include "cli/lineage.h"
 
-/* The newest WAL in an archive is not part of the history of this host's data, which is on `timeline`, or that data
- * was restored from another cluster's backup. `info` is the
- * stanza's entry of `pgbackrest info`. */
-bool rival_has_archived(const struct config *config, uint32_t timeline, const json_t *info);
-/* Fails if the archive has WAL outside of this history, unless the cluster itself has given that up by a restore.
- * `oldest` is the lowest timeline of any backup. No backup leads to the WAL below it, and PostgreSQL archives the last
- * segment of an earlier timeline late if archive_mode was off at the promotion. */
-status rival_check(const struct lineage *lineage, uint32_t oldest, struct error *error) must_check;
+#define RIVAL_LIST_MAX 100
+
+/* Who has written the newest WAL in an archive that the cluster is about to use. An empty one counts as ours. `own` is
+ * the status, and `info` the stanza's entry of `pgbackrest info`. */
+enum wal_author rival_find_author(const struct backups *tried, const json_t *own, const json_t *info);
+/* The timeline of that WAL; 0 = there is none. */
+uint32_t rival_find_timeline(const json_t *info);
+/* Lists the lower timelines with WAL that this history lacks, as "4, 2", unless the cluster itself has given them up by
+ * a restore. Those below every backup do not count: no backup leads to them, and PostgreSQL archives the last segment
+ * of an earlier timeline late if archive_mode was off at the promotion. */
+status rival_list(const struct lineage *lineage, const struct backup_set *sets, unsigned count,
+                  char ret_timelines[static RIVAL_LIST_MAX], struct error *error) must_check;

@@ -337,7 +337,8 @@ static bool archiving_fails(const json_t *status) {
     const json_t *member, *problem;
     json_array_foreach(json_object_get(status, "members"), i, member) {
         json_array_foreach(json_object_get(member, "problems"), j, problem) {
-            if (strcmp(text_of(problem, "kind"), "archive") == 0)
+            const char *kind = text_of(problem, "kind");
+            if (strcmp(kind, "archive") == 0 || strcmp(kind, "archive_gap") == 0 || strcmp(kind, "archive_off") == 0)
                 return true;
         }
     }

@@ -69,9 +69,9 @@ static void drop_users_archive(struct config_parameters *list) {
     list->count = kept;
 }
 
-static void archive_by_pgbackrest(struct config *config, const char *path, const char *stanza) {
+static void archive_by_pgbackrest(struct config *config, const char *stanza) {
     char command[PATH_MAX + 160];
-    snprintf(command, sizeof command, "pgbackrest --config=%s --stanza=%s archive-push %%p", path, stanza);
+    snprintf(command, sizeof command, ARCHIVE_PUSH, config->data_directory, stanza);
     add_parameter(&config->postgresql.all, "archive_command", command);
     add_parameter(&config->postgresql.all, "archive_timeout", "60");
 }
@@ -89,7 +89,7 @@ struct config *backup_config(const struct config *config) {
         drop_users_archive(&copy->postgresql.standby);
     }
     if (may_write && sscanf(text, FIRST_LINE "%31s", stanza) == 1 && (is_copy || strstr(text, OWN_ARCHIVE) == NULL))
-        archive_by_pgbackrest(copy, path, stanza);
+        archive_by_pgbackrest(copy, stanza);
     else if (is_copy)
         add_parameter(&copy->postgresql.all, "archive_command", ARCHIVE_NOOP);
     free(text);

@@ -481,7 +481,7 @@ void events_archive_has_gap(struct daemon *daemon) {
     require(request != NULL);
     request->kind = REQUEST_ASK_BACKUP;
     request->run.kind = BACKUP_INCREMENTAL;
-    snprintf(request->run.failure, sizeof request->run.failure, "the archive lacks WAL that pgBackRest has given up");
+    snprintf(request->run.failure, sizeof request->run.failure, "the archive lacks WAL");
     snprintf(request->by, sizeof request->by, "%s", daemon->config->member);
     on_request(daemon, request, ignore_answer, NULL);
     free(request);

@@ -407,6 +407,7 @@ paths:
                 settings: {type: string, description: "pgBackRest's settings for the repository, one per line"}
                 keep_days: {type: integer, minimum: 1}
                 every_s: {type: integer, minimum: 60}
+                archive_timeline: {type: integer, description: "the highest timeline in the archive; the next primary skips it"}
                 own_archive: {type: boolean, description: "PostgreSQL already archives with its own command"}
                 read_only: {type: boolean, description: "true stops all writes to the repository; false, alone in the body, claims it for this cluster"}
               additionalProperties: false
@@ -438,6 +439,7 @@ paths:
                 ended_ms: {type: integer, minimum: 1}
                 bytes: {type: integer, minimum: 0}
                 oldest_ms: {type: integer, minimum: 0}
+                archive_timeline: {type: integer, description: "the highest timeline in the archive; the next primary skips it"}
                 failure: {type: string}
               additionalProperties: false
       responses: *change

@@ -72,6 +72,8 @@ enum applied apply_backup_done(Topology *topology, History *history, uint64_t in
     Backup *backup = &history->backup;
     if (backup->settings.size == 0)
         return void_because(why, "backups are not enabled");
+    if (run->archive_timeline != 0)
+        backup->archive_timeline = run->archive_timeline;
     if (run->failure[0] != '\0' || run->kind == BACKUP_DRILL)
         remember(history, index, command, HISTORY_NOTE, topology->epoch, run->member);
     if (ends_request(topology, backup, run))

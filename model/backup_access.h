@@ -15,6 +15,10 @@
  * hence their order. */
 #define ARCHIVE_GUARD "test -e ttorch.writes || test -s standby.signal || exit 1; "
 
+/* ttorch's archive_command. It takes ttorchd's data_directory and the stanza. */
+#define ARCHIVE_PUSH_START "pgbackrest --config=%s/pgbackrest.conf --stanza="
+#define ARCHIVE_PUSH       ARCHIVE_PUSH_START "%s archive-push %%p"
+
 /* The cluster was restored from another one's backup, and nobody has claimed its archive_command. The user's own
  * archive_command may then be the other cluster's, whatever the repository is now. */
 bool backup_is_of_copy(const Backup *backup);

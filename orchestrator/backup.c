@@ -107,11 +107,21 @@ bool backup_is_due(const struct core *core, BackupKind *ret_kind) {
     return drill_is_due(core);
 }
 
+/* The backups rely on ttorch's archive_command, and this member's PostgreSQL runs with another one. */
+static bool bypasses_repository(const struct core *core) {
+    const struct facts *facts = &core->facts;
+    return may_work(core) && !backup_is_read_only(&core->history.backup) && !core->history.backup.own_archive &&
+           core->history.backup.last.ended_ms != 0 && facts->archives_elsewhere && !facts->archive_off &&
+           (facts->server == SERVER_PRIMARY || facts->server == SERVER_STANDBY);
+}
+
 bool backup_loses_wal(const struct core *core, uint64_t most_bytes) {
     const Backup *backup = &core->history.backup;
     const struct facts *facts = &core->facts;
-    return core_is_primary(core) && may_work(core) && !backup->own_archive && backup->complete_ms != 0 &&
-           facts->archived.lsn != 0 && facts->position.lsn > facts->archived.lsn + most_bytes;
+    if (!core_is_primary(core) || !may_work(core) || backup->own_archive || backup->complete_ms == 0)
+        return false;
+    return bypasses_repository(core) || (facts->server == SERVER_PRIMARY && facts->archive_off) ||
+           (facts->archived.lsn != 0 && facts->position.lsn > facts->archived.lsn + most_bytes);
 }
 
 void backup_problems(const struct core *core, struct problems *problems) {
@@ -121,6 +131,11 @@ void backup_problems(const struct core *core, struct problems *problems) {
             problems, "backup_read_only", PROBLEM_WARNING, "ttorch backup claim",
             "this cluster archives no WAL, also not with your own archive_command, because it was restored from "
             "another one; if that one is gone for good");
+    if (bypasses_repository(core))
+        problem_add(problems, "archive_bypassed", core_is_primary(core) ? PROBLEM_CRITICAL : PROBLEM_WARNING,
+                    "remove archive_command and archive_library from ALTER SYSTEM, ttorch config and ttorch.yaml",
+                    "another archive_command or archive_library is in force: %s reaches the repository",
+                    core_is_primary(core) ? "no WAL" : "after a failover to this member, no WAL");
     if (!core_is_primary(core) || !may_work(core))
         return;
     if (backup_is_read_only(backup)) {
@@ -129,16 +144,16 @@ void backup_problems(const struct core *core, struct problems *problems) {
                     "from; if that one is gone for good");
         return;
     }
-    if (core->facts.archive_off)
+    if (core->facts.archive_off && !core->facts.pending_restart && backup->last.ended_ms != 0)
+        problem_add(problems, "archive_off", PROBLEM_CRITICAL,
+                    "remove archive_mode from ALTER SYSTEM, ttorch config and ttorch.yaml",
+                    "no WAL is archived, because somebody has set archive_mode = off");
+    else if (core->facts.archive_off)
         problem_add(problems, "archive_off", PROBLEM_CRITICAL, "ttorch restart --pending",
                     "backups begin after a restart: PostgreSQL runs without archive_mode");
     else if (backup->own_archive && core->facts.server == SERVER_PRIMARY && !core->facts.archives)
         problem_add(problems, "archive_off", PROBLEM_CRITICAL, "ttorch backup disable, and then ttorch backup enable",
                     "no backups are made: they rely on your own archive_command, and PostgreSQL has none now");
-    else if (backup->complete_ms != 0 && core->facts.server == SERVER_PRIMARY && !core->facts.archives)
-        problem_add(problems, "archive", PROBLEM_CRITICAL,
-                    "ALTER SYSTEM RESET archive_command; SELECT pg_reload_conf(); then ttorch backup now",
-                    "archive_command keeps no WAL, so later commits cannot be restored");
     if (backup->failed.ended_ms != 0 && backup->failed.member == core->self) /* else it is made here now */
         problem_add(problems, "backup", PROBLEM_WARNING, "ttorch backup now", "the last backup failed: %.150s",
                     backup->failed.failure);

@@ -132,7 +132,7 @@ uint32_t proof_awaited_member(struct core *core) {
 }
 
 /* The new timeline must be above the base's. Above those of other members it saves them a clone, because pg_rewind
- * cannot tell two timelines of one number apart. */
+ * cannot tell two timelines of one number apart. Nor can an archive, into which a restored copy may have written. */
 uint32_t proof_next_epoch(const struct core *core, Position base) {
     const Topology *topology = &core->topology;
     uint32_t present = topology->timeline_offset + topology->epoch;
@@ -146,6 +146,9 @@ uint32_t proof_next_epoch(const struct core *core, Position base) {
         if (timeline > taken && timeline <= present + SKIPPED_MAX)
             taken = timeline;
     }
+    uint32_t archived = core->history.backup.archive_timeline;
+    if (archived > taken && archived <= present + SKIPPED_MAX && topology->protocol >= PROTOCOL_OF_GRANTS)
+        taken = archived;
     return taken - topology->timeline_offset + 1;
 }
 

@@ -39,7 +39,8 @@ Position proof_known_end(const Observation *seen);
 uint32_t proof_highest_answer(const struct core *core, uint32_t except);
 /* The doubted member that can become primary without losing anything; 0 = there is none. Its priority may be 0. */
 uint32_t proof_find_heir(struct core *core);
-/* The number of the epoch that begins at `base`. It skips those whose timelines an operator's promotions have taken. */
+/* The number of the epoch that begins at `base`. It skips those whose timelines an operator's promotions or restores
+ * have taken. */
 uint32_t proof_next_epoch(const struct core *core, Position base);
 /* A doubted member that may turn out to be the heir in a moment; 0 = there is none, or it has had its time. */
 uint32_t proof_awaited_member(struct core *core);

@@ -99,10 +99,11 @@ void altered_look(struct pgctl *pgctl) {
 
 static bool is_recorded(struct pgctl *pgctl, const struct line *line, const void *user) {
     struct document_line recorded;
-    if (cluster_settings_are_overridden(pgctl->config, line->name))
-        return false; /* it would take the value of this host's file, which nobody has asked for */
+    /* It then takes the value of this host's file, which only a revert ('~') asks for. */
+    bool is_overridden = cluster_settings_are_overridden(pgctl->config, line->name);
     for (const char *at = user; *at != '\0'; at = strchrnul(at, '\n'), at += *at == '\n')
-        if (document_next(at + 1, &recorded) != NULL && strcasecmp(recorded.name, line->name) == 0 &&
+        if ((!is_overridden || *at == '~') && document_next(at + 1, &recorded) != NULL &&
+            strcasecmp(recorded.name, line->name) == 0 &&
             document_counts(recorded.scope, pgctl->config->member, pgctl->pgconf.primary))
             return true;
     return false;

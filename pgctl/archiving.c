@@ -50,3 +50,9 @@ bool archiving_find_command(const struct config *config, bool is_primary,
 const char *archiving_skip_guard(const char *value) {
     return strncmp(value, ARCHIVE_GUARD, strlen(ARCHIVE_GUARD)) == 0 ? value + strlen(ARCHIVE_GUARD) : value;
 }
+
+bool archiving_is_ours(const struct config *config, const char *command) {
+    char start[PATH_MAX_LENGTH + sizeof ARCHIVE_PUSH_START];
+    snprintf(start, sizeof start, ARCHIVE_PUSH_START, config->data_directory);
+    return strstr(command, start) != NULL;
+}

@@ -13,3 +13,5 @@ bool archiving_find_command(const struct config *config, bool is_primary,
                             char ret_command[static ARCHIVING_COMMAND_MAX]);
 /* Returns the value of a setting as the user gave it. */
 const char *archiving_skip_guard(const char *value);
+/* The command uses ttorch's settings for pgBackRest. The user may have added a second destination to it. */
+bool archiving_is_ours(const struct config *config, const char *command);

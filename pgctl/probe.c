@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "guard/process.h"
+#include "pgctl/archiving.h"
 #include "pgctl/files.h"
 #include "pgctl/internal.h"
 #include "pgctl/leftovers.h"
@@ -42,6 +43,7 @@ enum column {
     ARCHIVE_OFF,
     ENDS_SEGMENTS, /* archive_timeout is set */
     CHECKSUMS,
+    ARCHIVER, /* archive_command; NULL if a library takes its place */
     RECEIVER,
     WAL_WRITERS,   /* processes that may wait for the disk of the WAL */
     OLDEST_COMMIT, /* of those that wait for standbys: when its statement began */
@@ -81,7 +83,9 @@ static const char probe_sql[] =
     "current_setting('max_connections'), "
     "current_setting('archive_mode') <> 'off' AND (current_setting('archive_command') <> '" ARCHIVE_NOOP
     "' OR coalesce(current_setting('archive_library', true), '') <> ''), current_setting('archive_mode') = 'off', "
-    "current_setting('archive_timeout') <> '0', current_setting('data_checksums') = 'on') c "
+    "current_setting('archive_timeout') <> '0', current_setting('data_checksums') = 'on', "
+    "CASE WHEN coalesce(current_setting('archive_library', true), '') = '' THEN current_setting('archive_command') "
+    "END) c "
     "CROSS JOIN "
     "(SELECT coalesce(bool_or(backend_type = 'walreceiver'), false), "
     "string_agg(pid::text, ' ') FILTER (WHERE pid <> pg_backend_pid() AND "
@@ -351,6 +355,7 @@ static void take(struct pgctl *pgctl, const PGresult *result) {
     facts->sessions = (uint32_t)number(result, 0, SESSIONS);
     facts->sessions_max = (uint32_t)number(result, 0, SESSIONS_MAX);
     facts->archives = result_bool(result, ARCHIVES);
+    facts->archives_elsewhere = !archiving_is_ours(pgctl->config, PQgetvalue(result, 0, ARCHIVER));
     facts->archive_off = result_bool(result, ARCHIVE_OFF);
     facts->checksums = result_bool(result, CHECKSUMS) ? CHECKSUMS_ON : CHECKSUMS_OFF;
     take_oldest_commit(pgctl, number(result, 0, OLDEST_COMMIT));

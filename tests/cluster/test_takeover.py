@@ -284,6 +284,28 @@ def test_out_and_in_again_loses_and_revives_nothing(make_cluster):
     cluster.wait(lambda: cluster.primary() is member, 30, "its epoch is open")
     assert not [line for line in who_comes_in(member) if "app" in line]
     assert (dumps.parent / "pgbackrest.conf").exists()
+    assert "has no backups yet" in member.ttorch("backup", "restore", "--latest", "--yes", check=False).stderr
+
+
+def test_a_witness_and_a_stopped_standby_are_released(make_cluster):
+    cluster = make_cluster(2, witness=True)
+    cluster.bootstrap()
+    cluster.wait_redundant()
+    primary, standby, witness = cluster.primary(), cluster.standbys()[0], cluster.members[-1]
+    release(primary)
+    for member in (standby, witness):
+        cluster.wait((member.directory / "ttorch" / "ttorchd.released").exists, 10, f"{member} knows of the release")
+    assert "has no PostgreSQL" in release(witness) and not witness.config.exists()
+    standby.stop()
+    byhand.run(standby, postgres_programs() / "pg_ctl", "-D", standby.pgdata, "-w", "stop")
+    _, *words = release_refused(standby).split('"')[1].split()
+    byhand.run(standby, postgres_programs() / "pg_ctl", *words, "-l", standby.directory / "by-hand.log")
+    try:
+        release(standby)
+        cluster.wait(lambda: follows(primary) == 1, 30, "the standby streams")
+    finally:
+        for member in (standby, primary):
+            byhand.run(member, postgres_programs() / "pg_ctl", "-D", member.pgdata, "-w", "stop")
 
 
 def test_a_replaced_file_elsewhere(make_cluster):

@@ -127,59 +127,71 @@ static void test_other_cluster_is_followed_to_its_end(void **state) {
     assert_true(lineage->is_foreign);
 }
 
+static void assert_rivals(uint32_t oldest, const char *timelines) {
+    char found[RIVAL_LIST_MAX];
+    const struct backup_set set = {.timeline = oldest, .segment_size = 1 << 24};
+    assert_int_equal(rival_list(lineage, &set, 1, found, &error), OK);
+    assert_string_equal(found, timelines);
+}
+
 static void test_a_timeline_that_went_on_after_a_restore_needs_a_choice(void **state) {
     (void)state;
     json_object_set_new(json_object_get(own, "backup"), "system_identifier", json_string("88"));
     put(ARCHIVE "00000099.history", REHEARSAL_9);
-    put(ARCHIVE "0000009900000000", "000000990000000000000006-a\n000000990000000000000007-a\n");
+    put(ARCHIVE "0000009900000000", "000000990000000000000017-a\n"); /* it was claimed late */
     put(ARCHIVE "0000000400000000", "000000040000000000000005-a\n000000040000000000000006.partial-a\n");
     assert_follows(0, 0x99, REHEARSAL_9);
-    assert_int_equal(rival_check(lineage, 1, &error), OK);
+    assert_rivals(1, "");
     put(ARCHIVE "0000000400000000", "000000040000000000000005-a\n000000040000000000000006-a\n");
-    assert_int_equal(rival_check(lineage, 1, &error), FAILED);
-    assert_non_null(strstr(error.hint, "copy, add --timeline 4."));
-    assert_int_equal(rival_check(lineage, 5, &error), OK); /* every backup is of a later timeline */
+    assert_rivals(1, "4");
+    assert_rivals(5, "");
     put(ARCHIVE "0000000500000000", "000000050000000000000006-a\n");
     assert_follows(0, 0x99, REHEARSAL_9);
-    assert_int_equal(rival_check(lineage, 1, &error), FAILED);
-    assert_non_null(strstr(error.hint, "copy, add --timeline 5."));
+    assert_rivals(1, "5, 4");
     assert_int_equal(rename(ARCHIVE "00000099.history", "copy/pg_wal/00000099.history"), 0);
     assert_int_equal(lineage_note_restore("copy", 0x99, 4, true, &error), OK);
     assert_int_equal(rename("copy/pg_wal/00000099.history", ARCHIVE "00000099.history"), 0);
     assert_int_equal(find(0), OK);
-    assert_int_equal(rival_check(lineage, 1, &error), OK);
+    assert_rivals(1, "");
 }
 
-static uint32_t own_timeline = 9;
-
-static bool is_of_rival(const char *newest, json_int_t identifier) {
+static enum wal_author find_author(const char *newest, json_int_t identifier) {
     json_t *info = json_pack("{s:[{s:s}], s:[{s:I}]}", "archive", "max", newest, "db", "system-id", identifier);
-    bool is = rival_has_archived(backups.config, own_timeline, info);
+    enum wal_author author = rival_find_author(&backups, own, info);
     json_decref(info);
-    return is;
+    return author;
 }
 
 static void test_a_copy_sees_that_the_archive_went_on_without_it(void **state) {
     const json_int_t identifier = 0x3737373737373737;
     (void)state;
-    assert_int_equal(mkdir("data/global", 0700), 0);
+    assert_int_equal(mkdir("data/global", 0700) | mkdir("data/pg_wal/archive_status", 0700), 0);
+    json_object_set_new(own, "timeline", json_integer(9));
+    json_object_set_new(own, "members", json_pack("[{s:s, s:s}]", "name", "m2", "lsn", "0/8000100"));
+    json_object_set_new(own, "primary", json_string("m2"));
+    assert_int_equal(find_author("000000090000000000000007", identifier), WAL_AUTHOR_UNKNOWN); /* on a witness */
     put("data/global/pg_control", "77777777");
     put("data/pg_wal/00000009.history", REHEARSAL_9);
     put("data/pg_wal/000000090000000000000006", "");
     assert_int_equal(truncate("data/pg_wal/000000090000000000000006", 1 << 24), 0);
-    assert_false(is_of_rival("000000040000000000000005", identifier));
-    assert_false(is_of_rival("000000090000000000000007", identifier));
-    assert_true(is_of_rival("000000040000000000000006", identifier));
-    assert_true(is_of_rival("000000050000000000000005", identifier));
-    assert_false(is_of_rival("000000050000000000000005", 1)); /* pgBackRest refuses that itself */
-    put("data/pg_wal/00000009.history", "1\t0/5800000\n");
-    assert_false(is_of_rival("000000010000000000000005", identifier));
-    assert_int_equal(rename("data/pg_wal/00000009.history", "data/pg_wal/00000099.history"), 0);
-    own_timeline = 0x99;
-    assert_true(is_of_rival("000000010000000000000005", identifier));
-    assert_false(is_of_rival("000000990000000000000007", identifier));
+    assert_int_equal(find_author("000000040000000000000005", identifier), WAL_AUTHOR_UNKNOWN);
+    assert_int_equal(find_author("000000040000000000000006", identifier), WAL_AUTHOR_OTHER);
+    assert_int_equal(find_author("000000050000000000000005", identifier), WAL_AUTHOR_OTHER);
+    assert_int_equal(find_author("000000050000000000000005", 1), WAL_AUTHOR_US); /* pgBackRest refuses that itself */
+    assert_int_equal(find_author("000000090000000000000008", identifier), WAL_AUTHOR_OTHER);
+    put("data/pg_wal/000000090000000000000007", "ours");
+    put(ARCHIVE "000000090000000000000007", "ours");
+    assert_int_equal(find_author("000000090000000000000007", identifier), WAL_AUTHOR_UNKNOWN);
+    put("data/pg_wal/archive_status/000000090000000000000007.done", "");
+    assert_int_equal(find_author("000000090000000000000007", identifier), WAL_AUTHOR_US);
+    put(ARCHIVE "000000090000000000000007", "ourt");
+    assert_int_equal(find_author("000000090000000000000007", identifier), WAL_AUTHOR_OTHER);
+    put("data/pg_wal/00000099.history", "1\t0/5800000\n");
+    json_object_set_new(own, "timeline", json_integer(0x99));
+    assert_int_equal(find_author("000000010000000000000005", identifier), WAL_AUTHOR_OTHER);
+    assert_int_equal(find_author("000000990000000000000007", identifier), WAL_AUTHOR_UNKNOWN);
     assert_int_equal(lineage_note_restore("data", 0x99, 1, false, &error), OK);
-    assert_true(is_of_rival("000000990000000000000007", identifier)); /* another copy can have the same number */
+    assert_int_equal(find_author("000000990000000000000007", identifier), WAL_AUTHOR_OTHER); /* of another copy */
 }
 
 static void test_only_wal_of_this_history_is_fetched(void **state) {
@@ -213,8 +225,9 @@ static int begin(void **state) {
         run_program((const char *const[]){"mkdir", "-p", ARCHIVE, "data/pg_wal", "copy/pg_wal", NULL}, NULL) != OK)
         return 1;
     strcpy(backups.config->postgresql.data_directory, "data");
+    strcpy(backups.config->data_directory, ".");
     put("pgbackrest", "#!/bin/sh\nfor last; do :; done\ncase $1 in repo-ls) [ -d $last ] && ls $last || cat $last ;; "
-                      "repo-get) cat $last ;; esac\n");
+                      "repo-get) cat $last ;; archive-get) [ ! -e " ARCHIVE "$8 ] || cp " ARCHIVE "$8 $9 ;; esac\n");
     put("archive/shop/archive.info", "[db]\ndb-id=1\ndb-system-id=77\ndb-version=\"15\"\n");
     put(ARCHIVE "00000002.history", HISTORY_2);
     put(ARCHIVE "00000003.history", "");

@@ -31,7 +31,11 @@ static void test_choices(void **state) {
         struct answer m1, m2, m3;
         uint32_t chosen, timeline; /* 0 = nobody, not even after 20 s */
         uint32_t barred;           /* has priority 0 */
+        uint32_t archived;         /* the highest timeline in the archive */
     } rows[] = {
+        {"a restored copy has archived the next timelines", .m2 = {{4, 7000}}, .m3 = {{4, 6000}}, .archived = 6,
+         .chosen = 2, .timeline = 7},
+        {"its timeline is far away", .m2 = {{4, 7000}}, .m3 = {{4, 6000}}, .archived = 155, .chosen = 2, .timeline = 5},
         {"a promoted standby that contains the other one", .m2 = {{5, 9000}, true, {4, 7000}, {4, 7000}, WAL_SAME},
          .m3 = {{4, 7000}}, .chosen = 2, .timeline = 6},
         {"a standby with priority 0 has confirmed commits of a promoted primary", .m2 = {{4, 7000}},
@@ -54,6 +58,7 @@ static void test_choices(void **state) {
     for (unsigned i = 0; i < sizeof rows / sizeof *rows; i++) {
         witness_coordinates();
         replicated.topology.protocol = PROTOCOL_OF_GRANTS;
+        replicated.history.backup.archive_timeline = rows[i].archived;
         if (rows[i].barred != 0)
             replicated.topology.members[rows[i].barred - 1].priority = 0;
         snapshot_comes();

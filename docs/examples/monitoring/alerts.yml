@@ -192,7 +192,7 @@ groups:
           documentation: /usr/share/doc/ttorch/docs/MONITORING.md#disk
       - alert: TtorchBackup
         expr: >-
-          max by (scope, member, kind) (ttorch_member_problem{kind=~"backup|restore_test|archive|archive_gap|archive_off"}) == 1
+          max by (scope, member, kind) (ttorch_member_problem{kind=~"backup|restore_test|archive|archive_bypassed|archive_gap|archive_off"}) == 1
           unless on (scope, member) max by (scope, member) (ttorch_member_maintenance) == 1
         for: 5m
         labels: {severity: warning}
@@ -202,7 +202,7 @@ groups:
           documentation: /usr/share/doc/ttorch/docs/MONITORING.md#backup
       - alert: TtorchProblem
         expr: >-
-          max by (scope, member, kind) (ttorch_member_problem{kind!~"backup|restore_test|archive|archive_gap|archive_off|certificate|publishing|disk|slot|slot_gap|logins|errors|sessions|slow_query|delayed_replay|replay_paused"}) == 1
+          max by (scope, member, kind) (ttorch_member_problem{kind!~"backup|restore_test|archive|archive_bypassed|archive_gap|archive_off|certificate|publishing|disk|slot|slot_gap|logins|errors|sessions|slow_query|delayed_replay|replay_paused"}) == 1
           unless on (scope, member) max by (scope, member) (ttorch_member_maintenance) == 1
         for: 1m
         labels: {severity: warning}
