@@ -144,6 +144,18 @@ def test_in_and_out(fresh, record_property):
     check_restart(hosts, cluster)
 
 
+def test_in_and_out_twice(fresh):
+    """ttorch is removed, adopts the same server again, restarts it, and is removed again"""
+    host, *_ = fresh
+    rules = f"/etc/postgresql/{put_in_production(host)}/pg_hba.conf"
+    read(host, "Adopt the primary")
+    type_lines(host, ["ttorch restart", "ttorch release", "ttorch init"])
+    host.type(f"sed -i --follow-symlinks '/^host all app /d' {rules}")
+    assert sql(host, "SELECT count(*) FROM pg_hba_file_rules WHERE 'app' = ANY (user_name)") == "0"
+    type_lines(host, ["ttorch restart", "ttorch release"])
+    check_plain(host)
+
+
 def check_plain(host):
     """Nothing of ttorch is left but what it has said."""
     version, name, _, status = host.type("pg_lsclusters --no-header | grep online | tail -n 1").split()[:4]
