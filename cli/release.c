@@ -60,6 +60,16 @@ static bool daemon_answers(const struct client *client) {
     return true;
 }
 
+static int disable_unit(void) {
+    char unit[PATH_MAX_LENGTH + 1];
+    struct error error;
+    host_unit_of(cli_settings_file(), unit, sizeof unit);
+    if (unit[0] != '\0' &&
+        run_program((const char *const[]){"systemctl", "--quiet", "disable", "--now", unit, NULL}, &error) == FAILED)
+        return cli_failed(&error);
+    return EXIT_DONE;
+}
+
 static int stop_daemon(const struct client *client) {
     char unit[PATH_MAX_LENGTH + 1];
     struct error error;
@@ -68,9 +78,8 @@ static int stop_daemon(const struct client *client) {
     if (unit[0] == '\0') {
         printf("Stop ttorchd now; its PostgreSQL keeps running.\n");
         fflush(stdout);
-    } else if (run_program((const char *const[]){"systemctl", "--quiet", "disable", "--now", unit, NULL}, &error) ==
-               FAILED)
-        return cli_failed(&error);
+    } else if (disable_unit() != EXIT_DONE)
+        return EXIT_FAILED;
     while (daemon_answers(client) && time_now() < deadline)
         cli_wait();
     if (!daemon_answers(client))
@@ -175,6 +184,13 @@ static int release_host(const struct config *config) {
                          config->postgresql.data_directory, config->postgresql.data_directory);
         return cli_failed(&error);
     }
+    if (running.standby && running.primary_conninfo[0] == '\0') {
+        (void)error_set_hint(&error,
+                             "If it was the primary, and no other host has one now, run \"SELECT pg_promote()\" there. "
+                             "Otherwise set primary_conninfo. Then repeat this command.",
+                             "PostgreSQL is read-only, and follows no primary");
+        return cli_failed(&error);
+    }
     if (drop_slots(&running, config, idle, sizeof idle, &error) == FAILED ||
         giveback_find_home(&running, &home, &error) == FAILED ||
         giveback_settings(&running, config, &home, &error) == FAILED ||
@@ -183,7 +199,7 @@ static int release_host(const struct config *config) {
     remove_files(config, &home);
     printf("PostgreSQL keeps running without ttorch%s%s%s%s, %s. Its settings are in %s.\n",
            home.name[0] != '\0' ? " as Debian's " : "", home.version, home.name[0] != '\0' ? "/" : "", home.name,
-           running.standby ? "and streams" : "and is the primary", home.directory);
+           running.standby ? "and is a standby" : "and is the primary", home.directory);
     if (home.guard != 0)
         printf("Until you restart PostgreSQL, do not kill its parent process ttorch-guard (%d). Until then it logs to "
                "%s/postgresql/postgresql.log.\n",
@@ -226,6 +242,8 @@ static int run(void) {
     int code;
     if (client_get(&client, "/v1/status", &own, NULL) != OK) {
         code = check_released(&config);
+        if (code == EXIT_DONE) /* else it would start again at the next boot */
+            code = disable_unit();
     } else {
         code = mark_is_set(&config, MARK_RELEASED) ? EXIT_DONE : release_cluster(&client, own);
         json_decref(own);

@@ -301,6 +301,14 @@ def test_a_witness_and_a_stopped_standby_are_released(make_cluster):
     _, *words = release_refused(standby).split('"')[1].split()
     byhand.run(standby, postgres_programs() / "pg_ctl", *words, "-l", standby.directory / "by-hand.log")
     try:
+        follows_by = standby.query("SHOW primary_conninfo")
+        standby.query("ALTER SYSTEM SET primary_conninfo = ''")
+        standby.query("SELECT pg_reload_conf()")
+        cluster.wait(lambda: not standby.query("SHOW primary_conninfo"), 10, "it is like a primary that was started by hand")
+        assert "follows no primary" in release_refused(standby)
+        standby.query("ALTER SYSTEM SET primary_conninfo = %s", follows_by)
+        standby.query("SELECT pg_reload_conf()")
+        cluster.wait(lambda: standby.query("SHOW primary_conninfo"), 10, "it follows again")
         release(standby)
         cluster.wait(lambda: follows(primary) == 1, 30, "the standby streams")
     finally:
