@@ -9,6 +9,7 @@
 #include "base/file.h"
 #include "cli/archive_wal.h"
 #include "cli/backup_primary.h"
+#include "cli/backup_remote.h"
 #include "cli/cli.h"
 #include "cli/restored.h"
 #include "cli/run.h"
@@ -89,7 +90,23 @@ static status check_places(const struct backups *backups, struct error *error) {
                : OK;
 }
 
-static status restore(const struct backups *backups, struct timelines *line, uint32_t timeline, struct error *error) {
+/* The backup's files may admit somebody who has lost that right since. */
+static status take_rules(const struct backups *backups, const char *primary, const char *fresh, struct error *error) {
+    static const char *const names[] = {"pg_hba.conf", "pg_ident.conf"};
+    char path[PATH_MAX], *text;
+    status result = OK;
+    for (size_t i = 0; result == OK && i < sizeof names / sizeof *names; i++) {
+        if (backup_remote_ask_rules(backups->config, primary, names[i], &text, error) != OK)
+            return error_prefix(error, "%s of %s", names[i], primary);
+        snprintf(path, sizeof path, "%s/%s", fresh, names[i]);
+        result = file_write(path, 0600, text, error);
+        free(text);
+    }
+    return result;
+}
+
+static status restore(const struct backups *backups, const char *primary, struct timelines *line, uint32_t timeline,
+                      struct error *error) {
     char fresh[PATH_MAX - 64], label[PATH_MAX], path[PATH_MAX], set[64];
     struct backup_set chosen;
     struct contents contents;
@@ -119,7 +136,7 @@ static status restore(const struct backups *backups, struct timelines *line, uin
     free(text);
     if (start == 0)
         return error_set(error, "%s has no start of its WAL", label);
-    if (look_at(&contents, backups->config, fresh, error) != OK)
+    if (look_at(&contents, backups->config, fresh, error) != OK || take_rules(backups, primary, fresh, error) != OK)
         return FAILED;
     return archive_fetch(line, backups, fresh, chosen.timeline, start, contents.segment_size, &segments, error);
 }
@@ -176,7 +193,7 @@ int backup_clone(const struct client *client) {
         if (has_data)
             result = archive_read_timelines(line, &backups, (uint32_t)timeline, live, &error);
         if (result == OK && !(has_data && catches_up(&backups, line)))
-            result = restore(&backups, line, (uint32_t)timeline, &error);
+            result = restore(&backups, primary, line, (uint32_t)timeline, &error);
         backups_close(&backups);
     }
     free(line);

@@ -88,6 +88,32 @@ status backup_remote_ask_place(const struct config *config, const char *primary,
     return result;
 }
 
+status backup_remote_ask_rules(const struct config *config, const char *primary, const char *name, char **ret_text,
+                               struct error *error) {
+    struct conversation *conversation;
+    struct keys keys;
+    struct frame frame;
+    size_t size;
+    if (call(&conversation, config, &keys, primary, name, error) != OK)
+        return FAILED;
+    FILE *out = open_memstream(ret_text, &size);
+    status result = out != NULL ? OK : error_set(error, "out of memory");
+    for (bool found, is_complete = false; result == OK && !is_complete;) {
+        result = conversation_next(conversation, &frame, &found, error);
+        if (result == OK && !found)
+            result = conversation_receive(conversation, error);
+        else if (result == OK && fwrite(frame.payload, 1, frame.length, out) > 0)
+            is_complete = frame.payload[frame.length - 1] == '\0';
+    }
+    if (out != NULL)
+        fclose(out);
+    if (out != NULL && result != OK)
+        free(*ret_text);
+    conversation_close(conversation);
+    tls_leave(keys.certificate);
+    return result;
+}
+
 /* ---- in the place of ssh ---- */
 
 static status write_all(const uint8_t *bytes, size_t length, struct error *error) {

@@ -9,6 +9,9 @@
 #define BACKUP_REMOTE_PLACE_MAX 9000
 status backup_remote_ask_place(const struct config *config, const char *primary,
                                char ret_options[static BACKUP_REMOTE_PLACE_MAX], struct error *error) must_check;
+/* The primary's pg_hba.conf or pg_ident.conf. The caller frees `ret_text`. */
+status backup_remote_ask_rules(const struct config *config, const char *primary, const char *name, char **ret_text,
+                               struct error *error) must_check;
 /* Has `ttorch backup run REQUEST` run on that host, see backup_primary.h. FAILED with what it complains of. */
 status backup_remote_ask(const struct config *config, const char *primary, const char *request,
                          struct error *error) must_check;

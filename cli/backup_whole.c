@@ -176,6 +176,24 @@ static status end_archiving(const struct restored *restored, struct error *error
     return result;
 }
 
+/* The backup's files may admit somebody who has lost that right since. */
+static status keep_rules(const struct restored *restored, struct error *error) {
+    static const char *const names[] = {"pg_hba.conf", "pg_ident.conf"};
+    char path[PATH_MAX];
+    status result = OK;
+    for (size_t i = 0; result == OK && i < sizeof names / sizeof *names; i++) {
+        snprintf(path, sizeof path, "%s/%s", restored->backups->config->postgresql.data_directory, names[i]);
+        char *text = file_read(path);
+        snprintf(path, sizeof path, "%s/%s", restored->directory, names[i]);
+        if (text != NULL)
+            result = file_write(path, 0600, text, error);
+        else
+            printf("This member has no %s, so the backup's is used. Check whom it admits.\n", names[i]);
+        free(text);
+    }
+    return result;
+}
+
 /* The settings that belong to ttorch are written anew at the start. The server ran without fsync. */
 static status make_ours(const struct restored *restored, bool is_foreign, struct error *error) {
     static const char *const own_files[] = {"ttorch.auto.conf", "ttorch.restored.conf", "ttorch.hba", "ttorch.log",
@@ -183,7 +201,7 @@ static status make_ours(const struct restored *restored, bool is_foreign, struct
     char aside[PATH_MAX], path[PATH_MAX];
     snprintf(aside, sizeof aside, "%s/ttorch.auto.conf", restored->directory);
     snprintf(path, sizeof path, "%s/postgresql.auto.conf", restored->directory);
-    if (write_auto_conf(aside, path, is_foreign, error) != OK ||
+    if (write_auto_conf(aside, path, is_foreign, error) != OK || (!is_foreign && keep_rules(restored, error) != OK) ||
         (is_foreign && (hba_keep_removed(restored->directory, error) != OK || end_archiving(restored, error) != OK)))
         return FAILED;
     snprintf(path, sizeof path, "%s/standby.signal", restored->directory);

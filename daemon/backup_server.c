@@ -1,17 +1,21 @@
 #include "daemon/backup_server.h"
 
+#include <errno.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/companion.h"
+#include "base/file.h"
 #include "base/names.h"
 #include "daemon/internal.h"
 #include "net/sql.h"
 
 #define BACKLOG_MAX (1 << 20) /* bytes that the other host has not taken yet: then pgBackRest has to wait */
 #define LOOK_MS     10
+
+#define FILE_CHUNK 8192
 
 struct remote {
     struct connection *connection; /* NULL: closed */
@@ -210,7 +214,24 @@ static void tell_place(const struct config *config, struct connection *connectio
     connection_refuse(connection);
 }
 
-/* "place", or what pgBackRest would have ssh run: "backup:remote --exec-id=9515-68a2da11 --process=0". */
+/* A zero byte tells that the file is complete. */
+static status tell_file(const struct config *config, struct connection *connection, const char *name,
+                        struct error *error) {
+    char path[PATH_MAX];
+    snprintf(path, sizeof path, "%s/%s", config->postgresql.data_directory, name);
+    char *text = file_read(path);
+    if (text == NULL)
+        return error_set(error, "%s: %s", path, strerror(errno));
+    for (size_t at = 0, length = strlen(text) + 1; at < length; at += FILE_CHUNK)
+        connection_send(connection, FRAME_PROGRAM, (const uint8_t *)text + at,
+                        length - at < FILE_CHUNK ? length - at : FILE_CHUNK);
+    free(text);
+    connection_refuse(connection);
+    return OK;
+}
+
+/* "place", the name of a file with access rules, or what pgBackRest would have ssh run: "backup:remote
+ * --exec-id=9515-68a2da11 --process=0". */
 static status begin(const struct daemon *daemon, struct connection *connection, const char *text, struct error *error) {
     char command[32], exec_id[64], process[32];
     if (daemon->pgctl == NULL || daemon->core.history.backup.settings.size == 0)
@@ -219,6 +240,8 @@ static status begin(const struct daemon *daemon, struct connection *connection, 
         tell_place(daemon->config, connection);
         return OK;
     }
+    if (strcmp(text, "pg_hba.conf") == 0 || strcmp(text, "pg_ident.conf") == 0)
+        return tell_file(daemon->config, connection, text, error);
     if (strcmp(text, "archive") == 0 || (strncmp(text, "try:", 4) == 0 && name_is_valid(text + 4)))
         return start_ttorch(daemon, connection, text, error);
     if (sscanf(text, "%31s %63s %31s", command, exec_id, process) != 3 || !is_harmless(exec_id) ||
