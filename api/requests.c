@@ -226,11 +226,11 @@ static status take_backup(json_t *body, Backup *ret_backup, struct error *error)
     json_error_t mistake;
     const char *repository = "", *stanza = "", *settings = "";
     json_int_t keep_days = 14, every_s = 86400, timeline = 0;
-    int own_archive = 0, read_only = 0;
-    if (json_unpack_ex(body, &mistake, JSON_STRICT, "{s?s, s?s, s?s, s?I, s?I, s?b, s?b, s?I}", "repository",
+    int own_archive = 0, read_only = 0, is_new = 0;
+    if (json_unpack_ex(body, &mistake, JSON_STRICT, "{s?s, s?s, s?s, s?I, s?I, s?b, s?b, s?I, s?b}", "repository",
                        &repository, "stanza", &stanza, "settings", &settings, "keep_days", &keep_days, "every_s",
-                       &every_s, "own_archive", &own_archive, "read_only", &read_only, "archive_timeline",
-                       &timeline) != 0)
+                       &every_s, "own_archive", &own_archive, "read_only", &read_only, "archive_timeline", &timeline,
+                       "is_new", &is_new) != 0)
         return error_set(error, "the body must be {\"repository\": ..., \"stanza\": ..., \"settings\": ...}: %s",
                          mistake.text);
     if (strlen(settings) > sizeof ret_backup->settings.bytes)
@@ -250,6 +250,7 @@ static status take_backup(json_t *body, Backup *ret_backup, struct error *error)
     ret_backup->keep_days = (uint32_t)keep_days;
     ret_backup->every_s = (uint32_t)every_s;
     ret_backup->own_archive = own_archive != 0;
+    ret_backup->is_new = is_new != 0;
     ret_backup->archive_timeline = take_timeline(timeline);
     ret_backup->access = read_only ? ACCESS_READ_ONLY : ACCESS_UNCHANGED;
     return OK;

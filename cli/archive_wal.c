@@ -1,6 +1,8 @@
 #include "cli/archive_wal.h"
 
 #include <errno.h>
+#include <fcntl.h>
+#include <glob.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -8,6 +10,7 @@
 #include <unistd.h>
 
 #include "base/file.h"
+#include "base/wal_pages.h"
 #include "cli/run.h"
 #include "model/restore.h"
 
@@ -102,29 +105,52 @@ static bool is_complete(const char *data_directory, const char *name) {
     return file_exists(ready) || file_exists(done);
 }
 
-static bool have_same_bytes(FILE *a, FILE *b) {
+/* A standby marks the last segment of a timeline as done, although it has only its beginning. */
+static bool has_later_timeline(const char *data_directory, const char *name) {
+    char pattern[PATH_MAX];
+    glob_t found = {0};
+    snprintf(pattern, sizeof pattern, "%s/pg_wal/????????%s", data_directory, name + 8);
+    bool has =
+        glob(pattern, 0, NULL, &found) == 0 && strcmp(strrchr(found.gl_pathv[found.gl_pathc - 1], '/') + 1, name) > 0;
+    globfree(&found);
+    return has;
+}
+
+static enum wal_author compare_pages(int ours, int archived) {
     char first[8192], second[sizeof first];
-    size_t length;
-    do {
-        length = fread(first, 1, sizeof first, a);
-        if (fread(second, 1, sizeof second, b) != length || memcmp(first, second, length) != 0)
-            return false;
-    } while (length == sizeof first);
-    return true;
+    off_t length = wal_pages_measure(ours);
+    if (length == 0)
+        return WAL_AUTHOR_UNKNOWN;
+    for (off_t at = 0; at < length; at += (off_t)sizeof first)
+        if (pread(ours, first, sizeof first, at) != pread(archived, second, sizeof second, at) ||
+            memcmp(first, second, sizeof first) != 0)
+            return WAL_AUTHOR_OTHER;
+    return WAL_AUTHOR_US;
 }
 
 enum wal_author archive_find_author(const struct backups *backups, const char *name, const char *path, bool is_passed) {
     const char *data = backups->config->postgresql.data_directory;
     char own[PATH_MAX];
     snprintf(own, sizeof own, "%s/pg_wal/%s", data, name);
-    FILE *ours = is_passed || is_complete(data, name) ? fopen(own, "re") : NULL,
-         *archived = ours != NULL ? fopen(path, "re") : NULL;
-    enum wal_author author = archived == NULL                  ? WAL_AUTHOR_UNKNOWN
-                             : have_same_bytes(ours, archived) ? WAL_AUTHOR_US
-                                                               : WAL_AUTHOR_OTHER;
-    if (ours != NULL)
-        fclose(ours);
-    if (archived != NULL)
-        fclose(archived);
+    if ((!is_passed && !is_complete(data, name)) || has_later_timeline(data, name))
+        return WAL_AUTHOR_UNKNOWN;
+    int ours = open(own, O_RDONLY | O_CLOEXEC), archived = open(path, O_RDONLY | O_CLOEXEC);
+    enum wal_author author = ours >= 0 && archived >= 0 ? compare_pages(ours, archived) : WAL_AUTHOR_UNKNOWN;
+    if (ours >= 0)
+        close(ours);
+    if (archived >= 0)
+        close(archived);
     return file_exists(own) ? author : WAL_AUTHOR_UNKNOWN; /* PostgreSQL may have reused the file meanwhile */
+}
+
+uint64_t archive_find_segment_size(const char *data_directory) {
+    char pattern[PATH_MAX];
+    struct stat segment = {0};
+    glob_t found = {0};
+    snprintf(pattern, sizeof pattern, "%s/pg_wal/????????????????????????", data_directory);
+    if (glob(pattern, 0, NULL, &found) == 0)
+        for (size_t i = 0; i < found.gl_pathc && stat(found.gl_pathv[i], &segment) != 0; i++)
+            continue; /* a checkpoint has removed that one */
+    globfree(&found);
+    return (uint64_t)segment.st_size;
 }

@@ -21,3 +21,5 @@ enum wal_author { WAL_AUTHOR_UNKNOWN, WAL_AUTHOR_US, WAL_AUTHOR_OTHER };
 /* Compares the segment `name`, which was fetched to `path`, with the one of this host's PostgreSQL. That is unknown
  * unless this host still has the whole segment. `is_passed`: the server is beyond it, in the same history. */
 enum wal_author archive_find_author(const struct backups *backups, const char *name, const char *path, bool is_passed);
+/* Returns 0 if the data directory has no WAL. */
+uint64_t archive_find_segment_size(const char *data_directory);

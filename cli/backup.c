@@ -229,8 +229,7 @@ static status check_passphrase(const char *settings, struct error *error) {
 }
 
 /* Looks into the repository, and prints the plan. `ret_asks`: it removes backups, or may be another cluster's. */
-static status make_body(const json_t *own, json_t **ret_body, bool *ret_asks, bool *ret_is_present,
-                        struct error *error) {
+static status make_body(const json_t *own, json_t **ret_body, bool *ret_asks, struct error *error) {
     struct backup_plan plan = {.current = json_object_get(own, "backup"), .now_s = time_wall_ms() / 1000};
     char other[NAME_MAX_LENGTH + 1];
     uint64_t every_s;
@@ -253,7 +252,7 @@ static status make_body(const json_t *own, json_t **ret_body, bool *ret_asks, bo
     if (result == OK)
         result = backup_plan_make(&plan, error);
     *ret_asks = result == OK && backup_plan_print(&plan, stdout) > 0;
-    *ret_is_present = judging.is_present || info == NULL;
+    bool is_new = info != NULL && !judging.is_present;
     bool is_copy = json_is_true(json_object_get(own, "unclaimed")); /* which trusts only an empty repository */
     bool is_rivals = !given.claims && !judging.is_present &&
                      (is_copy ? !backup_plan_is_empty(&plan) : judging.author == WAL_AUTHOR_OTHER);
@@ -270,7 +269,7 @@ static status make_body(const json_t *own, json_t **ret_body, bool *ret_asks, bo
         error_set(error, "a copy of this cluster, or the cluster from which this one was copied, has "
                          "written into this repository");
         return error_hint(error, "If that cluster is gone for good, add --claim. Otherwise name another --repository. "
-                                 "For a rehearsal, begin with \"ttorch init --new\".");
+                                 "A rehearsal needs a new cluster without data.");
     }
     if (*other != '\0')
         printf("The repository also has backups named %s. If this cluster replaces that one, run this again with "
@@ -281,8 +280,10 @@ static status make_body(const json_t *own, json_t **ret_body, bool *ret_asks, bo
         json_pack("{s:s, s:s, s:s, s:I, s:I}", "repository", plan.settings.place, "stanza", plan.stanza, "settings",
                   plan.settings.lines, "keep_days", (json_int_t)(has_days ? plan.retention.number : KEEP_DAYS_MAX),
                   "every_s", (json_int_t)every_s);
-    if (number_of(own, "protocol") >= PROTOCOL_OF_GRANTS)
+    if (number_of(own, "protocol") >= PROTOCOL_OF_GRANTS) {
         json_object_set_new(*ret_body, "archive_timeline", json_integer(timeline));
+        json_object_set_new(*ret_body, "is_new", json_boolean(is_new));
+    }
     if (is_rivals)
         json_object_set_new(*ret_body, "read_only", json_true());
     return *ret_body != NULL ? OK : error_set(error, "the settings for pgBackRest are not valid UTF-8");
@@ -367,10 +368,10 @@ static status post_settings(const struct client *client, json_t *body, json_t **
 static int enable(const struct client *client) {
     struct error error;
     json_t *before, *body = NULL, *answer;
-    bool restarts = false, asks = false, is_present = false;
+    bool restarts = false, asks = false;
     if (client_get(client, "/v1/status", &before, &error) != OK)
         return cli_failed(&error);
-    status result = make_body(before, &body, &asks, &is_present, &error);
+    status result = make_body(before, &body, &asks, &error);
     if (result == OK) {
         if (!is_confirmed(before, asks, &restarts)) {
             json_decref(body);
@@ -409,8 +410,6 @@ static int enable(const struct client *client) {
         }
         if (has_backup(client)) {
             json_decref(before);
-            if (!is_present) /* the name is the same, but the repository lacks the last backup */
-                return ask(client, "full");
             puts("The settings are changed. They are in force from the next backup on.");
             return EXIT_DONE;
         }

@@ -8,7 +8,9 @@
 
 #include "base/companion.h"
 #include "base/file.h"
+#include "base/panic.h"
 #include "base/time.h"
+#include "cli/archive_gaps.h"
 #include "cli/backup_clone.h"
 #include "cli/backup_plan.h"
 #include "cli/backup_primary.h"
@@ -17,6 +19,7 @@
 #include "cli/restored.h"
 #include "cli/run.h"
 #include "cli/text.h"
+#include "model/backup_access.h"
 
 /* Backups go there anyway. Without this option, pgBackRest would afterwards expire those of every repository. */
 #define FIRST_REPOSITORY "--repo=1"
@@ -57,17 +60,23 @@ static status run_backup(const struct backups *backups, const char *const option
     return result;
 }
 
-/* pgBackRest does nothing if the stanza is there. */
-static status make_backup_here(const struct backups *backups, const char *type, const char *expiry,
+/* Only the first backup creates the stanza. A later one would begin a second repository below an empty mount point. */
+static bool is_first(const json_t *own) {
+    return !json_is_object(json_object_get(json_object_get(own, "backup"), "last")) ||
+           number_of(own, "protocol") < PROTOCOL_OF_GRANTS; /* which cannot forget the last one */
+}
+
+static status make_backup_here(const struct backups *backups, const json_t *own, const char *type, const char *expiry,
                                struct error *error) {
-    if (backups_run(backups, "stanza-create", nothing, error) != OK)
+    if (is_first(own) && backups_run(backups, "stanza-create", nothing, error) != OK)
         return FAILED;
     return run_backup(backups, (const char *const[]){type, FIRST_REPOSITORY, "--process-max=1", expiry, NULL}, error);
 }
 
 /* This host's PostgreSQL is a standby: pgBackRest reads its files, and asks the primary's for the rest. */
-static status make_backup_of_standby(const struct backups *backups, const char *primary, const char *type,
+static status make_backup_of_standby(const struct backups *backups, const json_t *own, const char *type,
                                      const char *expiry, struct error *error) {
+    const char *primary = text_of(own, "primary");
     char place[BACKUP_REMOTE_PLACE_MAX], self[PATH_MAX], program[PATH_MAX + 16], host[NAME_MAX_LENGTH + 16];
     const char *options[14] = {program, host};
     unsigned count = 2;
@@ -81,7 +90,7 @@ static status make_backup_of_standby(const struct backups *backups, const char *
         if (strncmp(line, "--pg2-", 6) == 0)
             options[count++] = line;
     setenv(BACKUP_REMOTE_VARIABLE, cli_settings_file(), 1);
-    status result = backups_run(backups, "stanza-create", options, error);
+    status result = is_first(own) ? backups_run(backups, "stanza-create", options, error) : OK;
     options[count++] = "--backup-standby";
     options[count++] = type;
     options[count++] = FIRST_REPOSITORY;
@@ -108,8 +117,8 @@ static status make_backup(const struct client *client, const struct backups *bac
     status result = *primary == '\0'                                       ? error_set(error, "there is no primary now")
                     : backup_try_repository(backups, primary, error) != OK ? FAILED
                     : strcmp(primary, backups->config->member) == 0
-                        ? make_backup_here(backups, type, expiry, error)
-                        : make_backup_of_standby(backups, primary, type, expiry, error);
+                        ? make_backup_here(backups, own, type, expiry, error)
+                        : make_backup_of_standby(backups, own, type, expiry, error);
     if (result == OK)
         result = lineage_archive(backups, own, error);
     json_decref(own);
@@ -167,34 +176,76 @@ static status drill(const struct client *client, const struct backups *backups, 
 
 /* ---- what came of it ---- */
 
-static void add_sizes(const struct backups *backups, json_t *report) {
-    struct error error;
+/* The repository, as the cluster's history sees it. */
+struct survey {
+    json_t *own;
+    struct lineage *lineage;
+    struct backup_set sets[BACKUP_SETS_MAX];
     unsigned count;
-    struct backup_set *sets = calloc(BACKUP_SETS_MAX, sizeof *sets);
-    char *settings = file_read(backups->settings);
-    if (sets != NULL && backups_list(backups, sets, &count, &error) == OK && count > 0) {
-        json_object_set_new(report, "bytes", json_integer((json_int_t)sets[count - 1].bytes));
-        json_object_set_new(
-            report, "oldest_ms",
-            json_integer(
-                (json_int_t)sets[backup_plan_find_oldest(settings != NULL ? settings : "", sets, count)].ended_ms));
-    }
-    free(settings);
-    free(sets);
+};
+
+static void survey_free(struct survey *survey) {
+    json_decref(survey->own);
+    lineage_free(survey->lineage);
+    free(survey);
 }
 
-/* A ttorchd of release 0.3 would reject the field. */
-static void add_timeline(const struct client *client, const struct backups *backups, json_t *report) {
-    struct archive_index index;
+/* What could not be read stays empty. */
+static status survey_make(struct survey *survey, const struct client *client, const struct backups *backups,
+                          struct error *error) {
+    if (backups_list(backups, survey->sets, &survey->count, error) != OK ||
+        client_get(client, "/v1/status", &survey->own, error) != OK)
+        return FAILED;
+    return lineage_find(&survey->lineage, backups, survey->own, 0, error);
+}
+
+/* An archive that cannot be read promises nothing before the latest backup. */
+static unsigned find_oldest(const struct survey *survey, const struct backups *backups) {
     struct error error;
-    json_t *own;
-    if (client_get(client, "/v1/status", &own, NULL) != OK)
-        return;
-    if (number_of(own, "protocol") >= PROTOCOL_OF_GRANTS && archive_index_read(&index, backups, &error) == OK) {
-        json_object_set_new(report, "archive_timeline", json_integer(archive_index_newest_wal(&index)));
-        archive_index_free(&index);
+    unsigned complete;
+    char *settings = file_read(backups->settings);
+    unsigned kept = backup_plan_find_oldest(settings != NULL ? settings : "", survey->sets, survey->count);
+    free(settings);
+    if (survey->lineage == NULL ||
+        gaps_find_oldest(survey->lineage, survey->sets + kept, survey->count - kept, &complete, &error) != OK)
+        return survey->count - 1;
+    return kept + complete;
+}
+
+static void add_survey(const struct client *client, const struct backups *backups, json_t *report) {
+    struct error error;
+    struct survey *survey = calloc(1, sizeof *survey);
+    require(survey != NULL);
+    /* A ttorchd of release 0.3 would reject this field. */
+    if (survey_make(survey, client, backups, &error) == OK && number_of(survey->own, "protocol") >= PROTOCOL_OF_GRANTS)
+        json_object_set_new(report, "archive_timeline",
+                            json_integer(archive_index_newest_wal(&survey->lineage->index)));
+    if (survey->count > 0) {
+        json_object_set_new(report, "bytes", json_integer((json_int_t)survey->sets[survey->count - 1].bytes));
+        json_object_set_new(report, "oldest_ms",
+                            json_integer((json_int_t)survey->sets[find_oldest(survey, backups)].ended_ms));
     }
-    json_decref(own);
+    survey_free(survey);
+}
+
+/* ---- whether the archive has what PostgreSQL has given to it ---- */
+
+static int check_archive(const struct client *client, const struct backups *backups, const char *range) {
+    struct error error;
+    char lsn[LSN_TEXT_MAX];
+    uint64_t gap = 0;
+    struct survey *survey = calloc(1, sizeof *survey);
+    require(survey != NULL);
+    status result = survey_make(survey, client, backups, &error);
+    if (result == OK)
+        result = gaps_find_recent(survey->lineage, survey->sets, survey->count, read_lsn(range),
+                                  read_lsn(range + strcspn(range, " ")), &gap, &error);
+    survey_free(survey);
+    if (result != OK)
+        return cli_failed(&error);
+    if (gap != 0)
+        printf("the archive lacks the WAL segment before %s\n", lsn_text(gap, lsn));
+    return gap != 0 ? EXIT_ARCHIVE_GAP : EXIT_DONE;
 }
 
 /* PostgreSQL on this host goes first, with the processor and with the disk. The programs that follow inherit this. */
@@ -205,7 +256,7 @@ static void be_modest(void) {
 }
 
 /* Small tasks of ttorchd, of which the cluster needs no report. */
-static int help(const char *kind) {
+static int help(const struct client *client, const char *kind) {
     struct backups backups;
     struct error error;
     if (backups_open(&backups, cli_settings_file(), &error) != OK)
@@ -213,6 +264,8 @@ static int help(const char *kind) {
     int code = EXIT_DONE;
     if (strcmp(kind, "clean") == 0)
         restored_clean(&backups);
+    else if (strncmp(kind, ARCHIVE_CHECK, strlen(ARCHIVE_CHECK)) == 0)
+        code = check_archive(client, &backups, kind + strlen(ARCHIVE_CHECK));
     else
         code = backup_help_standby(&backups, kind);
     backups_close(&backups);
@@ -224,8 +277,9 @@ int backup_run(const struct client *client, const char *kind) {
         return backup_clone(client);
     struct backups backups;
     struct error error = {""};
-    if (strcmp(kind, "archive") == 0 || strncmp(kind, "try:", 4) == 0 || strcmp(kind, "clean") == 0)
-        return help(kind);
+    if (strcmp(kind, "archive") == 0 || strncmp(kind, "try:", 4) == 0 || strcmp(kind, "clean") == 0 ||
+        strncmp(kind, ARCHIVE_CHECK, strlen(ARCHIVE_CHECK)) == 0)
+        return help(client, kind);
     be_modest();
     uint64_t began_ms = time_wall_ms();
     json_t *report = json_pack("{s:s, s:I}", "kind", kind, "began_ms", (json_int_t)began_ms);
@@ -233,8 +287,7 @@ int backup_run(const struct client *client, const char *kind) {
     if (result == OK) {
         result =
             strcmp(kind, "drill") == 0 ? drill(client, &backups, &error) : make_backup(client, &backups, kind, &error);
-        add_sizes(&backups, report);
-        add_timeline(client, &backups, report);
+        add_survey(client, &backups, report);
         backups_close(&backups);
     }
     json_object_set_new(report, "ended_ms", json_integer((json_int_t)time_wall_ms()));

@@ -1,9 +1,7 @@
 #include "cli/rival.h"
 
-#include <glob.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/file.h"
@@ -25,18 +23,6 @@ static uint32_t find_restored_above(const struct timelines *line, uint32_t timel
 }
 
 /* ---- before backups are enabled ---- */
-
-/* Returns 0 if the data directory has no WAL. */
-static uint64_t find_segment_size(const char *data_directory) {
-    char pattern[PATH_MAX];
-    struct stat segment = {0};
-    glob_t found;
-    snprintf(pattern, sizeof pattern, "%s/pg_wal/????????????????????????", data_directory);
-    if (glob(pattern, 0, NULL, &found) == 0)
-        (void)stat(found.gl_pathv[0], &segment);
-    globfree(&found);
-    return (uint64_t)segment.st_size;
-}
 
 /* pg_control begins with the system identifier. */
 static bool has_identifier(const char *data_directory, json_int_t archived) {
@@ -98,7 +84,7 @@ enum wal_author rival_find_author(const struct backups *tried, const json_t *own
     const json_t *archive;
     size_t i;
     enum wal_author author = WAL_AUTHOR_US;
-    uint64_t segment_size = find_segment_size(data);
+    uint64_t segment_size = archive_find_segment_size(data);
     snprintf(path, sizeof path, "%s/pg_wal/%08X.history", data, timeline);
     char *text = file_read(path);
     timelines_parse(&line, timeline, text);

@@ -24,10 +24,12 @@
 #include "orchestrator/backup.h"
 #include "pgctl/main_conf.h"
 
-#define FIRST_LINE  "# Written by ttorchd for the backups of "
-#define OWN_ARCHIVE "# PostgreSQL archives by a command of its own\n"
-#define CLEAN_EVERY msec(60000)
-#define AGAIN       msec(300000) /* after a backup that failed */
+#define FIRST_LINE   "# Written by ttorchd for the backups of "
+#define OWN_ARCHIVE  "# PostgreSQL archives by a command of its own\n"
+#define CLEAN_EVERY  msec(60000)
+#define QUEUE_MIN_MB 256
+#define CHECK_EVERY  msec(30000)
+#define AGAIN        msec(300000) /* after a backup that failed */
 
 static void settings_path(const struct config *config, char *path) {
     snprintf(path, PATH_MAX, "%s/pgbackrest.conf", config->data_directory);
@@ -107,10 +109,13 @@ static void put_default(FILE *out, const char *settings, const char *name, const
 /* When half of the free disk is full of WAL that the repository does not take, pgBackRest gives that up: the primary
  * must not stop for it. */
 static unsigned long long queue_max_mb(const char *data_directory) {
+    char wal[PATH_MAX];
     struct statvfs disk;
-    unsigned long long free_mb =
-        statvfs(data_directory, &disk) == 0 ? (unsigned long long)disk.f_bavail * disk.f_frsize >> 20 : 0;
-    return free_mb / 2 > 1024 ? free_mb / 2 : 1024;
+    snprintf(wal, sizeof wal, "%s/pg_wal", data_directory);
+    if (statvfs(wal, &disk) != 0)
+        return 0;
+    unsigned long long half_mb = (unsigned long long)disk.f_bavail * disk.f_frsize >> 21;
+    return half_mb > QUEUE_MIN_MB ? half_mb : QUEUE_MIN_MB;
 }
 
 static char *make_text(struct daemon *daemon, const Backup *backup) {
@@ -194,17 +199,51 @@ static void on_line(void *user, const char *line) {
     log_info("backup: %s", line);
 }
 
-static void start(struct daemon *daemon, BackupKind kind, const char *name) {
+static status spawn(struct daemon *daemon, struct child **ret_child, const char *name,
+                    void (*ended)(void *user, const struct child_result *result)) {
     char program[PATH_MAX];
     struct error error;
     const char *const argv[] = {program, "--config", daemon->config->file, "backup", "run", name, NULL};
-    const struct child_config child = {.argv = argv, .line = on_line, .ended = on_ended, .user = daemon};
+    const struct child_config child = {.argv = argv, .line = on_line, .ended = ended, .user = daemon};
+    if (companion_find_ttorch(program, sizeof program, &error) == OK &&
+        child_spawn(ret_child, daemon->loop, &child, &error) == OK)
+        return OK;
+    log_error("backup: %s", error.text);
+    return FAILED;
+}
+
+static void start(struct daemon *daemon, BackupKind kind, const char *name) {
     daemon->backup.kind = kind;
-    if (companion_find_ttorch(program, sizeof program, &error) != OK ||
-        child_spawn(&daemon->backup.child, daemon->loop, &child, &error) != OK) {
-        log_error("backup: %s", error.text);
+    if (spawn(daemon, &daemon->backup.child, name, on_ended) != OK)
         *again_at(daemon, kind) = time_now() + AGAIN;
+}
+
+static void on_checked(void *user, const struct child_result *result) {
+    struct archive_check *check = &((struct daemon *)user)->backup.check;
+    check->has_found_gap = result->exit_status == EXIT_ARCHIVE_GAP;
+    if (result->exit_status == 0)
+        check->from = check->to;
+}
+
+/* Looks in the repository for the segments that PostgreSQL has archived since the last check. */
+static void check_archive(struct daemon *daemon, bool has_changed) {
+    struct archive_check *check = &daemon->backup.check;
+    char name[sizeof ARCHIVE_CHECK + 2 * LSN_TEXT_MAX], from[LSN_TEXT_MAX], to[LSN_TEXT_MAX];
+    if (has_changed || check->epoch != daemon->core.topology.epoch || !backup_promises_wal(&daemon->core)) {
+        child_cancel(&check->child);
+        *check = (struct archive_check){.epoch = daemon->core.topology.epoch, .again_at = time_now() + CHECK_EVERY};
     }
+    if (check->child != NULL || time_now() < check->again_at || daemon->core.facts.archived.lsn <= check->from)
+        return;
+    check->again_at = time_now() + CHECK_EVERY;
+    check->to = daemon->core.facts.archived.lsn;
+    snprintf(name, sizeof name, ARCHIVE_CHECK "%s %s", lsn_text(check->from, from), lsn_text(check->to, to));
+    (void)spawn(daemon, &check->child, name, on_checked);
+}
+
+bool backup_has_found_gap(const struct daemon *daemon) {
+    return backup_loses_wal(&daemon->core, (uint64_t)daemon->backup.queue_max_mb << 20) ||
+           (daemon->backup.check.has_found_gap && backup_promises_wal(&daemon->core));
 }
 
 /* A restore writes the name of its directory into a file that it has locked until it ends. */
@@ -246,6 +285,7 @@ bool backup_tick(struct daemon *daemon) {
     bool changed = take_settings(daemon);
     if (changed) /* what runs uses the old repository */
         child_cancel(&daemon->backup.child);
+    check_archive(daemon, changed);
     /* An operator does not wait until it is tried again. Nor does a backup that the loss of the primary has ended. */
     if (changed || asked != daemon->backup.asked || epoch != daemon->backup.epoch)
         daemon->backup.again_at = daemon->backup.drill_again_at = 0;
@@ -259,4 +299,7 @@ bool backup_tick(struct daemon *daemon) {
     return changed;
 }
 
-void backup_close(struct daemon *daemon) { child_cancel(&daemon->backup.child); }
+void backup_close(struct daemon *daemon) {
+    child_cancel(&daemon->backup.child);
+    child_cancel(&daemon->backup.check.child);
+}

@@ -7,4 +7,6 @@
 struct config *backup_config(const struct config *config);
 /* Once a second: takes over changed settings, and starts what is due. True if pgctl has to reload. */
 bool backup_tick(struct daemon *daemon);
+/* The archive lacks WAL, and the cluster has yet to record that. */
+bool backup_has_found_gap(const struct daemon *daemon);
 void backup_close(struct daemon *daemon);

@@ -448,7 +448,7 @@ static void on_watchdog(uv_timer_t *timer) {
     daemon_note_release(daemon);
     if (backup_tick(daemon))
         reload_pgctl(daemon);
-    if (!daemon->ending && backup_loses_wal(&daemon->core, (uint64_t)daemon->backup.queue_max_mb << 20))
+    if (!daemon->ending && backup_has_found_gap(daemon))
         events_archive_has_gap(daemon);
     const struct op *op = &daemon->core.op;
     nsec patience = op->running && op->operation.kind == OP_STOP ? STOP_DEADLINE : LEAVE_DEADLINE;

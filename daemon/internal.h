@@ -88,6 +88,13 @@ struct daemon {
         uint64_t asked;      /* see Backup.asked */
         uint32_t epoch;      /* in which the last one began, or a later one */
         unsigned long long queue_max_mb;
+        struct archive_check {
+            struct child *child;
+            nsec again_at;
+            uint32_t epoch;
+            uint64_t from, to; /* the archive has the WAL before `from`; the child looks up to `to` */
+            bool has_found_gap;
+        } check;
     } backup;
     bool response_known; /* whether response_ms says how long PostgreSQL took to answer last */
     uint64_t response_ms;

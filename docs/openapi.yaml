@@ -408,6 +408,7 @@ paths:
                 keep_days: {type: integer, minimum: 1}
                 every_s: {type: integer, minimum: 60}
                 archive_timeline: {type: integer, description: "the highest timeline in the archive; the next primary skips it"}
+                is_new: {type: boolean, description: "the repository lacks the cluster's last backup, so begin with a full one"}
                 own_archive: {type: boolean, description: "PostgreSQL already archives with its own command"}
                 read_only: {type: boolean, description: "true stops all writes to the repository; false, alone in the body, claims it for this cluster"}
               additionalProperties: false

@@ -41,7 +41,10 @@ enum applied apply_set_backup(Topology *topology, History *history, uint64_t ind
     if (wanted.access == ACCESS_READ_ONLY)
         backup_set_read_only(&wanted);
     wanted.access = ACCESS_UNCHANGED;
-    if (strcmp(wanted.repository, backup->repository) == 0 && strcmp(wanted.stanza, backup->stanza) == 0) {
+    bool is_new = wanted.is_new;
+    wanted.is_new = false;
+    if (!is_new && strcmp(wanted.repository, backup->repository) == 0 && strcmp(wanted.stanza, backup->stanza) == 0) {
+        wanted.own_has_gap = backup->own_has_gap;
         wanted.last = backup->last;
         wanted.full = backup->full;
         wanted.drill = backup->drill;
@@ -90,6 +93,7 @@ enum applied apply_backup_done(Topology *topology, History *history, uint64_t in
         return APPLIED;
     }
     backup->last = *run;
+    backup->own_has_gap = false;
     if (backup->complete_ms == 0 && !backup->own_archive)
         backup->complete_ms = run->ended_ms;
     if (backup->last.oldest_ms < backup->complete_ms)
@@ -129,7 +133,9 @@ enum applied apply_ask_backup(History *history, uint64_t index, const Command *c
                             "backup claim\"");
     backup->asked = index;
     backup->asked_kind = command->body.ask_backup.kind;
-    if (command->body.ask_backup.archive_has_gap)
+    if (command->body.ask_backup.archive_has_gap) {
         backup->complete_ms = 0;
+        backup->own_has_gap = backup->own_archive;
+    }
     return APPLIED;
 }

@@ -22,3 +22,8 @@ bool backup_is_read_only(const Backup *backup) {
 void backup_claim_place(Backup *backup) { backup->foreign_place = 2; }
 
 void backup_set_read_only(Backup *backup) { backup->foreign_place = hash_place(backup); }
+
+/* An archive of the user's may be complete from before ttorch's first backup, so it has no `complete_ms`. */
+bool backup_has_gap(const Backup *backup) {
+    return backup->last.ended_ms != 0 && (backup->own_archive ? backup->own_has_gap : backup->complete_ms == 0);
+}

@@ -19,6 +19,13 @@
 #define ARCHIVE_PUSH_START "pgbackrest --config=%s/pgbackrest.conf --stanza="
 #define ARCHIVE_PUSH       ARCHIVE_PUSH_START "%s archive-push %%p"
 
+/* `ttorch backup run "check:FROM TO"` exits with this if the archive lacks WAL between those positions. */
+#define ARCHIVE_CHECK    "check:"
+#define EXIT_ARCHIVE_GAP 3
+
+/* WAL is missing behind the last backup. */
+bool backup_has_gap(const Backup *backup);
+
 /* The cluster was restored from another one's backup, and nobody has claimed its archive_command. The user's own
  * archive_command may then be the other cluster's, whatever the repository is now. */
 bool backup_is_of_copy(const Backup *backup);

@@ -99,7 +99,7 @@ bool backup_is_due(const struct core *core, BackupKind *ret_kind) {
     bool is_full =
         has_passed(core, backup->full.ended_ms, BACKUP_FULL_EVERY_S) || (is_asked && backup->asked_kind == BACKUP_FULL);
     if (who_backs_up(core) == core->self &&
-        (is_asked || is_full || has_passed(core, backup->last.ended_ms, backup->every_s))) {
+        (is_asked || is_full || backup_has_gap(backup) || has_passed(core, backup->last.ended_ms, backup->every_s))) {
         *ret_kind = is_full ? BACKUP_FULL : BACKUP_INCREMENTAL;
         return true;
     }
@@ -115,13 +115,18 @@ static bool bypasses_repository(const struct core *core) {
            (facts->server == SERVER_PRIMARY || facts->server == SERVER_STANDBY);
 }
 
-bool backup_loses_wal(const struct core *core, uint64_t most_bytes) {
+bool backup_promises_wal(const struct core *core) {
     const Backup *backup = &core->history.backup;
+    return core_is_primary(core) && may_work(core) && !backup_is_read_only(backup) && backup->last.ended_ms != 0 &&
+           !backup_has_gap(backup);
+}
+
+bool backup_loses_wal(const struct core *core, uint64_t most_bytes) {
     const struct facts *facts = &core->facts;
-    if (!core_is_primary(core) || !may_work(core) || backup->own_archive || backup->complete_ms == 0)
-        return false;
-    return bypasses_repository(core) || (facts->server == SERVER_PRIMARY && facts->archive_off) ||
-           (facts->archived.lsn != 0 && facts->position.lsn > facts->archived.lsn + most_bytes);
+    bool is_dropped = !core->history.backup.own_archive && facts->archived.lsn != 0 &&
+                      facts->position.lsn > facts->archived.lsn + most_bytes;
+    return backup_promises_wal(core) &&
+           (bypasses_repository(core) || (facts->server == SERVER_PRIMARY && !facts->archives) || is_dropped);
 }
 
 void backup_problems(const struct core *core, struct problems *problems) {
@@ -168,7 +173,7 @@ void backup_problems(const struct core *core, struct problems *problems) {
     else if (backup->last.ended_ms != 0 && has_passed(core, backup->last.ended_ms, 2ull * backup->every_s))
         problem_add(problems, "backup", PROBLEM_WARNING, "ttorch backup now", "the last backup is %llu h old",
                     (unsigned long long)(core->wall_ms - backup->last.ended_ms) / 3600000);
-    if (backup->complete_ms == 0 && backup->last.ended_ms != 0 && !backup->own_archive)
+    if (backup_has_gap(backup))
         problem_add(problems, "archive_gap", PROBLEM_CRITICAL, "ttorch backup now",
                     "WAL is missing from the archive: no restore to a later time before the next backup has ended");
     char settings[BACKUP_SETTINGS_MAX + 1];

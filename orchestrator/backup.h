@@ -14,3 +14,5 @@ bool backup_is_due(const struct core *core, BackupKind *ret_kind);
 bool backup_loses_wal(const struct core *core, uint64_t most_bytes);
 /* On the primary: that the last backup is old, or failed, or could not be restored. */
 void backup_problems(const struct core *core, struct problems *problems);
+/* This member is the primary, and the status says that a restore can reach its archived WAL. */
+bool backup_promises_wal(const struct core *core);

@@ -248,6 +248,11 @@ static void fill_promotion(const struct core *core, struct operation *operation)
     operation->base = topology_epoch(&core->topology, core->topology.epoch)->base;
     operation->timeline = primary_timeline(core);
     operation->archived = core->archived;
+    /* The empty files of skipped timelines must not replace the history files of a copy that has taken them. */
+    uint32_t taken = core->history.backup.archive_timeline;
+    if (core->archived.timeline >= operation->base.timeline && taken > core->archived.timeline &&
+        taken < operation->timeline)
+        operation->archived.timeline = taken;
     /* What it has on its own timeline after a restore is in no archive yet, nor are the history files before it. */
     if (core->topology.restoring != 0) {
         uint32_t before = core->topology.epochs_count > 1

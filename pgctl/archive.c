@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "base/file.h"
+#include "base/wal_pages.h"
 #include "pgctl/internal.h"
 
 #define LOOK_EVERY     msec(1000)
@@ -148,6 +149,15 @@ static status set_mark(const char *data_directory, const char *name, enum mark m
     return OK;
 }
 
+/* A WAL receiver marks a segment once all of it has arrived. */
+static status complete_unmarked(const char *data_directory, const char *name, struct error *error) {
+    char ready[PATH_MAX], done[PATH_MAX], path[PATH_MAX];
+    status_path(ready, data_directory, name, MARK_READY);
+    status_path(done, data_directory, name, MARK_DONE);
+    snprintf(path, sizeof path, "%s/pg_wal/%s", data_directory, name);
+    return file_exists(ready) || file_exists(done) ? OK : wal_pages_clear_rest(path, error);
+}
+
 struct marking {
     const char *data_directory;
     uint64_t segment_size;
@@ -174,6 +184,8 @@ static status mark_file(struct marking *marking, const char *name, struct error 
     bool is_unused = timeline > base.timeline || (timeline == base.timeline && begins >= base.lsn);
     if (ends > base.lsn || !timelines_have(&marking->timelines, timeline, ends))
         return set_mark(marking->data_directory, name, is_unused ? MARK_NONE : MARK_NEVER, error);
+    if (complete_unmarked(marking->data_directory, name, error) == FAILED)
+        return FAILED;
     if (ends <= marking->archived.lsn && timeline <= marking->archived.timeline)
         return set_mark(marking->data_directory, name, MARK_DONE, error);
     if (marking->first == 0 || begins < marking->first)

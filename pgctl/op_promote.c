@@ -151,7 +151,7 @@ static status promote_archive(struct pgctl *pgctl, struct error *error) {
                      error) == FAILED)
         return error_prefix(error, "archive");
     if (gap != 0)
-        pgctl_notice(pgctl, "the archive lacks the WAL from %s to %s, and no member has it; make a new backup",
+        pgctl_notice(pgctl, "the archive lacks the WAL from %s to %s, and this member does not have it",
                      lsn_text(archived.lsn, from), lsn_text(gap, to));
     return OK;
 }

@@ -54,6 +54,7 @@ def test_a_timeline_that_a_copy_has_taken_is_skipped_or_found_out(member):
     assert member.status()["timeline"] == taken + 1
     member.query("INSERT INTO orders VALUES (2)")
     assert restore_table(member, "orders")[0] == [1, 2]
+    assert next(member.cluster.directory.glob(f"repository/archive/*/*/{taken:08X}.history")).stat().st_size > 0
 
     taken = restore_with_plain_pgbackrest(member)
     member.ttorch("restart", "--yes", timeout=60)  # before any backup has seen that timeline
@@ -101,3 +102,45 @@ def test_another_archive_command_leaves_a_gap_that_is_remembered(member):
     member.cluster.wait(lambda: not {"archive_bypassed", "archive_gap"} & problems(member), 60, "a backup has closed the gap")
     assert member.status()["backup"]["oldest_ms"] > promised
     assert restore_table(member, "orders")[0] == [1, 2]
+
+
+@pytest.mark.limit(200)
+def test_a_gap_is_found_in_the_repository_whatever_has_caused_it(member):
+    repository, promised = member.cluster.directory / "repository", member.status()["backup"]["oldest_ms"]
+    member.query("INSERT INTO orders VALUES (2)")
+    segment = member.query("SELECT pg_walfile_name(pg_switch_wal())")
+    member.cluster.wait(lambda: next(repository.rglob(f"{segment}-*z4"), None), 30, "it is archived").unlink()
+    member.cluster.wait(lambda: member.status()["backup"]["oldest_ms"] > promised, 90, "a backup has closed the gap")
+    assert "the archive lacks WAL" in member.log()
+    promised = member.status()["backup"]["oldest_ms"]
+    member.ttorch("backup", "now", timeout=120)
+    assert abs(member.status()["backup"]["oldest_ms"] - promised) < 2000, "a complete archive keeps its earliest time"
+
+    repository.rename(member.cluster.directory / "unmounted")
+    make_directory(repository)
+    assert "Mount the repository" in member.ttorch("backup", "now", timeout=120, check=False).stderr
+    assert not (repository / "archive").exists()
+    assert "backup: done" in enable_backups(member, repository)
+
+
+@pytest.mark.limit(300)
+def test_a_right_that_was_removed_does_not_return_from_a_backup(make_cluster):
+    cluster, rule = make_cluster(2, witness=True), "host all guest 127.0.0.1/32 trust\n"
+    cluster.bootstrap()
+    cluster.wait_redundant()
+    files = [member.pgdata / "pg_hba.conf" for member in cluster.data_members]
+    for file in files:
+        file.write_text(file.read_text(encoding="utf-8") + rule, encoding="utf-8")
+    enable_backups(cluster.primary(), make_directory(cluster.directory / "repository"))
+    cluster.wait(lambda: cluster.status()["backup"]["drill"], 60, "the first restore test has ended")
+    for file in files:
+        file.write_text(file.read_text(encoding="utf-8").replace(rule, "# a long comment\n" * 1000), encoding="utf-8")
+    primary, standby = cluster.primary(), cluster.standbys()[0]
+    standby.stop()
+    shutil.rmtree(standby.pgdata)
+    standby.start()
+    cluster.wait_redundant(90)
+    assert "pgBackRest" in (standby.pgdata / "backup_label.old").read_text(encoding="utf-8")
+    assert rule not in (standby.pgdata / "pg_hba.conf").read_text(encoding="utf-8")
+    primary.ttorch("backup", "restore", "--latest", "--yes", timeout=180)
+    assert rule not in (primary.pgdata / "pg_hba.conf").read_text(encoding="utf-8")

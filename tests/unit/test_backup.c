@@ -22,7 +22,7 @@ static void test_backups_are_due(void **state) {
         bool rare;       /* a backup every second day */
         uint32_t failed; /* the member on which the last one failed */
         bool no_archive; /* the primary has to restart first */
-        bool restarts, another;
+        bool restarts, another, gap;
         bool lost;    /* m3 */
         bool differs; /* m2 has no data checksums, and the others have */
     } rows[] = {
@@ -42,6 +42,7 @@ static void test_backups_are_due(void **state) {
         {"a full one was asked for", 2, 1, 1, 1, true, true, BACKUP_FULL, true, BACKUP_FULL},
         {"no restore was ever tested", 2, 1, 1, 0, true, .due = true, .kind = BACKUP_DRILL, .rare = true},
         {"another standby tests it", 3, 1, 1, 0, true, .due = false},
+        {"the archive has a gap", 2, 1, 1, 1, true, .due = true, .kind = BACKUP_INCREMENTAL, .rare = true, .gap = true},
         {"the last test is fresh", 2, 1, 1, 1, true, .due = false, .rare = true},
         {"a test was asked for", 2, 1, 1, 1, true, true, BACKUP_DRILL, true, BACKUP_DRILL, .rare = true},
         {"the primary does not archive yet", 2, 0, 0, 0, true, .due = false, .no_archive = true},
@@ -53,8 +54,10 @@ static void test_backups_are_due(void **state) {
     };
     (void)state;
     for (unsigned i = 0; i < sizeof rows / sizeof *rows; i++) {
-        Backup backup = {
-            .every_s = rows[i].rare ? 2 * 86400 : 86400, .asked = rows[i].asked, .asked_kind = rows[i].asked_kind};
+        Backup backup = {.complete_ms = !rows[i].gap,
+                         .every_s = rows[i].rare ? 2 * 86400 : 86400,
+                         .asked = rows[i].asked,
+                         .asked_kind = rows[i].asked_kind};
         backup.settings.size = rows[i].enabled;
         backup.full.ended_ms = rows[i].full_days != 0 ? NOW_MS - (uint64_t)rows[i].full_days * DAY_MS : 0;
         backup.last.ended_ms = rows[i].last_days != 0 ? NOW_MS - (uint64_t)rows[i].last_days * DAY_MS : 0;
@@ -109,19 +112,22 @@ static void test_what_is_wrong_is_told(void **state) {
     assert_true(problems.list[1].critical);
     assert_false(backup_loses_wal(&core, 1));
     core.facts.archive_off = true;
+    core.facts.archives = false;
     assert_true(backup_loses_wal(&core, 1));
     problems.count = 0;
     backup_problems(&core, &problems);
     assert_non_null(strstr(problems.list[0].text, "somebody has set archive_mode = off"));
     core.facts.archive_off = false;
+    core.facts.archives = true;
     core.facts.archives_elsewhere = true;
     problems.count = 0;
     backup_problems(&core, &problems);
     assert_string_equal(problems.list[0].kind, "archive_bypassed");
     assert_true(backup_loses_wal(&core, 1));
     core.history.backup.own_archive = true;
-    core.facts.archives = false;
     assert_false(backup_loses_wal(&core, 1));
+    core.facts.archives = false;
+    assert_true(backup_loses_wal(&core, 1));
     problems.count = 0;
     backup_problems(&core, &problems);
     assert_string_equal(problems.list[0].kind, "archive_off");
@@ -170,6 +176,7 @@ static void test_a_gap_in_the_archive_is_told(void **state) {
     core.wall_ms = NOW_MS;
     core.history.backup = (Backup){.every_s = 86400, .settings.size = 1, .complete_ms = 5};
     core.history.backup.last.ended_ms = NOW_MS - 1000;
+    core.facts.archives = true;
     core.facts.archived = (Position){4, 1000};
     core.facts.position = (Position){4, 3000};
     assert_false(backup_loses_wal(&core, 2000));

@@ -16,9 +16,11 @@
 
 #include "base/file.h"
 #include "base/mounted.h"
+#include "pgctl/archive.h"
 #include "pgctl/layout.h"
 #include "pgctl/wal_digest.h"
 #include "pgctl/waldir.h"
+#include "tests/unit/segment.h"
 
 #define SEGMENT_BYTES (32u << 20)
 
@@ -54,6 +56,32 @@ static void test_every_byte_before_the_position_counts(void **state) {
         memcpy(before, after, sizeof before);
     }
     close(fd);
+}
+
+static int read_last_byte(const char *path) {
+    FILE *file = fopen(path, "re");
+    assert_true(file != NULL && fseek(file, -1, SEEK_END) == 0);
+    int byte = fgetc(file);
+    fclose(file);
+    return byte;
+}
+
+/* The archive has the primary's file, with zeros behind the switch. */
+static void test_a_switched_segment_is_completed_before_a_promotion(void **state) {
+    struct error error;
+    uint64_t gap;
+    (void)state;
+    make_directories((const char *const[]){"torn", "torn/pg_wal", "torn/pg_wal/archive_status", NULL});
+    segment_write(below("torn/pg_wal/000000010000000000000001"), 1, 3, 'a', 'x');
+    segment_write(below("torn/pg_wal/000000010000000000000002"), 2, 2048, 'a', 'x');
+    segment_write(below("torn/pg_wal/000000010000000000000003"), 3, 2047, 'a', 'x');
+    segment_write(below("torn/pg_wal/000000010000000000000004"), 4, 1, 'a', 'x');
+    assert_int_equal(
+        archive_mark(below("torn"), (Position){1, 2 << 24}, (Position){1, (4 << 24) + 100}, 2, &gap, &error), OK);
+    assert_int_equal(read_last_byte(below("torn/pg_wal/000000010000000000000001")), 0);
+    assert_int_equal(read_last_byte(below("torn/pg_wal/000000010000000000000002")), 'a');
+    assert_int_equal(read_last_byte(below("torn/pg_wal/000000010000000000000003")), 0);
+    assert_int_equal(read_last_byte(below("torn/pg_wal/000000010000000000000004")), 'x'); /* it is still in use */
 }
 
 /* An administrator can choose a name like ttorch's, and can put files into ttorch's directory too. */
@@ -171,6 +199,7 @@ int main(void) {
     const struct CMUnitTest tests[] = {cmocka_unit_test(test_every_byte_before_the_position_counts),
                                        cmocka_unit_test(test_other_files_beside_the_wal_stay),
                                        cmocka_unit_test(test_mount_points_inside_a_directory_are_found),
+                                       cmocka_unit_test(test_a_switched_segment_is_completed_before_a_promotion),
                                        cmocka_unit_test(test_a_failed_clone_leaves_nothing_and_takes_nothing),
                                        cmocka_unit_test(test_links_that_break_a_rewind_or_a_clone_are_found),
                                        cmocka_unit_test(test_tablespaces_of_a_kept_directory_stay)};

@@ -15,9 +15,11 @@
 #include <unistd.h>
 
 #include "base/file.h"
+#include "cli/archive_gaps.h"
 #include "cli/restored_wal.h"
 #include "cli/rival.h"
 #include "cli/run.h"
+#include "tests/unit/segment.h"
 
 #define ARCHIVE     "archive/shop/15-1/"
 #define HISTORY_2   "1\t0/3000000\tno recovery target specified\n"
@@ -179,19 +181,44 @@ static void test_a_copy_sees_that_the_archive_went_on_without_it(void **state) {
     assert_int_equal(find_author("000000050000000000000005", identifier), WAL_AUTHOR_OTHER);
     assert_int_equal(find_author("000000050000000000000005", 1), WAL_AUTHOR_US); /* pgBackRest refuses that itself */
     assert_int_equal(find_author("000000090000000000000008", identifier), WAL_AUTHOR_OTHER);
-    put("data/pg_wal/000000090000000000000007", "ours");
-    put(ARCHIVE "000000090000000000000007", "ours");
+    segment_write("data/pg_wal/000000090000000000000007", 7, 3, 'a', 'x'); /* the zeros have not arrived */
+    segment_write(ARCHIVE "000000090000000000000007", 7, 3, 'a', 0);
     assert_int_equal(find_author("000000090000000000000007", identifier), WAL_AUTHOR_UNKNOWN);
     put("data/pg_wal/archive_status/000000090000000000000007.done", "");
     assert_int_equal(find_author("000000090000000000000007", identifier), WAL_AUTHOR_US);
-    put(ARCHIVE "000000090000000000000007", "ourt");
+    segment_write(ARCHIVE "000000090000000000000007", 7, 3, 'b', 0);
     assert_int_equal(find_author("000000090000000000000007", identifier), WAL_AUTHOR_OTHER);
+    put("data/pg_wal/0000000A0000000000000007", ""); /* the primary went on in it after this host had left */
+    assert_int_equal(find_author("000000090000000000000007", identifier), WAL_AUTHOR_UNKNOWN);
     put("data/pg_wal/00000099.history", "1\t0/5800000\n");
     json_object_set_new(own, "timeline", json_integer(0x99));
     assert_int_equal(find_author("000000010000000000000005", identifier), WAL_AUTHOR_OTHER);
     assert_int_equal(find_author("000000990000000000000007", identifier), WAL_AUTHOR_UNKNOWN);
     assert_int_equal(lineage_note_restore("data", 0x99, 1, false, &error), OK);
     assert_int_equal(find_author("000000990000000000000007", identifier), WAL_AUTHOR_OTHER); /* of another copy */
+}
+
+static void test_gaps_are_found_along_the_history(void **state) {
+    const struct backup_set sets[] = {{.timeline = 2, .stop_lsn = 0x3000100},
+                                      {.timeline = 3, .stop_lsn = 0x4000100},
+                                      {.timeline = 2, .stop_lsn = 0x4000100},
+                                      {.timeline = 4, .stop_lsn = 0x6000100}};
+    unsigned oldest;
+    uint64_t gap;
+    (void)state;
+    segment_write("data/pg_wal/000000040000000000000007", 7, 1, 'a', 0);
+    put(ARCHIVE "0000000200000000", "000000020000000000000003-a\n000000020000000000000004-a\n");
+    put(ARCHIVE "0000000400000000", "000000040000000000000005-a\n000000040000000000000006-a\n"
+                                    "000000040000000000000007.partial-a\n000000040000000000000008-a\n");
+    assert_follows(0, 4, HISTORY_4);
+    assert_true(gaps_find_oldest(lineage, sets, 4, &oldest, &error) == OK && oldest == 0);
+    assert_true(gaps_find_recent(lineage, sets, 4, 0, 0x7000100, &gap, &error) == OK && gap == 0);
+    assert_true(gaps_find_recent(lineage, sets, 4, 0, 0x9000000, &gap, &error) == OK && gap == 0x8000000);
+    assert_true(gaps_find_recent(lineage, sets, 4, 0x8000000, 0x9000000, &gap, &error) == OK && gap == 0);
+    put(ARCHIVE "0000000200000000", "000000020000000000000004-a\n");
+    assert_true(gaps_find_oldest(lineage, sets, 4, &oldest, &error) == OK && oldest == 1);
+    put(ARCHIVE "0000000200000000", "000000020000000000000005-a\n");
+    assert_true(gaps_find_oldest(lineage, sets, 4, &oldest, &error) == OK && oldest == 3);
 }
 
 static void test_only_wal_of_this_history_is_fetched(void **state) {
@@ -259,6 +286,7 @@ int main(void) {
         cmocka_unit_test_setup_teardown(test_other_cluster_is_followed_to_its_end, begin, end),
         cmocka_unit_test_setup_teardown(test_a_timeline_that_went_on_after_a_restore_needs_a_choice, begin, end),
         cmocka_unit_test_setup_teardown(test_a_copy_sees_that_the_archive_went_on_without_it, begin, end),
+        cmocka_unit_test_setup_teardown(test_gaps_are_found_along_the_history, begin, end),
         cmocka_unit_test_setup_teardown(test_only_wal_of_this_history_is_fetched, begin, end),
         cmocka_unit_test_setup_teardown(test_new_timeline_is_above_the_archive, begin, end),
     };
