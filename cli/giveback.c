@@ -12,6 +12,7 @@
 
 #include "base/file.h"
 #include "base/silence.h"
+#include "cli/conf_append.h"
 #include "cli/conf_files.h"
 #include "cli/host.h"
 #include "cli/run.h"
@@ -146,9 +147,7 @@ static status write_plain(const char *from, const char *to, const char *login, c
     char *kept = text != NULL ? plain(text, login) : NULL, *whole = NULL;
     status result = text == NULL && strcmp(from, to) != 0 ? FAILED : error_set(error, "%s: %s", from, strerror(errno));
     options.mode = mode;
-    size_t length = kept != NULL ? strlen(kept) : 0, added = strlen(more);
-    bool has_more = length >= added && strcmp(kept + length - added, more) == 0; /* it was released before */
-    if (kept != NULL && asprintf(&whole, "%s%s", kept, has_more ? "" : more) >= 0)
+    if (kept != NULL && (whole = conf_append(kept, more)) != NULL)
         result = file_replace(to, &options, whole, error);
     free(text);
     free(kept);
@@ -281,19 +280,21 @@ static status start_as_it_is(const struct running *running, const struct config 
 /* ---- settings ---- */
 
 /* The running server was started with the files in its data directory: it reads the new ones through them. */
-static status lead_there(const char *data_directory, const struct home *home, const struct file_options *owner,
+static status lead_there(const struct running *running, const struct home *home, const struct file_options *owner,
                          struct error *error) {
     static const char *const names[] = {"pg_hba.conf", "pg_ident.conf"};
     char path[PATH_SIZE], target[PATH_SIZE], line[PATH_SIZE + 16];
+    const char *data_directory = running->data_directory;
+    bool reads_there = home->guard != 0 || strncmp(running->config_file, data_directory, strlen(data_directory)) == 0;
     for (unsigned i = 0; i < sizeof names / sizeof *names; i++) {
         snprintf(path, sizeof path, "%s/%s", data_directory, names[i]);
         snprintf(target, sizeof target, "%s/%s", home->directory, names[i]);
-        if ((unlink(path) != 0 && errno != ENOENT) || (home->guard != 0 && symlink(target, path) != 0))
+        if ((unlink(path) != 0 && errno != ENOENT) || (reads_there && symlink(target, path) != 0))
             return error_set(error, "%s: %s", path, strerror(errno));
     }
     snprintf(path, sizeof path, "%s/postgresql.conf", data_directory);
     snprintf(line, sizeof line, "include '%s/postgresql.conf'\n", home->directory);
-    if (home->guard != 0)
+    if (reads_there)
         return file_replace(path, owner, line, error);
     return unlink(path) == 0 || errno == ENOENT ? OK : error_set(error, "%s: %s", path, strerror(errno));
 }
@@ -345,8 +346,8 @@ static status write_settings(const struct running *running, const struct config 
     if (file_exists(from) && write_plain(from, to, NULL, "", 0640, &owner, error) == FAILED)
         return FAILED;
     if (start_as_it_is(running, config, error) == FAILED ||
-        (moves && (lead_there(running->data_directory, home, &owner, error) == FAILED ||
-                   write_start_conf(home, &owner, error) == FAILED)))
+        (moves &&
+         (lead_there(running, home, &owner, error) == FAILED || write_start_conf(home, &owner, error) == FAILED)))
         return FAILED;
     snprintf(from, sizeof from, "%s/ttorch.label", running->data_directory);
     (void)unlink(from);

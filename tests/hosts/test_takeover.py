@@ -161,6 +161,7 @@ def check_plain(host):
     version, name, _, status = host.type("pg_lsclusters --no-header | grep online | tail -n 1").split()[:4]
     assert status.startswith("online")
     assert host.type(f"systemctl is-active postgresql@{version}-{name}").strip() == "active"
+    assert host.type(f"grep -c ^data_directory /etc/postgresql/{version}/{name}/postgresql.conf").strip() == "1"
     assert "postgres" in host.type(f"systemctl status postgresql@{version}-{name}")
     assert not host.type("grep -rl 'ttorch: ' /etc /var/lib/postgresql --include='*.conf' || true").strip()
     assert not host.type("ls /etc/ttorch").strip()

@@ -66,6 +66,7 @@ unit_tests = {
   'test_api_tls': [publish_world_dep, certificates_dep],
   'test_cli': [verbs_dep],
   'test_conf_files': [verbs_dep],
+  'test_conf_append': [verbs_dep],
   'test_restore_place': [verbs_dep],
   'test_dump_file': [verbs_dep],
   'test_lineage': [verbs_dep],
