@@ -349,7 +349,7 @@ static void print_backup(FILE *out, const json_t *status, bool colours) {
     const json_t *backup = json_object_get(status, "backup"), *last = json_object_get(backup, "last");
     const json_t *drill = json_object_get(backup, "drill");
     char line[LINE_MAX_LENGTH], age[TEXT_MAX], size[TEXT_MAX], since[TEXT_MAX], tested[TEXT_MAX], test[TEXT_MAX + 32],
-        clock[8];
+        clock[12];
     int64_t now_ms = number_of(status, "time_ms"), ended_ms = number_of(last, "ended_ms");
     if (!json_is_object(backup))
         return;
@@ -357,9 +357,10 @@ static void print_backup(FILE *out, const json_t *status, bool colours) {
         warn(out, colours, YELLOW, "Backup: none yet");
         return;
     }
-    time_t oldest = (time_t)(number_of(backup, "oldest_ms") / 1000);
+    int64_t oldest_ms = number_of(backup, "oldest_ms") + 1000; /* a restore needs a backup that has ended before */
+    time_t oldest = (time_t)(oldest_ms / 1000);
     struct tm local;
-    strftime(clock, sizeof clock, "%H:%M", localtime_r(&oldest, &local));
+    strftime(clock, sizeof clock, "%H:%M:%S", localtime_r(&oldest, &local));
     snprintf(test, sizeof test, "not tested yet");
     if (json_is_object(drill))
         snprintf(test, sizeof test, "last restore test %s %s", *text_of(drill, "failure") == '\0' ? "passed" : "failed",
@@ -367,7 +368,7 @@ static void print_backup(FILE *out, const json_t *status, bool colours) {
     snprintf(line, sizeof line, "Backup: %s old, %s, from %s; restore possible to any second since %s %s%s; %s",
              text_duration((uint64_t)(now_ms > ended_ms ? now_ms - ended_ms : 0), age),
              text_bytes((uint64_t)number_of(last, "bytes"), size), text_of(last, "member"),
-             text_day(number_of(backup, "oldest_ms"), now_ms, since), clock,
+             text_day(oldest_ms, now_ms, since), clock,
              archiving_fails(status) ? ", but only until archiving began to fail" : "", test);
     const char *kept = text_of(json_object_get(backup, "retention"), "text");
     bool is_encrypted = strcmp(text_of(backup, "cipher"), "none") != 0;

@@ -75,7 +75,6 @@ static void archive_by_pgbackrest(struct config *config, const char *stanza) {
     char command[PATH_MAX + 160];
     snprintf(command, sizeof command, ARCHIVE_PUSH, config->data_directory, stanza);
     add_parameter(&config->postgresql.all, "archive_command", command);
-    add_parameter(&config->postgresql.all, "archive_timeout", "60");
 }
 
 struct config *backup_config(const struct config *config) {
@@ -94,6 +93,8 @@ struct config *backup_config(const struct config *config) {
         archive_by_pgbackrest(copy, stanza);
     else if (is_copy)
         add_parameter(&copy->postgresql.all, "archive_command", ARCHIVE_NOOP);
+    if (may_write)
+        add_parameter(&copy->postgresql.all, "archive_timeout", "60");
     free(text);
     return copy;
 }

@@ -34,5 +34,6 @@ void layout_add_problems(struct problems *problems, const char *data_directory) 
                     "no member can be cloned from this one, because %.120s is a symbolic link", path);
     if (tablespaces_find_shared(data_directory, path))
         problem_add(problems, "tablespace_shared", PROBLEM_CRITICAL, "ttorch reclone",
-                    "two tablespaces share %.100s, so moving a database between them would destroy it here", path);
+                    "two tablespaces share %.100s, which breaks backups, and can destroy a database that is moved",
+                    path);
 }

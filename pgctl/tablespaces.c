@@ -285,10 +285,11 @@ bool tablespaces_find_shared(const char *data_directory, char *ret_path) {
     struct paths links = {0};
     bool is_shared = false;
     links_of(&links, data_directory);
-    for (unsigned i = 1; i < links.count && !is_shared; i++) {
-        for (unsigned j = 0; j < i; j++)
-            is_shared |= is_same_directory(links.list[i], links.list[j]);
-        snprintf(ret_path, PATH_MAX, "%s", links.list[i]);
+    for (unsigned i = 0; i < links.count && !is_shared; i++) {
+        snprintf(ret_path, PATH_MAX, "%.*s", location_length(links.list[i]), links.list[i]);
+        for (unsigned j = 0; j < links.count; j++)
+            is_shared |= j != i && (is_same_directory(links.list[i], links.list[j]) ||
+                                    is_same_directory(ret_path, links.list[j]));
     }
     paths_free(&links);
     return is_shared;

@@ -52,8 +52,8 @@ bool tablespace_place_is_private(const char *path);
 /* One of its tablespaces is inside the data directory itself. */
 bool tablespaces_lie_inside(const char *data_directory);
 
-/* Two of its tablespaces have one directory, `ret_path` (PATH_MAX). A primary that was cloned accepts a second
- * tablespace at a location, because its first one lies below that. */
+/* One tablespace has the directory or the location of another one, `ret_path` (PATH_MAX). A primary that was cloned
+ * accepts a second tablespace at a location, because its first one lies below that. */
 bool tablespaces_find_shared(const char *data_directory, char *ret_path);
 
 /* A tablespace's directory holds files of somebody else or of another tablespace, or lies in another data directory's

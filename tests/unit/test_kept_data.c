@@ -161,6 +161,10 @@ static void test_links_that_break_a_rewind_or_a_clone_are_found(void **state) {
     assert_string_equal(problems.list[0].kind, "link_inside");
     assert_string_equal(problems.list[1].kind, "tablespace_shared");
     assert_true(tablespaces_overlap(data, 15, path));
+    make_directories((const char *const[]){"ssd/ttorch-m2-4", NULL});
+    assert_int_equal(unlink(below("main3/pg_tblspc/16386")), 0);
+    assert_int_equal(symlink(below("ssd/ttorch-m2-4"), below("main3/pg_tblspc/16386")), 0);
+    assert_true(tablespaces_find_shared(data, path));
 }
 
 static void test_tablespaces_of_a_kept_directory_stay(void **state) {
