@@ -165,7 +165,7 @@ static void add(FILE *out, const char *name, const char *value) {
 /* Standbys come over TLS. A certificate that ttorch has made moves into the data directory: `ret_path`, else "". */
 static status keep_certificate(const struct running *running, const struct config *config, char *ret_path, size_t size,
                                struct error *error) {
-    char path[PATH_SIZE];
+    char path[PATH_SIZE], kept[PATH_SIZE];
     struct file_options options;
     ret_path[0] = '\0';
     if (running_ask(running, config->postgresql.superuser, "SHOW ssl_cert_file", path, sizeof path, error) == FAILED)
@@ -174,9 +174,14 @@ static status keep_certificate(const struct running *running, const struct confi
         return OK;
     char *text = file_read(path);
     options = file_options_of(path);
-    snprintf(ret_path, size, "%s/server.pem", running->data_directory);
-    status result = text != NULL ? file_replace(ret_path, &options, text, error)
-                                 : error_set(error, "%s: %s", path, strerror(errno));
+    snprintf(ret_path, size, "server.crt"); /* pg_upgradecluster copies a file of this name */
+    snprintf(kept, sizeof kept, "%s/server.crt", running->data_directory);
+    if (file_exists(kept)) { /* somebody has put it there since the server began to use ttorch's */
+        snprintf(ret_path, size, "server.pem");
+        snprintf(kept, sizeof kept, "%s/server.pem", running->data_directory);
+    }
+    status result =
+        text != NULL ? file_replace(kept, &options, text, error) : error_set(error, "%s: %s", path, strerror(errno));
     free(text);
     return result;
 }
@@ -279,13 +284,19 @@ static status start_as_it_is(const struct running *running, const struct config 
 
 /* ---- settings ---- */
 
+/* Otherwise it was adopted, and has not restarted since. */
+static bool reads_data_directory(const struct running *running, const struct home *home) {
+    return home->guard != 0 ||
+           strncmp(running->config_file, running->data_directory, strlen(running->data_directory)) == 0;
+}
+
 /* The running server was started with the files in its data directory: it reads the new ones through them. */
 static status lead_there(const struct running *running, const struct home *home, const struct file_options *owner,
                          struct error *error) {
     static const char *const names[] = {"pg_hba.conf", "pg_ident.conf"};
     char path[PATH_SIZE], target[PATH_SIZE], line[PATH_SIZE + 16];
     const char *data_directory = running->data_directory;
-    bool reads_there = home->guard != 0 || strncmp(running->config_file, data_directory, strlen(data_directory)) == 0;
+    bool reads_there = reads_data_directory(running, home);
     for (unsigned i = 0; i < sizeof names / sizeof *names; i++) {
         snprintf(path, sizeof path, "%s/%s", data_directory, names[i]);
         snprintf(target, sizeof target, "%s/%s", home->directory, names[i]);
@@ -319,7 +330,7 @@ static status leave_main(const char *data_directory, const struct file_options *
 
 static status write_settings(const struct running *running, const struct config *config, const struct home *home,
                              struct error *error) {
-    char from[PATH_SIZE], to[PATH_SIZE], certificate[PATH_SIZE], limits[1024], answer[8];
+    char from[PATH_SIZE], to[PATH_SIZE], before[PATH_SIZE + 16], certificate[PATH_SIZE], limits[1024], answer[8];
     struct file_options owner;
     bool moves = strcmp(home->directory, running->data_directory) != 0;
     owner = file_options_of(running->data_directory);
@@ -332,7 +343,12 @@ static status write_settings(const struct running *running, const struct config 
     if (more == NULL)
         return error_set(error, "out of memory");
     snprintf(to, sizeof to, "%s/postgresql.conf", home->directory);
-    snprintf(from, sizeof from, "%s/postgresql.conf", file_exists(to) ? home->directory : running->data_directory);
+    snprintf(from, sizeof from, "%s/postgresql.conf", running->data_directory);
+    snprintf(before, sizeof before, "%s.before-release", to);
+    if (file_exists(to) && (!reads_data_directory(running, home) || !file_exists(from)))
+        snprintf(from, sizeof from, "%s", to);
+    else if (moves) /* it is as old as the adoption */
+        (void)!link(to, before);
     status result = write_plain(from, to, NULL, more, 0644, &owner, error);
     free(more);
     if (result == FAILED)

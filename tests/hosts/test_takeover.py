@@ -152,7 +152,11 @@ def test_in_and_out_twice(fresh):
     type_lines(host, ["ttorch restart", "ttorch release", "ttorch init"])
     host.type(f"sed -i --follow-symlinks '/^host all app /d' {rules}")
     assert sql(host, "SELECT count(*) FROM pg_hba_file_rules WHERE 'app' = ANY (user_name)") == "0"
-    type_lines(host, ["ttorch restart", "ttorch release"])
+    type_lines(host, ["ttorch restart"])
+    host.type("echo 'work_mem = 7MB' | tee -a /var/lib/postgresql/*/main/postgresql.conf")
+    type_lines(host, ["ttorch release"])
+    host.type("systemctl restart postgresql")
+    assert sql(host, "SHOW work_mem") == "7MB"
     check_plain(host)
 
 
