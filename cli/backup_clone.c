@@ -11,6 +11,7 @@
 #include "cli/backup_primary.h"
 #include "cli/backup_remote.h"
 #include "cli/cli.h"
+#include "cli/conf_files.h"
 #include "cli/restored.h"
 #include "cli/run.h"
 #include "cli/text.h"
@@ -100,6 +101,10 @@ static status take_rules(const struct backups *backups, const char *primary, con
             return error_prefix(error, "%s of %s", names[i], primary);
         snprintf(path, sizeof path, "%s/%s", fresh, names[i]);
         result = file_write(path, 0600, text, error);
+        char *gathered = result == OK ? hba_gather(path, NULL, error) : NULL;
+        if (result == OK && (gathered == NULL || strcmp(gathered, text) != 0))
+            result = error_set(error, "%s names other files, so the data is cloned from a member", names[i]);
+        free(gathered);
         free(text);
     }
     return result;

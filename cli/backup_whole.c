@@ -20,6 +20,7 @@
 #include "base/time.h"
 #include "cli/backup_primary.h"
 #include "cli/cli.h"
+#include "cli/conf_files.h"
 #include "cli/job.h"
 #include "cli/place.h"
 #include "cli/restore_kept.h"
@@ -183,12 +184,16 @@ static status keep_rules(const struct restored *restored, struct error *error) {
     status result = OK;
     for (size_t i = 0; result == OK && i < sizeof names / sizeof *names; i++) {
         snprintf(path, sizeof path, "%s/%s", restored->backups->config->postgresql.data_directory, names[i]);
-        char *text = file_read(path);
+        char *plain = file_read(path), *text = plain != NULL ? hba_gather(path, NULL, error) : NULL;
         snprintf(path, sizeof path, "%s/%s", restored->directory, names[i]);
         if (text != NULL)
             result = file_write(path, 0600, text, error);
-        else
-            printf("This member has no %s, so the backup's is used. Check whom it admits.\n", names[i]);
+        if (text == NULL)
+            printf("This member's %s cannot be read, so the backup's is used. Check whom it admits.\n", names[i]);
+        else if (strcmp(plain, text) != 0)
+            printf("%s names other files. It gets their present content, and changes to them no longer count.\n",
+                   names[i]);
+        free(plain);
         free(text);
     }
     return result;
