@@ -195,6 +195,7 @@ static json_t *backup(const struct view *view) {
                   retention_text(retention, kept));
     json_object_set_new(json, "read_only", json_boolean(backup_is_read_only(backup)));
     json_object_set_new(json, "own_archive", json_boolean(backup->own_archive));
+    json_object_set_new(json, "last_stop_lsn", json_integer((json_int_t)backup->last.stop_lsn));
     json_object_set_new(json, "system_identifier",
                         json_sprintf("%llu", (unsigned long long)view->topology->system_identifier));
     json_object_set_new(json, "timelines", timelines(view->topology));

@@ -20,8 +20,7 @@ static status read_directory(struct listing *listing, const struct lineage *line
     listing->names[0] = '\0';
     if (strstr(lineage->index.listing, listing->directory) == NULL)
         return OK;
-    return backups_read(lineage->backups, "repo-ls", (const char *const[]){path, NULL}, listing->names,
-                        sizeof listing->names, error);
+    return archive_list_segments(lineage->backups, path, listing->names, sizeof listing->names, error);
 }
 
 /* A segment in which a timeline ends is archived under the next one. pgBackRest names it "SEGMENT-CHECKSUM". */
@@ -83,7 +82,7 @@ status gaps_find_recent(const struct lineage *lineage, const struct backup_set *
         return error_set(error, "this host has no WAL");
     while (count > 0 && !is_in_history(lineage, &sets[count - 1]))
         count--;
-    *ret_lsn = 0;
+    *ret_lsn = count == 0 ? to : 0; /* a failover may have left out the end of the only one */
     if (count == 0 || was_restored_between(lineage, sets[count - 1].timeline, lineage->line.newest))
         return OK;
     return gaps_find(lineage, size, from > sets[count - 1].stop_lsn ? from : sets[count - 1].stop_lsn, to, ret_lsn,

@@ -179,13 +179,15 @@ struct judging {
     enum wal_author author;
 };
 
-/* pgBackRest's time of a backup lies within ttorch's. */
-static bool has_last_backup(const json_t *info, const json_t *last) {
-    const json_t *backup;
+/* Release 0.3 has recorded only the times of a backup, within which pgBackRest's time lies. */
+static bool has_last_backup(const json_t *info, const json_t *current) {
+    const json_t *backup, *last = json_object_get(current, "last");
+    int64_t lsn = number_of(current, "last_stop_lsn");
     size_t i;
     json_array_foreach(json_object_get(info, "backup"), i, backup) {
         int64_t stop_s = number_of(json_object_get(backup, "timestamp"), "stop");
-        if (stop_s >= number_of(last, "began_ms") / 1000 && stop_s <= number_of(last, "ended_ms") / 1000)
+        if (lsn > 0 ? read_lsn(text_of(json_object_get(backup, "lsn"), "stop")) == (uint64_t)lsn
+                    : stop_s >= number_of(last, "began_ms") / 1000 && stop_s <= number_of(last, "ended_ms") / 1000)
             return true;
     }
     return false;
@@ -198,7 +200,7 @@ static void judge_repository(const struct backups *tried, const json_t *info, vo
     const struct backup_plan *plan = judging->plan;
     judging->is_present = strcmp(text_of(plan->current, "repository"), plan->settings.place) == 0 &&
                           strcmp(text_of(plan->current, "stanza"), plan->stanza) == 0 &&
-                          has_last_backup(info, json_object_get(plan->current, "last"));
+                          has_last_backup(info, plan->current);
     if (!judging->is_present)
         judging->author = rival_find_author(tried, judging->own, info);
 }

@@ -193,8 +193,8 @@ static void survey_free(struct survey *survey) {
 /* What could not be read stays empty. */
 static status survey_make(struct survey *survey, const struct client *client, const struct backups *backups,
                           struct error *error) {
-    if (backups_list(backups, survey->sets, &survey->count, error) != OK ||
-        client_get(client, "/v1/status", &survey->own, error) != OK)
+    if (client_get(client, "/v1/status", &survey->own, error) != OK || /* first: its last backup must be in the list */
+        backups_list(backups, survey->sets, &survey->count, error) != OK)
         return FAILED;
     return lineage_find(&survey->lineage, backups, survey->own, 0, error);
 }
@@ -216,10 +216,12 @@ static void add_survey(const struct client *client, const struct backups *backup
     struct error error;
     struct survey *survey = calloc(1, sizeof *survey);
     require(survey != NULL);
-    /* A ttorchd of release 0.3 would reject this field. */
+    /* A ttorchd of release 0.3 would reject these two fields. */
     if (survey_make(survey, client, backups, &error) == OK && number_of(survey->own, "protocol") >= PROTOCOL_OF_GRANTS)
         json_object_set_new(report, "archive_timeline",
                             json_integer(archive_index_newest_wal(&survey->lineage->index)));
+    if (survey->count > 0 && number_of(survey->own, "protocol") >= PROTOCOL_OF_GRANTS)
+        json_object_set_new(report, "stop_lsn", json_integer((json_int_t)survey->sets[survey->count - 1].stop_lsn));
     if (survey->count > 0) {
         json_object_set_new(report, "bytes", json_integer((json_int_t)survey->sets[survey->count - 1].bytes));
         json_object_set_new(report, "oldest_ms",
@@ -229,6 +231,15 @@ static void add_survey(const struct client *client, const struct backups *backup
 }
 
 /* ---- whether the archive has what PostgreSQL has given to it ---- */
+
+/* Another volume, or an older state of it, lacks that. A later backup of the user's does as well. */
+static bool has_last_backup(const struct survey *survey) {
+    int64_t lsn = number_of(json_object_get(survey->own, "backup"), "last_stop_lsn");
+    for (unsigned i = 0; i < survey->count; i++)
+        if ((int64_t)survey->sets[i].stop_lsn >= lsn)
+            return true;
+    return false;
+}
 
 static int check_archive(const struct client *client, const struct backups *backups, const char *range) {
     struct error error;
@@ -240,12 +251,15 @@ static int check_archive(const struct client *client, const struct backups *back
     if (result == OK)
         result = gaps_find_recent(survey->lineage, survey->sets, survey->count, read_lsn(range),
                                   read_lsn(range + strcspn(range, " ")), &gap, &error);
+    bool has_last = has_last_backup(survey);
     survey_free(survey);
     if (result != OK)
         return cli_failed(&error);
-    if (gap != 0)
-        printf("the archive lacks the WAL segment before %s\n", lsn_text(gap, lsn));
-    return gap != 0 ? EXIT_ARCHIVE_GAP : EXIT_DONE;
+    if (!has_last)
+        puts("the repository lacks the last backup");
+    else if (gap != 0)
+        printf("no backup and WAL in the repository lead to %s\n", lsn_text(gap, lsn));
+    return gap != 0 || !has_last ? EXIT_ARCHIVE_GAP : EXIT_DONE;
 }
 
 /* PostgreSQL on this host goes first, with the processor and with the disk. The programs that follow inherit this. */

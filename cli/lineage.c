@@ -269,10 +269,14 @@ void lineage_free(struct lineage *lineage) {
 /* `directory` is an entry of the index. pgBackRest names a segment "SEGMENT-CHECKSUM". */
 static status find_end_in(const struct lineage *lineage, const char *directory, uint64_t segment_size,
                           uint64_t *ret_lsn, struct error *error) {
-    char path[160], *names = NULL, *rest;
+    char path[160], *names = malloc(ANSWER_MAX), *rest;
+    if (names == NULL)
+        return error_set(error, "out of memory");
     snprintf(path, sizeof path, "%s/%.16s", lineage->index.path, directory);
-    if (read_answer(lineage->backups, "repo-ls", path, &names, error) != OK)
+    if (archive_list_segments(lineage->backups, path, names, ANSWER_MAX, error) != OK) {
+        free(names);
         return FAILED;
+    }
     *ret_lsn = 0;
     for (const char *name = strtok_r(names, "\n", &rest); name != NULL; name = strtok_r(NULL, "\n", &rest)) {
         unsigned timeline, high, low;

@@ -134,8 +134,7 @@ static status add_segments(struct segments *segments, const struct lineage *line
     if (names == NULL)
         return error_set(error, "out of memory");
     snprintf(path, sizeof path, "%s/%.16s", lineage->index.path, directory);
-    status result =
-        backups_read(lineage->backups, "repo-ls", (const char *const[]){path, NULL}, names, LISTING_MAX, error);
+    status result = archive_list_segments(lineage->backups, path, names, LISTING_MAX, error);
     for (const char *name = result == OK ? strtok_r(names, "\n", &rest) : NULL; name != NULL;
          name = strtok_r(NULL, "\n", &rest)) {
         unsigned high, low;

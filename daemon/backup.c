@@ -24,12 +24,13 @@
 #include "orchestrator/backup.h"
 #include "pgctl/main_conf.h"
 
-#define FIRST_LINE   "# Written by ttorchd for the backups of "
-#define OWN_ARCHIVE  "# PostgreSQL archives by a command of its own\n"
-#define CLEAN_EVERY  msec(60000)
-#define QUEUE_MIN_MB 256
-#define CHECK_EVERY  msec(30000)
-#define AGAIN        msec(300000) /* after a backup that failed */
+#define FIRST_LINE      "# Written by ttorchd for the backups of "
+#define OWN_ARCHIVE     "# PostgreSQL archives by a command of its own\n"
+#define CLEAN_EVERY     msec(60000)
+#define QUEUE_MIN_MB    256
+#define CHECK_ALL_EVERY msec(300000)
+#define CHECK_EVERY     msec(30000)
+#define AGAIN           msec(300000) /* after a backup that failed */
 
 static void settings_path(const struct config *config, char *path) {
     snprintf(path, PATH_MAX, "%s/pgbackrest.conf", config->data_directory);
@@ -75,6 +76,7 @@ static void archive_by_pgbackrest(struct config *config, const char *stanza) {
     char command[PATH_MAX + 160];
     snprintf(command, sizeof command, ARCHIVE_PUSH, config->data_directory, stanza);
     add_parameter(&config->postgresql.all, "archive_command", command);
+    add_parameter(&config->postgresql.all, "archive_timeout", "60");
 }
 
 struct config *backup_config(const struct config *config) {
@@ -93,8 +95,6 @@ struct config *backup_config(const struct config *config) {
         archive_by_pgbackrest(copy, stanza);
     else if (is_copy)
         add_parameter(&copy->postgresql.all, "archive_command", ARCHIVE_NOOP);
-    if (may_write)
-        add_parameter(&copy->postgresql.all, "archive_timeout", "60");
     free(text);
     return copy;
 }
@@ -233,6 +233,10 @@ static void check_archive(struct daemon *daemon, bool has_changed) {
     if (has_changed || check->epoch != daemon->core.topology.epoch || !backup_promises_wal(&daemon->core)) {
         child_cancel(&check->child);
         *check = (struct archive_check){.epoch = daemon->core.topology.epoch, .again_at = time_now() + CHECK_EVERY};
+    }
+    if (check->child == NULL && time_now() >= check->anew_at) { /* the repository can lose what it has had */
+        check->anew_at = time_now() + CHECK_ALL_EVERY;
+        check->from = 0;
     }
     if (check->child != NULL || time_now() < check->again_at || daemon->core.facts.archived.lsn <= check->from)
         return;

@@ -90,7 +90,7 @@ struct daemon {
         unsigned long long queue_max_mb;
         struct archive_check {
             struct child *child;
-            nsec again_at;
+            nsec again_at, anew_at;
             uint32_t epoch;
             uint64_t from, to; /* the archive has the WAL before `from`; the child looks up to `to` */
             bool has_found_gap;

@@ -440,6 +440,7 @@ paths:
                 ended_ms: {type: integer, minimum: 1}
                 bytes: {type: integer, minimum: 0}
                 oldest_ms: {type: integer, minimum: 0}
+                stop_lsn: {type: integer, description: "the WAL position at which the backup ended"}
                 archive_timeline: {type: integer, description: "the highest timeline in the archive; the next primary skips it"}
                 failure: {type: string}
               additionalProperties: false
@@ -938,6 +939,7 @@ components:
             drill: {$ref: "#/components/schemas/BackupRun"}
             oldest_ms: {$ref: "#/components/schemas/CountIfKnown"}
             read_only: {type: boolean, description: "the repository belongs to another cluster, so nothing is written to it"}
+            last_stop_lsn: {type: integer, description: "the WAL position at which the last backup ended; 0 if unknown"}
             own_archive: {type: boolean, description: "PostgreSQL archives with the user's archive_command, not with ttorch's"}
             system_identifier: {type: string, description: "PostgreSQL's identifier of this cluster's data"}
             timelines:

@@ -141,6 +141,7 @@ struct facts {
     Position shutdown;   /* where the last record begins of the last clean stop as a primary; zeros = none was seen */
     uint64_t oldest_lsn; /* primary: start of the oldest WAL segment that it has; 0 = unknown */
     bool archives;       /* archive_command, or a library, keeps its WAL */
+    bool archives_late;  /* archive_timeout is 0, so a segment waits until it is full */
     bool archives_elsewhere; /* not with the command that ttorch writes for its backups, or not at all */
     Checksums checksums;
     bool archive_off;  /* archive_mode is off: it can archive only after a restart */

@@ -159,6 +159,9 @@ void backup_problems(const struct core *core, struct problems *problems) {
     else if (backup->own_archive && core->facts.server == SERVER_PRIMARY && !core->facts.archives)
         problem_add(problems, "archive_off", PROBLEM_CRITICAL, "ttorch backup disable, and then ttorch backup enable",
                     "no backups are made: they rely on your own archive_command, and PostgreSQL has none now");
+    else if (core->facts.server == SERVER_PRIMARY && core->facts.archives_late && backup->last.ended_ms != 0)
+        problem_add(problems, "archive_timeout", PROBLEM_WARNING, "ttorch config set archive_timeout=60s",
+                    "archive_timeout is 0, so commits reach the archive only when their WAL segment is full");
     if (backup->failed.ended_ms != 0 && backup->failed.member == core->self) /* else it is made here now */
         problem_add(problems, "backup", PROBLEM_WARNING, "ttorch backup now", "the last backup failed: %.150s",
                     backup->failed.failure);

@@ -356,6 +356,7 @@ static void take(struct pgctl *pgctl, const PGresult *result) {
     facts->sessions_max = (uint32_t)number(result, 0, SESSIONS_MAX);
     facts->archives = result_bool(result, ARCHIVES);
     facts->archives_elsewhere = !archiving_is_ours(pgctl->config, PQgetvalue(result, 0, ARCHIVER));
+    facts->archives_late = !result_bool(result, ENDS_SEGMENTS);
     facts->archive_off = result_bool(result, ARCHIVE_OFF);
     facts->checksums = result_bool(result, CHECKSUMS) ? CHECKSUMS_ON : CHECKSUMS_OFF;
     take_oldest_commit(pgctl, number(result, 0, OLDEST_COMMIT));

@@ -116,6 +116,14 @@ def test_a_gap_is_found_in_the_repository_whatever_has_caused_it(member):
     member.ttorch("backup", "now", timeout=120)
     assert abs(member.status()["backup"]["oldest_ms"] - promised) < 2000, "a complete archive keeps its earliest time"
 
+    promised = member.status()["backup"]["oldest_ms"]
+    shutil.copytree(repository / "backup", member.cluster.directory / "snapshot", symlinks=True)
+    member.ttorch("backup", "now", timeout=120)
+    for info in (member.cluster.directory / "snapshot").glob("*/backup.info*"):
+        shutil.copyfile(info, repository / "backup" / info.parent.name / info.name)
+    member.cluster.wait(lambda: "lacks the last backup" in member.log(), 60, "the older state is noticed")
+    member.cluster.wait(lambda: member.status()["backup"]["oldest_ms"] > promised, 90, "a backup has closed the gap")
+
     repository.rename(member.cluster.directory / "unmounted")
     make_directory(repository)
     assert "Mount the repository" in member.ttorch("backup", "now", timeout=120, check=False).stderr
@@ -142,5 +150,9 @@ def test_a_right_that_was_removed_does_not_return_from_a_backup(make_cluster):
     cluster.wait_redundant(90)
     assert "pgBackRest" in (standby.pgdata / "backup_label.old").read_text(encoding="utf-8")
     assert rule not in (standby.pgdata / "pg_hba.conf").read_text(encoding="utf-8")
-    primary.ttorch("backup", "restore", "--latest", "--yes", timeout=180)
+    (primary.pgdata / "analysts").write_text("anna\n", encoding="utf-8")
+    with (primary.pgdata / "pg_hba.conf").open("a", encoding="utf-8") as rules:
+        rules.write("host all @analysts 127.0.0.1/32 trust\n")
+    assert "names other files" in primary.ttorch("backup", "restore", "--latest", "--yes", timeout=180)
+    assert primary.query("SELECT count(*) FROM pg_hba_file_rules WHERE user_name = '{anna}'") == 1
     assert rule not in (primary.pgdata / "pg_hba.conf").read_text(encoding="utf-8")

@@ -237,8 +237,8 @@ def test_a_disk_inside_the_data_directory_is_not_replaced(three):
     wal = host.pgdata / "pg_wal"
     host.type(f"mount --bind {wal} {wal}; touch {wal}/shop.sql")
     host.query("SELECT pg_promote(wait => false)")
-    three.wait(lambda: "is a mount point" in three.row(host)["trouble"], 60, "the clone refuses")
-    assert "pg_wal shares its place" in host.log()
+    three.wait(lambda: "pg_wal shares its place" in host.log(), 60, "the rewind refuses")
+    three.wait(lambda: "pg_wal is a mount point" in three.row(host)["trouble"], 60, "the clone refuses")
     host.type(f"rm {wal}/shop.sql; umount {wal}")
     three.wait_redundant(90)
 

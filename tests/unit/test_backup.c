@@ -124,7 +124,10 @@ static void test_what_is_wrong_is_told(void **state) {
     backup_problems(&core, &problems);
     assert_string_equal(problems.list[0].kind, "archive_bypassed");
     assert_true(backup_loses_wal(&core, 1));
-    core.history.backup.own_archive = true;
+    core.history.backup.own_archive = core.facts.archives_late = true;
+    problems.count = 0;
+    backup_problems(&core, &problems);
+    assert_string_equal(problems.list[0].kind, "archive_timeout");
     assert_false(backup_loses_wal(&core, 1));
     core.facts.archives = false;
     assert_true(backup_loses_wal(&core, 1));

@@ -208,13 +208,15 @@ static void test_gaps_are_found_along_the_history(void **state) {
     (void)state;
     segment_write("data/pg_wal/000000040000000000000007", 7, 1, 'a', 0);
     put(ARCHIVE "0000000200000000", "000000020000000000000003-a\n000000020000000000000004-a\n");
-    put(ARCHIVE "0000000400000000", "000000040000000000000005-a\n000000040000000000000006-a\n"
-                                    "000000040000000000000007.partial-a\n000000040000000000000008-a\n");
+    put(ARCHIVE "0000000400000000",
+        "000000040000000000000005-a\n000000040000000000000006-a\n"
+        "000000040000000000000007-a.tmp\n000000040000000000000007.partial-a\n000000040000000000000008-a\n");
     assert_follows(0, 4, HISTORY_4);
     assert_true(gaps_find_oldest(lineage, sets, 4, &oldest, &error) == OK && oldest == 0);
     assert_true(gaps_find_recent(lineage, sets, 4, 0, 0x7000100, &gap, &error) == OK && gap == 0);
     assert_true(gaps_find_recent(lineage, sets, 4, 0, 0x9000000, &gap, &error) == OK && gap == 0x8000000);
     assert_true(gaps_find_recent(lineage, sets, 4, 0x8000000, 0x9000000, &gap, &error) == OK && gap == 0);
+    assert_true(gaps_find_recent(lineage, sets + 1, 1, 0, 0x7000100, &gap, &error) == OK && gap != 0);
     put(ARCHIVE "0000000200000000", "000000020000000000000004-a\n");
     assert_true(gaps_find_oldest(lineage, sets, 4, &oldest, &error) == OK && oldest == 1);
     put(ARCHIVE "0000000200000000", "000000020000000000000005-a\n");
