@@ -44,7 +44,7 @@ status gaps_find(const struct lineage *lineage, uint64_t segment_size, uint64_t 
 }
 
 static bool is_in_history(const struct lineage *lineage, const struct backup_set *set) {
-    return timelines_have(&lineage->line, set->timeline, set->stop_lsn);
+    return !set->is_former && timelines_have(&lineage->line, set->timeline, set->stop_lsn);
 }
 
 /* A restore begins its timeline without an archive, and makes a backup afterwards. */
@@ -63,7 +63,7 @@ status gaps_find_oldest(const struct lineage *lineage, const struct backup_set *
     if (size == 0)
         return error_set(error, "this host has no WAL");
     *ret_oldest = count - 1;
-    for (unsigned later = count - 1, i = count - 1; gap == 0 && i-- > 0;) {
+    for (unsigned later = count - 1, i = count - 1; gap == 0 && i-- > 0 && !sets[i].is_former;) {
         if (is_in_history(lineage, &sets[i])) {
             if (!was_restored_between(lineage, sets[i].timeline, sets[later].timeline) &&
                 gaps_find(lineage, size, sets[i].stop_lsn, sets[later].stop_lsn, &gap, error) != OK)
@@ -82,7 +82,8 @@ status gaps_find_recent(const struct lineage *lineage, const struct backup_set *
         return error_set(error, "this host has no WAL");
     while (count > 0 && !is_in_history(lineage, &sets[count - 1]))
         count--;
-    *ret_lsn = count == 0 ? to : 0; /* a failover may have left out the end of the only one */
+    /* A failover may have left out the end of the only backup, and the one after a restore may have failed. */
+    *ret_lsn = to;
     if (count == 0 || was_restored_between(lineage, sets[count - 1].timeline, lineage->line.newest))
         return OK;
     return gaps_find(lineage, size, from > sets[count - 1].stop_lsn ? from : sets[count - 1].stop_lsn, to, ret_lsn,

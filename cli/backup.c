@@ -193,14 +193,17 @@ static bool has_last_backup(const json_t *info, const json_t *current) {
     return false;
 }
 
+static bool is_same_name(const struct backup_plan *plan) {
+    return strcmp(text_of(plan->current, "repository"), plan->settings.place) == 0 &&
+           strcmp(text_of(plan->current, "stanza"), plan->stanza) == 0;
+}
+
 /* The present repository was judged when the cluster began to use it. Its name proves nothing: pgBackRest's own file,
  * an endpoint or a mount can lead elsewhere by now. */
 static void judge_repository(const struct backups *tried, const json_t *info, void *user) {
     struct judging *judging = user;
     const struct backup_plan *plan = judging->plan;
-    judging->is_present = strcmp(text_of(plan->current, "repository"), plan->settings.place) == 0 &&
-                          strcmp(text_of(plan->current, "stanza"), plan->stanza) == 0 &&
-                          has_last_backup(info, plan->current);
+    judging->is_present = is_same_name(plan) && has_last_backup(info, plan->current);
     if (!judging->is_present)
         judging->author = rival_find_author(tried, judging->own, info);
 }
@@ -267,6 +270,11 @@ static status make_body(const json_t *own, json_t **ret_body, bool *ret_asks, st
              "one that still uses it, name another --repository: their WAL would be mixed.");
         *ret_asks = true;
     }
+    if (is_new && is_same_name(&plan) && json_is_object(json_object_get(plan.current, "last"))) {
+        puts("This repository lacks the cluster's last backup. If it is only not mounted, stop here: the cluster would "
+             "begin a new one in its place.");
+        *ret_asks = true;
+    }
     if (is_rivals && !is_copy) {
         error_set(error, "a copy of this cluster, or the cluster from which this one was copied, has "
                          "written into this repository");
@@ -286,6 +294,8 @@ static status make_body(const json_t *own, json_t **ret_body, bool *ret_asks, st
         json_object_set_new(*ret_body, "archive_timeline", json_integer(timeline));
         json_object_set_new(*ret_body, "is_new", json_boolean(is_new));
     }
+    if (given.repository == NULL && json_is_true(json_object_get(plan.current, "own_archive")))
+        json_object_set_new(*ret_body, "own_archive", json_true());
     if (is_rivals)
         json_object_set_new(*ret_body, "read_only", json_true());
     return *ret_body != NULL ? OK : error_set(error, "the settings for pgBackRest are not valid UTF-8");

@@ -199,8 +199,8 @@ static status survey_make(struct survey *survey, const struct client *client, co
     return lineage_find(&survey->lineage, backups, survey->own, 0, error);
 }
 
-/* An archive that cannot be read promises nothing before the latest backup. */
-static unsigned find_oldest(const struct survey *survey, const struct backups *backups) {
+/* Returns 0 if the archive cannot be read. */
+static uint64_t find_oldest_ms(const struct survey *survey, const struct backups *backups) {
     struct error error;
     unsigned complete;
     char *settings = file_read(backups->settings);
@@ -208,8 +208,8 @@ static unsigned find_oldest(const struct survey *survey, const struct backups *b
     free(settings);
     if (survey->lineage == NULL ||
         gaps_find_oldest(survey->lineage, survey->sets + kept, survey->count - kept, &complete, &error) != OK)
-        return survey->count - 1;
-    return kept + complete;
+        return 0;
+    return survey->sets[kept + complete].ended_ms;
 }
 
 static void add_survey(const struct client *client, const struct backups *backups, json_t *report) {
@@ -224,8 +224,7 @@ static void add_survey(const struct client *client, const struct backups *backup
         json_object_set_new(report, "stop_lsn", json_integer((json_int_t)survey->sets[survey->count - 1].stop_lsn));
     if (survey->count > 0) {
         json_object_set_new(report, "bytes", json_integer((json_int_t)survey->sets[survey->count - 1].bytes));
-        json_object_set_new(report, "oldest_ms",
-                            json_integer((json_int_t)survey->sets[find_oldest(survey, backups)].ended_ms));
+        json_object_set_new(report, "oldest_ms", json_integer((json_int_t)find_oldest_ms(survey, backups)));
     }
     survey_free(survey);
 }

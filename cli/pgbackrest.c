@@ -236,13 +236,26 @@ uint64_t read_lsn(const char *text) {
     return sscanf(text, " %X/%X", &high, &low) == 2 ? (uint64_t)high << 32 | low : 0;
 }
 
-static void read_set(const json_t *json, struct backup_set *ret_set) {
+/* Each repository numbers the servers that a stanza has had. */
+static bool is_of_former_server(const json_t *stanza, const json_t *database) {
+    const json_t *server;
+    size_t i;
+    json_array_foreach(json_object_get(stanza, "db"), i, server) {
+        if (number_of(server, "repo-key") == number_of(database, "repo-key") &&
+            number_of(server, "id") > number_of(database, "id"))
+            return true;
+    }
+    return false;
+}
+
+static void read_set(const json_t *stanza, const json_t *json, struct backup_set *ret_set) {
     const json_t *times = json_object_get(json, "timestamp"), *info = json_object_get(json, "info");
     snprintf(ret_set->label, sizeof ret_set->label, "%s", text_of(json, "label"));
     snprintf(ret_set->type, sizeof ret_set->type, "%s", text_of(json, "type"));
     ret_set->began_ms = (uint64_t)number_of(times, "start") * 1000;
     ret_set->ended_ms = (uint64_t)number_of(times, "stop") * 1000;
     ret_set->bytes = (uint64_t)number_of(info, "size");
+    ret_set->is_former = is_of_former_server(stanza, json_object_get(json, "database"));
     unsigned segment = 0;
     (void)sscanf(text_of(json_object_get(json, "archive"), "stop"), "%8X%*8X%8X", &ret_set->timeline, &segment);
     ret_set->stop_lsn = read_lsn(text_of(json_object_get(json, "lsn"), "stop"));
@@ -266,7 +279,7 @@ status backups_list(const struct backups *backups, struct backup_set ret_sets[BA
     if (result == OK && info == NULL)
         result = error_set(error, "pgbackrest info: invalid JSON: %.80s", output);
     json_array_foreach(json_object_get(json_array_get(info, 0), "backup"), i, set) if (*ret_count < BACKUP_SETS_MAX)
-        read_set(set, &ret_sets[(*ret_count)++]);
+        read_set(json_array_get(info, 0), set, &ret_sets[(*ret_count)++]);
     json_decref(info);
     free(output);
     return result;

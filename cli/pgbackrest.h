@@ -47,6 +47,7 @@ struct backup_set {
     uint64_t bytes, stored_bytes; /* of the databases; of what it added to the repository */
     uint32_t timeline;            /* on which it ended */
     uint64_t stop_lsn;
+    bool is_former;        /* of the PostgreSQL that the stanza had before a stanza-upgrade */
     uint64_t segment_size; /* of the WAL; 0 = its numbers do not tell */
 };
 #define BACKUP_SETS_MAX 1024

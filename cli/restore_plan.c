@@ -89,7 +89,7 @@ static status take_latest(struct restore_plan *plan, const struct backup_set *se
                           bool *ret_found, struct error *error) {
     *ret_found = false;
     for (unsigned i = count; !*ret_found && i-- > 0;) {
-        if ((int64_t)(sets[i].ended_ms / 1000) >= at_s ||
+        if ((int64_t)(sets[i].ended_ms / 1000) >= at_s || sets[i].is_former ||
             !timelines_have(&plan->lineage->line, sets[i].timeline, sets[i].stop_lsn))
             continue;
         if (lineage_compare(plan->lineage, sets[i].timeline, ret_found, error) != OK)

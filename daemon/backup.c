@@ -27,6 +27,7 @@
 #define FIRST_LINE      "# Written by ttorchd for the backups of "
 #define OWN_ARCHIVE     "# PostgreSQL archives by a command of its own\n"
 #define CLEAN_EVERY     msec(60000)
+#define GAPS_MAX        6 /* each gap in a row doubles the time to the next check, and so to the next backup */
 #define QUEUE_MIN_MB    256
 #define CHECK_ALL_EVERY msec(300000)
 #define CHECK_EVERY     msec(30000)
@@ -220,10 +221,15 @@ static void start(struct daemon *daemon, BackupKind kind, const char *name) {
 }
 
 static void on_checked(void *user, const struct child_result *result) {
-    struct archive_check *check = &((struct daemon *)user)->backup.check;
+    struct daemon *daemon = user;
+    struct archive_check *check = &daemon->backup.check;
     check->has_found_gap = result->exit_status == EXIT_ARCHIVE_GAP;
-    if (result->exit_status == 0)
+    if (check->has_found_gap && daemon->backup.gaps < GAPS_MAX)
+        daemon->backup.gaps++;
+    if (result->exit_status == 0) {
         check->from = check->to;
+        daemon->backup.gaps = 0;
+    }
 }
 
 /* Looks in the repository for the segments that PostgreSQL has archived since the last check. */
@@ -232,12 +238,15 @@ static void check_archive(struct daemon *daemon, bool has_changed) {
     char name[sizeof ARCHIVE_CHECK + 2 * LSN_TEXT_MAX], from[LSN_TEXT_MAX], to[LSN_TEXT_MAX];
     if (has_changed || check->epoch != daemon->core.topology.epoch || !backup_promises_wal(&daemon->core)) {
         child_cancel(&check->child);
-        *check = (struct archive_check){.epoch = daemon->core.topology.epoch, .again_at = time_now() + CHECK_EVERY};
+        *check = (struct archive_check){.epoch = daemon->core.topology.epoch,
+                                        .again_at = time_now() + (CHECK_EVERY << daemon->backup.gaps)};
     }
     if (check->child == NULL && time_now() >= check->anew_at) { /* the repository can lose what it has had */
         check->anew_at = time_now() + CHECK_ALL_EVERY;
         check->from = 0;
     }
+    if (daemon->core.history.backup.asked != 0) /* a restore needs that backup, which then checks the archive */
+        return;
     if (check->child != NULL || time_now() < check->again_at || daemon->core.facts.archived.lsn <= check->from)
         return;
     check->again_at = time_now() + CHECK_EVERY;

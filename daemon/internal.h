@@ -88,6 +88,7 @@ struct daemon {
         uint64_t asked;      /* see Backup.asked */
         uint32_t epoch;      /* in which the last one began, or a later one */
         unsigned long long queue_max_mb;
+        unsigned gaps; /* that the checks have found in a row */
         struct archive_check {
             struct child *child;
             nsec again_at, anew_at;

@@ -92,7 +92,12 @@ enum applied apply_backup_done(Topology *topology, History *history, uint64_t in
         backup->failed = *run;
         return APPLIED;
     }
+    uint64_t promised_ms = backup->last.oldest_ms; /* a gap can lie in WAL that a restore has given up since */
     backup->last = *run;
+    if (run->oldest_ms < promised_ms && promised_ms <= run->ended_ms)
+        backup->last.oldest_ms = promised_ms;
+    if (backup->last.oldest_ms == 0)
+        backup->last.oldest_ms = run->ended_ms;
     backup->own_has_gap = false;
     if (backup->complete_ms == 0 && !backup->own_archive)
         backup->complete_ms = run->ended_ms;

@@ -125,8 +125,7 @@ bool backup_loses_wal(const struct core *core, uint64_t most_bytes) {
     const struct facts *facts = &core->facts;
     bool is_dropped = !core->history.backup.own_archive && facts->archived.lsn != 0 &&
                       facts->position.lsn > facts->archived.lsn + most_bytes;
-    return backup_promises_wal(core) &&
-           (bypasses_repository(core) || (facts->server == SERVER_PRIMARY && !facts->archives) || is_dropped);
+    return backup_promises_wal(core) && ((facts->server == SERVER_PRIMARY && !facts->archives) || is_dropped);
 }
 
 void backup_problems(const struct core *core, struct problems *problems) {
@@ -139,8 +138,8 @@ void backup_problems(const struct core *core, struct problems *problems) {
     if (bypasses_repository(core))
         problem_add(problems, "archive_bypassed", core_is_primary(core) ? PROBLEM_CRITICAL : PROBLEM_WARNING,
                     "remove archive_command and archive_library from ALTER SYSTEM, ttorch config and ttorch.yaml",
-                    "another archive_command or archive_library is in force: %s reaches the repository",
-                    core_is_primary(core) ? "no WAL" : "after a failover to this member, no WAL");
+                    "another archive_command or archive_library is in force: %sWAL may not reach the repository",
+                    core_is_primary(core) ? "" : "after a failover to this member, ");
     if (!core_is_primary(core) || !may_work(core))
         return;
     if (backup_is_read_only(backup)) {

@@ -26,7 +26,7 @@ def test_a_new_cluster_inherits_nothing_and_loses_no_passphrase(make_cluster, mo
     cluster.wait(lambda: not cluster.status()["backup"]["asked"], 90, "the backup after the restore has ended")
     member.query("ALTER SYSTEM SET archive_command = '/bin/true'")
     member.query("SELECT pg_reload_conf()")
-    cluster.wait(lambda: "no WAL reaches the repository" in member.ttorch("status"), 20, "status warns")
+    cluster.wait(lambda: "WAL may not reach the repository" in member.ttorch("status"), 20, "status warns")
     missed = member.ttorch("backup", "restore", "--latest", "--table", "missing", "--into", str(cluster.directory / "dump"),
                            timeout=120, check=False)
     assert "does not write into the repository" in missed.stderr

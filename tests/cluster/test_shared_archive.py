@@ -92,7 +92,7 @@ def test_a_snapshot_of_production_does_not_join_its_archive(member, make_cluster
 @pytest.mark.limit(200)
 def test_another_archive_command_leaves_a_gap_that_is_remembered(member):
     promised = member.status()["backup"]["oldest_ms"]
-    member.query("ALTER SYSTEM SET archive_command = 'cd .'")
+    member.query("ALTER SYSTEM SET archive_command = '/bin/true'")
     member.query("SELECT pg_reload_conf()")
     member.cluster.wait(lambda: {"archive_bypassed", "archive_gap"} <= problems(member), 20, "status warns")
     assert "but only until archiving began to fail" in member.ttorch("status", check=False).stdout
@@ -104,7 +104,7 @@ def test_another_archive_command_leaves_a_gap_that_is_remembered(member):
     assert restore_table(member, "orders")[0] == [1, 2]
 
 
-@pytest.mark.limit(200)
+@pytest.mark.limit(300)
 def test_a_gap_is_found_in_the_repository_whatever_has_caused_it(member):
     repository, promised = member.cluster.directory / "repository", member.status()["backup"]["oldest_ms"]
     member.query("INSERT INTO orders VALUES (2)")
@@ -121,13 +121,15 @@ def test_a_gap_is_found_in_the_repository_whatever_has_caused_it(member):
     member.ttorch("backup", "now", timeout=120)
     for info in (member.cluster.directory / "snapshot").glob("*/backup.info*"):
         shutil.copyfile(info, repository / "backup" / info.parent.name / info.name)
-    member.cluster.wait(lambda: "lacks the last backup" in member.log(), 60, "the older state is noticed")
+    member.cluster.wait(lambda: "lacks the last backup" in member.log(), 100, "the older state is noticed")
     member.cluster.wait(lambda: member.status()["backup"]["oldest_ms"] > promised, 90, "a backup has closed the gap")
 
     repository.rename(member.cluster.directory / "unmounted")
     make_directory(repository)
     assert "Mount the repository" in member.ttorch("backup", "now", timeout=120, check=False).stderr
     assert not (repository / "archive").exists()
+    asked = member.ttorch("backup", "enable", "--repository", str(repository), check=False)
+    assert asked.returncode != 0 and "lacks the cluster's last backup" in asked.stdout
     assert "backup: done" in enable_backups(member, repository)
 
 
@@ -156,3 +158,21 @@ def test_a_right_that_was_removed_does_not_return_from_a_backup(make_cluster):
     assert "names other files" in primary.ttorch("backup", "restore", "--latest", "--yes", timeout=180)
     assert primary.query("SELECT count(*) FROM pg_hba_file_rules WHERE user_name = '{anna}'") == 1
     assert rule not in (primary.pgdata / "pg_hba.conf").read_text(encoding="utf-8")
+
+
+@pytest.mark.limit(200)
+def test_an_archive_that_was_taken_over_stays_the_users(make_cluster, monkeypatch):
+    cluster = make_cluster(1)
+    member, theirs = cluster["m1"], cluster.directory / "pgbackrest.conf"
+    repository = make_directory(cluster.directory / "repository")
+    theirs.write_text(f"[global]\nrepo1-path={repository}\nlog-level-file=off\n[test]\npg1-path={member.pgdata}\n", encoding="utf-8")
+    member.write_config(postgresql={"parameters": {"archive_command": f"pgbackrest --config={theirs} --stanza=test archive-push %p"}})
+    cluster.bootstrap()
+    monkeypatch.setenv("PGBACKREST_CONFIG", str(theirs))
+    for _ in range(2):
+        member.ttorch("backup", "enable", "--yes", timeout=120)
+        assert member.status()["backup"]["own_archive"]
+    cluster.wait(lambda: problems(member) == {"archive_timeout"}, 20, "only the missing timeout is reported")
+    member.query("ALTER SYSTEM SET archive_command = '/bin/true'")
+    member.query("SELECT pg_reload_conf()")
+    cluster.wait(lambda: "archive_gap" in problems(member), 20, "the gap is recorded")

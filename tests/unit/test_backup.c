@@ -123,7 +123,7 @@ static void test_what_is_wrong_is_told(void **state) {
     problems.count = 0;
     backup_problems(&core, &problems);
     assert_string_equal(problems.list[0].kind, "archive_bypassed");
-    assert_true(backup_loses_wal(&core, 1));
+    assert_false(backup_loses_wal(&core, 1)); /* it may reach the repository, so the check of the archive decides */
     core.history.backup.own_archive = core.facts.archives_late = true;
     problems.count = 0;
     backup_problems(&core, &problems);

@@ -216,6 +216,8 @@ static void test_gaps_are_found_along_the_history(void **state) {
     assert_true(gaps_find_recent(lineage, sets, 4, 0, 0x7000100, &gap, &error) == OK && gap == 0);
     assert_true(gaps_find_recent(lineage, sets, 4, 0, 0x9000000, &gap, &error) == OK && gap == 0x8000000);
     assert_true(gaps_find_recent(lineage, sets, 4, 0x8000000, 0x9000000, &gap, &error) == OK && gap == 0);
+    const struct backup_set upgraded[] = {{.timeline = 1, .stop_lsn = 0x9000100, .is_former = true}, sets[3]};
+    assert_true(gaps_find_oldest(lineage, upgraded, 2, &oldest, &error) == OK && oldest == 1);
     assert_true(gaps_find_recent(lineage, sets + 1, 1, 0, 0x7000100, &gap, &error) == OK && gap != 0);
     put(ARCHIVE "0000000200000000", "000000020000000000000004-a\n");
     assert_true(gaps_find_oldest(lineage, sets, 4, &oldest, &error) == OK && oldest == 1);
