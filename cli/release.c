@@ -185,10 +185,11 @@ static int release_host(const struct config *config) {
         return cli_failed(&error);
     }
     if (running.standby && running.primary_conninfo[0] == '\0') {
-        (void)error_set_hint(&error,
-                             "If it was the primary, and no other host has one now, run \"SELECT pg_promote()\" there. "
-                             "Otherwise set primary_conninfo. Then repeat this command.",
-                             "PostgreSQL is read-only, and follows no primary");
+        (void)error_set_hint(
+            &error,
+            "Start ttorchd on all hosts, and release then. If that is impossible, promote only the host with the "
+            "highest pg_last_wal_replay_lsn(), or commits are lost, and let the others follow it.",
+            "PostgreSQL is read-only, and follows no primary");
         return cli_failed(&error);
     }
     if (drop_slots(&running, config, idle, sizeof idle, &error) == FAILED ||
