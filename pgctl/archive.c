@@ -128,6 +128,8 @@ void archive_problems(const struct pgctl *pgctl, struct problems *problems) {
 
 /* ---- before a promotion ---- */
 
+#define RECENT_SEGMENTS 4
+
 /* Needs no fsync: after a crash the server is promoted anew, and this is done again. */
 static status set_mark(const char *data_directory, const char *name, enum mark mark, struct error *error) {
     char is[PATH_MAX], other[PATH_MAX];
@@ -149,13 +151,14 @@ static status set_mark(const char *data_directory, const char *name, enum mark m
     return OK;
 }
 
-/* A WAL receiver marks a segment once all of it has arrived. */
-static status complete_unmarked(const char *data_directory, const char *name, struct error *error) {
+/* A WAL receiver marks a segment once all of it has arrived. But it may have got one of the last segments from a
+ * standby that lacked the zeros. To read all of them would delay the failover. */
+static status complete_segment(const char *data_directory, const char *name, bool is_recent, struct error *error) {
     char ready[PATH_MAX], done[PATH_MAX], path[PATH_MAX];
     status_path(ready, data_directory, name, MARK_READY);
     status_path(done, data_directory, name, MARK_DONE);
     snprintf(path, sizeof path, "%s/pg_wal/%s", data_directory, name);
-    return file_exists(ready) || file_exists(done) ? OK : wal_pages_clear_rest(path, error);
+    return file_exists(ready) || (file_exists(done) && !is_recent) ? OK : wal_pages_clear_rest(path, error);
 }
 
 struct marking {
@@ -184,7 +187,8 @@ static status mark_file(struct marking *marking, const char *name, struct error 
     bool is_unused = timeline > base.timeline || (timeline == base.timeline && begins >= base.lsn);
     if (ends > base.lsn || !timelines_have(&marking->timelines, timeline, ends))
         return set_mark(marking->data_directory, name, is_unused ? MARK_NONE : MARK_NEVER, error);
-    if (complete_unmarked(marking->data_directory, name, error) == FAILED)
+    bool is_recent = ends > marking->archived.lsn && base.lsn - ends < RECENT_SEGMENTS * marking->segment_size;
+    if (complete_segment(marking->data_directory, name, is_recent, error) == FAILED)
         return FAILED;
     if (ends <= marking->archived.lsn && timeline <= marking->archived.timeline)
         return set_mark(marking->data_directory, name, MARK_DONE, error);

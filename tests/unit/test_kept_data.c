@@ -75,6 +75,7 @@ static void test_a_switched_segment_is_completed_before_a_promotion(void **state
     segment_write(below("torn/pg_wal/000000010000000000000001"), 1, 3, 'a', 'x');
     segment_write(below("torn/pg_wal/000000010000000000000002"), 2, 2048, 'a', 'x');
     segment_write(below("torn/pg_wal/000000010000000000000003"), 3, 2047, 'a', 'x');
+    assert_int_equal(file_touch(below("torn/pg_wal/archive_status/000000010000000000000003.done"), &error), OK);
     segment_write(below("torn/pg_wal/000000010000000000000004"), 4, 1, 'a', 'x');
     assert_int_equal(
         archive_mark(below("torn"), (Position){1, 2 << 24}, (Position){1, (4 << 24) + 100}, 2, &gap, &error), OK);
