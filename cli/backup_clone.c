@@ -9,9 +9,8 @@
 #include "base/file.h"
 #include "cli/archive_wal.h"
 #include "cli/backup_primary.h"
-#include "cli/backup_remote.h"
 #include "cli/cli.h"
-#include "cli/conf_files.h"
+#include "cli/restore_rules.h"
 #include "cli/restored.h"
 #include "cli/run.h"
 #include "cli/text.h"
@@ -93,21 +92,9 @@ static status check_places(const struct backups *backups, struct error *error) {
 
 /* The backup's files may admit somebody who has lost that right since. */
 static status take_rules(const struct backups *backups, const char *primary, const char *fresh, struct error *error) {
-    static const char *const names[] = {"pg_hba.conf", "pg_ident.conf"};
-    char path[PATH_MAX], *text;
-    status result = OK;
-    for (size_t i = 0; result == OK && i < sizeof names / sizeof *names; i++) {
-        if (backup_remote_ask_rules(backups->config, primary, names[i], &text, error) != OK)
-            return error_prefix(error, "%s of %s", names[i], primary);
-        snprintf(path, sizeof path, "%s/%s", fresh, names[i]);
-        result = file_write(path, 0600, text, error);
-        char *gathered = result == OK ? hba_gather(path, NULL, error) : NULL;
-        if (result == OK && (gathered == NULL || strcmp(gathered, text) != 0))
-            result = error_set(error, "%s names other files, so the data is cloned from a member", names[i]);
-        free(gathered);
-        free(text);
-    }
-    return result;
+    return restore_rules_fetch(backups, primary, fresh, "pg_hba.conf", error) == OK
+               ? restore_rules_fetch(backups, primary, fresh, "pg_ident.conf", error)
+               : FAILED;
 }
 
 static status restore(const struct backups *backups, const char *primary, struct timelines *line, uint32_t timeline,

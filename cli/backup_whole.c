@@ -20,10 +20,10 @@
 #include "base/time.h"
 #include "cli/backup_primary.h"
 #include "cli/cli.h"
-#include "cli/conf_files.h"
 #include "cli/job.h"
 #include "cli/place.h"
 #include "cli/restore_kept.h"
+#include "cli/restore_rules.h"
 #include "cli/run.h"
 #include "cli/text.h"
 #include "config/hba_removed.h"
@@ -177,28 +177,6 @@ static status end_archiving(const struct restored *restored, struct error *error
     return result;
 }
 
-/* The backup's files may admit somebody who has lost that right since. */
-static status keep_rules(const struct restored *restored, struct error *error) {
-    static const char *const names[] = {"pg_hba.conf", "pg_ident.conf"};
-    char path[PATH_MAX];
-    status result = OK;
-    for (size_t i = 0; result == OK && i < sizeof names / sizeof *names; i++) {
-        snprintf(path, sizeof path, "%s/%s", restored->backups->config->postgresql.data_directory, names[i]);
-        char *plain = file_read(path), *text = plain != NULL ? hba_gather(path, NULL, error) : NULL;
-        snprintf(path, sizeof path, "%s/%s", restored->directory, names[i]);
-        if (text != NULL)
-            result = file_write(path, 0600, text, error);
-        if (text == NULL)
-            printf("This member's %s cannot be read, so the backup's is used. Check whom it admits.\n", names[i]);
-        else if (strcmp(plain, text) != 0)
-            printf("%s names other files. It gets their present content, and changes to them no longer count.\n",
-                   names[i]);
-        free(plain);
-        free(text);
-    }
-    return result;
-}
-
 /* The settings that belong to ttorch are written anew at the start. The server ran without fsync. */
 static status make_ours(const struct restored *restored, bool is_foreign, struct error *error) {
     static const char *const own_files[] = {"ttorch.auto.conf", "ttorch.restored.conf", "ttorch.hba", "ttorch.log",
@@ -206,7 +184,7 @@ static status make_ours(const struct restored *restored, bool is_foreign, struct
     char aside[PATH_MAX], path[PATH_MAX];
     snprintf(aside, sizeof aside, "%s/ttorch.auto.conf", restored->directory);
     snprintf(path, sizeof path, "%s/postgresql.auto.conf", restored->directory);
-    if (write_auto_conf(aside, path, is_foreign, error) != OK || (!is_foreign && keep_rules(restored, error) != OK) ||
+    if (write_auto_conf(aside, path, is_foreign, error) != OK ||
         (is_foreign && (hba_keep_removed(restored->directory, error) != OK || end_archiving(restored, error) != OK)))
         return FAILED;
     snprintf(path, sizeof path, "%s/standby.signal", restored->directory);
@@ -420,6 +398,10 @@ static status replace(const struct client *client, const struct backups *backups
     status result = check_unchanged(planned, now, error) == OK ? check_timeline(backups, now, kept, error) : FAILED;
     if (result == OK)
         result = note_restore(backups, now, kept, error);
+    char next[PATH_MAX];
+    kept_name_directory(backups, next);
+    if (result == OK && !kept->is_foreign)
+        result = restore_rules_keep(backups, text_of(now, "primary"), next, error);
     json_decref(now);
     if (result != OK)
         return error_prefix(error, "the restore has stopped, and has replaced nothing");

@@ -5,7 +5,7 @@ cli_lib = static_library('cli', 'alert.c', 'archive_wal.c', 'backup.c', 'backup_
                          'history_trace.c', 'giveback.c', 'host.c', 'former.c', 'init.c', 'invite.c', 'join.c', 'join_settings.c', 'key.c', 'member.c', 'moment.c', 'neighbours.c', 'patroni.c', 'patroni_read.c', 'pgbackrest.c', 'place.c', 'restore_plan.c', 'restored.c', 'check.c',
                          'pgbouncer_config.c', 'reach.c', 'recover.c', 'rejoin.c', 'release.c', 'run.c', 'running.c',
                          'slot.c', 'status.c', 'status_table.c', 'switchover.c', 'takeover.c', 'text.c', 'token.c', 'unused.c',
-                         'version.c', 'dump_file.c', 'keeper.c', 'lineage.c', 'restore_kept.c', 'restored_wal.c', 'rival.c', 'conf_append.c', 'archive_gaps.c', 'sandbox.c',
+                         'version.c', 'dump_file.c', 'keeper.c', 'lineage.c', 'restore_kept.c', 'restored_wal.c', 'rival.c', 'restore_rules.c', 'conf_append.c', 'archive_gaps.c', 'sandbox.c',
                          'config.c', 'config_altered.c', 'config_core.c', 'config_hba.c', 'config_history.c', 'config_lines.c', 'config_set.c', 'config_request.c', 'config_text.c', 'times.c', 'config_change.c', 'config_file.c', 'hand.c', 'job.c', 'maintenance.c', 'pause.c', 'psql.c', 'verify.c', 'tune.c', 'why.c', 'restart.c',
                          dependencies: [cli_deps, permit_dep], include_directories: root)
 cli_dep = declare_dependency(link_with: cli_lib, dependencies: cli_deps)

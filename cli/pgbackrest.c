@@ -278,8 +278,11 @@ status backups_list(const struct backups *backups, struct backup_set ret_sets[BA
     json_t *info = result == OK ? json_loads(output, 0, NULL) : NULL;
     if (result == OK && info == NULL)
         result = error_set(error, "pgbackrest info: invalid JSON: %.80s", output);
-    json_array_foreach(json_object_get(json_array_get(info, 0), "backup"), i, set) if (*ret_count < BACKUP_SETS_MAX)
-        read_set(json_array_get(info, 0), set, &ret_sets[(*ret_count)++]);
+    const json_t *all = json_object_get(json_array_get(info, 0), "backup");
+    json_array_foreach(all, i, set) {
+        if (json_array_size(all) - i <= BACKUP_SETS_MAX) /* the newest ones */
+            read_set(json_array_get(info, 0), set, &ret_sets[(*ret_count)++]);
+    }
     json_decref(info);
     free(output);
     return result;

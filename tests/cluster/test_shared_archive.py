@@ -152,6 +152,13 @@ def test_a_right_that_was_removed_does_not_return_from_a_backup(make_cluster):
     cluster.wait_redundant(90)
     assert "pgBackRest" in (standby.pgdata / "backup_label.old").read_text(encoding="utf-8")
     assert rule not in (standby.pgdata / "pg_hba.conf").read_text(encoding="utf-8")
+    with (standby.pgdata / "pg_hba.conf").open("a", encoding="utf-8") as rules:
+        rules.write(rule)
+    standby.ttorch("backup", "restore", "--latest", "--yes", timeout=180)
+    assert rule not in (standby.pgdata / "pg_hba.conf").read_text(encoding="utf-8"), "the primary's file counts"
+    cluster.wait_redundant(90)
+    cluster.wait(lambda: not cluster.status()["backup"]["asked"], 90, "the backup after the restore has ended")
+    primary = standby
     (primary.pgdata / "analysts").write_text("anna\n", encoding="utf-8")
     with (primary.pgdata / "pg_hba.conf").open("a", encoding="utf-8") as rules:
         rules.write("host all @analysts 127.0.0.1/32 trust\n")
