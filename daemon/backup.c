@@ -245,7 +245,9 @@ static void check_archive(struct daemon *daemon, bool has_changed) {
         check->anew_at = time_now() + CHECK_ALL_EVERY;
         check->from = 0;
     }
-    if (daemon->core.history.backup.asked != 0) /* a restore needs that backup, which then checks the archive */
+    const Backup *backup = &daemon->core.history.backup;
+    if (backup->asked != 0 &&
+        backup->asked_kind != BACKUP_DRILL) /* as after a restore; that backup checks the archive */
         return;
     if (check->child != NULL || time_now() < check->again_at || daemon->core.facts.archived.lsn <= check->from)
         return;
