@@ -138,6 +138,7 @@ struct slots {
         bool answers;   /* its server runs, and lets members in: that of an observer never does */
         uint64_t lsn;   /* a primary advances the slot up to here; 0 = it leaves it */
         bool abandoned; /* the member streams from nobody: what still has its slot is a dead connection */
+        bool withheld;  /* a slot that is missing must not be made yet: the member may still follow a former primary */
     } list[DATA_MEMBERS_MAX];
     int64_t behind_ms;         /* how old our data is, as a standby; LAG_UNKNOWN if nobody can tell */
     int64_t replica_behind_ms; /* how old that of the best other replica is; LAG_UNKNOWN if none takes readers */

@@ -83,6 +83,7 @@ enum planted_bug {
     PLANTED_OVERTIME,   /* restarted daemons count the time of a pause from the beginning */
     PLANTED_UNDERTIME,  /* less time of a pause is recorded than is left */
     PLANTED_ANSWERS,    /* an operator ends a pause for a primary whose host still answers */
+    PLANTED_OLDSLOT,    /* a rewound or cloned member lets standbys stream that followed it in an earlier epoch */
     PLANTED_COUNT
 };
 

@@ -308,6 +308,7 @@ struct core {
         nsec told_at;
         uint64_t members_index; /* then */
         uint32_t epoch;         /* then */
+        unsigned withheld;      /* then: how many slots must not be made yet */
         nsec abandoned_since;   /* a member has streamed from nobody; 0 = all do */
         bool abandoned;         /* it was told that one does not */
         bool is_news;           /* the list of subscribers' slots has changed */

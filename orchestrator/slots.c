@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "model/jobs.h"
+#include "model/planted.h"
 #include "model/slots.h"
 #include "model/view.h"
 #include "orchestrator/candidate.h"
@@ -31,6 +32,25 @@ static uint64_t slot_lsn(const struct core *core, const Member *member) {
 static bool is_abandoned(const struct core *core, const Member *member) {
     const Observation *seen = core_observation(core, member->id);
     return core_has_heard(core, member->id, HEARD_AGE) && seen->server == SERVER_STANDBY && !seen->streaming;
+}
+
+/* Its PostgreSQL may still point to a former primary, from which it may have WAL that an operator wrote there. If that
+ * host has been rewound or cloned since, PostgreSQL would continue such WAL with the cluster's timeline of the same
+ * number. A rewind or clone leaves no slots, and no standby streams without its slot. */
+static bool may_follow_former_primary(const struct core *core, const Member *member) {
+    const Observation *seen = core_observation(core, member->id);
+    if (member->postgres_port == 0 || seen->attached_epoch >= core->topology.epoch || planted(OLDSLOT))
+        return false;
+    bool has_answered = seen->server == SERVER_STANDBY || seen->server == SERVER_PRIMARY;
+    bool follows_nobody = seen->server == SERVER_DOWN || (has_answered && seen->upstream[0] == '\0');
+    return !follows_nobody || seen->applied_index < core->topology.seal_index;
+}
+
+static unsigned count_withheld(const struct core *core) {
+    unsigned count = 0;
+    for (unsigned i = 0; i < core->topology.members_count; i++)
+        count += may_follow_former_primary(core, &core->topology.members[i]);
+    return count;
 }
 
 #define DROPPED_FOR msec(30000) /* by then every PostgreSQL that runs has removed the slot */
@@ -83,6 +103,7 @@ static void fill(const struct core *core, struct slots *slots) {
                         (seen->server == SERVER_STANDBY || seen->server == SERVER_PRIMARY);
         slot->lsn = slot_lsn(core, member);
         slot->abandoned = core->slots.abandoned && is_abandoned(core, member);
+        slot->withheld = may_follow_former_primary(core, member);
     }
 }
 
@@ -248,8 +269,8 @@ static void report_writing_alone(struct core *core, struct actions *actions) {
 }
 
 /* A new epoch is told at once: what was known in the last one must not count for a server that is promoted. So is a
- * slot that was abandoned, as its member waits for it. Otherwise this never asks for a step of its own: an idle member
- * is not woken for its slots. */
+ * slot that was abandoned or withheld, as its member waits for it. Otherwise this never asks for a step of its own: an
+ * idle member is not woken for its slots. */
 void slots_step(struct core *core, struct actions *actions) {
     if (core_is_primary(core) && core->synced && core->history.slots_count > 0)
         propose_slots(core, actions);
@@ -264,14 +285,17 @@ void slots_step(struct core *core, struct actions *actions) {
     core_since(core, &core->slots.abandoned_since, any_is_abandoned(core));
     bool lags = our_lag_ms(core) > LAGS_MS;
     bool abandoned = core_has_lasted(core, core->slots.abandoned_since, ABANDONED_FOR);
-    bool is_news = core->slots.members_index != core->members_index || core->slots.epoch != core->topology.epoch ||
-                   (abandoned && !core->slots.abandoned) || core->slots.is_news || lags != core->slots.lags;
+    unsigned withheld = count_withheld(core);
+    bool is_news = withheld < core->slots.withheld || core->slots.members_index != core->members_index ||
+                   core->slots.epoch != core->topology.epoch || (abandoned && !core->slots.abandoned) ||
+                   core->slots.is_news || lags != core->slots.lags;
     core->slots.abandoned = abandoned;
     if (core_is_witness(core) || (!is_news && core->now < core->slots.told_at + (lags ? AGES_EVERY : SLOTS_EVERY)))
         return;
     core->slots.told_at = core->now;
     core->slots.is_news = false;
     core->slots.lags = lags;
+    core->slots.withheld = withheld;
     core->slots.epoch = core->topology.epoch;
     core->slots.members_index = core->members_index;
     struct action *action = core_action(actions, ACTION_KEEP_SLOTS);

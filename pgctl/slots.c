@@ -74,7 +74,9 @@ static void want_slot(struct pgctl *pgctl, const PGresult *found, const struct s
     if (lost)
         statements_add(keeper, "SELECT pg_drop_replication_slot('%s')", name);
     if (row < 0 || lost) {
-        statements_add(keeper, "SELECT pg_create_physical_replication_slot('%s', true)", name);
+        keeper->withholds |= wanted->withheld;
+        if (!wanted->withheld)
+            statements_add(keeper, "SELECT pg_create_physical_replication_slot('%s', true)", name);
         return;
     }
     bool active = PQgetvalue(found, row, SLOT_ACTIVE)[0] == 't';
@@ -141,6 +143,7 @@ static void want_slots(struct pgctl *pgctl, const PGresult *found) {
             strcmp(PQgetvalue(found, row, SLOT_NAME), ARCHIVE_SLOT) != 0 &&
             PQgetvalue(found, row, SLOT_ACTIVE)[0] != 't')
             statements_add(keeper, "SELECT pg_drop_replication_slot('%s')", PQgetvalue(found, row, SLOT_NAME));
+    keeper->withholds = false;
     for (unsigned i = 0; i < keeper->wanted.count; i++)
         want_slot(pgctl, found, &keeper->wanted.list[i]);
 }
@@ -584,7 +587,7 @@ void pgctl_keep_slots(struct pgctl *pgctl, const struct slots *slots) {
         look_for_addresses(pgctl);
         let_in(pgctl);
     }
-    if (!same || !same_subscribers || any_abandoned(slots))
+    if (!same || !same_subscribers || keeper->withholds || any_abandoned(slots))
         slots_look_soon(pgctl);
 }
 

@@ -17,6 +17,7 @@ struct slots_keeper {
     uv_fs_event_t watch; /* of pg_replslot */
     bool known;          /* pgctl_keep_slots has been called */
     bool let_in;         /* pg_hba.conf has their addresses */
+    bool withholds;      /* the last round left out a slot that was missing */
     struct slots wanted;
     struct hosts hosts;                     /* addresses of those */
     bool login_made;                        /* since it became primary */

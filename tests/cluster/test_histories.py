@@ -158,6 +158,21 @@ def test_the_primary_is_restarted_and_promoted_in_a_pause(trio):
     primary.query("DROP TABLE promoted_by_hand")
 
 
+def test_a_former_primary_makes_no_slot_for_a_standby_that_still_points_to_it(trio):
+    """After a rewind or a clone it has no slots. That standby may have WAL that an operator wrote there."""
+    old, (absent, heir) = trio.primary(), trio.standbys()
+    slots = "SELECT coalesce(string_agg(slot_name, ','), '') FROM pg_replication_slots"
+    with daemon_away(absent):
+        old.ttorch("switchover", "--to", heir.name, "--yes")
+        trio.wait(lambda: trio.row(old)["state"] == "streaming", 20, "the former primary follows")
+        old.query("DO $$BEGIN WHILE count(pg_terminate_backend(active_pid)) > 0 FROM pg_replication_slots LOOP END LOOP; "
+                  "PERFORM pg_drop_replication_slot(slot_name) FROM pg_replication_slots; END$$")
+        trio.wait(lambda: old.query(slots), 20, "it has made slots again")
+        assert old.query(slots) == f"ttorch_{heir.name}"
+    trio.wait(lambda: f"ttorch_{absent.name}" in old.query(slots), 20, "it has a slot for the standby")
+    trio.wait_redundant(60)
+
+
 def test_a_standby_was_cut_off_at_the_beginning_of_the_new_timeline(pair):
     """It has made the new timeline's first file, and has not filled it. Its WAL is in the file of the old timeline."""
     primary, standby = pair.primary(), pair.standbys()[0]

@@ -483,13 +483,8 @@ void check_received(struct world *world, unsigned to, unsigned from) {
     const struct modelled_postgres *a = &world->members[to].postgres, *b = &world->members[from].postgres;
     if (a->length == 0 || a->wal[a->length - 1].content == b->wal[a->length - 1].content)
         return;
-    /* docs/DATA_SAFETY.md lists this case: no ttorchd was there to detach it from a server that an operator promoted.
-     */
-    if ((!daemon_runs(world, to) || !world->members[to].core.synced) && wal_fork(a).lsn != 0)
-        world->untold = true;
-    else
-        violated(world, "I2: timeline %u has two contents, on m%u and m%u", a->wal[a->length - 1].timeline, to + 1,
-                 from + 1);
+    violated(world, "I2: timeline %u has two contents, on m%u and m%u", a->wal[a->length - 1].timeline, to + 1,
+             from + 1);
 }
 
 /* Who is forgotten is not asked what it has. A rule that asked for more standbys than a majority would let commits wait

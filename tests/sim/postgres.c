@@ -430,6 +430,23 @@ static bool withholds_wal(const struct modelled_postgres *postgres) {
     return postgres->custody.doubted && postgres->server == SERVER_STANDBY;
 }
 
+/* A missing slot is made at once, unless it is withheld. */
+void postgres_keeps_slots(struct world *world, unsigned member, const struct slots *slots) {
+    struct modelled_postgres *postgres = postgres_of(world, member);
+    postgres->slots_withheld = UINT32_MAX;
+    for (unsigned i = 0; i < slots->count; i++)
+        for (unsigned other = 0; other < world->members_count; other++)
+            if (!slots->list[i].withheld && strcmp(slots->list[i].member, world->members[other].config.name) == 0)
+                postgres->slots_withheld &= ~(1u << other);
+    postgres->slots_missing &= postgres->slots_withheld;
+}
+
+/* The start that ends a rewind streams without a slot. */
+static bool lacks_slot(const struct modelled_postgres *source, unsigned member,
+                       const struct modelled_postgres *standby) {
+    return (source->slots_missing & 1u << member) != 0 && strcmp(standby->name_text, "ttorch_rewind") != 0;
+}
+
 void postgres_receive(struct world *world, unsigned member) {
     struct modelled_postgres *postgres = postgres_of(world, member);
     if (postgres->server != SERVER_STANDBY || postgres->source < 0 || postgres->source == (int)member)
@@ -447,7 +464,7 @@ void postgres_receive(struct world *world, unsigned member) {
                    world->members[postgres->source].port == postgres->source_port;
     if (!postgres->attached) { /* PostgreSQL asks for more only once it has replayed what it has */
         if (reached && postgres_serves(source) && postgres->unreplayed == 0 && !withholds_wal(source) &&
-            world->members[postgres->source].firewalls == 0)
+            !lacks_slot(source, member, postgres) && world->members[postgres->source].firewalls == 0)
             attach(world, member);
         else
             world->timers[member][TIMER_RECEIVER] = again;
@@ -820,7 +837,8 @@ static void take_wal(struct modelled_postgres *to, const struct wal_record *wal,
 static bool clone_from(struct world *world, unsigned member, const struct operation *operation) {
     const struct modelled_postgres *from = source_of(world, member, operation);
     struct laid_aside *clone = &world->members[member].clone;
-    if (from == NULL || withholds_wal(from) || postgres_of(world, member)->server != SERVER_DOWN)
+    if (from == NULL || withholds_wal(from) || (from->slots_missing & 1u << member) != 0 ||
+        postgres_of(world, member)->server != SERVER_DOWN)
         return false;
     memcpy(clone->wal, from->wal, sizeof *from->wal * from->flushed);
     clone->length = from->flushed;
@@ -1086,8 +1104,10 @@ static bool carry_out(struct world *world, unsigned member, struct operation_res
         break;
     case OP_REPLACE:
         done = replace(world, member, operation);
-        if (done)
+        if (done) {
             label(postgres, operation);
+            postgres->slots_missing = postgres->slots_withheld;
+        }
         break;
     case OP_REWIND:
         if (self->rewind_refused) {
@@ -1097,6 +1117,7 @@ static bool carry_out(struct world *world, unsigned member, struct operation_res
         done = end_rewind(world, member, operation);
         if (done) {
             label(postgres, operation);
+            postgres->slots_missing = postgres->slots_withheld;
             start_of(world, member, member_named(world, operation->upstream.name), "ttorch_rewind");
         }
         break;

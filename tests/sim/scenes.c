@@ -451,6 +451,14 @@ static const struct scene_fault scenes[PLANTED_COUNT][SCENE_FAULTS_MAX] = {
          {.kind = FAULT_CUT_PAIR, .victim = VICTIM_PRIMARY, .jitter_ms = 10, .lasts_ms = 900, .other = 4},
          {.kind = FAULT_RUN_BY_HAND, .victim = VICTIM_PRIMARY, .at_ms = 50, .jitter_ms = 10},
          {.kind = FAULT_HOST_KILL, .victim = VICTIM_PRIMARY, .at_ms = 61, .jitter_ms = 1, .lasts_ms = 7000}},
+    /* The same, but the former primary comes back and is cloned before that standby's daemon does. */
+    [PLANTED_OLDSLOT] =
+        {{.kind = FAULT_DAEMON_KILL, .victim = VICTIM_NEXT, .jitter_ms = 10, .lasts_ms = 9000, .pick = 1},
+         {.kind = FAULT_CUT_PAIR, .victim = VICTIM_PRIMARY, .jitter_ms = 10, .lasts_ms = 900, .other = 2},
+         {.kind = FAULT_CUT_PAIR, .victim = VICTIM_PRIMARY, .jitter_ms = 10, .lasts_ms = 900, .other = 3},
+         {.kind = FAULT_CUT_PAIR, .victim = VICTIM_PRIMARY, .jitter_ms = 10, .lasts_ms = 900, .other = 4},
+         {.kind = FAULT_RUN_BY_HAND, .victim = VICTIM_PRIMARY, .at_ms = 50, .jitter_ms = 10},
+         {.kind = FAULT_HOST_KILL, .victim = VICTIM_PRIMARY, .at_ms = 61, .jitter_ms = 1, .lasts_ms = 3000}},
     /* The isolated primary and a standby that an operator runs both go on with one timeline. The standby is chosen. */
     [PLANTED_AMBIGUOUS] =
         {{.kind = FAULT_ISOLATE, .victim = VICTIM_PRIMARY, .jitter_ms = 10, .lasts_ms = 4000},
@@ -476,6 +484,7 @@ static const struct stage {
     [PLANTED_ABLE] = {.members = 5},
     [PLANTED_RECEIVED] = {.members = 5},
     [PLANTED_AMBIGUOUS] = {.members = 5},
+    [PLANTED_OLDSLOT] = {.members = 5},
     [PLANTED_ASKFIRST] = {.members = 2},
     [PLANTED_LINE] = {.members = 2},
     [PLANTED_FAR] = {.members = 2},

@@ -270,6 +270,7 @@ static void do_action(struct world *world, unsigned member, const struct action 
         break;
     case ACTION_KEEP_SLOTS:
         tell_slots(world, member, &action->slots);
+        postgres_keeps_slots(world, member, &action->slots);
         break;
     case ACTION_ANSWER:
         tell(world, (int)member, "answers %d: %s", action->answer.http_status, action->answer.text);

@@ -198,10 +198,11 @@ struct modelled_postgres {
     uint64_t lost_data_ids;         /* data directories that faults took: bits of 1 << data_id */
     uint32_t pledged;
     struct modelled_custody custody;
-    bool by_hand;  /* it runs as a primary, because an operator promoted it */
-    bool hidden;   /* it lets no readers in */
-    bool own_read; /* since its start readers have seen what it wrote itself */
-    unsigned read; /* records before this were seen while it stood in the rule */
+    uint32_t slots_withheld, slots_missing; /* a bit for each member */
+    bool by_hand;                           /* it runs as a primary, because an operator promoted it */
+    bool hidden;                            /* it lets no readers in */
+    bool own_read;                          /* since its start readers have seen what it wrote itself */
+    unsigned read;                          /* records before this were seen while it stood in the rule */
     ServerState server;
     uint32_t starts;
     nsec rehearses_until; /* true time */
@@ -546,6 +547,7 @@ void postgres_guard(struct world *world, unsigned member);
 void postgres_arm(struct world *world, unsigned member, const struct action *action);
 void postgres_client(struct world *world, unsigned member);
 void postgres_durable(struct world *world, unsigned member);
+void postgres_keeps_slots(struct world *world, unsigned member, const struct slots *slots);
 void postgres_receive(struct world *world, unsigned member);
 void postgres_acknowledged(struct world *world, unsigned member, unsigned from, uint32_t session, unsigned length);
 void postgres_sender_reloads(struct world *world, unsigned member, unsigned to, uint32_t session, uint32_t version);
