@@ -7,6 +7,7 @@
 #include "cli/config_core.h"
 #include "cli/config_request.h"
 #include "cli/text.h"
+#include "model/document.h"
 
 #define CHANGED " changed settings: "
 #define UNDO    "undo "
@@ -83,20 +84,66 @@ static bool is_always_set(const json_t *config, const char *line) {
     return sscanf(line, "%39s %15s", scope, name) == 2 && config_core_value(config, name, buffer) != NULL;
 }
 
-/* What was added goes, in the reverse order, and what was removed comes back. False: it was not kept. */
-static bool print_reverse(FILE *out, const struct config_request *request, const json_t *lines) {
-    size_t i;
-    for (i = json_array_size(lines); i-- > 0;) {
+/* Whether a line of a change is an access rule with this sign. */
+static bool is_access_rule(const char *text, char sign, struct document_line *ret_line) {
+    return text[0] == sign && document_next(text + 1, ret_line) != NULL && strcmp(ret_line->name, "pg_hba") == 0;
+}
+
+/* How many access rules of this scope are among the first `count` lines of a change, with this sign. */
+static size_t count_access_rules(const json_t *lines, size_t count, char sign, const char *scope) {
+    struct document_line line;
+    size_t found = 0;
+    for (size_t i = 0; i < count; i++)
+        found +=
+            is_access_rule(json_string_value(json_array_get(lines, i)), sign, &line) && strcmp(line.scope, scope) == 0;
+    return found;
+}
+
+/* Whether the access rules of this scope are exactly those that the change has written, in their order. */
+static bool has_written_all(const json_t *config, const json_t *lines, const char *scope) {
+    struct document_line line;
+    const json_t *setting;
+    size_t i, at = 0;
+    json_array_foreach(json_object_get(config, "settings"), i, setting) {
+        if (strcmp(text_of(setting, "name"), "pg_hba") != 0 || strcmp(text_of(setting, "scope"), scope) != 0)
+            continue;
+        while (at < json_array_size(lines) &&
+               !(is_access_rule(json_string_value(json_array_get(lines, at)), '+', &line) &&
+                 strcmp(line.scope, scope) == 0))
+            at++;
+        if (at++ >= json_array_size(lines) || strcmp(line.value, text_of(setting, "value")) != 0)
+            return false;
+    }
+    return count_access_rules(lines, at, '+', scope) == count_access_rules(lines, json_array_size(lines), '+', scope);
+}
+
+/* What was added goes, in the reverse order, and what was removed comes back. An access rule comes back only with its
+ * whole list, because its place decides who gets in. */
+static status print_reverse(FILE *out, const struct config_request *request, const json_t *lines, struct error *error) {
+    struct document_line rule;
+    size_t count = json_array_size(lines);
+    for (size_t i = count; i-- > 0;) {
         const char *line = json_string_value(json_array_get(lines, i));
         if (line[0] == '!')
-            return false;
-        if (line[0] == '+' && !is_always_set(request->config, line + 1))
+            return error_set(error, "that change was too large to be kept: apply the file from before it");
+        bool goes_with_list = is_access_rule(line, '+', &rule) && count_access_rules(lines, count, '-', rule.scope) > 0;
+        if (line[0] == '+' && !goes_with_list && !is_always_set(request->config, line + 1))
             fprintf(out, "-%s\n", line + 1);
     }
-    for (i = 0; i < json_array_size(lines); i++)
-        if (json_string_value(json_array_get(lines, i))[0] == '-')
-            fprintf(out, "+%s\n", json_string_value(json_array_get(lines, i)) + 1);
-    return true;
+    for (size_t i = 0; i < count; i++) {
+        const char *line = json_string_value(json_array_get(lines, i));
+        if (is_access_rule(line, '-', &rule) && count_access_rules(lines, i, '-', rule.scope) == 0) {
+            if (!has_written_all(request->config, lines, rule.scope)) {
+                (void)error_set(error,
+                                "that change removed lines of hba, and their place in today's list is not known");
+                return error_hint(error, "Put them where they belong with \"ttorch config edit\".");
+            }
+            fprintf(out, "-%s pg_hba\n", rule.scope);
+        }
+        if (line[0] == '-')
+            fprintf(out, "+%s\n", line + 1);
+    }
+    return OK;
 }
 
 int config_undo(const struct config_request *request) {
@@ -119,12 +166,11 @@ int config_undo(const struct config_request *request) {
     FILE *out = open_memstream(&text, &length);
     if (out == NULL)
         return EXIT_FAILED;
-    bool is_kept = print_reverse(out, request, json_object_get(found, "lines"));
+    struct error error;
+    status result = print_reverse(out, request, json_object_get(found, "lines"), &error);
     fclose(out);
     snprintf(reason, sizeof reason, UNDO "%" PRId64, number_of(found, "number"));
-    int code = is_kept
-                   ? config_undo_by(request, text, reason, number_of(found, "number"))
-                   : cli_failed(&(struct error){"that change was too large to be kept: apply the file from before it"});
+    int code = result == OK ? config_undo_by(request, text, reason, number_of(found, "number")) : cli_failed(&error);
     free(text);
     return code;
 }

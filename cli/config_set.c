@@ -217,9 +217,43 @@ static const char *line_of(const char *word, const char *name) {
     return value != NULL ? value + 1 + strspn(value + 1, " ") : NULL;
 }
 
+static bool unsets_access_rule(const struct config_request *request, const char *value) {
+    char name[64];
+    for (unsigned i = 0; request->words[i] != NULL; i++) {
+        take_name(request->words[i], strcspn(request->words[i], "="), name, sizeof name);
+        const char *line = line_of(request->words[i], name);
+        if (strcmp(name, "pg_hba") == 0 && line != NULL && strcmp(line, value) == 0)
+            return true;
+    }
+    return false;
+}
+
+/* The order of the access rules decides who gets in. So the whole list is written again: the history then has the place
+ * of each line, and an undo can put it back there. */
+static int unset_with_access_rules(const struct config_request *request, const char *others, const char *reason) {
+    char *text = NULL;
+    size_t length, i;
+    const json_t *setting;
+    FILE *out = open_memstream(&text, &length);
+    if (out == NULL)
+        return EXIT_FAILED;
+    fprintf(out, "-%s pg_hba\n", request->scope);
+    json_array_foreach(json_object_get(request->config, "settings"), i, setting) {
+        if (strcmp(text_of(setting, "name"), "pg_hba") == 0 && strcmp(text_of(setting, "scope"), request->scope) == 0 &&
+            !unsets_access_rule(request, text_of(setting, "value")))
+            fprintf(out, "+%s pg_hba %s\n", request->scope, text_of(setting, "value"));
+    }
+    fputs(others, out);
+    fclose(out);
+    int code = config_change_by(request, text, reason);
+    free(text);
+    return code;
+}
+
 int config_unset(const struct config_request *request) {
     char text[CONFIG_WORDS_MAX * 1024] = "", reason[160] = "", name[64], place[48];
     struct error error;
+    bool unsets_rules = false;
     if (request->words[0] == NULL)
         return request->complain("a setting is required: ttorch config unset NAME");
     for (unsigned i = 0; request->words[i] != NULL; i++) {
@@ -243,10 +277,13 @@ int config_unset(const struct config_request *request) {
                             name);
             return cli_failed(&error);
         }
-        snprintf(text + at, sizeof text - at, "-%s %s%s%.800s\n", request->scope, name, line != NULL ? " " : "",
-                 line != NULL ? line : "");
+        if (line != NULL && strcmp(name, "pg_hba") == 0)
+            unsets_rules = true;
+        else
+            snprintf(text + at, sizeof text - at, "-%s %s%s%.800s\n", request->scope, name, line != NULL ? " " : "",
+                     line != NULL ? line : "");
         snprintf(reason + used, sizeof reason - used, "%s%.30s%s%s%.60s unset", i > 0 ? ", " : "", name,
                  config_lines_scope(request->scope, place), line != NULL ? " " : "", line != NULL ? line : "");
     }
-    return config_change_by(request, text, reason);
+    return unsets_rules ? unset_with_access_rules(request, text, reason) : config_change_by(request, text, reason);
 }
