@@ -90,13 +90,6 @@ static status check_places(const struct backups *backups, struct error *error) {
                : OK;
 }
 
-/* The backup's files may admit somebody who has lost that right since. */
-static status take_rules(const struct backups *backups, const char *primary, const char *fresh, struct error *error) {
-    return restore_rules_fetch(backups, primary, fresh, "pg_hba.conf", error) == OK
-               ? restore_rules_fetch(backups, primary, fresh, "pg_ident.conf", error)
-               : FAILED;
-}
-
 static status restore(const struct backups *backups, const char *primary, struct timelines *line, uint32_t timeline,
                       struct error *error) {
     char fresh[PATH_MAX - 64], label[PATH_MAX], path[PATH_MAX], set[64];
@@ -128,7 +121,8 @@ static status restore(const struct backups *backups, const char *primary, struct
     free(text);
     if (start == 0)
         return error_set(error, "%s has no start of its WAL", label);
-    if (look_at(&contents, backups->config, fresh, error) != OK || take_rules(backups, primary, fresh, error) != OK)
+    if (look_at(&contents, backups->config, fresh, error) != OK ||
+        restore_rules_fetch(backups, primary, fresh, error) != OK)
         return FAILED;
     return archive_fetch(line, backups, fresh, chosen.timeline, start, contents.segment_size, &segments, error);
 }

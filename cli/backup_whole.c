@@ -387,22 +387,48 @@ static status stop_writing(const struct client *client, const struct backups *ba
     return error_set(error, "ttorchd has not stopped archiving into the other cluster's repository");
 }
 
-/* The requests are sent with the operator's own rights, so that the history has that name. */
-static status replace(const struct client *client, const struct backups *backups, const json_t *planned,
-                      const struct kept *kept, struct error *error) {
+/* "" if there is none. */
+static const char *answering_primary(const json_t *cluster) {
+    const json_t *member;
+    const char *name = text_of(cluster, "primary");
+    return cli_find_member(cluster, name, &member, NULL) == OK && member_answers(member) ? name : "";
+}
+
+static status keep_rules(const struct client *client, const struct backups *backups, struct error *error) {
+    char next[PATH_MAX];
     json_t *now;
-    if (restored_is_interrupted())
-        return error_set(error, "interrupted");
     if (client_get(client, "/v1/status", &now, error) != OK)
+        return FAILED;
+    kept_name_directory(backups, next);
+    status result = restore_rules_keep(backups, answering_primary(now), next, error);
+    json_decref(now);
+    return result;
+}
+
+/* Whatever can wait for the network or the repository comes before the last look at the cluster. */
+static status prepare_replacing(const struct client *client, const struct backups *backups, const json_t *planned,
+                                const struct kept *kept, struct error *error) {
+    json_t *now;
+    if ((!kept->is_foreign && keep_rules(client, backups, error) != OK) ||
+        client_get(client, "/v1/status", &now, error) != OK)
         return FAILED;
     status result = check_unchanged(planned, now, error) == OK ? check_timeline(backups, now, kept, error) : FAILED;
     if (result == OK)
         result = note_restore(backups, now, kept, error);
-    char next[PATH_MAX];
-    kept_name_directory(backups, next);
-    if (result == OK && !kept->is_foreign)
-        result = restore_rules_keep(backups, text_of(now, "primary"), next, error);
     json_decref(now);
+    if (result != OK || client_get(client, "/v1/status", &now, error) != OK)
+        return FAILED;
+    result = check_unchanged(planned, now, error);
+    json_decref(now);
+    return result;
+}
+
+/* The requests are sent with the operator's own rights, so that the history has that name. */
+static status replace(const struct client *client, const struct backups *backups, const json_t *planned,
+                      const struct kept *kept, struct error *error) {
+    status result = restored_is_interrupted() ? OK : prepare_replacing(client, backups, planned, kept, error);
+    if (restored_is_interrupted())
+        return error_set(error, "interrupted");
     if (result != OK)
         return error_prefix(error, "the restore has stopped, and has replaced nothing");
     puts("The backup is restored. It now replaces the data.");
@@ -494,6 +520,8 @@ static int restore_anew(const struct client *client, const struct backups *backu
     snprintf(kept.target, sizeof kept.target, "%s%s", strcmp(target->type, "xid") == 0 ? "just after transaction " : "",
              target->value != NULL ? target->value : "the end of its archive");
     status result = choose_new_timeline(own, &plan, &error);
+    if (result == OK && !kept.is_foreign)
+        result = restore_rules_check(backups, answering_primary(own), &error);
     if (result == OK)
         print_plan(own, &kept, backups);
     bool is_confirmed = result == OK && (yes || cli_confirmed());

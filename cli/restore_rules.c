@@ -1,15 +1,17 @@
 #include "cli/restore_rules.h"
 
+#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "base/file.h"
 #include "cli/backup_remote.h"
 #include "cli/conf_files.h"
 
-status restore_rules_fetch(const struct backups *backups, const char *primary, const char *directory, const char *name,
-                           struct error *error) {
+static status fetch_file(const struct backups *backups, const char *primary, const char *directory, const char *name,
+                         struct error *error) {
     char path[PATH_MAX], *text;
     if (backup_remote_ask_rules(backups->config, primary, name, &text, error) != OK)
         return error_prefix(error, "%s of %s", name, primary);
@@ -23,40 +25,66 @@ status restore_rules_fetch(const struct backups *backups, const char *primary, c
     return result;
 }
 
-/* `text` is what `directory` gets; NULL = this member's file cannot be read. */
-static status keep_file(const struct backups *backups, const char *primary, const char *directory, const char *name,
-                        const char *text, struct error *error) {
-    char path[PATH_MAX];
-    snprintf(path, sizeof path, "%s/%s", directory, name);
-    char *of_backup = file_read(path);
-    bool is_remote = *primary != '\0' && strcmp(primary, backups->config->member) != 0;
-    if (is_remote && restore_rules_fetch(backups, primary, directory, name, error) == OK) {
-        free(of_backup);
+static const char *const names[] = {"pg_hba.conf", "pg_ident.conf"};
+
+static bool is_remote(const struct backups *backups, const char *primary) {
+    return *primary != '\0' && strcmp(primary, backups->config->member) != 0;
+}
+
+status restore_rules_fetch(const struct backups *backups, const char *primary, const char *directory,
+                           struct error *error) {
+    for (size_t i = 0; i < sizeof names / sizeof *names; i++)
+        if (fetch_file(backups, primary, directory, names[i], error) != OK)
+            return FAILED;
+    return OK;
+}
+
+static status advise_primary(const char *primary, struct error *error) {
+    (void)error_prefix(error, "the restored cluster needs the primary's access rules");
+    return error_hint(error, "Run the restore on %s.", primary);
+}
+
+status restore_rules_check(const struct backups *backups, const char *primary, struct error *error) {
+    char directory[] = "/tmp/ttorch-rules-XXXXXX", path[PATH_MAX];
+    if (!is_remote(backups, primary))
         return OK;
+    if (mkdtemp(directory) == NULL)
+        return error_set(error, "%s: %s", directory, strerror(errno));
+    status result = restore_rules_fetch(backups, primary, directory, error);
+    for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
+        snprintf(path, sizeof path, "%s/%s", directory, names[i]);
+        (void)unlink(path);
     }
-    if (is_remote)
-        printf("The primary's file is not used: %s.\n", error->text);
+    (void)rmdir(directory);
+    return result == OK ? OK : advise_primary(primary, error);
+}
+
+static status keep_own_file(const struct backups *backups, const char *directory, const char *name,
+                            struct error *error) {
+    char path[PATH_MAX];
+    status result = OK;
+    snprintf(path, sizeof path, "%s/%s", backups->config->postgresql.data_directory, name);
+    char *plain = file_read(path), *text = plain != NULL ? hba_gather(path, NULL, error) : NULL;
+    if (text != NULL && strcmp(plain, text) != 0)
+        printf("%s names other files. It gets their present content, and changes to them no longer count.\n", name);
     if (text == NULL)
         printf("This member's %s cannot be read, so the backup's is used. Check whom it admits.\n", name);
-    status result = file_write(path, 0600, text != NULL ? text : of_backup != NULL ? of_backup : "", error);
-    free(of_backup);
+    snprintf(path, sizeof path, "%s/%s", directory, name);
+    if (text != NULL || !file_exists(path))
+        result = file_write(path, 0600, text != NULL ? text : "", error);
+    free(plain);
+    free(text);
     return result;
 }
 
 status restore_rules_keep(const struct backups *backups, const char *primary, const char *directory,
                           struct error *error) {
-    static const char *const names[] = {"pg_hba.conf", "pg_ident.conf"};
-    char path[PATH_MAX];
-    status result = OK;
-    for (size_t i = 0; result == OK && i < sizeof names / sizeof *names; i++) {
-        snprintf(path, sizeof path, "%s/%s", backups->config->postgresql.data_directory, names[i]);
-        char *plain = file_read(path), *text = plain != NULL ? hba_gather(path, NULL, error) : NULL;
-        if (text != NULL && strcmp(plain, text) != 0)
-            printf("%s names other files. It gets their present content, and changes to them no longer count.\n",
-                   names[i]);
-        result = keep_file(backups, primary, directory, names[i], text, error);
-        free(plain);
-        free(text);
-    }
-    return result;
+    if (is_remote(backups, primary))
+        return restore_rules_fetch(backups, primary, directory, error) == OK ? OK : advise_primary(primary, error);
+    if (*primary == '\0')
+        puts("No primary answers, so the cluster gets this member's pg_hba.conf and pg_ident.conf.");
+    for (size_t i = 0; i < sizeof names / sizeof *names; i++)
+        if (keep_own_file(backups, directory, names[i], error) != OK)
+            return FAILED;
+    return OK;
 }

@@ -3,9 +3,11 @@
 #pragma once
 #include "cli/pgbackrest.h"
 
-/* Writes them into the restored `directory`, and prints what differs from that. `primary` is "" if there is none. */
+/* Writes them into the restored `directory`. `primary` is "" if none answers: then they are this member's. */
 status restore_rules_keep(const struct backups *backups, const char *primary, const char *directory,
                           struct error *error) must_check;
-/* Writes the file `name` of the primary into `directory`. FAILED also if it names other files. */
-status restore_rules_fetch(const struct backups *backups, const char *primary, const char *directory, const char *name,
+/* Whether that would work now. A restore asks before its long part. */
+status restore_rules_check(const struct backups *backups, const char *primary, struct error *error) must_check;
+/* Writes the primary's files into `directory`. FAILED also if they name other files. */
+status restore_rules_fetch(const struct backups *backups, const char *primary, const char *directory,
                            struct error *error) must_check;

@@ -162,6 +162,8 @@ def test_a_right_that_was_removed_does_not_return_from_a_backup(make_cluster):
     (primary.pgdata / "analysts").write_text("anna\n", encoding="utf-8")
     with (primary.pgdata / "pg_hba.conf").open("a", encoding="utf-8") as rules:
         rules.write("host all @analysts 127.0.0.1/32 trust\n")
+    refused = cluster.standbys()[0].ttorch("backup", "restore", "--latest", "--yes", check=False)
+    assert refused.returncode == 1 and f"Run the restore on {primary.name}" in refused.stderr
     assert "names other files" in primary.ttorch("backup", "restore", "--latest", "--yes", timeout=180)
     assert primary.query("SELECT count(*) FROM pg_hba_file_rules WHERE user_name = '{anna}'") == 1
     assert rule not in (primary.pgdata / "pg_hba.conf").read_text(encoding="utf-8")
