@@ -31,9 +31,10 @@
 #define SESSION_OPTIONS             \
     SQL_EACH_SETTING(SQL_AS_OPTION) \
     "-c role=none -c DateStyle=ISO -c default_transaction_isolation=read\\ committed"
-#define SESSION_OPTIONS_OF_SUPERUSER                                                                         \
-    SESSION_OPTIONS " -c session_preload_libraries= -c log_statement=none -c log_min_duration_statement=-1 " \
-                    "-c log_min_error_statement=panic"
+#define SESSION_OPTIONS_OF_SUPERUSER                                                                                   \
+    SESSION_OPTIONS " -c session_preload_libraries= -c log_statement=none -c log_min_duration_statement=-1 "           \
+                    "-c log_min_error_statement=panic -c log_min_duration_sample=-1 -c log_transaction_sample_rate=0 " \
+                    "-c pg_stat_statements.track=none"
 
 /* The same settings as arguments of "postgres --single", each followed by a comma. */
 #define SQL_SINGLE_USER_ARGUMENTS SQL_EACH_SETTING(SQL_AS_ARGUMENTS)

@@ -156,3 +156,15 @@ def test_an_operator_cannot_report_a_backup(pair):
     assert ask(member, "/v1/backup", {}, token)[0] == 403
     for kind in "full", "drill":
         assert ask(member, "/v1/backup/done", {"kind": kind, "began_ms": later_ms, "ended_ms": later_ms}, token)[0] == 403
+
+
+def test_statistics_and_samples_lack_the_password_of_the_replication_role(make_cluster):
+    cluster = make_cluster(1, postgresql={"parameters": {
+        "shared_preload_libraries": "pg_stat_statements", "log_min_duration_sample": 0, "log_transaction_sample_rate": 1}})
+    member = cluster.start()["m1"]
+    cluster.wait(lambda: cluster.primary() and member.query("SELECT count(rolpassword) FROM pg_authid WHERE rolname = 'ttorch'"),
+                 30, "the role has its password")
+    log = (member.directory / "ttorch" / "postgresql" / "postgresql.log").read_text(encoding="utf-8")
+    assert "rolpassword" in log and "SCRAM-SHA-256$" not in log
+    member.query("CREATE EXTENSION pg_stat_statements")
+    assert not member.query("SELECT count(*) FROM pg_stat_statements WHERE query ~ 'SCRAM-SHA-256[$]'")
