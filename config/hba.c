@@ -135,7 +135,8 @@ status hba_check(const char *line, struct error *error) {
     return OK;
 }
 
-/* ttorch rejects the replication of others anyway, unless a line of the settings admits it. */
+/* ttorch rejects the replication of others anyway, unless a line of the settings admits it. But PostgreSQL matches
+ * logical replication by the name of the database, so a role that is named must not pass the line for `everywhere`. */
 bool hba_reject_plain(const char *line, bool everywhere, char ret_line[static HBA_LINE_MAX]) {
     struct hba_field fields[HBA_FIELDS_MAX];
     char type[16];
@@ -145,7 +146,7 @@ bool hba_reject_plain(const char *line, bool everywhere, char ret_line[static HB
     copy(type, sizeof type, &fields[0]);
     unsigned method = 3 + check_address(&fields[3], count - 3, NULL);
     if (strcmp(type, "hostssl") != 0 || method == 3 || method >= count || hba_field_is(&fields[method], "reject") ||
-        hba_field_is(&fields[1], "replication"))
+        (hba_field_is(&fields[1], "replication") && (!everywhere || hba_field_is(&fields[2], "all"))))
         return false;
     if (everywhere)
         return snprintf(ret_line, HBA_LINE_MAX, "hostnossl all %.*s all reject", (int)fields[2].length,

@@ -55,6 +55,35 @@ def test_the_default_line_does_not_bypass_hostssl(pair):
     pair.wait(lambda: FALLBACKS[0] in member.ttorch("config", "show").split("From")[1], 10, "the line is back")
 
 
+def test_hostssl_for_replication_covers_logical_replication(pair):
+    """PostgreSQL matches that by the name of the database, as it does other sessions."""
+    member = pair.members[0]
+    member.ttorch("config", "unset", "--yes", f"hba={FALLBACKS[0]}")
+    member.ttorch("config", "set", "--yes", "hba=hostssl replication app samenet scram-sha-256")
+    wait_admits(pair, "disable", False)
+    wait_admits(pair, "require", True)
+    for _ in range(2):
+        member.ttorch("config", "undo", "--yes")
+    wait_admits(pair, "disable", True)
+
+
+def test_an_undo_puts_a_line_back_in_its_place(pair):
+    member = pair.members[0]
+    rejects, admits = "hba=host all app 127.0.0.1/32 reject", "hba=host all app 127.0.0.1/32 scram-sha-256"
+    member.ttorch("config", "set", "--yes", rejects, admits)
+    assert "reject, removed\n" in member.ttorch("config", "unset", "--yes", rejects)
+    removal = member.get("/v1/config")["changes"][-1]["number"]
+    wait_admits(pair, "prefer", True)
+    member.ttorch("config", "unset", "--yes", admits)
+    refused = member.ttorch("config", "undo", str(removal), "--yes", check=False)
+    assert refused.returncode == 1 and "config edit" in refused.stderr, "it would bring the second line back, too"
+    member.ttorch("config", "undo", "--yes")
+    member.ttorch("config", "undo", "--yes")
+    wait_admits(pair, "prefer", False)
+    member.ttorch("config", "undo", "--yes")
+    wait_admits(pair, "prefer", True)
+
+
 def test_every_line_is_shown(pair):
     member = pair.members[0]
     lines = [entry["line"] for entry in json.loads(member.ttorch("config", "show", "--json"))["pg_hba_of_host"]]
