@@ -71,6 +71,7 @@ struct operation {
     uint32_t timeline;         /* PROMOTE: the timeline that the new primary must get. Others: the newest one that the
                                 * data directory may have afterwards; 0 = there is no epoch yet */
     Position answer;           /* VERIFY in a sealed epoch: what `upstream` has answered to the seal */
+    bool leaves_slot;          /* CLONE: it must not advance this member's slot, for which subscribers wait */
     bool keeps_old;            /* CLONE, REPLACE: the old data directory may have commits of its own, and stays */
     uint64_t writes_from;   /* REWIND: from this LSN on the member wrote its WAL itself; before it, it was a standby */
     bool history_may_go_on; /* REWIND: on the timeline that this member has left by a promotion, if it has */

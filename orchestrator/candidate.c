@@ -356,6 +356,17 @@ static uint64_t replay_left(struct core *core, uint32_t member) {
     return left != 0 && core_due(core, core->coordinator.sealed_at + REPLAY_FAVOUR) ? left : 0;
 }
 
+/* The last epoch waited for a data directory that was lost, so it could not open with any primary. */
+static bool names_replaced_data(const Topology *topology) {
+    const Rule *rule = rule_newest(topology);
+    for (unsigned i = 0; rule != NULL && i < rule->standbys_count; i++) {
+        const Member *member = topology_member(topology, rule->standbys[i].member);
+        if (member != NULL && member->held_data_id > rule->standbys[i].data_id)
+            return true;
+    }
+    return false;
+}
+
 static bool best_reporter(struct core *core, struct choice *choice) {
     const Topology *topology = &core->topology;
     const Intent *accepted = answer_accepted_failover(core);
@@ -374,7 +385,7 @@ static bool best_reporter(struct core *core, struct choice *choice) {
         candidate.position = core_observation(core, member->id)->position;
         candidate.cut_off_from = reach_cut_off_from(core, member->id);
         candidate.asked_for = topology->intent.kind == INTENT_SWITCHOVER && topology->intent.to == member->id;
-        candidate.failed_last = !opened && topology->primary.member == member->id;
+        candidate.failed_last = !opened && topology->primary.member == member->id && !names_replaced_data(topology);
         candidate.replay_left = replay_left(core, member->id);
         if (planted(RETRY) && candidate.failed_last)
             continue;

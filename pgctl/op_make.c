@@ -472,13 +472,15 @@ static void clone_backup(struct pgctl *pgctl) {
                                  conninfo,
                                  "--wal-method=stream",
                                  "--checkpoint=fast",
-                                 "--slot", /* so that the upstream keeps the WAL until this member streams */
-                                 slot,
                                  "--progress",
                                  "--no-password"};
     unsigned count = 0;
     for (unsigned i = 0; i < sizeof fixed / sizeof *fixed; i++)
         argv[count++] = fixed[i];
+    if (!pgctl->op.operation.leaves_slot) { /* in both cases the slot keeps the WAL until this member streams */
+        argv[count++] = "--slot";
+        argv[count++] = slot;
+    }
     if (clone_rate_kb(pgctl) > 0) {
         snprintf(rate, sizeof rate, "--max-rate=%uk", clone_rate_kb(pgctl));
         argv[count++] = rate;

@@ -1,4 +1,5 @@
 """With `durability: strict` no commit returns without a standby, whatever came before."""
+import shutil
 import threading
 
 import pytest
@@ -62,3 +63,29 @@ def test_strict_is_chosen_while_no_standby_is_left(make_cluster):
     commit = commit_waits(cluster, "without_the_last_standby")
     cluster.join(standby.name, action="replace")
     check_returns(cluster, commit)
+
+
+def test_the_clone_of_the_only_standby_does_not_advance_its_slot(make_cluster):
+    """PostgreSQL 17 sends subscribers all WAL up to that slot, but a failover can still choose the old data."""
+    cluster = make_cluster(2, witness=True, durability="strict", postgresql={"parameters": {"log_replication_commands": "on"}})
+    cluster.start().wait_redundant(60)
+    primary, standby = cluster.primary(), cluster.standbys()[0]
+    log = primary.directory / "ttorch" / "postgresql" / "postgresql.log"
+    before = log.stat().st_size
+    primary.ttorch("reclone", standby.name, "--yes")
+    assert b'START_REPLICATION SLOT "pg_basebackup_' in log.read_bytes()[before:]
+
+
+def test_the_primary_that_waited_for_a_clone_stays(make_cluster):
+    """Its epoch cannot open with the new data directory. That is no failure, which would count more than its priority
+    and its subscribers' slots."""
+    cluster = make_cluster(2, witness=True, durability="strict")
+    cluster.start().wait_redundant(60)
+    old, heir = cluster.primary(), cluster.standbys()[0]
+    old.ttorch("member", "set", heir.name, "--priority", "200")
+    old.kill_everything()
+    shutil.rmtree(old.pgdata)
+    cluster.wait(lambda: not heir.query("SELECT pg_is_in_recovery()"), 20, "the standby is promoted")
+    old.start()
+    cluster.wait_redundant(60)
+    assert cluster.primary() is heir
