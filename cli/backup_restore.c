@@ -227,7 +227,10 @@ static void print_loading(const char *file, bool is_sql, const char *locale) {
     for (const char *at = file; *at != '\0'; at++)
         fputs(*at == '\'' ? "'\\''" : (char[]){*at, '\0'}, stdout);
     puts("'\nThat command fails, and changes nothing, if a table of the dump exists there. It also needs the "
-         "schema, types and referenced tables. To get only some rows back, restore with --serve.");
+         "schema, types and referenced tables. The table's constraints and triggers run as the role that loads it: if "
+         "you "
+         "do not trust the table's owner, log in as that owner instead of postgres. To get only some rows back, "
+         "restore with --serve.");
 }
 
 static status dump(const struct restored *restored, const struct restore_words *words, struct dump_file *file,

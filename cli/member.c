@@ -70,10 +70,27 @@ static int add(const struct client *client) {
     return invite(client, cli_settings_file(), body);
 }
 
+/* A member that leaves can be the only one with every commit. A failover then chooses it, and it stays. */
+static bool has_taken_over(const struct client *client) {
+    json_t *cluster;
+    if (client_get(client, "/v1/status", &cluster, NULL) != OK)
+        return false;
+    bool is_primary =
+        json_is_true(json_object_get(cluster, "open")) && strcmp(text_of(cluster, "primary"), given.name) == 0;
+    json_decref(cluster);
+    return is_primary;
+}
+
 static int leave(const struct client *client) {
+    struct error error;
     int code = cli_post(client, "/v1/members/remove", json_pack("{s:s}", "name", given.name));
-    while (code == EXIT_DONE && invite_id(client, given.name) != 0)
-        cli_wait();
+    for (; code == EXIT_DONE && invite_id(client, given.name) != 0; cli_wait()) {
+        if (!has_taken_over(client))
+            continue;
+        (void)error_set(&error, "%s was not removed, because it has become the primary meanwhile", given.name);
+        (void)error_hint(&error, "Run \"ttorch switchover\", and remove it again.");
+        return cli_failed(&error);
+    }
     return code;
 }
 

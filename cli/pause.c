@@ -125,6 +125,15 @@ static void print_forecast(const json_t *cluster) {
         nothing = false;
         print_member_forecast(cluster, member);
     }
+    const json_t *job;
+    json_array_foreach(json_object_get(cluster, "jobs"), i, job) {
+        if (strcmp(text_of(job, "kind"), "pause") == 0 || number_of(job, "at_ms") > number_of(cluster, "time_ms"))
+            continue;
+        nothing = false;
+        printf("This request is due, and runs when the pause has ended: %s. To prevent that: ttorch cancel --number "
+               "%lld\n",
+               text_of(job, "text"), (long long)number_of(job, "number"));
+    }
     if (nothing)
         printf("%s stays the primary, and all members are healthy. ", text_of(cluster, "primary"));
 }

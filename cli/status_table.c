@@ -194,7 +194,10 @@ static void print_commits(FILE *out, const json_t *status, bool colours) {
                  unwaited);
         warn(out, colours, YELLOW, line);
         if (*text_of(status, "unwaited_remedy") != '\0')
-            fprintf(out, "  if that is not intended: %s\n", text_of(status, "unwaited_remedy"));
+            fprintf(out,
+                    "  if that is not intended: %s\n  sessions keep the setting of their role or database until they "
+                    "reconnect\n",
+                    text_of(status, "unwaited_remedy"));
     }
 }
 

@@ -376,7 +376,9 @@ static void add_problems(struct pgctl *pgctl, struct problems *problems) {
         settings_problem(pgctl, problems);
     if (!file_exists(kept_path(pgctl, HBA_REFUSED, refused)))
         return;
-    snprintf(remedy, sizeof remedy, "correct it, then mv %.60s %.70s", refused, hba_path(pgctl, path));
+    if (snprintf(remedy, sizeof remedy, "correct it, then mv %s %s", refused, hba_path(pgctl, path)) >=
+        (int)sizeof remedy)
+        snprintf(remedy, sizeof remedy, "correct it, then move it to pg_hba.conf in the data directory");
     problem_add(problems, "refused_settings", PROBLEM_WARNING, remedy,
                 "PostgreSQL did not start with the new pg_hba.conf, and uses the former: yours is %.100s", refused);
 }
