@@ -179,7 +179,7 @@ static int drop(const struct client *client) {
     }
     int code = cli_post(client, "/v1/slots/drop", json_pack("{s:s}", "name", given.name));
     if (code == EXIT_DONE)
-        printf("%s is dropped. Each member removes it within seconds.\n", given.name);
+        printf("%s is dropped. Each member removes it within seconds, or when it runs again.\n", given.name);
     return code;
 }
 

@@ -258,6 +258,8 @@ static int plan_and_switch_over(const struct client *client, const char *to, boo
     if (wait_for_slots(client, to, &cluster, &error) != OK)
         return cli_failed(&error);
     bool possible = switchover_plan(cluster, to, &plan, &error) == OK;
+    if (possible && yes)
+        text_print_slots_not_kept(stderr, cluster, "");
     bool wanted = possible && (yes || confirmed(&plan, cluster));
     json_decref(cluster);
     if (!possible)

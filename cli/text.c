@@ -263,8 +263,23 @@ const char *text_slot_not_ready(const json_t *cluster, const char *name) {
     return NULL;
 }
 
+void text_print_slots_not_kept(FILE *out, const json_t *cluster, const char *before) {
+    size_t i, j;
+    const json_t *member, *problem;
+    json_array_foreach(json_object_get(cluster, "members"), i, member) {
+        if (strcmp(text_of(member, "name"), text_of(cluster, "primary")) != 0)
+            continue;
+        json_array_foreach(json_object_get(member, "problems"), j, problem) {
+            if (strcmp(text_of(problem, "kind"), "slot_not_kept") == 0)
+                fprintf(out, "%sWarning: %s. To prevent that: %s\n", before, text_of(problem, "text"),
+                        text_of(problem, "remedy"));
+        }
+    }
+}
+
 void text_print_left_behind(const json_t *cluster, const char *name, bool waits, const char *before) {
     const char *slot = text_slot_not_ready(cluster, name);
+    text_print_slots_not_kept(stdout, cluster, before);
     if (slot != NULL)
         printf("%sThe slot %s is not ready on %s: %s.\n", before, slot, name,
                waits ? "the switchover waits for it" : "its subscriber can miss rows");

@@ -22,7 +22,8 @@ struct client_facts {
 };
 
 /* The replication slots that hold back most WAL. */
-#define SLOTS_SHOWN 8
+#define SLOTS_SHOWN        8
+#define SLOTS_UNLISTED_MAX 32
 struct slot_facts {
     char name[64];
     bool active;
@@ -68,8 +69,10 @@ struct facts {
     uint32_t
         slots_ready; /* a bit for each slot of a subscriber: it can go on here; of a dropped one: it is still there */
     uint32_t slots_syncing; /* primary: of those, a subscription copies a table through a slot that no standby has */
-    Slot slot_found;        /* primary: it is there, and the cluster's list does not say so yet; name "" = none */
-    char slot_waits[64];    /* standby: this slot can be copied here at the next start of PostgreSQL; "" = none */
+    uint32_t slots_unlisted[SLOTS_UNLISTED_MAX]; /* slot_name_hash() of the slots that ttorch does not manage */
+    uint16_t slots_unlisted_count;
+    Slot slot_found;     /* primary: it is there, and the cluster's list does not say so yet; name "" = none */
+    char slot_waits[64]; /* standby: this slot can be copied here at the next start of PostgreSQL; "" = none */
     struct reach reach;
     struct slot_facts slots[SLOTS_SHOWN]; /* up to the first without a name */
     struct problems problems;             /* that pgctl found, and an operator has to solve */

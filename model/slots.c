@@ -2,6 +2,8 @@
 
 #include <string.h>
 
+#include "base/checksum.h"
+
 uint32_t slots_in_use(const History *history) {
     uint32_t set = 0;
     for (unsigned i = 0; i < history->slots_count; i++)
@@ -44,4 +46,13 @@ const char *slots_first_name(const History *history, uint32_t set) {
         if ((set & 1u << i) != 0)
             return history->slots[i].name;
     return NULL;
+}
+
+uint32_t slot_name_hash(const char *name) { return crc32_update(0, (const uint8_t *)name, strlen(name)); }
+
+bool slots_has_unlisted(const Observation *member, const char *name) {
+    for (unsigned i = 0; i < member->slots_unlisted_count; i++)
+        if (member->slots_unlisted[i] == slot_name_hash(name))
+            return true;
+    return false;
 }

@@ -313,7 +313,8 @@ struct core {
         bool abandoned;         /* it was told that one does not */
         bool is_news;           /* the list of subscribers' slots has changed */
         bool lags;              /* as a standby, its data was seconds old then */
-        nsec dropped_since;     /* a slot is marked as dropped; 0 = none is */
+        uint32_t dropped;       /* the places of the slots that are marked as dropped */
+        nsec gone_since;        /* no member has had one of them; 0 = one may have */
         bool wrote_alone;       /* at the last step there was evidence that our PostgreSQL wrote outside the cluster */
         bool owes_report;       /* the list of subscribers' slots does not show that yet */
         uint32_t idle_epoch;    /* its primary did not write during a pause, and no later one has opened; 0 = none */

@@ -408,6 +408,14 @@ static void request_slot(struct core *core, struct actions *actions, const struc
         answer(actions, event->request.serial, 404, "ttorch keeps no slot %s, and dropped nothing", slot->name);
         return;
     }
+    uint32_t holder = adds && known == NULL ? slots_stranded_on(core, slot->name) : 0;
+    if (holder != 0) {
+        answer(actions, event->request.serial, 409,
+               "only %s has the slot %s, and a new one would skip its rows; switch over to %s, or drop the slot there, "
+               "then add it",
+               core_member_name(core, holder), slot->name, core_member_name(core, holder));
+        return;
+    }
     Command *command =
         propose(core, actions, event->request.serial, adds ? Command_add_slot_tag : Command_drop_slot_tag);
     if (command == NULL)

@@ -53,7 +53,7 @@ static unsigned count_withheld(const struct core *core) {
     return count;
 }
 
-#define DROPPED_FOR msec(30000) /* by then every PostgreSQL that runs has removed the slot */
+#define DROPPED_FOR msec(30000) /* by then a PostgreSQL that runs has been asked for its slots */
 
 static int64_t our_lag_ms(const struct core *core) {
     const Member *self = topology_member(&core->topology, core->self);
@@ -116,14 +116,15 @@ static bool any_is_abandoned(const struct core *core) {
 
 /* ---- slots of subscribers ---- */
 
-/* For a dropped slot the bit says that it is still there. */
-static bool is_gone_everywhere(const struct core *core, unsigned place) {
+/* For a dropped slot the bit says that it is still there. A member whose PostgreSQL does not run has not looked. */
+static bool are_gone_everywhere(const struct core *core, uint32_t dropped) {
     for (unsigned i = 0; i < core->topology.members_count; i++) {
         const Member *member = &core->topology.members[i];
+        const Observation *seen = core_observation(core, member->id);
         if (member->witness || member->observer || member->postgres_port == 0)
             continue;
-        if (!core_has_heard(core, member->id, HEARD_AGE) ||
-            (core_observation(core, member->id)->slots_ready & 1u << place) != 0)
+        bool runs = seen->server == SERVER_STANDBY || seen->server == SERVER_PRIMARY;
+        if (!core_has_heard(core, member->id, HEARD_AGE) || !runs || (seen->slots_ready & dropped) != 0)
             return false;
     }
     return true;
@@ -134,7 +135,7 @@ static bool is_gone_everywhere(const struct core *core, unsigned place) {
 static void propose_slots(struct core *core, struct actions *actions) {
     const History *history = &core->history;
     const Slot *found = &core->facts.slot_found;
-    const Slot *dropped = NULL;
+    uint32_t dropped = 0;
     for (unsigned i = 0; i < history->slots_count; i++) {
         const Slot *slot = &history->slots[i];
         bool is_news = !slot->made || strcmp(slot->database, found->database) != 0;
@@ -150,20 +151,34 @@ static void propose_slots(struct core *core, struct actions *actions) {
             }
             return;
         }
-        dropped = slot->dropped ? slot : dropped;
+        dropped |= (uint32_t)slot->dropped << i;
     }
-    core_since(core, &core->slots.dropped_since, dropped != NULL);
-    if (dropped == NULL || !core_has_lasted(core, core->slots.dropped_since, DROPPED_FOR) ||
-        !is_gone_everywhere(core, (unsigned)(dropped - history->slots)))
+    if (dropped != core->slots.dropped)
+        core->slots.gone_since = 0;
+    core->slots.dropped = dropped;
+    core_since(core, &core->slots.gone_since, dropped != 0 && are_gone_everywhere(core, dropped));
+    if (!core_has_lasted(core, core->slots.gone_since, DROPPED_FOR))
         return;
     Command *command = core_propose(core, actions, PROPOSER_MEMBER, Command_drop_slot_tag);
     if (command != NULL)
-        memcpy(command->body.drop_slot.name, dropped->name, sizeof dropped->name);
+        snprintf(command->body.drop_slot.name, sizeof command->body.drop_slot.name, "%s",
+                 slots_first_name(history, dropped));
 }
 
 const char *slots_lacking(const struct core *core, uint32_t member) {
     const Observation *primary = core_observation(core, core->topology.primary.member);
     return slots_first_name(&core->history, slots_at_risk(&core->history, primary, core_observation(core, member)));
+}
+
+uint32_t slots_stranded_on(const struct core *core, const char *name) {
+    if (slots_has_unlisted(core_observation(core, core->topology.primary.member), name))
+        return 0;
+    for (unsigned i = 0; i < core->topology.members_count; i++) {
+        uint32_t id = core->topology.members[i].id;
+        if (core_has_heard(core, id, HEARD_AGE) && slots_has_unlisted(core_observation(core, id), name))
+            return id;
+    }
+    return 0;
 }
 
 /* ---- subscribers that can miss rows when a new epoch begins ---- */

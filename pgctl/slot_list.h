@@ -56,6 +56,7 @@ struct subscribers {
     bool has_news;                          /* the last answer has caused a round */
     void (*look_soon)(struct pgctl *pgctl); /* begins that round */
     enum slot_copies copies_before;         /* as the last daemon had it */
+    bool has_no_logical;                    /* the last round found no logical slot here, in the list or not */
     nsec waits_since; /* since when a slot could be copied here only at the next start; 0 = none */
     nsec syncs_since; /* as the primary: since when a subscription copies a table; 0 = none does */
     struct problems problems;
@@ -81,7 +82,8 @@ enum found_column {
     FOUND_SEGMENT_SIZE,
     FOUND_DATABASE_OID, /* of the slot */
     FOUND_TWO_PHASE,
-    FOUND_SYNC_SLOT /* a slot through which a subscription copies a table of the same database */
+    FOUND_SYNC_SLOT,      /* a slot through which a subscription copies a table of the same database */
+    FOUND_USUAL_LIBRARIES /* the server looks for libraries only among its own */
 };
 int found_row(const PGresult *found, const char *name); /* -1 = there is no such slot */
 bool found_true(const PGresult *found, int row, enum found_column column);

@@ -401,7 +401,7 @@ static void subscribers_read(void *user, const PGresult *result, const struct er
 }
 
 static void ask_subscribers(struct pgctl *pgctl) {
-    if (is_primary(pgctl) || pgctl->slots.wanted.subscribers_count > 0)
+    if (is_primary(pgctl) || pgctl->slots.wanted.count > 0) /* an observer is told no members and no slots */
         session_ask(pgctl->slots.session, subscribers_sql, STATEMENT_MS, subscribers_read, pgctl);
     else
         statement_next(pgctl);

@@ -5,7 +5,9 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "model/slots.h"
 #include "pgctl/internal.h"
+#include "pgctl/libraries.h"
 #include "pgctl/slot_copies.h"
 #include "pgctl/slot_files.h"
 #include "pgctl/statements.h"
@@ -25,7 +27,8 @@ const char subscribers_sql[] =
     "current_setting('wal_level'), pg_last_wal_replay_lsn() - '0/0', redo_lsn - '0/0', "
     "pg_size_bytes(current_setting('wal_segment_size')), datoid, two_phase, "
     "(SELECT min(slot_name::text) FROM pg_replication_slots t WHERE t.datoid = s.datoid AND t.plugin = s.plugin "
-    "AND t.slot_name ~ " SYNC_SLOTS ") FROM pg_control_checkpoint() "
+    "AND t.slot_name ~ " SYNC_SLOTS
+    "), current_setting('dynamic_library_path') = '$libdir' FROM pg_control_checkpoint() "
     "LEFT JOIN pg_replication_slots s ON NOT temporary AND "
     "NOT starts_with(slot_name, 'ttorch_') AND slot_name !~ " SYNC_SLOTS;
 
@@ -170,6 +173,17 @@ static uint64_t room_left(const struct pgctl *pgctl) {
     return pgctl->facts.room.size == 0 ? UINT64_MAX : pgctl->facts.room.left;
 }
 
+/* The list has a dropped slot until every member has removed it. Meanwhile a subscriber can create another of that
+ * name. */
+static bool is_listed(const struct pgctl *pgctl, const char *name) {
+    const struct slots *wanted = &pgctl->slots.wanted;
+    for (unsigned i = 0; i < wanted->subscribers_count; i++)
+        if (strcmp(wanted->subscribers[i].name, name) == 0 &&
+            (!wanted->subscribers[i].dropped || (pgctl->facts.slots_ready & 1u << i) != 0))
+            return true;
+    return false;
+}
+
 /* Also slots that ttorch does not keep: a full disk stops all. */
 static void judge_retained(struct pgctl *pgctl, const PGresult *found) {
     uint64_t most = pgctl->config->postgresql.slot_keep_bytes, free_bytes = room_left(pgctl);
@@ -180,8 +194,8 @@ static void judge_retained(struct pgctl *pgctl, const PGresult *found) {
         if (*name == '\0' || found_true(found, row, FOUND_LOST) || !subscriber_retains_much(retained, most, free_bytes))
             continue;
         snprintf(remedy, sizeof remedy,
-                 subscribers_list_has(&pgctl->slots.wanted, name) ? "start its subscriber, or ttorch slot drop %.63s"
-                                                                  : "SELECT pg_drop_replication_slot('%.63s')",
+                 is_listed(pgctl, name) ? "start its subscriber, or ttorch slot drop %.63s"
+                                        : "SELECT pg_drop_replication_slot('%.63s')",
                  name);
         if (subscriber_is_lost_first(retained, most, free_bytes))
             warn(pgctl, PROBLEM_WARNING, remedy,
@@ -193,21 +207,38 @@ static void judge_retained(struct pgctl *pgctl, const PGresult *found) {
     }
 }
 
+/* A standby keeps the slots that it had as the primary. Those that are read there, or that PostgreSQL copies, are
+ * meant to be there. */
 static void judge_unlisted(struct pgctl *pgctl, const PGresult *found) {
-    char names[100] = "", remedy[160] = "";
+    struct facts *facts = &pgctl->facts;
+    const char *first = NULL;
+    char names[100] = "", remedy[160];
     size_t length = 0;
+    facts->slots_unlisted_count = 0;
     for (int row = 0; row < PQntuples(found); row++) {
         const char *name = PQgetvalue(found, row, FOUND_NAME);
-        if (*name == '\0' || subscribers_list_has(&pgctl->slots.wanted, name))
+        bool is_meant = found_true(found, row, FOUND_SYNCED) || !PQgetisnull(found, row, FOUND_ACTIVE_PID);
+        if (*name == '\0' || is_listed(pgctl, name) || (!is_primary(pgctl) && is_meant))
             continue;
-        if (length == 0)
-            snprintf(remedy, sizeof remedy, "ttorch slot add %.63s", name);
+        first = first != NULL ? first : name;
+        if (facts->slots_unlisted_count < SLOTS_UNLISTED_MAX)
+            facts->slots_unlisted[facts->slots_unlisted_count++] = slot_name_hash(name);
         if (length < sizeof names)
             length += (size_t)snprintf(names + length, sizeof names - length, "%s%s", length > 0 ? ", " : "", name);
     }
-    if (length > 0)
-        problem_add(&pgctl->subscribers.problems, "slot_not_kept", PROBLEM_WARNING, remedy,
-                    "a failover loses the place of these subscribers' slots: %s", names);
+    if (first == NULL)
+        return;
+    snprintf(
+        remedy, sizeof remedy,
+        is_primary(pgctl)
+            ? "ttorch slot add %.63s"
+            : "make this member the primary and add the slot, or run here: SELECT pg_drop_replication_slot('%.63s')",
+        first);
+    problem_add(&pgctl->subscribers.problems, "slot_not_kept", PROBLEM_WARNING, remedy,
+                is_primary(pgctl)
+                    ? "a change of primary loses the place of these subscribers' slots: %s"
+                    : "this standby retains WAL for slots that ttorch does not manage and nobody reads: %s",
+                names);
 }
 
 /* A subscription copies each table through a slot of its own. If that slot is lost after the copy and before the table
@@ -267,6 +298,17 @@ static bool drop_slot(struct pgctl *pgctl, const Slot *slot, const PGresult *fou
     return true;
 }
 
+/* PostgreSQL loads the plugin only for a subscriber, not when it copies or advances a slot. Every installation has
+ * pgoutput: if that is not found either, the libraries are in a place that ttorch does not know. */
+static bool has_plugin(struct pgctl *pgctl, const Slot *slot, const PGresult *found) {
+    if (!slot->logical || !slot->made || !found_true(found, 0, FOUND_USUAL_LIBRARIES) ||
+        library_is_installed(pgctl->config, slot->plugin) || !library_is_installed(pgctl->config, "pgoutput"))
+        return true;
+    warn(pgctl, PROBLEM_WARNING, "install the plugin's package on this host",
+         "the slot %s needs the plugin %s, which is not installed", slot->name, slot->plugin);
+    return false;
+}
+
 static bool keep_slot(struct pgctl *pgctl, const Slot *slot, const PGresult *found) {
     struct subscriber *known = subscriber_of(pgctl, slot->name);
     bool is_ready = is_primary(pgctl) ? keep_at_primary(pgctl, slot, found) : copies_keep(pgctl, slot, found);
@@ -275,7 +317,7 @@ static bool keep_slot(struct pgctl *pgctl, const Slot *slot, const PGresult *fou
         known->was_unready = slot->made && !is_ready;
     set_mark(pgctl, slot, MARK_NEW, false);
     set_mark(pgctl, slot, MARK_READY, is_ready);
-    return is_ready;
+    return has_plugin(pgctl, slot, found) && is_ready;
 }
 
 /* Several standbys restart by themselves, one after the other. Commits wait for a single one, so an operator decides.
@@ -298,6 +340,9 @@ void subscribers_judge(struct pgctl *pgctl, const PGresult *found) {
     uint32_t ready = 0;
     pgctl->subscribers.problems.count = 0;
     pgctl->facts.slot_found.name[0] = pgctl->facts.slot_waits[0] = '\0';
+    pgctl->subscribers.has_no_logical = true;
+    for (int row = 0; row < PQntuples(found); row++)
+        pgctl->subscribers.has_no_logical &= !found_true(found, row, FOUND_LOGICAL);
     copies_begin(pgctl);
     for (unsigned i = 0; i < wanted->subscribers_count; i++) {
         const Slot *slot = &wanted->subscribers[i];
@@ -306,9 +351,9 @@ void subscribers_judge(struct pgctl *pgctl, const PGresult *found) {
     }
     pgctl->facts.slots_ready = ready;
     judge_waiting(pgctl);
+    judge_unlisted(pgctl, found);
     if (is_primary(pgctl)) {
         judge_retained(pgctl, found);
-        judge_unlisted(pgctl, found);
         judge_syncing(pgctl, found);
         return;
     }
@@ -341,7 +386,8 @@ enum slot_copies subscribers_copies(const struct pgctl *pgctl) {
     for (unsigned i = 0; i < wanted->subscribers_count; i++)
         if (wanted->subscribers[i].logical) /* dropped ones, too: they may still be there */
             return subscribers_are_synchronized(pgctl) ? COPY_BY_POSTGRESQL : COPY_BY_TTORCH;
-    return COPY_NONE;
+    /* With any logical slot, PostgreSQL does not start at a lower wal_level. */
+    return pgctl->subscribers.has_no_logical ? COPY_NONE : pgctl->pgconf.copies;
 }
 
 void subscribers_install(struct pgctl *pgctl) { copies_install(pgctl); }

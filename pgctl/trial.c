@@ -11,6 +11,7 @@
 #include "pgctl/cluster_settings.h"
 #include "pgctl/files.h"
 #include "pgctl/internal.h"
+#include "pgctl/libraries.h"
 
 #define TRIAL_MS       20000
 #define PARAMETERS_MAX 1000
@@ -43,24 +44,11 @@ static void tell(struct pgctl *pgctl, const char *fault) {
 
 /* ---- libraries ---- */
 
-/* PostgreSQL looks for a name without a directory, and for "$libdir/NAME", among its own libraries. */
-static void library_path(const struct pgctl *pgctl, const char *name, char *ret_path, size_t size) {
-    static const char own[] = "$libdir/";
-    const char *end = strlen(name) > 3 && strcmp(name + strlen(name) - 3, ".so") == 0 ? "" : ".so";
-    if (strncmp(name, own, strlen(own)) == 0)
-        name += strlen(own);
-    if (strchr(name, '/') != NULL)
-        snprintf(ret_path, size, "%s%s", name, end);
-    else
-        snprintf(ret_path, size, "%s/../lib/%s%s", pgctl->config->postgresql.bin_directory, name, end);
-}
-
 static bool library_fault(const struct pgctl *pgctl, const char *libraries, char *ret_fault, size_t size) {
-    char copy[1024], path[PATH_MAX_LENGTH + sizeof copy + 16], *rest = copy;
+    char copy[1024], *rest = copy;
     snprintf(copy, sizeof copy, "%.1000s", libraries);
     for (char *name; (name = strsep(&rest, ", \"'")) != NULL;) {
-        library_path(pgctl, name, path, sizeof path);
-        if (name[0] == '\0' || access(path, F_OK) == 0)
+        if (name[0] == '\0' || library_is_installed(pgctl->config, name))
             continue;
         snprintf(ret_fault, size, "library %.80s is not installed on this host", name);
         return true;

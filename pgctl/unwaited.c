@@ -42,9 +42,11 @@ const char unwaited_sql[] =
 enum database_column { FUNCTIONS, FUNCTION_NAME, FUNCTION_REMEDY, TABLES, TABLE_NAME };
 
 /* The SET clause of a function ends when the function returns, before the commit. Only a SET in its body lasts.
- * A body with BEGIN ATOMIC is stored as a tree. Printing it locks its tables, so only one that calls set_config is. */
+ * A body with BEGIN ATOMIC is stored as a tree. Printing it locks its tables, so only one that calls set_config is.
+ * Names in a SQL_ASCII database need not be valid UTF-8. */
 static const char database_sql[] =
     "SET statement_timeout = '8s'; "
+    "SELECT set_config('client_encoding', 'SQL_ASCII', false) WHERE getdatabaseencoding() = 'SQL_ASCII'; "
     "SELECT f.count, 'function ' || f.name || ' in ' || current_database(), "
     REMEDY("current_database()", "'\\sf ' || f.signature") ", t.count, t.name || ' in ' || current_database() "
     "FROM (SELECT count(*), min(oid)::regproc::text AS name, min(oid)::regprocedure::text AS signature FROM pg_proc "
@@ -106,7 +108,10 @@ static void on_searched(void *user, const PGresult *result, const struct error *
     struct pgctl *pgctl = user;
     struct unwaited *unwaited = &pgctl->unwaited;
     struct searched_database *database = &unwaited->databases[unwaited->at++];
-    (void)error;
+    if (result == NULL && !database->has_failed)
+        pgctl_notice(pgctl, "could not search the database %s for commits that do not wait: %s", database->name,
+                     error->text);
+    database->has_failed = result == NULL;
     database->searched_at = time_now();
     database->searched_changes = database->changes;
     if (result != NULL) {

@@ -25,6 +25,7 @@ struct unwaited {
         char name[64];
         uint64_t changes, searched_changes; /* rows written in it: now, and before the last search */
         nsec searched_at;                   /* 0 = never */
+        bool has_failed;                    /* the last search */
         struct finding functions, unlogged;
     } * databases;
     char settings[REASON_MAX_LENGTH + 1]; /* found in the shared catalogs: "role app, subscription feed in shop" */

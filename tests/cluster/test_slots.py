@@ -5,6 +5,7 @@ import json
 import re
 import signal
 import subprocess
+import time
 from pathlib import Path
 
 import psycopg2
@@ -255,6 +256,42 @@ def test_the_copies_get_two_phase_when_the_subscriber_turns_it_on(shop):
     primary.ttorch("slot", "drop", "xa", "--yes")
 
 
+def test_a_slot_that_a_switchover_leaves_behind_is_not_replaced(shop):
+    first, second = shop.primary(), shop.standbys()[0]
+    in_shop(first, "SELECT pg_create_logical_replication_slot('own', 'test_decoding')")
+    first.query("SELECT pg_reload_conf()")
+
+    def reported(member, words):
+        return any(words in problem["text"] and "own" in problem["text"] for problem in shop.row(member)["problems"])
+    shop.wait(lambda: reported(first, "a change of primary loses"), 20, "the primary reports the slot")
+    switched = first.ttorch("switchover", "--to", second.name, "--yes", "--accept-slot-loss", check=False)
+    assert switched.returncode == 0 and "ttorch slot add" in switched.stderr
+    shop.wait(lambda: reported(first, "this standby retains"), 20, "the former primary reports the slot")
+    refused = second.ttorch("slot", "add", "own", check=False)
+    assert refused.returncode == 1 and f"only {first.name} has the slot own" in refused.stderr
+    first.query("SELECT pg_drop_replication_slot('own')")
+
+
+def test_a_member_that_was_off_removes_a_dropped_slot(shop):
+    """Meanwhile the subscriber creates another slot of that name, which ttorch does not manage."""
+    primary, absent = shop.primary(), shop.standbys()[0]
+    exists = "SELECT count(*) FROM pg_replication_slots WHERE slot_name = 'archive'"
+    primary.ttorch("slot", "add", "archive")
+    shop.wait(lambda: len(listed(shop, "archive")["ready"]) == 3, 45, "the slot is ready on every member")
+    absent.stop()
+    primary.ttorch("slot", "drop", "archive", "--yes")
+    dropped_at = time.monotonic()
+    shop.wait(lambda: not primary.query(exists), 20, "the primary has dropped it")
+    shop.wait(lambda: time.monotonic() > dropped_at + 31, 40, "the time for which the list keeps a dropped slot has passed")
+    primary.query("SELECT pg_create_physical_replication_slot('archive', true)")
+    primary.query("SELECT pg_reload_conf()")
+    shop.wait(lambda: any("archive" in problem["text"] for problem in problems(shop, "slot_not_kept")), 20, "it is reported")
+    absent.start()
+    shop.wait_redundant(60)
+    shop.wait(lambda: not absent.query(exists), 20, "the member has dropped its copy")
+    primary.query("SELECT pg_drop_replication_slot('archive')")
+
+
 def test_commits_that_skip_the_wait_are_reported_with_a_remedy(shop):
     primary = shop.primary()
     shop.wait(lambda: "nothing is lost that waited for a standby" in primary.ttorch("status"), 20, "nothing to report yet")
@@ -280,6 +317,15 @@ def test_commits_that_skip_the_wait_are_reported_with_a_remedy(shop):
     shop.wait(lambda: not problems(shop, "subscription"), 20, "the remedy ends the problem")
     assert "ALTER ROLE ALL RESET synchronous_commit" in shop.status()["unwaited_remedy"]
     primary.query("ALTER ROLE ALL RESET synchronous_commit")
+
+
+def test_a_database_with_names_that_are_no_utf8_is_searched(shop):
+    primary = shop.primary()
+    primary.query("CREATE DATABASE legacy ENCODING 'SQL_ASCII' LOCALE 'C' TEMPLATE template0")
+    with contextlib.closing(primary.connect(dbname="legacy")) as connection:
+        connection.cursor().execute(r"DO $$BEGIN EXECUTE format('CREATE UNLOGGED TABLE %I ()', E'b\xfccher'); END$$")
+    shop.wait(lambda: 'cher" in legacy' in shop.status()["unlogged"], 45, "the status names the table")
+    primary.query("DROP DATABASE legacy WITH (FORCE)")
 
 
 def test_the_copies_stay_if_the_database_is_renamed(shop):

@@ -151,8 +151,11 @@ static void test_slots(void **state) {
     assert_string_equal(kept->slots.list[0].member, "m1");
     assert_string_equal(kept->slots.list[1].member, "m2");
     assert_int_equal(kept->slots.list[1].lsn, 0); /* not heard of yet */
+    assert_true(kept->slots.list[1].withheld);
     primary_is_heard();
     member_streams(2);
+    assert_false(did(ACTION_KEEP_SLOTS)->slots.list[1].withheld); /* it may wait for its slot */
+    member_is_heard(2);
     assert_null(did(ACTION_KEEP_SLOTS));
     nothing_happens_for(2000);
     timer_fires();

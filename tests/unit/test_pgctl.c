@@ -1135,7 +1135,7 @@ static void closed(void) {
                                              "the database postgres is closed", NULL});
     must_tell_only(
         &b, (const char *const[]){
-                "slots: ", /* its server was killed */
+                "slots: ", "could not search the database postgres", /* its server was killed */
                 "repaired the replication role ttorch", "the database postgres is closed", "it answers late",
                 "PostgreSQL must restart for ", "parameter max_connections waits for a restart of PostgreSQL",
                 "ended the WAL sender ", "b: reverted primary_conninfo = '***' (ALTER SYSTEM)",

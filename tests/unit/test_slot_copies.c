@@ -1,4 +1,5 @@
 /* When a standby's copy of a slot is ready, and when it may be dropped. */
+#include <errno.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -11,9 +12,9 @@
 
 /* The copy restarts at 100, is confirmed up to 200, and needs the catalog from transaction 7 on. */
 #define SERVER        "|logical|900|300|16777216"
-#define COPY(lost)    "feed|t|pgoutput|shop|~|100|200|7|" lost "|0|false|false" SERVER "|5|f|~"
-#define TWO_PHASE     "feed|t|pgoutput|shop|~|100|200|7|f|0|true|true" SERVER "|5|t|~"
-#define WITHOUT_SLOTS "~|~|~|~|~|~|~|~|~|~|~|~" SERVER "|~|~|~"
+#define COPY(lost)    "feed|t|pgoutput|shop|~|100|200|7|" lost "|0|false|false" SERVER "|5|f|~|t"
+#define TWO_PHASE     "feed|t|pgoutput|shop|~|100|200|7|f|0|true|true" SERVER "|5|t|~|t"
+#define WITHOUT_SLOTS "~|~|~|~|~|~|~|~|~|~|~|~" SERVER "|~|~|~|t"
 
 static void standby_wants_the_slot(uint32_t version) {
     static const char *const directories[] = {"pg_replslot/feed", "pg_logical", "pg_logical/snapshots"};
@@ -150,11 +151,38 @@ static void test_an_adopted_slot_loses_its_subscriber_once(void **state) {
     standby_wants_the_slot(170000);
     pgctl->facts.server = SERVER_PRIMARY;
     strcpy(pgctl->slots.wanted.subscribers[0].name, "2026_feed");
-    (void)is_ready("2026_feed|t|pgoutput|shop|101|100|200|7|f|0|false|false" SERVER "|5|f|~");
+    (void)is_ready("2026_feed|t|pgoutput|shop|101|100|200|7|f|0|false|false" SERVER "|5|f|~|t");
     assert_true(was_ended(101));
     answer("ALTER_REPLICATION_SLOT \"2026_feed\"", NULL);
-    (void)is_ready("2026_feed|t|pgoutput|shop|102|100|200|7|f|0|false|false" SERVER "|5|f|~");
+    (void)is_ready("2026_feed|t|pgoutput|shop|102|100|200|7|f|0|false|false" SERVER "|5|f|~|t");
     assert_false(was_ended(102)); /* not even if that has failed */
+}
+
+static void test_a_slot_is_not_ready_without_its_plugin(void **state) {
+    char path[PATH_MAX];
+    (void)state;
+    standby_wants_the_slot(170000);
+    strcpy(pgctl->slots.wanted.subscribers[0].plugin, "wal2json");
+    const char *copy = "feed|t|wal2json|shop|~|100|200|7|f|0|true|true" SERVER "|5|f|~|t";
+    snprintf(path, sizeof path, "%s/../lib", data);
+    assert_int_equal(mkdir(path, 0700), 0);
+    assert_true(mkdir(pgctl->config->postgresql.bin_directory, 0700) == 0 || errno == EEXIST);
+    write_file("../lib/pgoutput.so", "");
+    assert_false(is_ready(copy));
+    write_file("../lib/wal2json.so", "");
+    assert_true(is_ready(copy));
+}
+
+static void test_wal_level_stays_while_any_logical_slot_exists(void **state) {
+    (void)state;
+    standby_wants_the_slot(150000);
+    pgctl->pgconf.copies = COPY_BY_TTORCH;
+    pgctl->slots.wanted.subscribers_count = 0;
+    assert_int_equal(subscribers_copies(pgctl), COPY_BY_TTORCH); /* nobody has looked yet */
+    (void)is_ready(COPY("f"));
+    assert_int_equal(subscribers_copies(pgctl), COPY_BY_TTORCH);
+    (void)is_ready(WITHOUT_SLOTS);
+    assert_int_equal(subscribers_copies(pgctl), COPY_NONE);
 }
 
 int main(void) {
@@ -168,6 +196,8 @@ int main(void) {
         scripted_test(test_a_former_primary_keeps_its_slot_until_the_subscriber_reads_on),
         scripted_test(test_a_primary_drops_only_what_an_operator_named),
         scripted_test(test_an_adopted_slot_loses_its_subscriber_once),
+        scripted_test(test_a_slot_is_not_ready_without_its_plugin),
+        scripted_test(test_wal_level_stays_while_any_logical_slot_exists),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
