@@ -11,6 +11,7 @@
 #include "base/time.h"
 #include "cli/config_core.h"
 #include "cli/config_lines.h"
+#include "cli/config_order.h"
 #include "cli/job.h"
 #include "cli/restart.h"
 #include "cli/text.h"
@@ -478,8 +479,12 @@ int config_change_run(const struct client *client, const struct config_change *c
         printf("Nothing changes.\n");
         return EXIT_DONE;
     }
-    int code = split_text(change->text, &draft, &core, &error) == OK ? run_parts(client, change, draft, core)
-                                                                     : cli_failed(&error);
+    char *text = config_order_keep(change->config, change->text);
+    if (text == NULL)
+        return cli_failed(&(struct error){"out of memory"});
+    int code =
+        split_text(text, &draft, &core, &error) == OK ? run_parts(client, change, draft, core) : cli_failed(&error);
+    free(text);
     json_decref(core);
     free(draft);
     return code;

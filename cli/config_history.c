@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "cli/config_core.h"
+#include "cli/config_order.h"
 #include "cli/config_request.h"
 #include "cli/text.h"
 #include "model/document.h"
@@ -130,10 +131,11 @@ static status print_reverse(FILE *out, const struct config_request *request, con
         if (line[0] == '+' && !goes_with_list && !is_always_set(request->config, line + 1))
             fprintf(out, "-%s\n", line + 1);
     }
-    for (size_t i = 0; i < count; i++) {
+    for (size_t i = 0, scopes = 0; i < count; i++) {
         const char *line = json_string_value(json_array_get(lines, i));
         if (is_access_rule(line, '-', &rule) && count_access_rules(lines, i, '-', rule.scope) == 0) {
-            if (!has_written_all(request->config, lines, rule.scope)) {
+            if (++scopes > 1 || config_order_has_other_scopes(request->config, rule.scope) ||
+                !has_written_all(request->config, lines, rule.scope)) {
                 (void)error_set(error,
                                 "that change removed lines of hba, and their place in today's list is not known");
                 return error_hint(error, "Put them where they belong with \"ttorch config edit\".");

@@ -9,6 +9,7 @@
 #include "cli/config_file.h"
 #include "cli/config_hba.h"
 #include "cli/config_lines.h"
+#include "cli/config_order.h"
 #include "cli/config_request.h"
 #include "cli/text.h"
 #include "config/config.h"
@@ -229,7 +230,8 @@ static bool unsets_access_rule(const struct config_request *request, const char 
 }
 
 /* The order of the access rules decides who gets in. So the whole list is written again: the history then has the place
- * of each line, and an undo can put it back there. */
+ * of each line, and an undo can put it back there. Lines of several scopes can alternate, so those stay where they are.
+ */
 static int unset_with_access_rules(const struct config_request *request, const char *others, const char *reason) {
     char *text = NULL;
     size_t length, i;
@@ -237,11 +239,14 @@ static int unset_with_access_rules(const struct config_request *request, const c
     FILE *out = open_memstream(&text, &length);
     if (out == NULL)
         return EXIT_FAILED;
-    fprintf(out, "-%s pg_hba\n", request->scope);
+    bool writes_again = !config_order_has_other_scopes(request->config, request->scope);
+    if (writes_again)
+        fprintf(out, "-%s pg_hba\n", request->scope);
     json_array_foreach(json_object_get(request->config, "settings"), i, setting) {
+        const char *line = text_of(setting, "value");
         if (strcmp(text_of(setting, "name"), "pg_hba") == 0 && strcmp(text_of(setting, "scope"), request->scope) == 0 &&
-            !unsets_access_rule(request, text_of(setting, "value")))
-            fprintf(out, "+%s pg_hba %s\n", request->scope, text_of(setting, "value"));
+            unsets_access_rule(request, line) != writes_again)
+            fprintf(out, "%c%s pg_hba %s\n", writes_again ? '+' : '-', request->scope, line);
     }
     fputs(others, out);
     fclose(out);
@@ -260,14 +265,18 @@ int config_unset(const struct config_request *request) {
         size_t at = strlen(text), used = strlen(reason);
         take_name(request->words[i], strcspn(request->words[i], "="), name, sizeof name);
         const char *line = line_of(request->words[i], name);
-        if (line != NULL && strcmp(name, "pg_hba") == 0 && !has_line(request, name, line)) {
+        if (line != NULL && strcmp(name, "pg_hba") == 0) { /* the cluster and the host's file can both have it */
             char found[HBA_LINE_MAX];
-            if (config_hba_find(request, line, found, &error) != OK)
+            bool is_of_cluster = has_line(request, name, line),
+                 is_of_host = config_hba_find(request, line, found, &error) == OK;
+            if (!is_of_cluster && !is_of_host)
                 return cli_failed(&error);
-            if (snprintf(text + at, sizeof text - at, "+%s " HBA_REMOVED_LIST " %s\n", request->scope, found) >=
-                (int)(sizeof text - at))
+            if (is_of_host && snprintf(text + at, sizeof text - at, "+%s " HBA_REMOVED_LIST " %s\n", request->scope,
+                                       found) >= (int)(sizeof text - at))
                 return request->complain("too many lines for one change");
-            snprintf(reason + used, sizeof reason - used, "%spg_hba %.60s removed", i > 0 ? ", " : "", found);
+            unsets_rules |= is_of_cluster;
+            snprintf(reason + used, sizeof reason - used, "%spg_hba%s %.60s removed", i > 0 ? ", " : "",
+                     config_lines_scope(request->scope, place), found);
             continue;
         }
         if (config_value(request->config, request->scope, name) == NULL)
@@ -277,11 +286,8 @@ int config_unset(const struct config_request *request) {
                             name);
             return cli_failed(&error);
         }
-        if (line != NULL && strcmp(name, "pg_hba") == 0)
-            unsets_rules = true;
-        else
-            snprintf(text + at, sizeof text - at, "-%s %s%s%.800s\n", request->scope, name, line != NULL ? " " : "",
-                     line != NULL ? line : "");
+        snprintf(text + at, sizeof text - at, "-%s %s%s%.800s\n", request->scope, name, line != NULL ? " " : "",
+                 line != NULL ? line : "");
         snprintf(reason + used, sizeof reason - used, "%s%.30s%s%s%.60s unset", i > 0 ? ", " : "", name,
                  config_lines_scope(request->scope, place), line != NULL ? " " : "", line != NULL ? line : "");
     }

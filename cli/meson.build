@@ -6,7 +6,7 @@ cli_lib = static_library('cli', 'alert.c', 'archive_wal.c', 'backup.c', 'backup_
                          'pgbouncer_config.c', 'reach.c', 'recover.c', 'rejoin.c', 'release.c', 'run.c', 'running.c',
                          'slot.c', 'status.c', 'status_table.c', 'switchover.c', 'takeover.c', 'text.c', 'token.c', 'unused.c',
                          'version.c', 'dump_file.c', 'keeper.c', 'lineage.c', 'restore_kept.c', 'restored_wal.c', 'rival.c', 'restore_rules.c', 'conf_append.c', 'archive_gaps.c', 'sandbox.c',
-                         'config.c', 'config_altered.c', 'config_core.c', 'config_hba.c', 'config_history.c', 'config_lines.c', 'config_set.c', 'config_request.c', 'config_text.c', 'times.c', 'config_change.c', 'config_file.c', 'hand.c', 'job.c', 'maintenance.c', 'pause.c', 'psql.c', 'verify.c', 'tune.c', 'why.c', 'restart.c',
+                         'config.c', 'config_altered.c', 'config_core.c', 'config_hba.c', 'config_history.c', 'config_lines.c', 'config_order.c', 'config_set.c', 'config_request.c', 'config_text.c', 'times.c', 'config_change.c', 'config_file.c', 'hand.c', 'job.c', 'maintenance.c', 'pause.c', 'psql.c', 'verify.c', 'tune.c', 'why.c', 'restart.c',
                          dependencies: [cli_deps, permit_dep], include_directories: root)
 cli_dep = declare_dependency(link_with: cli_lib, dependencies: cli_deps)
 demo_deps = [cli_dep, pq_dep, dependency('threads')]

@@ -120,7 +120,7 @@ static char *exempt_lines(const struct config *config, const char *before) {
         char *lines = users_lines(config, "", primary);
         for (const char *at = lines; at != NULL && *at != '\0';) {
             at = hba_read_line(at, line);
-            if (hba_reject_plain(line, false, rejection) && fflush(out) == 0 && !is_listed(text, HBA_EXEMPT, line))
+            if (hba_reject_plain(line, true, rejection) && fflush(out) == 0 && !is_listed(text, HBA_EXEMPT, line))
                 fprintf(out, HBA_EXEMPT "%s\n", line);
         }
         free(lines);

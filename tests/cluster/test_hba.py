@@ -84,6 +84,36 @@ def test_an_undo_puts_a_line_back_in_its_place(pair):
     wait_admits(pair, "prefer", True)
 
 
+def test_a_change_of_one_list_keeps_it_before_the_lines_of_a_member(pair):
+    member, saved = pair.members[0], pair.directory / "order.yaml"
+    rejects, admits = "hba=host all app 127.0.0.1/32 reject", "hba=host all app 127.0.0.0/8 scram-sha-256"
+    member.ttorch("config", "set", "--yes", rejects, "hba=host all old all md5", "hba=host all older all md5")
+    member.ttorch("config", "set", "--yes", "--member", member.name, admits)
+
+    def scopes():
+        return [setting["scope"] for setting in member.get("/v1/config")["settings"] if setting["name"] == "pg_hba"]
+    member.ttorch("config", "unset", "--yes", "hba=host all old all md5")
+    assert scopes() == ["all", "all", f"@{member.name}"]
+    assert "config edit" in member.ttorch("config", "undo", "--yes", check=False).stderr
+    saved.write_text(member.ttorch("config", "show", "--yaml").replace("older", "oldest"), encoding="utf-8")
+    member.ttorch("config", "apply", "--yes", str(saved))
+    assert scopes() == ["all", "all", f"@{member.name}"]
+    wait_admits(pair, "prefer", False)
+    member.ttorch("config", "unset", "--yes", "hba")
+    member.ttorch("config", "unset", "--yes", "--member", member.name, "hba")
+    wait_admits(pair, "prefer", True)
+
+
+def test_a_line_of_the_cluster_and_of_the_file_goes_from_both(pair):
+    member = pair.members[0]
+    member.ttorch("config", "set", "--yes", f"hba={FALLBACKS[0]}")
+    member.ttorch("config", "unset", "--yes", *(f"hba={line}" for line in FALLBACKS))
+    wait_admits(pair, "prefer", False)
+    for _ in range(2):
+        member.ttorch("config", "undo", "--yes")
+    wait_admits(pair, "prefer", True)
+
+
 def test_every_line_is_shown(pair):
     member = pair.members[0]
     lines = [entry["line"] for entry in json.loads(member.ttorch("config", "show", "--json"))["pg_hba_of_host"]]

@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "base/file.h"
+#include "config/hba.h"
 #include "model/backup_access.h"
 #include "pgctl/hba.h"
 #include "pgctl/hosts.h"
@@ -259,6 +260,25 @@ static void lines_of_the_user_stay(void **state) {
     unlink(path);
 }
 
+/* Until 0.3.0 such a role could log in without TLS. */
+static void an_upgrade_rejects_no_role_with_hostssl_for_replication(void **state) {
+    (void)state;
+    char path[128];
+    struct error error;
+    struct config *config = config_of(&a);
+    bool changed;
+    config->postgresql.hba = (struct config_lines){1, {"hostssl replication cdc all scram-sha-256"}};
+    snprintf(config->postgresql.data_directory, sizeof config->postgresql.data_directory, "%s", top);
+    snprintf(path, sizeof path, "%s/pg_hba.conf", top);
+    assert_int_equal(file_write(path, 0600, MANAGED_BEGIN "\n" MANAGED_END "\n", &error), OK);
+    assert_int_equal(pgconf_hba(config, &(struct slots){0}, NULL, false, false, false, &changed, &error), OK);
+    char *text = file_read(path);
+    assert_non_null(strstr(text, HBA_EXEMPT "hostssl replication cdc"));
+    free(text);
+    unlink(path);
+    config->postgresql.hba.count = 0;
+}
+
 /* While nobody knows whether it is needed as the next primary, its replay waits for no reader. */
 static void replay_goes_first_until_it_follows(void **state) {
     (void)state;
@@ -458,6 +478,7 @@ int main(void) {
         cmocka_unit_test(a_standby_gets_what_its_primary_had),
         cmocka_unit_test(names_become_addresses),
         cmocka_unit_test(lines_of_the_user_stay),
+        cmocka_unit_test(an_upgrade_rejects_no_role_with_hostssl_for_replication),
         cmocka_unit_test(replay_goes_first_until_it_follows),
         cmocka_unit_test(marked_text_goes_the_rest_stays),
         cmocka_unit_test(settings_that_override_ours_leave_auto_conf),
