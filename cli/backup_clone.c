@@ -97,7 +97,8 @@ static status restore(const struct backups *backups, const char *primary, struct
     struct contents contents;
     unsigned segments;
     snprintf(fresh, sizeof fresh, "%s.new", backups->config->postgresql.data_directory);
-    if (check_places(backups, error) != OK || choose_set(backups, line, &chosen, error) != OK)
+    if (check_places(backups, error) != OK || choose_set(backups, line, &chosen, error) != OK ||
+        restore_rules_check(backups, primary, error) != OK)
         return FAILED;
     bool has_tablespaces;
     if (backups_look_for_tablespaces(backups, chosen.label, &has_tablespaces, error) != OK)

@@ -79,6 +79,7 @@ static void print_plan(const json_t *own, const struct kept *kept, const struct 
              "until you run \"ttorch backup claim\", and the restored subscriptions are disabled.");
     puts("If the cluster has subscriptions: their publishers do not send the rows again that arrived after that point. "
          "Copy those tables again afterwards.");
+    puts("Unlogged tables are empty afterwards.");
     puts("Clients can continue to work until the backup is restored. Then their sessions end.");
 }
 
@@ -520,8 +521,8 @@ static int restore_anew(const struct client *client, const struct backups *backu
     snprintf(kept.target, sizeof kept.target, "%s%s", strcmp(target->type, "xid") == 0 ? "just after transaction " : "",
              target->value != NULL ? target->value : "the end of its archive");
     status result = choose_new_timeline(own, &plan, &error);
-    if (result == OK && !kept.is_foreign)
-        result = restore_rules_check(backups, answering_primary(own), &error);
+    if (result == OK && !kept.is_foreign && restore_rules_check(backups, answering_primary(own), &error) != OK)
+        result = restore_rules_advise(answering_primary(own), &error);
     if (result == OK)
         print_plan(own, &kept, backups);
     bool is_confirmed = result == OK && (yes || cli_confirmed());

@@ -39,15 +39,16 @@ status restore_rules_fetch(const struct backups *backups, const char *primary, c
     return OK;
 }
 
-static status advise_primary(const char *primary, struct error *error) {
+status restore_rules_advise(const char *primary, struct error *error) {
     (void)error_prefix(error, "the restored cluster needs the primary's access rules");
     return error_hint(error, "Run the restore on %s.", primary);
 }
 
 status restore_rules_check(const struct backups *backups, const char *primary, struct error *error) {
-    char directory[] = "/tmp/ttorch-rules-XXXXXX", path[PATH_MAX];
+    char directory[PATH_MAX - 32], path[PATH_MAX];
     if (!is_remote(backups, primary))
         return OK;
+    snprintf(directory, sizeof directory, "%s.rules-XXXXXX", backups->config->postgresql.data_directory);
     if (mkdtemp(directory) == NULL)
         return error_set(error, "%s: %s", directory, strerror(errno));
     status result = restore_rules_fetch(backups, primary, directory, error);
@@ -56,7 +57,7 @@ status restore_rules_check(const struct backups *backups, const char *primary, s
         (void)unlink(path);
     }
     (void)rmdir(directory);
-    return result == OK ? OK : advise_primary(primary, error);
+    return result;
 }
 
 static status keep_own_file(const struct backups *backups, const char *directory, const char *name,
@@ -80,7 +81,8 @@ static status keep_own_file(const struct backups *backups, const char *directory
 status restore_rules_keep(const struct backups *backups, const char *primary, const char *directory,
                           struct error *error) {
     if (is_remote(backups, primary))
-        return restore_rules_fetch(backups, primary, directory, error) == OK ? OK : advise_primary(primary, error);
+        return restore_rules_fetch(backups, primary, directory, error) == OK ? OK
+                                                                             : restore_rules_advise(primary, error);
     if (*primary == '\0')
         puts("No primary answers, so the cluster gets this member's pg_hba.conf and pg_ident.conf.");
     for (size_t i = 0; i < sizeof names / sizeof *names; i++)

@@ -11,3 +11,5 @@ status restore_rules_check(const struct backups *backups, const char *primary, s
 /* Writes the primary's files into `directory`. FAILED also if they name other files. */
 status restore_rules_fetch(const struct backups *backups, const char *primary, const char *directory,
                            struct error *error) must_check;
+/* Adds to such an error what the operator of a restore can do. Returns FAILED. */
+status restore_rules_advise(const char *primary, struct error *error);

@@ -234,14 +234,17 @@ static status tell_file(const struct config *config, struct connection *connecti
  * --exec-id=9515-68a2da11 --process=0". */
 static status begin(const struct daemon *daemon, struct connection *connection, const char *text, struct error *error) {
     char command[32], exec_id[64], process[32];
+    bool is_for_rules = strcmp(text, "pg_hba.conf") == 0 || strcmp(text, "pg_ident.conf") == 0;
+    if (connection->of_observer && !is_for_rules) /* it gets those two files with any clone */
+        return error_set(error, "a program of an observer may not ask for that");
     if (daemon->pgctl == NULL || daemon->core.history.backup.settings.size == 0)
         return error_set(error, "no backups are made here");
+    if (is_for_rules)
+        return tell_file(daemon->config, connection, text, error);
     if (strcmp(text, "place") == 0) {
         tell_place(daemon->config, connection);
         return OK;
     }
-    if (strcmp(text, "pg_hba.conf") == 0 || strcmp(text, "pg_ident.conf") == 0)
-        return tell_file(daemon->config, connection, text, error);
     if (strcmp(text, "archive") == 0 || (strncmp(text, "try:", 4) == 0 && name_is_valid(text + 4)))
         return start_ttorch(daemon, connection, text, error);
     if (sscanf(text, "%31s %63s %31s", command, exec_id, process) != 3 || !is_harmless(exec_id) ||

@@ -21,8 +21,9 @@ struct connection {
     struct peer *peer; /* NULL until an accepted connection has said hello */
     enum connection_state state;
     bool outbound;
-    bool refusing; /* closes once its last frame is written */
-    void *program; /* which peers_callbacks has started for this connection; NULL = none */
+    bool refusing;    /* closes once its last frame is written */
+    bool of_observer; /* a program on an observer's host has opened it */
+    void *program;    /* which peers_callbacks has started for this connection; NULL = none */
     uv_tcp_t tcp;
     uv_connect_t connect;
     nsec deadline; /* of CONNECTING, of GREETING, and of a refusal */

@@ -299,7 +299,7 @@ static status join_received(struct connection *connection, const struct frame *f
     return OK;
 }
 
-/* The first frame begins with the cluster and the member: "shop m2 ". The key of an observer opens nothing here. */
+/* The first frame begins with the cluster and the member: "shop m2 ". */
 static status program_received(struct connection *connection, const struct frame *frame, struct error *error) {
     struct peers *peers = connection->all->user;
     const uint8_t *text = frame->payload;
@@ -311,11 +311,13 @@ static status program_received(struct connection *connection, const struct frame
         if (sscanf(words, "%31s %31s%n", cluster, member, &used) != 2 || (size_t)used >= length)
             return error_set(error, "malformed request of a program");
         const struct peer *peer = peer_named(peers, member);
-        bool is_voter = peer != NULL && !peer->address.observer && strcmp(cluster, peers->cluster_name) == 0 &&
-                        (connection->channel == NULL || (channel_observer(connection->channel)[0] == '\0' &&
-                                                         channel_may_be(connection->channel, member)));
-        if (!is_voter || peers->callbacks.program == NULL)
+        const char *of_key = connection->channel != NULL ? channel_observer(connection->channel) : "";
+        bool is_member = peer != NULL && strcmp(cluster, peers->cluster_name) == 0 &&
+                         (*of_key == '\0' || strcmp(of_key, member) == 0) &&
+                         (connection->channel == NULL || channel_may_be(connection->channel, member));
+        if (!is_member || peers->callbacks.program == NULL)
             return error_set(error, "a program may not connect here as \"%s\" of \"%s\"", member, cluster);
+        connection->of_observer = peer->address.observer || *of_key != '\0';
         text += used + 1;
         length -= (size_t)used + 1;
         connection_opened(connection);

@@ -130,6 +130,13 @@ def test_an_observer_asks_for_a_program(attack):
     attack.logged(attack.leader, "a program may not connect here")
 
 
+def test_an_observer_asks_for_a_program_under_its_own_name(attack):
+    peer = attack.connect(attack.leader, Key(attack.observer.key_file()))
+    peer.send(PROGRAM, f"test {attack.observer} place".encode())
+    assert peer.receive() is None
+    attack.logged(attack.leader, "a program of an observer may not ask for that")
+
+
 OF_VOTERS = {
     "a vote": (RAFT, lambda attack, term: raft(REQUEST_VOTE, term, identity(attack.observer)["raft_id"], 1 << 20, term, 1)),
     "entries": (RAFT, lambda attack, term: raft(APPEND_ENTRIES, term, 0, 0, 0)),

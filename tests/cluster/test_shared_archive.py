@@ -152,6 +152,11 @@ def test_a_right_that_was_removed_does_not_return_from_a_backup(make_cluster):
     cluster.wait_redundant(90)
     assert "pgBackRest" in (standby.pgdata / "backup_label.old").read_text(encoding="utf-8")
     assert rule not in (standby.pgdata / "pg_hba.conf").read_text(encoding="utf-8")
+    observer = cluster.join("reports", "--observer", join=["--from-backup"])
+    cluster.wait_redundant(90)
+    assert "pgBackRest" in (observer.pgdata / "backup_label.old").read_text(encoding="utf-8")
+    assert rule not in (observer.pgdata / "pg_hba.conf").read_text(encoding="utf-8")
+    cluster.remove(observer)
     with (standby.pgdata / "pg_hba.conf").open("a", encoding="utf-8") as rules:
         rules.write(rule)
     standby.ttorch("backup", "restore", "--latest", "--yes", timeout=180)
