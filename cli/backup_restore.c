@@ -30,7 +30,8 @@ static const char roots[] =
 /* pg_dump leaves partitions out unless they are named. */
 static const char with_partitions[] =
     "WITH RECURSIVE tree(id) AS (SELECT $1::oid UNION SELECT inhrelid FROM pg_inherits JOIN tree ON inhparent = id) "
-    "SELECT format('%I.%I', nspname, relname) FROM tree JOIN pg_class c ON c.oid = id JOIN pg_namespace n ON n.oid = "
+    "SELECT format('%I.%I', nspname, relname), relpersistence = 'u' FROM tree JOIN pg_class c ON c.oid = id JOIN "
+    "pg_namespace n ON n.oid = "
     "relnamespace";
 
 /* What pg_dump leaves out of a table's dump without a word: its rows, and the large objects that they refer to. */
@@ -55,6 +56,7 @@ struct tables {
     char database[64];
     char monetary[64];      /* lc_monetary of the dump, if it has values of type money */
     PGresult *names;        /* one a row, quoted as pg_dump reads them */
+    bool has_unlogged;      /* no backup has their rows */
     bool has_large_objects; /* a column may refer to some, and pg_dump leaves them out with a table */
 };
 
@@ -103,6 +105,22 @@ static status find_monetary(const struct restored *restored, struct tables *tabl
     if (found == NULL)
         return FAILED;
     snprintf(tables->monetary, sizeof tables->monetary, "%s", PQntuples(found) == 1 ? PQgetvalue(found, 0, 0) : "");
+    PQclear(found);
+    return OK;
+}
+
+static status find_unlogged(const struct restored *restored, struct tables *tables, struct error *error) {
+    for (int row = 0; row < PQntuples(tables->names); row++)
+        tables->has_unlogged |= PQgetvalue(tables->names, row, 1)[0] == 't';
+    if (tables->has_unlogged && PQntuples(tables->names) == 1)
+        return error_set(error, "%s was unlogged, so no backup has its rows", PQgetvalue(tables->names, 0, 0));
+    if (tables->names != NULL)
+        return OK;
+    PGresult *found =
+        restored_ask(restored, tables->database, "SELECT FROM pg_class WHERE relpersistence = 'u' LIMIT 1", error);
+    if (found == NULL)
+        return FAILED;
+    tables->has_unlogged = PQntuples(found) > 0;
     PQclear(found);
     return OK;
 }
@@ -226,11 +244,12 @@ static void print_loading(const char *file, bool is_sql, const char *locale) {
     printf("%s -d DATABASE < '", is_sql ? "psql -X -1 -v ON_ERROR_STOP=1 -f -" : "pg_restore --single-transaction");
     for (const char *at = file; *at != '\0'; at++)
         fputs(*at == '\'' ? "'\\''" : (char[]){*at, '\0'}, stdout);
-    puts("'\nThat command fails, and changes nothing, if a table of the dump exists there. It also needs the "
-         "schema, types and referenced tables. The table's constraints and triggers run as the role that loads it: if "
-         "you "
-         "do not trust the table's owner, log in as that owner instead of postgres. To get only some rows back, "
-         "restore with --serve.");
+    puts(
+        "'\nThat command fails, and changes nothing, if a table of the dump exists there. It also needs the schema, "
+        "types "
+        "and referenced tables. To get only some rows back, restore with --serve.\n"
+        "Constraints and triggers run as the role that loads the dump, and its default privileges apply. If you do not "
+        "trust the table's owner, log in as that owner. Check the privileges afterwards with \\dp.");
 }
 
 static status dump(const struct restored *restored, const struct restore_words *words, struct dump_file *file,
@@ -243,6 +262,8 @@ static status dump(const struct restored *restored, const struct restore_words *
     if (result == OK)
         result = find_tables(restored, words, &tables, error);
     if (result == OK)
+        result = find_unlogged(restored, &tables, error);
+    if (result == OK)
         result = find_monetary(restored, &tables, error);
     if (result == OK)
         result = write_dump(restored, &tables, file, is_sql, error);
@@ -251,6 +272,8 @@ static status dump(const struct restored *restored, const struct restore_words *
         fprintf(stderr,
                 "ttorch: warning: values of type money are right only if you load the dump with lc_monetary = %s\n",
                 tables.monetary);
+    if (result == OK && tables.has_unlogged)
+        fputs("ttorch: warning: the dump has unlogged tables without their rows, which are in no backup\n", stderr);
     if (result == OK && tables.has_large_objects)
         fputs("ttorch: warning: the dump has none of the large objects to which the table may refer\n"
               "hint: To get them too, restore the whole database with --database instead of --table.\n",

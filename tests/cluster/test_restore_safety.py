@@ -150,12 +150,13 @@ def test_a_dump_says_what_it_lacks(live, monkeypatch):
     monkeypatch.setenv("PGBACKREST_REPO1_PATH", str(live.cluster.directory / "of-another-job"))
     live.query("CREATE DATABASE prices")
     sql_in(live, "prices", "CREATE TABLE priced AS SELECT 5::money AS price, lo_create(0) AS picture",
-           "CREATE MATERIALIZED VIEW summed AS SELECT sum(price) FROM priced")
+           "CREATE MATERIALIZED VIEW summed AS SELECT sum(price) FROM priced", "CREATE UNLOGGED TABLE basket AS SELECT 1")
     assert "none of the large objects" in restore_table(live, "priced")[1].stderr
     assert (live.cluster.directory / "priced.sql").read_text(encoding="utf-8").startswith("SET lc_monetary = 'C.UTF-8';")
-    refused = live.ttorch("backup", "restore", "--latest", "--table", "summed", "--into", str(live.directory / "summed.sql"),
-                          timeout=120, check=False)
-    assert refused.returncode == 1 and "was a materialized view" in refused.stderr
+    for table, reason in ("summed", "was a materialized view"), ("basket", "was unlogged"):
+        refused = live.ttorch("backup", "restore", "--latest", "--table", table, "--into", str(live.directory / "refused.sql"),
+                              timeout=120, check=False)
+        assert refused.returncode == 1 and reason in refused.stderr
 
 
 @pytest.mark.limit(200)
