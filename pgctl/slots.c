@@ -201,10 +201,12 @@ static void want_login(struct pgctl *pgctl) {
                        "LOOP EXECUTE format('GRANT CONNECT ON DATABASE %%I TO %%I', d, %s); END LOOP; END$$",
                        literal);
         statements_add(keeper, UNBLOCK_SQL, literal);
-        statements_add(keeper, /* last: whoever can log in has the rights */
+        statements_add(keeper, "SET track_activities = off"); /* pg_stat_activity would show the verifier */
+        statements_add(keeper,                                /* last: whoever can log in has the rights */
                        "SET LOCAL lock_timeout = '2s'; "
                        "ALTER ROLE %s LOGIN REPLICATION VALID UNTIL 'infinity' CONNECTION LIMIT -1 PASSWORD '%s'",
                        name, verifier);
+        statements_add(keeper, "RESET track_activities");
         snprintf(keeper->verifier, sizeof keeper->verifier, "%s", verifier);
     }
     free(verifier);
@@ -214,22 +216,22 @@ static void want_login(struct pgctl *pgctl) {
     keeper->login_spare = session_uses_spare_database(keeper->session);
 }
 
-/* Whether the role is as it was made. */
+/* Asks for the verifier of its password, if the role is otherwise as it was made. Others can read the text of a query.
+ */
 static void ask_login(struct pgctl *pgctl, session_answered *answered) {
     struct slots_keeper *keeper = &pgctl->slots;
     const char *user = pgctl->config->replication.user;
     char sql[1600], *literal = PQescapeLiteral(session_connection(keeper->session), user, strlen(user));
     snprintf(sql, sizeof sql,
-             "SELECT count(*) = 1 FROM pg_authid WHERE rolname = %s AND rolcanlogin AND rolreplication "
-             "AND rolconnlimit = -1 AND coalesce(rolvaliduntil = 'infinity', true) AND rolpassword = '%s' "
+             "SELECT max(rolpassword) FROM pg_authid WHERE rolname = %s AND rolcanlogin AND rolreplication "
+             "AND rolconnlimit = -1 AND coalesce(rolvaliduntil = 'infinity', true) "
              "AND NOT EXISTS (SELECT FROM pg_database d WHERE datname IN ('postgres', 'template1') "
              "AND NOT has_database_privilege(pg_authid.oid, d.oid, 'CONNECT')) "
              "AND NOT EXISTS (SELECT FROM regexp_split_to_table('" REWIND_FUNCTIONS "', '(?<=\\)), ') f "
              "WHERE NOT has_function_privilege(pg_authid.oid, f, 'EXECUTE'))",
-             literal != NULL ? literal : "''", keeper->verifier);
+             literal != NULL ? literal : "''");
     PQfreemem(literal);
     session_ask(keeper->session, sql, STATEMENT_MS, answered, pgctl);
-    explicit_bzero(sql, sizeof sql);
 }
 
 static void ask_subscribers(struct pgctl *pgctl);
@@ -237,7 +239,7 @@ static void ask_subscribers(struct pgctl *pgctl);
 static void login_seen(void *user, const PGresult *result, const struct error *error) {
     struct pgctl *pgctl = user;
     (void)error;
-    if (result != NULL && !result_bool(result, 0)) {
+    if (result != NULL && strcmp(PQgetvalue(result, 0, 0), pgctl->slots.verifier) != 0) {
         pgctl_notice(
             pgctl,
             "repaired the replication role %s, which had been changed so that standbys could not log in or be rewound",

@@ -160,11 +160,14 @@ def test_an_operator_cannot_report_a_backup(pair):
 
 def test_statistics_and_samples_lack_the_password_of_the_replication_role(make_cluster):
     cluster = make_cluster(1, postgresql={"parameters": {
-        "shared_preload_libraries": "pg_stat_statements", "log_min_duration_sample": 0, "log_transaction_sample_rate": 1}})
+        "shared_preload_libraries": "pg_stat_statements,auto_explain", "auto_explain.log_min_duration": 0,
+        "log_min_duration_sample": 0, "log_transaction_sample_rate": 1}})
     member = cluster.start()["m1"]
     cluster.wait(lambda: cluster.primary() and member.query("SELECT count(rolpassword) FROM pg_authid WHERE rolname = 'ttorch'"),
                  30, "the role has its password")
-    log = (member.directory / "ttorch" / "postgresql" / "postgresql.log").read_text(encoding="utf-8")
-    assert "rolpassword" in log and "SCRAM-SHA-256$" not in log
+    log = member.directory / "ttorch" / "postgresql" / "postgresql.log"
+    cluster.wait(lambda: member.query("SELECT pg_reload_conf()") and b"rolvaliduntil" in log.read_bytes(), 30,
+                 "ttorchd has checked the role")
+    assert b"SCRAM-SHA-256$" not in log.read_bytes()
     member.query("CREATE EXTENSION pg_stat_statements")
     assert not member.query("SELECT count(*) FROM pg_stat_statements WHERE query ~ 'SCRAM-SHA-256[$]'")
