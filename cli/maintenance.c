@@ -49,26 +49,9 @@ static int end_maintenance(const struct client *client) {
     return code;
 }
 
-/* Whether a standby confirms commits while this member is away. If it is the primary, the next one is no standby. */
-static bool others_confirm(const json_t *cluster, const char *next_primary) {
-    size_t i;
-    const json_t *member;
-    json_array_foreach(json_object_get(cluster, "members"), i, member) {
-        const char *name = text_of(member, "name");
-        if (strcmp(name, given.member) != 0 && strcmp(name, next_primary) != 0 &&
-            strcmp(text_of(member, "duty"), "standby") == 0 && strcmp(text_of(member, "sync"), "sync") == 0 &&
-            !json_is_true(json_object_get(member, "maintenance")))
-            return true;
-    }
-    return false;
-}
-
 static int begin_maintenance(const struct client *client, const json_t *cluster, const json_t *member) {
     bool is_primary = strcmp(text_of(member, "duty"), "primary") == 0;
     const char *next = text_of(json_object_get(cluster, "takeover"), "by");
-    bool confirms = is_primary ? strcmp(text_of(cluster, "durability"), "async") != 0
-                               : strcmp(text_of(member, "sync"), "sync") == 0;
-    bool is_last = confirms && !others_confirm(cluster, is_primary ? next : "");
     struct error error;
     if (job_check_not_paused(cluster, &error) == FAILED)
         return cli_failed(&error);
@@ -78,10 +61,7 @@ static int begin_maintenance(const struct client *client, const json_t *cluster,
         text_print_left_behind(cluster, next, true, "");
     if (is_primary)
         printf("%s is the primary, so %s takes over first: writes pause for less than a second. ", given.member, next);
-    if (is_last)
-        printf("Without %s no standby confirms commits: %s. ", given.member,
-               strcmp(text_of(cluster, "durability"), "strict") == 0 ? "they wait, as durability is strict"
-                                                                     : "no member can take over from the primary");
+    bool is_last = text_print_last_standby(cluster, member, is_primary ? next : "");
     text_print_long_work(cluster, given.member, is_primary || is_last ? "\n" : "", "\n");
     if ((is_primary || is_last) && !given.yes && !cli_confirmed())
         return EXIT_FAILED;

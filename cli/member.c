@@ -95,6 +95,16 @@ static int leave(const struct client *client) {
 }
 
 static int remove_member(const struct client *client) {
+    json_t *cluster;
+    if (client_get(client, "/v1/status", &cluster, NULL) == OK) {
+        if (json_is_object(json_object_get(cluster, "paused")))
+            puts("The cluster is paused, so the removal waits until the pause ends, even if you interrupt this "
+                 "command.");
+        const json_t *member;
+        if (cli_find_member(cluster, given.name, &member, NULL) == OK)
+            (void)text_print_last_standby(cluster, member, "");
+        json_decref(cluster);
+    }
     printf("This removes %s from the cluster and stops its PostgreSQL. The data stays on its host.%c", given.name,
            given.yes ? '\n' : ' ');
     if (!given.yes && !cli_confirmed())

@@ -120,10 +120,14 @@ static void print_forecast(const json_t *cluster) {
     size_t i;
     const json_t *member;
     json_array_foreach(json_object_get(cluster, "members"), i, member) {
-        if (is_well(member))
+        bool leaves = json_is_true(json_object_get(member, "leaves"));
+        if (is_well(member) && !leaves)
             continue;
         nothing = false;
-        print_member_forecast(cluster, member);
+        if (leaves)
+            printf("%s is removed from the cluster, as an operator has asked.\n", text_of(member, "name"));
+        else
+            print_member_forecast(cluster, member);
     }
     const json_t *job;
     json_array_foreach(json_object_get(cluster, "jobs"), i, job) {

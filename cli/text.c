@@ -287,6 +287,31 @@ void text_print_left_behind(const json_t *cluster, const char *name, bool waits,
         printf("%sUnlogged tables are empty on the new primary: %s\n", before, text_of(cluster, "unlogged"));
 }
 
+static bool others_confirm(const json_t *cluster, const char *absent, const char *next_primary) {
+    size_t i;
+    const json_t *member;
+    json_array_foreach(json_object_get(cluster, "members"), i, member) {
+        const char *name = text_of(member, "name");
+        if (strcmp(name, absent) != 0 && strcmp(name, next_primary) != 0 &&
+            strcmp(text_of(member, "duty"), "standby") == 0 && strcmp(text_of(member, "sync"), "sync") == 0 &&
+            !json_is_true(json_object_get(member, "maintenance")))
+            return true;
+    }
+    return false;
+}
+
+bool text_print_last_standby(const json_t *cluster, const json_t *member, const char *next_primary) {
+    const char *name = text_of(member, "name"), *durability = text_of(cluster, "durability");
+    bool confirms =
+        *next_primary != '\0' ? strcmp(durability, "async") != 0 : strcmp(text_of(member, "sync"), "sync") == 0;
+    if (!confirms || others_confirm(cluster, name, next_primary))
+        return false;
+    printf("Without %s no standby confirms commits: %s. ", name,
+           strcmp(durability, "strict") == 0 ? "they wait, as durability is strict"
+                                             : "no member can take over from the primary");
+    return true;
+}
+
 void text_print_long_work(const json_t *cluster, const char *name, const char *before, const char *after) {
     size_t i;
     const json_t *member;

@@ -129,13 +129,14 @@ static bool all_rules_covered(const struct core *core, uint32_t accepted, struct
                      core_member_name(core, doubted), core_member_name(core, doubted));
             return false;
         }
-        char text[96];
+        char text[96], standbys[32] = "";
         rule_text(&core->topology, rule, text, sizeof text);
+        if (rule->needed > 0)
+            snprintf(standbys, sizeof standbys, ", or %u of its standbys", rule->standbys_count - rule->needed + 1);
         snprintf(choice->why, sizeof choice->why,
-                 "no member that answers has every acknowledged commit: start %s, or %u of its standbys (rule %.50s); "
+                 "no member that answers has every acknowledged commit: start %s%.23s (rule %.50s); "
                  "\"ttorch failover\" shows the possible loss",
-                 core_member_name(core, rule->primary.member),
-                 rule->needed > 0 ? rule->standbys_count - rule->needed + 1 : 0, text);
+                 core_member_name(core, rule->primary.member), standbys, text);
         return false;
     }
     return true;
