@@ -144,7 +144,10 @@ static int add(const struct client *client) {
         json_object_set_new(body, "database", json_string(given.database));
     int code = cli_post(client, "/v1/slots/add", body);
     if (code == EXIT_DONE)
-        printf("Added the slot %s. \"ttorch slot list\" shows on which members it is ready.\n", given.name);
+        printf("Added the slot %s. \"ttorch slot list\" shows on which members it is ready.\n"
+               "If the primary did not have this slot, it begins now: a subscriber that has used this name before must "
+               "copy all data again.\n",
+               given.name);
     return code;
 }
 

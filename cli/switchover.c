@@ -281,6 +281,11 @@ static int switch_over_later(const struct client *client) {
     uint64_t at_ms;
     if (job_read_time(given.at, &at_ms, &error) != OK)
         return cli_failed(&error);
+    json_t *cluster;
+    if (client_get(client, "/v1/status", &cluster, &error) != OK)
+        return cli_failed(&error);
+    text_print_slots_not_kept(stderr, cluster, "");
+    json_decref(cluster);
     return job_run(client,
                    json_pack("{s:s, s:s, s:I}", "kind", "switchover", "member", given.to, "at_ms", (json_int_t)at_ms),
                    given.timeout);

@@ -2,8 +2,6 @@
 
 #include <string.h>
 
-#include "base/checksum.h"
-
 uint32_t slots_in_use(const History *history) {
     uint32_t set = 0;
     for (unsigned i = 0; i < history->slots_count; i++)
@@ -48,7 +46,13 @@ const char *slots_first_name(const History *history, uint32_t set) {
     return NULL;
 }
 
-uint32_t slot_name_hash(const char *name) { return crc32_update(0, (const uint8_t *)name, strlen(name)); }
+/* FNV-1a. */
+uint32_t slot_name_hash(const char *name) {
+    uint32_t hash = 2166136261u;
+    for (; *name != '\0'; name++)
+        hash = (hash ^ (unsigned char)*name) * 16777619u;
+    return hash;
+}
 
 bool slots_has_unlisted(const Observation *member, const char *name) {
     for (unsigned i = 0; i < member->slots_unlisted_count; i++)

@@ -411,9 +411,8 @@ static void request_slot(struct core *core, struct actions *actions, const struc
     uint32_t holder = adds && known == NULL ? slots_stranded_on(core, slot->name) : 0;
     if (holder != 0) {
         answer(actions, event->request.serial, 409,
-               "only %s has the slot %s, and a new one would skip its rows; switch over to %s, or drop the slot there, "
-               "then add it",
-               core_member_name(core, holder), slot->name, core_member_name(core, holder));
+               "only %s has the slot %s, and a new one would skip its rows; see slot_not_kept in TROUBLESHOOTING.md",
+               core_member_name(core, holder), slot->name);
         return;
     }
     Command *command =

@@ -171,11 +171,14 @@ const char *slots_lacking(const struct core *core, uint32_t member) {
 }
 
 uint32_t slots_stranded_on(const struct core *core, const char *name) {
-    if (slots_has_unlisted(core_observation(core, core->topology.primary.member), name))
+    const Observation *primary = core_observation(core, core->topology.primary.member);
+    bool can_adopt = core->topology.open && primary->running_epoch == core->topology.epoch &&
+                     core_has_heard(core, core->topology.primary.member, HEARD_AGE);
+    if (can_adopt && slots_has_unlisted(primary, name))
         return 0;
     for (unsigned i = 0; i < core->topology.members_count; i++) {
         uint32_t id = core->topology.members[i].id;
-        if (core_has_heard(core, id, HEARD_AGE) && slots_has_unlisted(core_observation(core, id), name))
+        if (slots_has_unlisted(core_observation(core, id), name))
             return id;
     }
     return 0;

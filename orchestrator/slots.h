@@ -7,5 +7,6 @@ void slots_step(struct core *core, struct actions *actions);
 const char *slots_lacking(const struct core *core, uint32_t member);
 /* Adds to an Assign, which has its reason already, the slots whose subscribers can miss rows. */
 void slots_judge_assignment(const struct core *core, Command *command);
-/* The standby that has a slot of this name which the primary and the cluster's list lack; 0 = there is none. */
+/* The member that last said it has a slot of this name which no running primary can adopt; 0 = there is
+ * none. */
 uint32_t slots_stranded_on(const struct core *core, const char *name);

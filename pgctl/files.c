@@ -55,6 +55,8 @@ bool files_were_changed(const struct own_file *file, const char *path) {
 
 status files_write_pgconf(struct pgctl *pgctl, struct error *error) {
     pgctl->pgconf.copies = subscribers_copies(pgctl);
+    if (pgctl->pgconf.copies != COPY_NONE)
+        pgctl->subscribers.copies_before = pgctl->pgconf.copies;
     if (pgctl->pgconf.primary_conninfo[0] != '\0' &&
         unlogged_discard(pgctl->config->postgresql.data_directory, error) == FAILED)
         return FAILED;

@@ -9,6 +9,8 @@
  * and neither a clone nor a rewind brings the mark of another member. */
 #define MARK_READY "ttorch.ready" /* a subscriber gets every row from this slot */
 #define MARK_NEW   "ttorch.new"   /* somebody created it after an operator had dropped a slot of this name */
+#define MARK_LEFT \
+    "ttorch.left" /* this server has followed another primary while nothing kept the slot's catalog rows */
 
 bool slot_has_mark(const char *data_directory, const char *slot, const char *mark);
 /* Sets or removes a mark. The change is on disk when this returns. */

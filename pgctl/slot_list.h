@@ -55,7 +55,7 @@ struct subscribers {
     nsec answered_at;                       /* 0 = this primary has not answered yet */
     bool has_news;                          /* the last answer has caused a round */
     void (*look_soon)(struct pgctl *pgctl); /* begins that round */
-    enum slot_copies copies_before;         /* as the last daemon had it */
+    enum slot_copies copies_before;         /* as the last daemon had it, or as it was when slots were last copied */
     bool has_no_logical;                    /* the last round found no logical slot here, in the list or not */
     nsec waits_since; /* since when a slot could be copied here only at the next start; 0 = none */
     nsec syncs_since; /* as the primary: since when a subscription copies a table; 0 = none does */

@@ -46,6 +46,12 @@ static void warn(struct pgctl *pgctl, enum problem_weight weight, const char *re
     problem_add(&pgctl->subscribers.problems, "slot", weight, remedy, "%s", text);
 }
 
+static void set_mark(struct pgctl *pgctl, const char *name, const char *mark, bool set) {
+    struct error error;
+    if (slot_set_mark(data_of(pgctl), name, mark, set, &error) == FAILED)
+        pgctl_notice(pgctl, "slots: %s", error.text);
+}
+
 /* ---- the primary ---- */
 
 /* Its plugin or its database may be misspelt. The slots behind it must have their turn, too. */
@@ -141,7 +147,7 @@ static bool keep_at_primary(struct pgctl *pgctl, const Slot *slot, const PGresul
     else if (row < 0)
         report_unusable(pgctl, slot, "is missing, so its subscriber would miss rows");
     else if (found_true(found, row, FOUND_LOST))
-        report_unusable(pgctl, slot, "was unused for too long: PostgreSQL has removed WAL that it needs");
+        report_unusable(pgctl, slot, "was unused for too long, or left on a standby: PostgreSQL has invalidated it");
     if (row < 0 || found_true(found, row, FOUND_LOST))
         return false;
     if (found_true(found, row, FOUND_LOGICAL) && PQgetisnull(found, row, FOUND_CONFIRMED_LSN))
@@ -207,6 +213,25 @@ static void judge_retained(struct pgctl *pgctl, const PGresult *found) {
     }
 }
 
+/* From version 16 on, PostgreSQL invalidates a logical slot when it replays the removal of catalog rows that the slot
+ * needs. Before that, the slot skips rows or fails. */
+static void mark_if_left(struct pgctl *pgctl, const PGresult *found, int row) {
+    if (!is_primary(pgctl) && pgctl->pgconf.primary_conninfo[0] != '\0' && pgctl->server_version < 160000 &&
+        found_true(found, row, FOUND_LOGICAL))
+        set_mark(pgctl, PQgetvalue(found, row, FOUND_NAME), MARK_LEFT, true);
+}
+
+static bool report_if_left(struct pgctl *pgctl, const char *name) {
+    char remedy[160];
+    if (!is_primary(pgctl) || !slot_has_mark(data_of(pgctl), name, MARK_LEFT))
+        return false;
+    snprintf(remedy, sizeof remedy, "drop the slot %.63s, create it again, and let the subscriber copy all data again",
+             name);
+    problem_add(&pgctl->subscribers.problems, "slot_gap", PROBLEM_CRITICAL, remedy,
+                "the slot %s can skip rows: it was not managed while this member was a standby", name);
+    return true;
+}
+
 /* A standby keeps the slots that it had as the primary. Those that are read there, or that PostgreSQL copies, are
  * meant to be there. */
 static void judge_unlisted(struct pgctl *pgctl, const PGresult *found) {
@@ -218,25 +243,28 @@ static void judge_unlisted(struct pgctl *pgctl, const PGresult *found) {
     for (int row = 0; row < PQntuples(found); row++) {
         const char *name = PQgetvalue(found, row, FOUND_NAME);
         bool is_meant = found_true(found, row, FOUND_SYNCED) || !PQgetisnull(found, row, FOUND_ACTIVE_PID);
-        if (*name == '\0' || is_listed(pgctl, name) || (!is_primary(pgctl) && is_meant))
+        if (*name == '\0' || is_listed(pgctl, name))
             continue;
-        first = first != NULL ? first : name;
         if (facts->slots_unlisted_count < SLOTS_UNLISTED_MAX)
             facts->slots_unlisted[facts->slots_unlisted_count++] = slot_name_hash(name);
+        mark_if_left(pgctl, found, row);
+        (void)report_if_left(pgctl, name);
+        if (!is_primary(pgctl) && is_meant)
+            continue;
+        first = first != NULL ? first : name;
         if (length < sizeof names)
             length += (size_t)snprintf(names + length, sizeof names - length, "%s%s", length > 0 ? ", " : "", name);
     }
     if (first == NULL)
         return;
-    snprintf(
-        remedy, sizeof remedy,
-        is_primary(pgctl)
-            ? "ttorch slot add %.63s"
-            : "make this member the primary and add the slot, or run here: SELECT pg_drop_replication_slot('%.63s')",
-        first);
+    snprintf(remedy, sizeof remedy,
+             is_primary(pgctl)
+                 ? "ttorch slot add %.63s"
+                 : "if no subscriber needs it, run on this member: SELECT pg_drop_replication_slot('%.63s')",
+             first);
     problem_add(&pgctl->subscribers.problems, "slot_not_kept", PROBLEM_WARNING, remedy,
                 is_primary(pgctl)
-                    ? "a change of primary loses the place of these subscribers' slots: %s"
+                    ? "a change of primary can lose the place of these subscribers' slots: %s"
                     : "this standby retains WAL for slots that ttorch does not manage and nobody reads: %s",
                 names);
 }
@@ -268,12 +296,6 @@ static void judge_syncing(struct pgctl *pgctl, const PGresult *found) {
 
 /* ---- a round ---- */
 
-static void set_mark(struct pgctl *pgctl, const Slot *slot, const char *mark, bool set) {
-    struct error error;
-    if (slot_set_mark(data_of(pgctl), slot->name, mark, set, &error) == FAILED)
-        pgctl_notice(pgctl, "slots: %s", error.text);
-}
-
 /* An operator has dropped it. True while it is there. A subscriber that still uses it is disconnected, and may come
  * back at once. The request does not cover a slot that the subscriber creates afterwards under the same name. */
 static bool drop_slot(struct pgctl *pgctl, const Slot *slot, const PGresult *found) {
@@ -282,13 +304,12 @@ static bool drop_slot(struct pgctl *pgctl, const Slot *slot, const PGresult *fou
     known->sql[0] = '\0';
     known->failed_at = 0;
     known->was_unready = known->installs = false;
-    known->was_gone |= row < 0;
+    /* PostgreSQL removes a copy that it has made, once the primary's slot is gone. One that stays is of a new slot. */
+    known->was_gone |= row < 0 || (!is_primary(pgctl) && found_true(found, row, FOUND_SYNCED));
     if (row >= 0 && known->was_gone)
-        set_mark(pgctl, slot, MARK_NEW, true);
+        set_mark(pgctl, slot->name, MARK_NEW, true);
     if (known->was_gone || slot_has_mark(data_of(pgctl), slot->name, MARK_NEW))
         return false;
-    if (!is_primary(pgctl) && found_true(found, row, FOUND_SYNCED))
-        return true; /* PostgreSQL removes it, once the primary's is gone */
     statements_add(&pgctl->slots,
                    "DO $$DECLARE user_pid int; BEGIN FOR i IN 1..100 LOOP SELECT active_pid INTO user_pid FROM "
                    "pg_replication_slots WHERE slot_name = '%s'; EXIT WHEN NOT FOUND; IF user_pid IS NULL THEN "
@@ -312,11 +333,15 @@ static bool has_plugin(struct pgctl *pgctl, const Slot *slot, const PGresult *fo
 static bool keep_slot(struct pgctl *pgctl, const Slot *slot, const PGresult *found) {
     struct subscriber *known = subscriber_of(pgctl, slot->name);
     bool is_ready = is_primary(pgctl) ? keep_at_primary(pgctl, slot, found) : copies_keep(pgctl, slot, found);
+    if (report_if_left(pgctl, slot->name))
+        is_ready = false;
+    if (is_ready) /* as a copy, whose catalog rows were checked */
+        set_mark(pgctl, slot->name, MARK_LEFT, false);
     known->was_gone = false;
     if (!is_primary(pgctl))
         known->was_unready = slot->made && !is_ready;
-    set_mark(pgctl, slot, MARK_NEW, false);
-    set_mark(pgctl, slot, MARK_READY, is_ready);
+    set_mark(pgctl, slot->name, MARK_NEW, false);
+    set_mark(pgctl, slot->name, MARK_READY, is_ready);
     return has_plugin(pgctl, slot, found) && is_ready;
 }
 
@@ -387,7 +412,7 @@ enum slot_copies subscribers_copies(const struct pgctl *pgctl) {
         if (wanted->subscribers[i].logical) /* dropped ones, too: they may still be there */
             return subscribers_are_synchronized(pgctl) ? COPY_BY_POSTGRESQL : COPY_BY_TTORCH;
     /* With any logical slot, PostgreSQL does not start at a lower wal_level. */
-    return pgctl->subscribers.has_no_logical ? COPY_NONE : pgctl->pgconf.copies;
+    return pgctl->subscribers.has_no_logical ? COPY_NONE : pgctl->subscribers.copies_before;
 }
 
 void subscribers_install(struct pgctl *pgctl) { copies_install(pgctl); }

@@ -263,11 +263,15 @@ def test_a_slot_that_a_switchover_leaves_behind_is_not_replaced(shop):
 
     def reported(member, words):
         return any(words in problem["text"] and "own" in problem["text"] for problem in shop.row(member)["problems"])
-    shop.wait(lambda: reported(first, "a change of primary loses"), 20, "the primary reports the slot")
+    shop.wait(lambda: reported(first, "a change of primary can lose"), 20, "the primary reports the slot")
     switched = first.ttorch("switchover", "--to", second.name, "--yes", "--accept-slot-loss", check=False)
     assert switched.returncode == 0 and "ttorch slot add" in switched.stderr
     shop.wait(lambda: reported(first, "this standby retains"), 20, "the former primary reports the slot")
+    first.stop()
+    shop.wait(lambda: shop.row(first)["state"] != "streaming" and shop.row(first)["age_ms"] > 3000, 20, "it is silent")
     refused = second.ttorch("slot", "add", "own", check=False)
+    first.start()
+    shop.wait_redundant(60)
     assert refused.returncode == 1 and f"only {first.name} has the slot own" in refused.stderr
     first.query("SELECT pg_drop_replication_slot('own')")
 

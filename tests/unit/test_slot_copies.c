@@ -176,13 +176,36 @@ static void test_a_slot_is_not_ready_without_its_plugin(void **state) {
 static void test_wal_level_stays_while_any_logical_slot_exists(void **state) {
     (void)state;
     standby_wants_the_slot(150000);
-    pgctl->pgconf.copies = COPY_BY_TTORCH;
+    pgctl->subscribers.copies_before = COPY_BY_TTORCH;
     pgctl->slots.wanted.subscribers_count = 0;
     assert_int_equal(subscribers_copies(pgctl), COPY_BY_TTORCH); /* nobody has looked yet */
     (void)is_ready(COPY("f"));
     assert_int_equal(subscribers_copies(pgctl), COPY_BY_TTORCH);
     (void)is_ready(WITHOUT_SLOTS);
     assert_int_equal(subscribers_copies(pgctl), COPY_NONE);
+}
+
+static void test_a_slot_that_was_left_on_a_standby_is_reported_when_it_is_added(void **state) {
+    (void)state;
+    standby_wants_the_slot(150000);
+    pgctl->slots.wanted.subscribers_count = 0;
+    (void)is_ready(COPY("f"));
+    assert_false(has_file("pg_replslot/feed/ttorch.left")); /* every primary starts as a standby of nobody */
+    strcpy(pgctl->pgconf.primary_conninfo, "host=m2");
+    (void)is_ready(COPY("f"));
+    pgctl->facts.server = SERVER_PRIMARY;
+    pgctl->slots.wanted.subscribers_count = 1;
+    assert_false(is_ready(COPY("f")));
+    assert_string_equal(pgctl->subscribers.problems.list[0].kind, "slot_gap");
+}
+
+static void test_a_promotion_does_not_drop_the_copy_of_a_new_slot(void **state) {
+    (void)state;
+    standby_wants_the_slot(170000);
+    pgctl->slots.wanted.subscribers[0].dropped = true;
+    assert_false(drops(TWO_PHASE));
+    pgctl->facts.server = SERVER_PRIMARY;
+    assert_false(drops(TWO_PHASE));
 }
 
 int main(void) {
@@ -198,6 +221,8 @@ int main(void) {
         scripted_test(test_an_adopted_slot_loses_its_subscriber_once),
         scripted_test(test_a_slot_is_not_ready_without_its_plugin),
         scripted_test(test_wal_level_stays_while_any_logical_slot_exists),
+        scripted_test(test_a_slot_that_was_left_on_a_standby_is_reported_when_it_is_added),
+        scripted_test(test_a_promotion_does_not_drop_the_copy_of_a_new_slot),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
