@@ -245,7 +245,7 @@ static status compare_lines(const struct comparison *with, unsigned node, struct
     }
     if (!differs && item == 0)
         return OK;
-    if (config_value(with->config, with->scope, name) != NULL)
+    if (config_value(with->config, with->scope, name) != NULL || strcmp(name, "pg_hba") == 0) /* see config_order.h */
         fprintf(with->out, "-%s %s\n", with->scope, name);
     for (item = tree_is_nothing(tree, node) ? 0 : tree->nodes[node].first; item != 0; item = tree->nodes[item].next) {
         const char *line = tree->nodes[tree_resolve(tree, item)].value;

@@ -1,9 +1,26 @@
 #include "cli/config_order.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "cli/text.h"
+#include "config/hba.h"
+#include "model/document.h"
+
+#define STEP 4 /* between the places of two old lines: a new line can stand behind the one, or before the other */
+
+struct rule {
+    struct document_line line;
+    long place;    /* in the whole list */
+    size_t number; /* decides between equal places */
+    bool stays;    /* it is in the list before and after the change */
+};
+
+struct rules {
+    struct rule *list;
+    size_t count;
+};
 
 static bool is_access_rule(const json_t *setting) { return strcmp(text_of(setting, "name"), "pg_hba") == 0; }
 
@@ -17,43 +34,164 @@ bool config_order_has_other_scopes(const json_t *config, const char *scope) {
     return false;
 }
 
-static bool has_line_with(const char *text, const char *beginning) {
-    for (const char *at = text; (at = strstr(at, beginning)) != NULL; at++)
-        if (at == text || at[-1] == '\n')
+static bool same_scope(const struct rule *a, const struct rule *b) { return strcmp(a->line.scope, b->line.scope) == 0; }
+
+static bool same_rule(const struct rule *a, const struct rule *b) {
+    return same_scope(a, b) && a->line.length == b->line.length &&
+           memcmp(a->line.value, b->line.value, a->line.length) == 0;
+}
+
+static bool rejects(const struct rule *rule) {
+    char line[HBA_LINE_MAX];
+    struct hba_field fields[HBA_FIELDS_MAX];
+    snprintf(line, sizeof line, "%.*s", (int)rule->line.length, rule->line.value);
+    unsigned count = hba_split(line, fields);
+    return count > 0 && hba_field_is(&fields[count - 1], "reject");
+}
+
+/* ---- the list before and after a change ---- */
+
+static const char *next_line(const char *at) {
+    at = strchrnul(at, '\n');
+    return at + (*at == '\n');
+}
+
+/* Whether the line of a change is about access rules. */
+static bool read_rule(const char *at, struct rule *ret_rule) {
+    *ret_rule = (struct rule){.stays = false};
+    return document_next(at + 1, &ret_rule->line) != NULL && strcmp(ret_rule->line.name, "pg_hba") == 0;
+}
+
+static void read_old(const json_t *config, struct rules *old) {
+    size_t i;
+    const json_t *setting;
+    json_array_foreach(json_object_get(config, "settings"), i, setting) {
+        if (!is_access_rule(setting))
+            continue;
+        struct rule *rule = &old->list[old->count];
+        *rule = (struct rule){.line.value = text_of(setting, "value"), .place = STEP * (long)++old->count};
+        rule->line.length = strlen(rule->line.value);
+        snprintf(rule->line.scope, sizeof rule->line.scope, "%s", text_of(setting, "scope"));
+    }
+}
+
+/* With `rule` NULL: whether the change removes the whole list of any scope. */
+static bool is_removed(const char *text, const struct rule *rule) {
+    struct rule removal;
+    for (const char *at = text; *at != '\0'; at = next_line(at)) {
+        if (at[0] != '-' || !read_rule(at, &removal))
+            continue;
+        if (removal.line.length == 0 ? rule == NULL || same_scope(&removal, rule)
+                                     : rule != NULL && same_rule(&removal, rule))
+            return true;
+    }
+    return false;
+}
+
+/* The lines of each scope are in their new order. */
+static void read_new(const char *text, struct rules *old, struct rules *new) {
+    for (size_t i = 0; i < old->count; i++)
+        if (!is_removed(text, &old->list[i]))
+            new->list[new->count++] = old->list[i];
+    for (const char *at = text; *at != '\0'; at = next_line(at))
+        new->count += at[0] == '+' && read_rule(at, &new->list[new->count]);
+    for (size_t i = 0; i < new->count; i++) {
+        new->list[i].number = i;
+        for (size_t j = 0; j < old->count && !new->list[i].stays; j++)
+            if (!old->list[j].stays && same_rule(&old->list[j], &new->list[i]))
+                old->list[j].stays = new->list[i].stays = true;
+    }
+}
+
+/* ---- places ---- */
+
+/* The lines that stay get the places that they had, in the order that their scope has now. */
+static void place_old_lines(const struct rules *old, struct rules *new) {
+    for (size_t i = 0; i < new->count; i++)
+        new->list[i].place = 0;
+    for (size_t j = 0; j < old->count; j++)
+        for (size_t i = 0; i < new->count && old->list[j].stays; i++)
+            if (new->list[i].stays &&new->list[i].place == 0 && same_scope(&new->list[i], &old->list[j])) {
+                new->list[i].place = old->list[j].place;
+                break;
+            }
+}
+
+/* A line that replaces another one takes its place. Of the others, those that reject come as early as their own scope
+ * allows, and the rest as late. */
+static long place_of_new_line(const struct rules *old, const struct rules *new, size_t at) {
+    const struct rule *rule = &new->list[at];
+    long after = 0, before = STEP * (long)(old->count + 1);
+    bool precedes_a_reject = false;
+    for (size_t i = 0; i < at; i++)
+        if (same_scope(&new->list[i], rule))
+            after = new->list[i].place;
+    for (size_t i = at; i < new->count; i++) {
+        if (!same_scope(&new->list[i], rule))
+            continue;
+        if (new->list[i].stays) {
+            before = new->list[i].place;
+            break;
+        }
+        precedes_a_reject |= rejects(&new->list[i]);
+    }
+    for (size_t j = 0; j < old->count; j++) {
+        const struct rule *gone = &old->list[j];
+        if (!gone->stays && same_scope(gone, rule) && gone->place > after && gone->place < before &&
+            rejects(gone) == rejects(rule) && (rejects(rule) || !precedes_a_reject))
+            return gone->place;
+    }
+    return precedes_a_reject ? after + (after % STEP == 0) : before - 1;
+}
+
+static int compare_places(const void *first, const void *second) {
+    const struct rule *a = first, *b = second;
+    return a->place != b->place ? (a->place < b->place ? -1 : 1) : a->number < b->number ? -1 : a->number > b->number;
+}
+
+static bool has_several_scopes(const struct rules *rules) {
+    for (size_t i = 1; i < rules->count; i++)
+        if (!same_scope(&rules->list[i], &rules->list[0]))
             return true;
     return false;
 }
 
-static bool writes_again(const char *text, const char *scope) {
-    char removal[64], addition[64];
-    snprintf(removal, sizeof removal, "-%s pg_hba\n", scope);
-    snprintf(addition, sizeof addition, "+%s pg_hba ", scope);
-    return has_line_with(text, removal) && has_line_with(text, addition);
-}
-
-static bool removes_from(const char *text, const char *scope) {
-    char removal[64];
-    snprintf(removal, sizeof removal, "-%s pg_hba\n", scope);
-    return has_line_with(text, removal);
+/* The change removes all old rules, and adds the new ones in their order. */
+static void print_in_order(FILE *out, const char *text, const struct rules *old, struct rules *new) {
+    struct rule unused;
+    place_old_lines(old, new);
+    for (size_t i = 0; i < new->count; i++)
+        if (!new->list[i].stays)
+            new->list[i].place = place_of_new_line(old, new, i);
+    qsort(new->list, new->count, sizeof *new->list, compare_places);
+    for (const char *at = text; *at != '\0'; at = next_line(at))
+        if (!read_rule(at, &unused))
+            fprintf(out, "%.*s\n", (int)strcspn(at, "\n"), at);
+    for (size_t i = 0; i < old->count; i++)
+        if (i == 0 || !same_scope(&old->list[i], &old->list[i - 1]))
+            fprintf(out, "-%s pg_hba\n", old->list[i].line.scope);
+    for (size_t i = 0; i < new->count; i++)
+        fprintf(out, "+%s pg_hba %.*s\n", new->list[i].line.scope, (int)new->list[i].line.length,
+                new->list[i].line.value);
 }
 
 char *config_order_keep(const json_t *config, const char *text) {
     char *whole = NULL;
-    size_t length, i;
-    const json_t *setting;
-    bool is_behind = false;
-    FILE *out = open_memstream(&whole, &length);
-    if (out == NULL)
-        return NULL;
-    fputs(text, out);
-    json_array_foreach(json_object_get(config, "settings"), i, setting) {
-        const char *scope = text_of(setting, "scope"), *line = text_of(setting, "value");
-        if (!is_access_rule(setting))
-            continue;
-        is_behind |= writes_again(text, scope);
-        if (is_behind && !removes_from(text, scope))
-            fprintf(out, "-%s pg_hba %s\n+%s pg_hba %s\n", scope, line, scope, line);
+    size_t length, most = json_array_size(json_object_get(config, "settings")) + 1;
+    for (const char *at = text; *at != '\0'; at = next_line(at))
+        most++;
+    struct rules old = {calloc(most, sizeof *old.list), 0}, new = {calloc(most, sizeof *new.list), 0};
+    FILE *out = old.list != NULL && new.list != NULL ? open_memstream(&whole, &length) : NULL;
+    if (out != NULL) {
+        read_old(config, &old);
+        read_new(text, &old, &new);
+        if (is_removed(text, NULL) && has_several_scopes(&new))
+            print_in_order(out, text, &old, &new);
+        else
+            fputs(text, out);
+        fclose(out);
     }
-    fclose(out);
+    free(old.list);
+    free(new.list);
     return whole;
 }

@@ -6,6 +6,6 @@
 
 /* `config` is what the daemon answers to GET /v1/config. */
 bool config_order_has_other_scopes(const json_t *config, const char *scope);
-/* Returns the lines of a change, and those that move other scopes' rules behind a scope that it writes again, if they
- * stood behind it. To be freed; NULL when memory ran out. */
+/* Returns the lines of a change. If it writes the list of a scope again, they keep the order between the scopes. To be
+ * freed; NULL when memory ran out. */
 char *config_order_keep(const json_t *config, const char *text);

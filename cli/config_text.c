@@ -12,6 +12,7 @@
 #include "cli/config_request.h"
 #include "cli/text.h"
 #include "config/edit.h"
+#include "config/hba.h"
 #include "config/tree.h"
 #include "model/document.h"
 
@@ -132,16 +133,6 @@ static void add_value(FILE *out, const struct config_request *request, const cha
         fprintf(out, "+%s %s %s\n", own, name, value);
 }
 
-static bool has_line(const json_t *config, const char *line) {
-    size_t i;
-    const json_t *setting;
-    json_array_foreach(json_object_get(config, "settings"), i, setting) {
-        if (strcmp(text_of(setting, "name"), "pg_hba") == 0 && strcmp(text_of(setting, "value"), line) == 0)
-            return true;
-    }
-    return false;
-}
-
 /* Settings of ttorch that are there in the file's own text: the others have their defaults, or the cluster's values.
  * Removes them from the text if `out` is NULL. */
 static status visit_settings(FILE *out, const struct config_request *request, const char *member, char **text,
@@ -171,15 +162,47 @@ static void add_parameters(FILE *out, const struct config_request *request, cons
         add_value(out, request, own->member, scope, list->list[i].name, list->list[i].value);
 }
 
+static bool was_removed(const json_t *config, const char *line) {
+    char plain[HBA_LINE_MAX];
+    size_t i;
+    const json_t *setting;
+    (void)hba_read_line(line, plain);
+    json_array_foreach(json_object_get(config, "settings"), i, setting) {
+        if (strcmp(text_of(setting, "name"), HBA_REMOVED_LIST) == 0 && strcmp(text_of(setting, "value"), plain) == 0)
+            return true;
+    }
+    return false;
+}
+
+/* The host's access rules stand before the cluster's, and imported ones behind them. So the same clients get in only if
+ * both lists begin alike. */
+static status add_access_rules(FILE *out, const json_t *config, const struct config_lines *own, struct error *error) {
+    const json_t *settings = json_object_get(config, "settings");
+    size_t at = 0;
+    for (unsigned i = 0; i < own->count; i++) {
+        if (was_removed(config, own->list[i]))
+            continue;
+        while (at < json_array_size(settings) && strcmp(text_of(json_array_get(settings, at), "name"), "pg_hba") != 0)
+            at++;
+        const json_t *known = json_array_get(settings, at++);
+        if (known == NULL) {
+            fprintf(out, "+all pg_hba %s\n", own->list[i]);
+        } else if (strcmp(text_of(known, "scope"), "all") != 0 || strcmp(text_of(known, "value"), own->list[i]) != 0) {
+            (void)error_set(error, "the import would put this line of postgresql.hba behind other lines: %s",
+                            own->list[i]);
+            return error_hint(error,
+                              "Put this host's lines first in hba with \"ttorch config edit\", then import again.");
+        }
+    }
+    return OK;
+}
+
 static void add_all(FILE *out, const struct config_request *request, const struct config *own, char **text,
                     const struct tree *tree) {
     struct error unused;
     add_parameters(out, request, own, "all", &own->postgresql.all);
     add_parameters(out, request, own, "primary", &own->postgresql.primary);
     add_parameters(out, request, own, "standbys", &own->postgresql.standby);
-    for (unsigned i = 0; i < own->postgresql.hba.count; i++)
-        if (!has_line(request->config, own->postgresql.hba.list[i]))
-            fprintf(out, "+all pg_hba %s\n", own->postgresql.hba.list[i]);
     (void)!visit_settings(out, request, own->member, text, tree, 1, "", &unused);
 }
 
@@ -212,9 +235,10 @@ int config_import(const struct config_request *request) {
     if (out == NULL)
         return EXIT_FAILED;
     add_all(out, request, own, &text, &tree);
+    status result = add_access_rules(out, request->config, &own->postgresql.hba, &error);
     fclose(out);
     free(own);
-    int code = config_change_by(request, changes, "imported from a settings file");
+    int code = result == OK ? config_change_by(request, changes, "imported from a settings file") : cli_failed(&error);
     if (code == EXIT_DONE && !request->dry_run && remove_all(request, &text, &tree, &error) == FAILED)
         code = cli_failed(&error);
     else if (code == EXIT_DONE && !request->dry_run)

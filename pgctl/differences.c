@@ -159,7 +159,8 @@ static char *read_own_rules(const struct pgctl *pgctl) {
 
 static void compare_rules(struct pgctl *pgctl, const char *theirs) {
     char rule[200], remedy[160], *ours = read_own_rules(pgctl);
-    for (const char *at = theirs; ours != NULL && *at != '\0'; at = next_line(at)) {
+    const char *trial = strstr(theirs, TRIAL_GUARD);
+    for (const char *at = theirs; ours != NULL && *at != '\0' && at != trial; at = next_line(at)) {
         if (!read_rule(pgctl, at, rule) || has_rule(pgctl, ours, rule))
             continue;
         redact_hba_line(rule);

@@ -8,6 +8,9 @@
 
 struct pgctl;
 
+/* In pg_hba.conf, the lines that are tried stand behind these, at the end of the file. */
+#define TRIAL_GUARD "local all,replication all reject\nhost all,replication all all reject\n"
+
 enum trial_file { TRIAL_HBA, TRIAL_IDENT, TRIAL_FILES };
 
 struct trial {

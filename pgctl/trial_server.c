@@ -17,8 +17,7 @@
 static const struct {
     const char *name, *file, *view, *guard;
 } files[TRIAL_FILES] = {
-    [TRIAL_HBA] = {"pg_hba", "pg_hba.conf", "pg_hba_file_rules",
-                   "local all,replication all reject\nhost all,replication all all reject\n"},
+    [TRIAL_HBA] = {"pg_hba", "pg_hba.conf", "pg_hba_file_rules", TRIAL_GUARD},
     [TRIAL_IDENT] = {"pg_ident", "pg_ident.conf", "pg_ident_file_mappings", ""},
 };
 

@@ -114,6 +114,14 @@ def test_a_line_of_the_cluster_and_of_the_file_goes_from_both(pair):
     wait_admits(pair, "prefer", True)
 
 
+def test_an_import_does_not_move_the_hosts_lines_behind_the_clusters(pair):
+    member = pair.members[0]
+    member.ttorch("config", "set", "--yes", "hba=host all app all reject")
+    refused = member.ttorch("config", "import", "--yes", check=False)
+    assert refused.returncode == 1 and "behind other lines" in refused.stderr
+    member.ttorch("config", "undo", "--yes")
+
+
 def test_every_line_is_shown(pair):
     member = pair.members[0]
     lines = [entry["line"] for entry in json.loads(member.ttorch("config", "show", "--json"))["pg_hba_of_host"]]

@@ -73,6 +73,7 @@ unit_tests = {
   'test_sandbox': [verbs_dep],
   'test_backup_settings': [verbs_dep],
   'test_config_file': [verbs_dep],
+  'test_config_order': [verbs_dep],
   'test_guard': [guard_world_dep],
   'test_guard_postgres': [guard_world_dep],
   'test_guard_again': [guard_world_dep],
