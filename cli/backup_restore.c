@@ -27,24 +27,21 @@ static const char roots[] =
     "WHERE name IN (relname, quoted, whole, quoted_whole) OR lower(name) IN (relname, whole)) "
     "SELECT oid, quoted_whole FROM found WHERE exact OR NOT EXISTS (SELECT FROM found WHERE exact) ORDER BY 2";
 
-/* pg_dump leaves partitions out unless they are named. */
+/* pg_dump leaves partitions out unless they are named. It also leaves out the large objects that a table refers to. */
 static const char with_partitions[] =
     "WITH RECURSIVE tree(id) AS (SELECT $1::oid UNION SELECT inhrelid FROM pg_inherits JOIN tree ON inhparent = id) "
-    "SELECT format('%I.%I', nspname, relname), relpersistence = 'u' FROM tree JOIN pg_class c ON c.oid = id JOIN "
-    "pg_namespace n ON n.oid = "
-    "relnamespace";
+    "SELECT format('%I.%I', nspname, relname), relpersistence = 'u', EXISTS (SELECT FROM pg_largeobject_metadata) AND "
+    "EXISTS (SELECT FROM pg_attribute JOIN pg_type t ON t.oid = atttypid "
+    "WHERE attrelid = c.oid AND attnum > 0 AND 'oid'::regtype IN (t.oid, typbasetype, typelem)) "
+    "FROM tree JOIN pg_class c ON c.oid = id JOIN pg_namespace n ON n.oid = relnamespace";
 
-/* What pg_dump leaves out of a table's dump without a word: its rows, and the large objects that they refer to. */
+/* The kinds of table whose rows pg_dump leaves out without a word. */
 static const char left_out[] =
     "SELECT CASE WHEN relkind = 'm' THEN 'a materialized view' WHEN relkind = 'f' THEN 'a foreign table' "
     "WHEN relkind = 'v' THEN 'a view' "
     "WHEN EXISTS (SELECT FROM pg_depend WHERE classid = 'pg_class'::regclass "
     "AND objid = c.oid AND deptype = 'e') THEN 'part of an extension' "
-    "END, "
-    "EXISTS (SELECT FROM pg_largeobject_metadata) AND EXISTS (SELECT FROM pg_attribute JOIN pg_type t ON t.oid = "
-    "atttypid "
-    "WHERE attrelid = c.oid AND attnum > 0 AND 'oid'::regtype IN (t.oid, typbasetype, typelem)) "
-    "FROM pg_class c WHERE c.oid = $1::oid";
+    "END FROM pg_class c WHERE c.oid = $1::oid";
 
 /* A dump has amounts in the format of lc_monetary, and does not record that setting. */
 static const char monetary[] =
@@ -52,7 +49,17 @@ static const char monetary[] =
     "pg_attribute "
     "JOIN pg_type t ON t.oid = atttypid WHERE 'money'::regtype IN (t.oid, typbasetype, typelem))";
 
+/* The database's client_encoding can lack characters, or map two to one. Only pg_dump --create has the privileges and
+ * settings of the database itself. */
+static const char of_database[] =
+    "SELECT getdatabaseencoding(), EXISTS (SELECT FROM pg_class WHERE relpersistence = 'u'), "
+    "datacl IS NOT NULL OR datconnlimit <> -1 OR EXISTS (SELECT FROM pg_db_role_setting WHERE setdatabase = d.oid), "
+    "EXISTS (SELECT FROM pg_largeobject_metadata) FROM pg_database d WHERE datname = current_database()";
+
 struct tables {
+    char encoding[48];   /* the option of pg_dump */
+    bool has_own_rights; /* a whole database, with privileges or settings */
+    bool commits_itself; /* a whole database with large objects: as SQL, its dump has a COMMIT */
     char database[64];
     char monetary[64];      /* lc_monetary of the dump, if it has values of type money */
     PGresult *names;        /* one a row, quoted as pg_dump reads them */
@@ -77,7 +84,7 @@ static bool is_untranslatable(const PGresult *result) {
 static PGresult *find_roots(PGconn *connection, const char *table) {
     PQclear(PQexec(connection, "SET client_encoding = 'UTF8'"));
     PGresult *found = PQexecParams(connection, roots, 1, NULL, &table, NULL, NULL, 0);
-    PQclear(PQexec(connection, "RESET client_encoding"));
+    PQclear(PQexec(connection, "SELECT set_config('client_encoding', getdatabaseencoding(), false)"));
     if (!is_untranslatable(found))
         return found;
     PQclear(found);
@@ -93,8 +100,6 @@ static status check_dumpable(PGconn *connection, const char *root, const char *t
     } else if (!PQgetisnull(found, 0, 0)) {
         error_set(error, "\"%s\" was %s, so a dump would not be complete", table, PQgetvalue(found, 0, 0));
         result = error_hint(error, "Restore with --serve instead of --table and --into, and copy the rows from there.");
-    } else {
-        tables->has_large_objects = PQgetvalue(found, 0, 1)[0] == 't';
     }
     PQclear(found);
     return result;
@@ -109,19 +114,27 @@ static status find_monetary(const struct restored *restored, struct tables *tabl
     return OK;
 }
 
-static status find_unlogged(const struct restored *restored, struct tables *tables, struct error *error) {
-    for (int row = 0; row < PQntuples(tables->names); row++)
-        tables->has_unlogged |= PQgetvalue(tables->names, row, 1)[0] == 't';
-    if (tables->has_unlogged && PQntuples(tables->names) == 1)
-        return error_set(error, "%s was unlogged, so no backup has its rows", PQgetvalue(tables->names, 0, 0));
-    if (tables->names != NULL)
-        return OK;
-    PGresult *found =
-        restored_ask(restored, tables->database, "SELECT FROM pg_class WHERE relpersistence = 'u' LIMIT 1", error);
+static status look_at_database(const struct restored *restored, struct tables *tables, struct error *error) {
+    PGresult *found = restored_ask(restored, tables->database, of_database, error);
     if (found == NULL)
         return FAILED;
-    tables->has_unlogged = PQntuples(found) > 0;
+    snprintf(tables->encoding, sizeof tables->encoding, "--encoding=%s", PQgetvalue(found, 0, 0));
+    if (tables->names == NULL) {
+        tables->has_unlogged = PQgetvalue(found, 0, 1)[0] == 't';
+        tables->has_own_rights = PQgetvalue(found, 0, 2)[0] == 't';
+        tables->commits_itself = PQgetvalue(found, 0, 3)[0] == 't';
+    }
     PQclear(found);
+    return OK;
+}
+
+static status look_at_tables(struct tables *tables, struct error *error) {
+    for (int row = 0; row < PQntuples(tables->names); row++) {
+        tables->has_unlogged |= PQgetvalue(tables->names, row, 1)[0] == 't';
+        tables->has_large_objects |= PQgetvalue(tables->names, row, 2)[0] == 't';
+    }
+    if (tables->has_unlogged && PQntuples(tables->names) == 1)
+        return error_set(error, "%s was unlogged, so no backup has its rows", PQgetvalue(tables->names, 0, 0));
     return OK;
 }
 
@@ -203,6 +216,7 @@ static status run_dump(const struct restored *restored, const struct tables *tab
     quote_database(tables->database, database);
     argv[used++] = "pg_dump";
     argv[used++] = is_sql ? "--format=plain" : "--format=custom";
+    argv[used++] = tables->encoding;
     argv[used++] = "-d";
     argv[used++] = database;
     for (int i = 0; i < count; i++) {
@@ -262,7 +276,9 @@ static status dump(const struct restored *restored, const struct restore_words *
     if (result == OK)
         result = find_tables(restored, words, &tables, error);
     if (result == OK)
-        result = find_unlogged(restored, &tables, error);
+        result = look_at_tables(&tables, error);
+    if (result == OK)
+        result = look_at_database(restored, &tables, error);
     if (result == OK)
         result = find_monetary(restored, &tables, error);
     if (result == OK)
@@ -272,6 +288,15 @@ static status dump(const struct restored *restored, const struct restore_words *
         fprintf(stderr,
                 "ttorch: warning: values of type money are right only if you load the dump with lc_monetary = %s\n",
                 tables.monetary);
+    if (result == OK && tables.has_own_rights)
+        fputs("ttorch: warning: the database had privileges or settings of its own, which the command below does not "
+              "load: a new "
+              "database admits every role\nhint: To see them, restore with --serve, and type \\l and \\drds.\n",
+              stderr);
+    if (result == OK && is_sql && tables.commits_itself)
+        fputs("ttorch: warning: the dump commits after its large objects, so a load that fails later leaves a part\n"
+              "hint: To load it in one transaction, use a file name that does not end in .sql.\n",
+              stderr);
     if (result == OK && tables.has_unlogged)
         fputs("ttorch: warning: the dump has unlogged tables without their rows, which are in no backup\n", stderr);
     if (result == OK && tables.has_large_objects)

@@ -76,7 +76,10 @@ static void print_plan(const json_t *own, const struct kept *kept, const struct 
         printf("No majority of the voters answers, so %s continues alone, as after \"ttorch recover\".\n", self);
     if (kept->is_foreign)
         puts("The backup is of another cluster, which may still run. This cluster writes nothing to the repository "
-             "until you run \"ttorch backup claim\", and the restored subscriptions are disabled.");
+             "until you run \"ttorch backup claim\", and the restored subscriptions are disabled.\n"
+             "That cluster's settings are not restored, such as durability and the lines of hba, also those that "
+             "reject. "
+             "Apply them with \"ttorch config apply\" before clients connect.");
     puts("If the cluster has subscriptions: their publishers do not send the rows again that arrived after that point. "
          "Copy those tables again afterwards.");
     puts("Unlogged tables are empty afterwards.");

@@ -153,6 +153,12 @@ def test_a_dump_says_what_it_lacks(live, monkeypatch):
            "CREATE MATERIALIZED VIEW summed AS SELECT sum(price) FROM priced", "CREATE UNLOGGED TABLE basket AS SELECT 1")
     assert "none of the large objects" in restore_table(live, "priced")[1].stderr
     assert (live.cluster.directory / "priced.sql").read_text(encoding="utf-8").startswith("SET lc_monetary = 'C.UTF-8';")
+    sql_in(live, "prices", "CREATE TABLE labels AS SELECT U&'\\20AC' AS sign", "REVOKE CONNECT ON DATABASE prices FROM PUBLIC",
+           "ALTER DATABASE prices SET client_encoding = 'LATIN1'")
+    whole = live.cluster.directory / "prices.sql"
+    done = live.ttorch("backup", "restore", "--latest", "--database", "prices", "--into", str(whole), timeout=120, check=False)
+    assert done.returncode == 0 and "\N{EURO SIGN}" in whole.read_text(encoding="utf-8")
+    assert all(words in done.stderr for words in ("privileges or settings", "commits after its large objects", "unlogged"))
     for table, reason in ("summed", "was a materialized view"), ("basket", "was unlogged"):
         refused = live.ttorch("backup", "restore", "--latest", "--table", table, "--into", str(live.directory / "refused.sql"),
                               timeout=120, check=False)
