@@ -3,6 +3,7 @@
 
 #include "cli/cli.h"
 #include "cli/invite.h"
+#include "cli/job.h"
 #include "cli/text.h"
 
 static struct {
@@ -95,16 +96,17 @@ static int leave(const struct client *client) {
 }
 
 static int remove_member(const struct client *client) {
+    const json_t *member;
+    struct error error;
     json_t *cluster;
-    if (client_get(client, "/v1/status", &cluster, NULL) == OK) {
-        if (json_is_object(json_object_get(cluster, "paused")))
-            puts("The cluster is paused, so the removal waits until the pause ends, even if you interrupt this "
-                 "command.");
-        const json_t *member;
-        if (cli_find_member(cluster, given.name, &member, NULL) == OK)
-            (void)text_print_last_standby(cluster, member, "");
-        json_decref(cluster);
-    }
+    if (client_get(client, "/v1/status", &cluster, &error) != OK)
+        return cli_failed(&error);
+    status result = job_check_not_paused(cluster, &error); /* it would leave the rule at once, and stop only later */
+    if (result == OK && cli_find_member(cluster, given.name, &member, NULL) == OK)
+        (void)text_print_last_standby(cluster, member, "");
+    json_decref(cluster);
+    if (result != OK)
+        return cli_failed(&error);
     printf("This removes %s from the cluster and stops its PostgreSQL. The data stays on its host.%c", given.name,
            given.yes ? '\n' : ' ');
     if (!given.yes && !cli_confirmed())
@@ -128,6 +130,8 @@ static int replace(const struct client *client) {
         found = error_set(
             &error, "member \"%s\" does not exist; if it was removed, add its successor with \"ttorch member add %s\"",
             given.name, given.name);
+    else if (job_check_not_paused(own, &error) != OK)
+        found = FAILED;
     else if (member_answers(member))
         found = error_set(&error,
                           "%s is %s, and only a host that is down can be replaced; switch it off, or add the new "

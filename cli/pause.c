@@ -126,7 +126,7 @@ static void print_forecast(const json_t *cluster) {
         nothing = false;
         if (leaves)
             printf("%s is removed from the cluster, as an operator has asked.\n", text_of(member, "name"));
-        else
+        if (!leaves || has_state(member, "former primary"))
             print_member_forecast(cluster, member);
     }
     const json_t *job;

@@ -852,6 +852,7 @@ static const struct {
      "",
      "the name of a member is required: m1, m2, m3\nhint: For example, run \"ttorch maintenance m2\"."},
     {"member remove", {{STATUS, "200 OK", NOW}}, EXIT_USAGE, "", "run \"ttorch member remove m2\""},
+    {"member remove m2 --yes", {{STATUS, "200 OK", "{'paused':{}}"}}, EXIT_FAILED, "", "the cluster is paused"},
     {"member remove m1 --yes",
      {{STATUS, "200 OK", NOW},
       {"POST /v1/members/remove", "202 Accepted", "{'number':70}"},
