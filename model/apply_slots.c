@@ -85,8 +85,13 @@ enum applied apply_add_slot(const Topology *topology, History *history, uint64_t
     known = known != NULL ? known : slot_place(history);
     if (known == NULL)
         return void_because(why, "the cluster has the maximum number of slots; remove one with \"ttorch slot drop\"");
+    Slot requested = *known;
     *known = *slot;
     known->dropped = false;
+    if (slot->made) { /* a change of primary since the request may have lost an older slot of this name */
+        known->gap_epoch = requested.gap_epoch;
+        known->gap_unready = requested.gap_unready;
+    }
     remember(history, index, command, HISTORY_NOTE, topology->epoch, 0);
     return APPLIED;
 }

@@ -69,7 +69,7 @@ struct facts {
     uint32_t
         slots_ready; /* a bit for each slot of a subscriber: it can go on here; of a dropped one: it is still there */
     uint32_t slots_syncing; /* primary: of those, a subscription copies a table through a slot that no standby has */
-    uint32_t slots_unlisted[SLOTS_UNLISTED_MAX]; /* slot_name_hash() of the slots that ttorch does not manage */
+    uint32_t slots_unlisted[SLOTS_UNLISTED_MAX]; /* slot_name_hash() of the slots that ttorch has not adopted */
     uint16_t slots_unlisted_count;
     Slot slot_found;     /* primary: it is there, and the cluster's list does not say so yet; name "" = none */
     char slot_waits[64]; /* standby: this slot can be copied here at the next start of PostgreSQL; "" = none */

@@ -13,6 +13,6 @@ unsigned slots_count(uint32_t set);
 /* The name of the first slot of a set; NULL if the set is empty. */
 const char *slots_first_name(const History *history, uint32_t set);
 
-/* Members tell each other the slots that are not in the list by this number, because names are long. */
+/* Members tell each other the slots that the cluster has not adopted by this number, because names are long. */
 uint32_t slot_name_hash(const char *name);
 bool slots_has_unlisted(const Observation *member, const char *name);

@@ -238,6 +238,13 @@ void slots_judge_assignment(const struct core *core, Command *command) {
     uint32_t in_use = slots_in_use(&core->history);
     assign->slots_unready = in_use & ~slots_ready_on(core_observation(core, assign->primary.member),
                                                      core_observation(core, last->primary.member));
+    for (unsigned i = 0; i < core->history.slots_count; i++) { /* the new primary will create it anew */
+        const Slot *slot = &core->history.slots[i];
+        if (!slot->made && !slot->dropped &&
+            slots_has_unlisted(core_observation(core, last->primary.member), slot->name) &&
+            !slots_has_unlisted(core_observation(core, assign->primary.member), slot->name))
+            assign->slots_unready |= 1u << i;
+    }
     bool logical_waited = topology->restoring == 0 && subscribers_waited(core, assign->primary.member);
     for (unsigned i = 0; i < core->history.slots_count && !is_whole; i++)
         if (!core->history.slots[i].logical || !logical_waited)

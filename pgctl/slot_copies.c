@@ -239,14 +239,16 @@ bool copies_keep(struct pgctl *pgctl, const Slot *slot, const PGresult *found) {
 
 /* ---- what the primary says ---- */
 
-/* Each slot has a line "= NAME RESTART CONFIRMED CATALOG_XMIN SNAPSHOT_BYTES DATABASE_OID". That of a two-phase slot
- * ends with the bytes of two_phase_at in hexadecimal. Lines "# HEX" with its state file and "+ HEX" with its snapshot
- * follow if ttorch makes the copies. A rewritten catalog table leaves files that decoding needs, and that a standby
- * without the slot removes: so there is no state while the slot needs such a file. */
+/* Each slot has a line "= NAME RESTART CONFIRMED CATALOG_XMIN SNAPSHOT_BYTES DATABASE_OID IS_NEW". That of a two-phase
+ * slot ends with the bytes of two_phase_at in hexadecimal. Lines "# HEX" with its state file and "+ HEX" with its
+ * snapshot follow if ttorch makes the copies. A rewritten catalog table leaves files that decoding needs, and that a
+ * standby without the slot removes: so there is no state while the slot needs such a file. */
 #define PRIMARY_SQL                                                                                                 \
     "SELECT concat_ws(E'\\n', concat_ws(' ', '=', slot_name, coalesce(restart_lsn - '0/0', 0), "                    \
     "coalesce(confirmed_flush_lsn - '0/0', 0), coalesce(catalog_xmin::text, '0'), coalesce(length(snapshot), 0), "  \
-    "coalesce(datoid, 0), CASE WHEN two_phase THEN "                                                                \
+    "coalesce(datoid, 0), ((pg_stat_file(format('pg_replslot/%%s/" MARK_NEW                                         \
+    "', slot_name), true)).size IS NOT NULL)::int, "                                                                \
+    "CASE WHEN two_phase THEN "                                                                                     \
     "encode(pg_read_binary_file(format('pg_replslot/%%s/state', slot_name), %d, 8, true), 'hex') END), "            \
     "CASE WHEN copied AND NOT EXISTS (SELECT FROM pg_ls_dir('pg_logical/mappings', true, false) f WHERE CASE WHEN " \
     "f LIKE 'map-%%' THEN replace(split_part(f, '-', 4), '_', '/')::pg_lsn >= restart_lsn END) "                    \
@@ -261,14 +263,16 @@ static void read_slot(struct pgctl *pgctl, const char *line) {
     struct subscribers *all = &pgctl->subscribers;
     char name[64], own[SLOT_NAME_MAX];
     struct primary_slot there = {.exists = true};
+    int is_new = 0;
     slot_name(own, pgctl->config->member);
     all->reading = NULL;
-    int count = sscanf(line, "= %63s %" SCNu64 " %" SCNu64 " %" SCNu32 " %" SCNu32 " %" SCNu32 " %" SCNx64, name,
+    int count = sscanf(line, "= %63s %" SCNu64 " %" SCNu64 " %" SCNu32 " %" SCNu32 " %" SCNu32 " %d %" SCNx64, name,
                        &there.restart_lsn, &there.confirmed_lsn, &there.catalog_xmin, &there.snapshot_bytes,
-                       &there.database_oid, &there.two_phase_at);
-    if (count < 6)
+                       &there.database_oid, &is_new, &there.two_phase_at);
+    if (count < 7)
         return;
-    there.two_phase = count == 7;
+    there.two_phase = count == 8;
+    there.is_new = is_new != 0;
     there.two_phase_at = htobe64(there.two_phase_at); /* restores the order that the bytes have in the file */
     if (strcmp(name, own) == 0)
         all->coming_own = there;

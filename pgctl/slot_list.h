@@ -17,6 +17,7 @@ struct session;
 /* A usable slot, as the primary has it. */
 struct primary_slot {
     bool exists;
+    bool is_new; /* it has MARK_NEW */
     uint64_t restart_lsn, confirmed_lsn;
     bool two_phase;        /* it decodes transactions when they are prepared */
     uint64_t two_phase_at; /* see TWO_PHASE_AT_OFFSET */

@@ -180,14 +180,14 @@ static uint64_t room_left(const struct pgctl *pgctl) {
 }
 
 /* The list has a dropped slot until every member has removed it. Meanwhile a subscriber can create another of that
- * name. */
-static bool is_listed(const struct pgctl *pgctl, const char *name) {
+ * name. NULL: the list does not mean this slot. */
+static const Slot *listed_as(const struct pgctl *pgctl, const char *name) {
     const struct slots *wanted = &pgctl->slots.wanted;
     for (unsigned i = 0; i < wanted->subscribers_count; i++)
         if (strcmp(wanted->subscribers[i].name, name) == 0 &&
             (!wanted->subscribers[i].dropped || (pgctl->facts.slots_ready & 1u << i) != 0))
-            return true;
-    return false;
+            return &wanted->subscribers[i];
+    return NULL;
 }
 
 /* Also slots that ttorch does not keep: a full disk stops all. */
@@ -200,8 +200,8 @@ static void judge_retained(struct pgctl *pgctl, const PGresult *found) {
         if (*name == '\0' || found_true(found, row, FOUND_LOST) || !subscriber_retains_much(retained, most, free_bytes))
             continue;
         snprintf(remedy, sizeof remedy,
-                 is_listed(pgctl, name) ? "start its subscriber, or ttorch slot drop %.63s"
-                                        : "SELECT pg_drop_replication_slot('%.63s')",
+                 listed_as(pgctl, name) != NULL ? "start its subscriber, or ttorch slot drop %.63s"
+                                                : "SELECT pg_drop_replication_slot('%.63s')",
                  name);
         if (subscriber_is_lost_first(retained, most, free_bytes))
             warn(pgctl, PROBLEM_WARNING, remedy,
@@ -242,14 +242,15 @@ static void judge_unlisted(struct pgctl *pgctl, const PGresult *found) {
     facts->slots_unlisted_count = 0;
     for (int row = 0; row < PQntuples(found); row++) {
         const char *name = PQgetvalue(found, row, FOUND_NAME);
-        bool is_meant = found_true(found, row, FOUND_SYNCED) || !PQgetisnull(found, row, FOUND_ACTIVE_PID);
-        if (*name == '\0' || is_listed(pgctl, name))
+        bool is_copy = !is_primary(pgctl) && found_true(found, row, FOUND_SYNCED);
+        const Slot *listed = listed_as(pgctl, name);
+        if (*name == '\0' || is_copy || (listed != NULL && (listed->made || listed->dropped)))
             continue;
         if (facts->slots_unlisted_count < SLOTS_UNLISTED_MAX)
             facts->slots_unlisted[facts->slots_unlisted_count++] = slot_name_hash(name);
         mark_if_left(pgctl, found, row);
-        (void)report_if_left(pgctl, name);
-        if (!is_primary(pgctl) && is_meant)
+        if (listed != NULL || found_true(found, row, FOUND_LOST) || report_if_left(pgctl, name) ||
+            (!is_primary(pgctl) && !PQgetisnull(found, row, FOUND_ACTIVE_PID)))
             continue;
         first = first != NULL ? first : name;
         if (length < sizeof names)
@@ -304,12 +305,15 @@ static bool drop_slot(struct pgctl *pgctl, const Slot *slot, const PGresult *fou
     known->sql[0] = '\0';
     known->failed_at = 0;
     known->was_unready = known->installs = false;
-    /* PostgreSQL removes a copy that it has made, once the primary's slot is gone. One that stays is of a new slot. */
-    known->was_gone |= row < 0 || (!is_primary(pgctl) && found_true(found, row, FOUND_SYNCED));
+    bool is_copy = row >= 0 && !is_primary(pgctl) && found_true(found, row, FOUND_SYNCED);
+    known->was_gone |=
+        row < 0 || (is_copy && known->there.is_new); /* PostgreSQL then reuses its copy for the new slot */
     if (row >= 0 && known->was_gone)
         set_mark(pgctl, slot->name, MARK_NEW, true);
     if (known->was_gone || slot_has_mark(data_of(pgctl), slot->name, MARK_NEW))
         return false;
+    if (is_copy)
+        return true; /* PostgreSQL removes it, once the primary's is gone */
     statements_add(&pgctl->slots,
                    "DO $$DECLARE user_pid int; BEGIN FOR i IN 1..100 LOOP SELECT active_pid INTO user_pid FROM "
                    "pg_replication_slots WHERE slot_name = '%s'; EXIT WHEN NOT FOUND; IF user_pid IS NULL THEN "
@@ -332,9 +336,9 @@ static bool has_plugin(struct pgctl *pgctl, const Slot *slot, const PGresult *fo
 
 static bool keep_slot(struct pgctl *pgctl, const Slot *slot, const PGresult *found) {
     struct subscriber *known = subscriber_of(pgctl, slot->name);
+    if (report_if_left(pgctl, slot->name)) /* it is not adopted, so no standby copies it */
+        return false;
     bool is_ready = is_primary(pgctl) ? keep_at_primary(pgctl, slot, found) : copies_keep(pgctl, slot, found);
-    if (report_if_left(pgctl, slot->name))
-        is_ready = false;
     if (is_ready) /* as a copy, whose catalog rows were checked */
         set_mark(pgctl, slot->name, MARK_LEFT, false);
     known->was_gone = false;

@@ -2,6 +2,7 @@
 ttorch waits, refuses or reports it."""
 import contextlib
 import json
+import os
 import re
 import signal
 import subprocess
@@ -274,6 +275,28 @@ def test_a_slot_that_a_switchover_leaves_behind_is_not_replaced(shop):
     shop.wait_redundant(60)
     assert refused.returncode == 1 and f"only {first.name} has the slot own" in refused.stderr
     first.query("SELECT pg_drop_replication_slot('own')")
+
+
+def test_a_failover_before_the_adoption_of_a_slot_is_reported(shop):
+    """The new primary creates another slot of that name."""
+    old = shop.primary()
+    old.query("SELECT pg_create_physical_replication_slot('late', true)")
+    old.query("SELECT pg_reload_conf()")
+    shop.wait(lambda: any("late" in problem["text"] for problem in problems(shop, "slot_not_kept")), 20, "it is reported")
+    frozen = old.postgres_processes()
+    for pid in frozen:
+        os.kill(pid, signal.SIGSTOP)
+    old.ttorch("slot", "add", "late")
+    old.kill_everything()
+    new = shop.wait_new_primary(old)
+    shop.wait(lambda: any("slot late" in problem["text"] for problem in problems(shop, "slot_gap")), 30, "it is reported")
+    assert listed(shop, "late")["gap_epoch"] == shop.epoch()
+    new.ttorch("slot", "drop", "late", "--yes")
+    old.start()
+    shop.wait_redundant(60)
+    if SLOT in new.ttorch("slot", "list"):
+        new.ttorch("slot", "resolve", SLOT, "--yes", check=False)
+        read_until_ready(shop)
 
 
 def test_a_member_that_was_off_removes_a_dropped_slot(shop):

@@ -195,14 +195,29 @@ static void test_a_slot_that_was_left_on_a_standby_is_reported_when_it_is_added(
     (void)is_ready(COPY("f"));
     pgctl->facts.server = SERVER_PRIMARY;
     pgctl->slots.wanted.subscribers_count = 1;
+    pgctl->slots.wanted.subscribers[0].made = false;
     assert_false(is_ready(COPY("f")));
+    assert_int_equal(pgctl->subscribers.problems.count, 1);
     assert_string_equal(pgctl->subscribers.problems.list[0].kind, "slot_gap");
+    assert_string_equal(pgctl->facts.slot_found.name, ""); /* it is not adopted */
+    assert_int_equal(pgctl->facts.slots_unlisted_count, 1);
+}
+
+static void test_a_promotion_drops_the_copy_of_a_dropped_slot(void **state) {
+    (void)state;
+    standby_wants_the_slot(170000);
+    pgctl->slots.wanted.subscribers[0].dropped = true;
+    primary_has((struct primary_slot){.is_new = false});
+    assert_false(drops(TWO_PHASE));
+    pgctl->facts.server = SERVER_PRIMARY;
+    assert_true(drops(TWO_PHASE));
 }
 
 static void test_a_promotion_does_not_drop_the_copy_of_a_new_slot(void **state) {
     (void)state;
     standby_wants_the_slot(170000);
     pgctl->slots.wanted.subscribers[0].dropped = true;
+    primary_has((struct primary_slot){.is_new = true});
     assert_false(drops(TWO_PHASE));
     pgctl->facts.server = SERVER_PRIMARY;
     assert_false(drops(TWO_PHASE));
@@ -222,6 +237,7 @@ int main(void) {
         scripted_test(test_a_slot_is_not_ready_without_its_plugin),
         scripted_test(test_wal_level_stays_while_any_logical_slot_exists),
         scripted_test(test_a_slot_that_was_left_on_a_standby_is_reported_when_it_is_added),
+        scripted_test(test_a_promotion_drops_the_copy_of_a_dropped_slot),
         scripted_test(test_a_promotion_does_not_drop_the_copy_of_a_new_slot),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
