@@ -479,7 +479,11 @@ int config_change_run(const struct client *client, const struct config_change *c
         printf("Nothing changes.\n");
         return EXIT_DONE;
     }
-    char *text = config_order_keep(change->config, change->text);
+    json_t *now = NULL; /* an editor may have been open for long */
+    if (change->merges && client_get(client, "/v1/config", &now, &error) != OK)
+        return cli_failed(&error);
+    char *text = config_order_keep(now != NULL ? now : change->config, change->text, stdout);
+    json_decref(now);
     if (text == NULL)
         return cli_failed(&(struct error){"out of memory"});
     int code =

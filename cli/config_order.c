@@ -14,6 +14,7 @@ struct rule {
     struct document_line line;
     long place;    /* in the whole list */
     size_t number; /* decides between equal places */
+    long was;      /* the place that it had, or that of the line which it replaces; 0 = none */
     bool stays;    /* it is in the list before and after the change */
 };
 
@@ -98,8 +99,10 @@ static void read_new(const char *text, struct rules *old, struct rules *new) {
     for (size_t i = 0; i < new->count; i++) {
         new->list[i].number = i;
         for (size_t j = 0; j < old->count && !new->list[i].stays; j++)
-            if (!old->list[j].stays && same_rule(&old->list[j], &new->list[i]))
+            if (!old->list[j].stays && same_rule(&old->list[j], &new->list[i])) {
                 old->list[j].stays = new->list[i].stays = true;
+                new->list[i].was = old->list[j].place;
+            }
     }
 }
 
@@ -117,31 +120,34 @@ static void place_old_lines(const struct rules *old, struct rules *new) {
             }
 }
 
-/* A line that replaces another one takes its place. Of the others, those that reject come as early as their own scope
- * allows, and the rest as late. */
-static long place_of_new_line(const struct rules *old, const struct rules *new, size_t at) {
-    const struct rule *rule = &new->list[at];
+/* A line that replaces another one takes its place. Otherwise, and among several such places, a line that rejects
+ * comes as early as its own scope allows, and another one as late. */
+static void place_new_line(const struct rules *old, struct rules *new, size_t at) {
+    struct rule *rule = &new->list[at];
     long after = 0, before = STEP * (long)(old->count + 1);
-    bool precedes_a_reject = false;
+    unsigned followers = 0; /* new lines that need one of those places, too */
     for (size_t i = 0; i < at; i++)
         if (same_scope(&new->list[i], rule))
             after = new->list[i].place;
-    for (size_t i = at; i < new->count; i++) {
+    for (size_t i = at + 1; i < new->count; i++) {
         if (!same_scope(&new->list[i], rule))
             continue;
         if (new->list[i].stays) {
             before = new->list[i].place;
             break;
         }
-        precedes_a_reject |= rejects(&new->list[i]);
+        followers += !rejects(&new->list[i]);
     }
-    for (size_t j = 0; j < old->count; j++) {
+    for (size_t j = old->count; j-- > 0;) {
         const struct rule *gone = &old->list[j];
-        if (!gone->stays && same_scope(gone, rule) && gone->place > after && gone->place < before &&
-            rejects(gone) == rejects(rule) && (rejects(rule) || !precedes_a_reject))
-            return gone->place;
+        if (gone->stays || !same_scope(gone, rule) || gone->place <= after || gone->place >= before ||
+            rejects(gone) != rejects(rule))
+            continue;
+        rule->was = gone->place;
+        if (!rejects(rule) && followers-- == 0)
+            break;
     }
-    return precedes_a_reject ? after + (after % STEP == 0) : before - 1;
+    rule->place = rule->was != 0 ? rule->was : rejects(rule) ? after + (after % STEP == 0) : before - 1;
 }
 
 static int compare_places(const void *first, const void *second) {
@@ -156,26 +162,56 @@ static bool has_several_scopes(const struct rules *rules) {
     return false;
 }
 
-/* The change removes all old rules, and adds the new ones in their order. */
-static void print_in_order(FILE *out, const char *text, const struct rules *old, struct rules *new) {
-    struct rule unused;
+static void put_in_order(const struct rules *old, struct rules *new) {
     place_old_lines(old, new);
     for (size_t i = 0; i < new->count; i++)
         if (!new->list[i].stays)
-            new->list[i].place = place_of_new_line(old, new, i);
+            place_new_line(old, new, i);
     qsort(new->list, new->count, sizeof *new->list, compare_places);
+}
+
+/* ---- the result ---- */
+
+/* Two roles, or two members, have no host in common. */
+static bool can_meet(const struct rule *a, const struct rule *b) {
+    return !same_scope(a, b) && (strcmp(a->line.scope, "all") == 0 || strcmp(b->line.scope, "all") == 0 ||
+                                 (a->line.scope[0] == '@') != (b->line.scope[0] == '@'));
+}
+
+static void warn_of_overtaken(FILE *warnings, const struct rules *new) {
+    for (size_t i = 0; i < new->count; i++) {
+        const struct rule *reject = &new->list[i];
+        for (size_t j = 0; j < i && rejects(reject); j++) {
+            const struct rule *other = &new->list[j];
+            if (!can_meet(other, reject) || (other->was != 0 && other->was < reject->was) || rejects(other))
+                continue;
+            fprintf(warnings,
+                    "Warning: \"%.*s\" will stand behind \"%.*s\" of another list, and rejects no client that matches "
+                    "both.\n",
+                    (int)reject->line.length, reject->line.value, (int)other->line.length, other->line.value);
+            break;
+        }
+    }
+}
+
+/* If lines are only added at the end, nothing is removed, so that an undo can take them back. */
+static void print_change(FILE *out, const char *text, const struct rules *old, const struct rules *new) {
+    struct rule unused;
+    bool only_grows = new->count >= old->count;
+    for (size_t i = 0; i < old->count && only_grows; i++)
+        only_grows = same_rule(&old->list[i], &new->list[i]);
     for (const char *at = text; *at != '\0'; at = next_line(at))
         if (!read_rule(at, &unused))
             fprintf(out, "%.*s\n", (int)strcspn(at, "\n"), at);
-    for (size_t i = 0; i < old->count; i++)
+    for (size_t i = 0; i < old->count && !only_grows; i++)
         if (i == 0 || !same_scope(&old->list[i], &old->list[i - 1]))
             fprintf(out, "-%s pg_hba\n", old->list[i].line.scope);
-    for (size_t i = 0; i < new->count; i++)
+    for (size_t i = 0; i < new->count; i++) /* a line that is there already stays where it is */
         fprintf(out, "+%s pg_hba %.*s\n", new->list[i].line.scope, (int)new->list[i].line.length,
                 new->list[i].line.value);
 }
 
-char *config_order_keep(const json_t *config, const char *text) {
+char *config_order_keep(const json_t *config, const char *text, FILE *warnings) {
     char *whole = NULL;
     size_t length, most = json_array_size(json_object_get(config, "settings")) + 1;
     for (const char *at = text; *at != '\0'; at = next_line(at))
@@ -185,10 +221,13 @@ char *config_order_keep(const json_t *config, const char *text) {
     if (out != NULL) {
         read_old(config, &old);
         read_new(text, &old, &new);
-        if (is_removed(text, NULL) && has_several_scopes(&new))
-            print_in_order(out, text, &old, &new);
-        else
+        if (is_removed(text, NULL) && has_several_scopes(&new)) {
+            put_in_order(&old, &new);
+            warn_of_overtaken(warnings, &new);
+            print_change(out, text, &old, &new);
+        } else {
             fputs(text, out);
+        }
         fclose(out);
     }
     free(old.list);

@@ -162,16 +162,17 @@ static void add_parameters(FILE *out, const struct config_request *request, cons
         add_value(out, request, own->member, scope, list->list[i].name, list->list[i].value);
 }
 
-static bool was_removed(const json_t *config, const char *line) {
+/* The scope in which the cluster has removed this line of a host; NULL = in none. */
+static const char *removed_in(const json_t *config, const char *line) {
     char plain[HBA_LINE_MAX];
     size_t i;
     const json_t *setting;
     (void)hba_read_line(line, plain);
     json_array_foreach(json_object_get(config, "settings"), i, setting) {
         if (strcmp(text_of(setting, "name"), HBA_REMOVED_LIST) == 0 && strcmp(text_of(setting, "value"), plain) == 0)
-            return true;
+            return text_of(setting, "scope");
     }
-    return false;
+    return NULL;
 }
 
 /* The host's access rules stand before the cluster's, and imported ones behind them. So the same clients get in only if
@@ -180,19 +181,24 @@ static status add_access_rules(FILE *out, const json_t *config, const struct con
     const json_t *settings = json_object_get(config, "settings");
     size_t at = 0;
     for (unsigned i = 0; i < own->count; i++) {
-        if (was_removed(config, own->list[i]))
+        const char *removed = removed_in(config, own->list[i]);
+        if (removed != NULL && strcmp(removed, "all") == 0)
             continue;
         while (at < json_array_size(settings) && strcmp(text_of(json_array_get(settings, at), "name"), "pg_hba") != 0)
             at++;
         const json_t *known = json_array_get(settings, at++);
-        if (known == NULL) {
-            fprintf(out, "+all pg_hba %s\n", own->list[i]);
-        } else if (strcmp(text_of(known, "scope"), "all") != 0 || strcmp(text_of(known, "value"), own->list[i]) != 0) {
-            (void)error_set(error, "the import would put this line of postgresql.hba behind other lines: %s",
+        bool is_same =
+            strcmp(text_of(known, "scope"), "all") == 0 && strcmp(text_of(known, "value"), own->list[i]) == 0;
+        if (removed != NULL || (known != NULL && !is_same)) {
+            (void)error_set(error, "the import would %s: %s",
+                            removed != NULL ? "bring this line of postgresql.hba back on members that have removed it"
+                                            : "put this line of postgresql.hba behind other lines",
                             own->list[i]);
-            return error_hint(error,
-                              "Put this host's lines first in hba with \"ttorch config edit\", then import again.");
+            return error_hint(error, "Move these lines yourself: add them with \"ttorch config edit\", remove "
+                                     "postgresql.hba from this host's file, and import again.");
         }
+        if (known == NULL)
+            fprintf(out, "+all pg_hba %s\n", own->list[i]);
     }
     return OK;
 }

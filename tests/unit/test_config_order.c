@@ -13,7 +13,8 @@
 
 #include "cli/config_order.h"
 
-/* A list is written as words of two letters: the scope (a = all, p = primary), and a role. A capital rejects. */
+/* A list is written as words of two letters: the scope (a = all, p = primary), and a role. A capital rejects.
+ * "!" stands for a warning. */
 static const char *scope_of(char letter) { return letter == 'a' ? "all" : "primary"; }
 
 static void write_line(char role, char ret_line[static 64]) {
@@ -36,10 +37,13 @@ static void order_after(const char *old, const char *scopes, const char *wanted,
         snprintf(change + strlen(change), sizeof change - strlen(change), "+%s pg_hba %s\n", scope_of(wanted[at]),
                  line);
     }
-    char *text = config_order_keep(config, change), *end = ret_list;
+    FILE *warnings = tmpfile();
+    assert_non_null(warnings);
+    char *text = config_order_keep(config, change, warnings), *end = ret_list;
     for (const char *at = text; (at = strchr(at, '+')) != NULL; at++)
         end += sprintf(end, "%s%c%c", end > ret_list ? " " : "", at[1], strstr(at, "host all ")[strlen("host all ")]);
-    assert_true(strstr(text, "-all pg_hba\n") != NULL || strchr(old, 'a') == NULL);
+    strcpy(end, ftell(warnings) > 0 ? " !" : "");
+    fclose(warnings);
     free(text);
     json_decref(config);
 }
@@ -57,9 +61,14 @@ static void test_the_order_between_scopes_stays(void **state) {
         {"ax", "p", "pB", "pB ax"},
         {"", "ap", "ax pB", "pB ax"},
         {"ax pB", "a", "ax ay", "ax pB ay"}, /* other new lines come late */
-        {"ax pB", "a", "ax ay aC", "ax ay aC pB"},
-        {"ax pB ay", "a", "ay ax", "ay pB ax"}, /* the operator swaps two */
-        {"aB py", "a", "ax", "py ax"},          /* it does not take the place of a reject */
+        {"ax pB", "a", "ax ay aC", "ax pB ay aC"},
+        {"pB", "a", "ax aC", "pB ax aC"},
+        {"ax pB ay", "a", "az", "pB az"}, /* the later of two places */
+        {"ax pB ay", "a", "av aw", "av pB aw"},
+        {"ax pB", "a", "ay ax", "ay ax pB !"},
+        {"aB py ax", "a", "ax aB", "ax py aB !"},
+        {"ax pB ay", "a", "ay ax", "ay pB ax !"}, /* the operator swaps two */
+        {"aB py", "a", "ax", "py ax"},            /* it does not take the place of a reject */
     };
     char list[128];
     (void)state;
