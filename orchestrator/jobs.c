@@ -136,6 +136,14 @@ static bool primary_goes_first(const struct core *core) {
     return core_observation(core, core->topology.primary.member)->restart_lowers;
 }
 
+/* A start brings the copy of a slot only if the primary was asked for it before. The only standby does not restart by
+ * itself, and the switchover would wait for that copy forever. */
+static bool needs_another_turn(const struct core *core, const Job *job, const Member *member) {
+    return member->id != core->topology.primary.member && job_is_done_by(job, member->id) &&
+           core_has_heard(core, member->id, HEARD_AGE) && core_observation(core, member->id)->must_restart &&
+           slots_lacking(core, member->id) != NULL;
+}
+
 /* Standbys first, in the order of the members list, and the primary last. */
 static const Member *next_to_restart(const struct core *core, const Job *job) {
     const Member *primary = topology_member(&core->topology, core->topology.primary.member);
@@ -150,6 +158,9 @@ static const Member *next_to_restart(const struct core *core, const Job *job) {
             return member;
         primary = member;
     }
+    for (unsigned i = 0; i < core->topology.members_count && primary != NULL; i++)
+        if (needs_another_turn(core, job, &core->topology.members[i]))
+            return &core->topology.members[i];
     return primary;
 }
 

@@ -302,6 +302,28 @@ static void test_a_restart_hands_over_after_the_rehearsals(void **state) {
     assert_int_equal(proposed(Command_change_job_tag)->body.change_job.intent.kind, INTENT_SWITCHOVER);
 }
 
+static void test_a_standby_restarts_again_for_a_slot(void **state) {
+    (void)state;
+    all_is_well();
+    says[1].started_ms = 500;
+    says[1].slots_ready = 1;
+    says[2].started_ms = says[3].started_ms = 600;
+    says[3].must_restart = true;
+    for (uint32_t id = 1; id <= 3; id++)
+        member_is_heard(id);
+    replicated.topology.protocol = 2;
+    replicated.history.slots_count = 1;
+    replicated.history.slots[0] = (Slot){.name = "feed", .made = true};
+    replicated.topology.jobs_count = 1;
+    Job *job = &replicated.topology.jobs[0];
+    *job = (Job){.kind = JOB_RESTART, .number = 5, .step = 3};
+    job->done[0] = (uint8_t) ~(1u << member_place(1));
+    snapshot_comes();
+    time_passes(300);
+    assert_non_null(proposed(Command_change_job_tag));
+    assert_int_equal(proposed(Command_change_job_tag)->body.change_job.job.now, 3);
+}
+
 /* m2 does not start with the new settings. Then m3 would not, either, and nobody takes over from the primary. */
 static void test_a_restart_ends_with_settings_that_do_not_work(void **state) {
     (void)state;
@@ -673,6 +695,7 @@ int main(void) {
         cmocka_unit_test(test_a_cloned_standby_joins_a_strict_rule),
         cmocka_unit_test(test_nobody_restarts_while_the_primary_does),
         cmocka_unit_test(test_a_restart_hands_over_after_the_rehearsals),
+        cmocka_unit_test(test_a_standby_restarts_again_for_a_slot),
         cmocka_unit_test(test_a_restart_ends_with_settings_that_do_not_work),
         cmocka_unit_test(test_a_standby_that_hangs_is_not_waited_for),
         cmocka_unit_test(test_a_switchover_is_given_up),
