@@ -249,7 +249,7 @@ static void judge_unlisted(struct pgctl *pgctl, const PGresult *found) {
         if (facts->slots_unlisted_count < SLOTS_UNLISTED_MAX)
             facts->slots_unlisted[facts->slots_unlisted_count++] = slot_name_hash(name);
         mark_if_left(pgctl, found, row);
-        if (listed != NULL || found_true(found, row, FOUND_LOST) || report_if_left(pgctl, name) ||
+        if (listed != NULL || report_if_left(pgctl, name) ||
             (!is_primary(pgctl) && !PQgetisnull(found, row, FOUND_ACTIVE_PID)))
             continue;
         first = first != NULL ? first : name;
@@ -258,11 +258,14 @@ static void judge_unlisted(struct pgctl *pgctl, const PGresult *found) {
     }
     if (first == NULL)
         return;
-    snprintf(remedy, sizeof remedy,
-             is_primary(pgctl)
-                 ? "ttorch slot add %.63s"
-                 : "if no subscriber needs it, run on this member: SELECT pg_drop_replication_slot('%.63s')",
-             first);
+    if (!is_primary(pgctl))
+        snprintf(remedy, sizeof remedy,
+                 "if no subscriber needs it, run on this member: SELECT pg_drop_replication_slot('%.63s')", first);
+    else if (found_true(found, found_row(found, first), FOUND_LOST))
+        snprintf(remedy, sizeof remedy, "PostgreSQL has invalidated it: SELECT pg_drop_replication_slot('%.63s')",
+                 first);
+    else
+        snprintf(remedy, sizeof remedy, "ttorch slot add %.63s", first);
     problem_add(&pgctl->subscribers.problems, "slot_not_kept", PROBLEM_WARNING, remedy,
                 is_primary(pgctl)
                     ? "a change of primary can lose the place of these subscribers' slots: %s"
@@ -336,15 +339,15 @@ static bool has_plugin(struct pgctl *pgctl, const Slot *slot, const PGresult *fo
 
 static bool keep_slot(struct pgctl *pgctl, const Slot *slot, const PGresult *found) {
     struct subscriber *known = subscriber_of(pgctl, slot->name);
+    known->was_gone = false;
+    set_mark(pgctl, slot->name, MARK_NEW, false);
     if (report_if_left(pgctl, slot->name)) /* it is not adopted, so no standby copies it */
         return false;
     bool is_ready = is_primary(pgctl) ? keep_at_primary(pgctl, slot, found) : copies_keep(pgctl, slot, found);
     if (is_ready) /* as a copy, whose catalog rows were checked */
         set_mark(pgctl, slot->name, MARK_LEFT, false);
-    known->was_gone = false;
     if (!is_primary(pgctl))
         known->was_unready = slot->made && !is_ready;
-    set_mark(pgctl, slot->name, MARK_NEW, false);
     set_mark(pgctl, slot->name, MARK_READY, is_ready);
     return has_plugin(pgctl, slot, found) && is_ready;
 }

@@ -258,6 +258,8 @@ def test_the_copies_get_two_phase_when_the_subscriber_turns_it_on(shop):
 
 
 def test_a_slot_that_a_switchover_leaves_behind_is_not_replaced(shop):
+    add_slot(shop)
+    read_until_ready(shop)
     first, second = shop.primary(), shop.standbys()[0]
     in_shop(first, "SELECT pg_create_logical_replication_slot('own', 'test_decoding')")
     first.query("SELECT pg_reload_conf()")
@@ -265,7 +267,7 @@ def test_a_slot_that_a_switchover_leaves_behind_is_not_replaced(shop):
     def reported(member, words):
         return any(words in problem["text"] and "own" in problem["text"] for problem in shop.row(member)["problems"])
     shop.wait(lambda: reported(first, "a change of primary can lose"), 20, "the primary reports the slot")
-    switched = first.ttorch("switchover", "--to", second.name, "--yes", "--accept-slot-loss", check=False)
+    switched = first.ttorch("switchover", "--to", second.name, "--yes", check=False)
     assert switched.returncode == 0 and "ttorch slot add" in switched.stderr
     shop.wait(lambda: reported(first, "this standby retains"), 20, "the former primary reports the slot")
     first.stop()
@@ -279,6 +281,8 @@ def test_a_slot_that_a_switchover_leaves_behind_is_not_replaced(shop):
 
 def test_a_failover_before_the_adoption_of_a_slot_is_reported(shop):
     """The new primary creates another slot of that name."""
+    add_slot(shop)
+    read_until_ready(shop)
     old = shop.primary()
     old.query("SELECT pg_create_physical_replication_slot('late', true)")
     old.query("SELECT pg_reload_conf()")
@@ -294,9 +298,8 @@ def test_a_failover_before_the_adoption_of_a_slot_is_reported(shop):
     new.ttorch("slot", "drop", "late", "--yes")
     old.start()
     shop.wait_redundant(60)
-    if SLOT in new.ttorch("slot", "list"):
-        new.ttorch("slot", "resolve", SLOT, "--yes", check=False)
-        read_until_ready(shop)
+    if listed(shop)["gap_epoch"]:
+        new.ttorch("slot", "resolve", SLOT, "--yes")
 
 
 def test_a_member_that_was_off_removes_a_dropped_slot(shop):
