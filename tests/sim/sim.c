@@ -346,6 +346,9 @@ static const unsigned long together[PLANTED_COUNT] = {
 static void plant(int bug) {
     for (int i = 0; i < PLANTED_COUNT; i++)
         planted_bugs[i] = bug >= 0 && (i == bug || (i < 64 && (together[bug] >> i & 1) != 0));
+    if (bug ==
+        PLANTED_NAMES) /* a former primary has no slot for such a receiver; this bit does not fit in `together` */
+        planted_bugs[PLANTED_OLDSLOT] = true;
 }
 
 /* Looks for one of this bug's seeds that fails with it and holds without, for `options->seconds` of processor time. */
