@@ -758,7 +758,7 @@ static void commits_go_on_waiting(void) {
 
 #define CAN_LOG_IN "SELECT rolcanlogin FROM pg_roles WHERE rolname = 'ttorch'"
 #define WAITING    "SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'SyncRep' AND application_name = 'changes'"
-#define STOPPED    "SELECT count(*) FROM pg_stat_activity WHERE wait_event_type = 'Lock' AND query LIKE '%ALTER ROLE%'"
+#define STOPPED    "SELECT count(*) FROM pg_stat_activity WHERE wait_event_type = 'Lock' AND state = 'disabled'"
 
 static bool lets_standbys_in(const struct host *host) { return strcmp(sql(host, CAN_LOG_IN), "t") == 0; }
 
