@@ -89,7 +89,7 @@ static bool is_removed(const char *text, const struct rule *rule) {
     return false;
 }
 
-/* The lines of each scope are in their new order. */
+/* Lists the rules that exist after the change. Their order is right only within each scope so far. */
 static void read_new(const char *text, struct rules *old, struct rules *new) {
     for (size_t i = 0; i < old->count; i++)
         if (!is_removed(text, &old->list[i]))

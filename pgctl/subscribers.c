@@ -418,7 +418,7 @@ enum slot_copies subscribers_copies(const struct pgctl *pgctl) {
     for (unsigned i = 0; i < wanted->subscribers_count; i++)
         if (wanted->subscribers[i].logical) /* dropped ones, too: they may still be there */
             return subscribers_are_synchronized(pgctl) ? COPY_BY_POSTGRESQL : COPY_BY_TTORCH;
-    /* With any logical slot, PostgreSQL does not start at a lower wal_level. */
+    /* ttorch keeps wal_level = logical while any logical slot exists, or PostgreSQL would not start. */
     return pgctl->subscribers.has_no_logical ? COPY_NONE : pgctl->subscribers.copies_before;
 }
 

@@ -260,7 +260,7 @@ static void lines_of_the_user_stay(void **state) {
     unlink(path);
 }
 
-/* Until 0.3.0 such a role could log in without TLS. */
+/* In 0.3.0, a role with "hostssl replication" could still log in to databases without TLS. */
 static void an_upgrade_rejects_no_role_with_hostssl_for_replication(void **state) {
     (void)state;
     char path[128];
