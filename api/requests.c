@@ -11,7 +11,7 @@
 
 #define EXPIRES_MAX_S (100 * 366 * 86400ll)
 
-/* {"to": "m2", "accept_slot_loss": true} or {} or nothing. */
+/* {"to": "m2", "accept_slot_loss": true, "accept_archive_gap": true} or {} or nothing. */
 status read_switchover(const struct http_exchange *exchange, struct api_request *ret_request, struct error *error) {
     *ret_request = (struct api_request){.kind = REQUEST_SWITCHOVER};
     if (exchange->body_length == 0)
@@ -21,15 +21,17 @@ status read_switchover(const struct http_exchange *exchange, struct api_request 
     if (body == NULL)
         return error_set(error, "the body is not JSON: line %d: %s", mistake.line, mistake.text);
     const char *to = "";
-    int loses_slots = 0;
+    int loses_slots = 0, leaves_gap = 0;
     status result = OK;
-    if (json_unpack_ex(body, &mistake, JSON_STRICT, "{s?s, s?b}", "to", &to, "accept_slot_loss", &loses_slots) != 0)
+    if (json_unpack_ex(body, &mistake, JSON_STRICT, "{s?s, s?b, s?b}", "to", &to, "accept_slot_loss", &loses_slots,
+                       "accept_archive_gap", &leaves_gap) != 0)
         result = error_set(error, "the body must be {\"to\": \"MEMBER\"} or {}: %s", mistake.text);
     else if (strlen(to) > NAME_MAX_LENGTH)
         result = error_set(error, "\"to\": a member's name has at most %d characters", NAME_MAX_LENGTH);
     else
         strcpy(ret_request->to, to);
     ret_request->accept_unknown_loss = loses_slots != 0; /* of rows, for subscribers */
+    ret_request->accept_archive_gap = leaves_gap != 0;
     json_decref(body);
     return result;
 }

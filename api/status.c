@@ -325,6 +325,11 @@ static json_t *slots_not_ready(const struct view *view, const Member *member) {
     return list;
 }
 
+static bool lacks_unarchived(const struct view *view, const Member *member) {
+    const Observation *seen = view_observation(view, member->id);
+    return seen != NULL && seen->lacks_unarchived;
+}
+
 static json_t *member_status(const struct view *view, const Member *member) {
     json_t *json =
         json_pack("{s:o, s:o, s:i, s:s, s:s, s:o, s:o, s:s, s:o, s:s}", "name", json_text(member->name), "host",
@@ -352,6 +357,7 @@ static json_t *member_status(const struct view *view, const Member *member) {
     json_object_set_new(json, "problems",
                         problems(&view->members[member_place(member->id)], &view->seen[member_place(member->id)]));
     json_object_set_new(json, "slots_not_ready", slots_not_ready(view, member));
+    json_object_set_new(json, "lacks_unarchived_wal", json_boolean(lacks_unarchived(view, member)));
     add_reading(json, view, member);
     add_reach(json, view, member);
     add_seen(json, &view->members[member_place(member->id)], &view->seen[member_place(member->id)]);

@@ -10,7 +10,7 @@
 #include "cli/text.h"
 #include "cli/times.h"
 
-#define SLOTS_WAIT msec(15000) /* a standby looks at its copies of slots every 10 s */
+#define READY_WAIT msec(15000) /* a standby looks at its copies of slots every 10 s */
 
 /* ---- may it be ---- */
 
@@ -111,7 +111,7 @@ enum switchover_outcome switchover_outcome(const struct switchover_plan *plan, i
 
 static struct {
     const char *to, *at;
-    bool yes, loses_slots;
+    bool yes, loses_slots, leaves_gap;
     double timeout;
 } given = {.to = "", .timeout = 60};
 
@@ -190,6 +190,8 @@ static int switch_over(const struct client *client, const struct switchover_plan
     json_t *answer, *body = *plan->to != '\0' ? json_pack("{s:s}", "to", plan->to) : json_object();
     if (given.loses_slots)
         json_object_set_new(body, "accept_slot_loss", json_true());
+    if (given.leaves_gap)
+        json_object_set_new(body, "accept_archive_gap", json_true());
     nsec began = time_now();
     status result = client_post(client, "/v1/switchover", body, &answer, &error);
     json_decref(body);
@@ -221,32 +223,52 @@ static const char *likely_primary(const json_t *cluster, const char *to) {
     return other;
 }
 
-/* Reads the status, again and again for a while if a slot is not ready on the next primary. Meanwhile that member can
- * restart for the slot. */
-static status wait_for_slots(const struct client *client, const char *to, json_t **ret_cluster, struct error *error) {
-    nsec deadline = time_now() + SLOTS_WAIT;
+static bool lacks_unarchived_wal(const json_t *cluster, const char *name) {
+    size_t i;
+    const json_t *member;
+    json_array_foreach(json_object_get(cluster, "members"), i, member) {
+        if (strcmp(text_of(member, "name"), name) == 0)
+            return json_is_true(json_object_get(member, "lacks_unarchived_wal"));
+    }
+    return false;
+}
+
+/* Fails if the next primary lacks something that the operator has not given up. */
+static status check_ready(const json_t *cluster, const char *next, bool tells, struct error *error) {
+    const char *slot = text_slot_not_ready(cluster, next);
+    if (slot != NULL && !given.loses_slots) {
+        if (tells)
+            fprintf(stderr, "waiting for the slot %s to be ready on %s\n", slot, next);
+        (void)error_set(error, "the slot %s is not ready on %s, so its subscriber could miss rows", slot, next);
+        return error_hint(error, "See \"ttorch slot list\". To switch over anyway, add --accept-slot-loss.");
+    }
+    if (lacks_unarchived_wal(cluster, next) && !given.leaves_gap) {
+        if (tells)
+            fprintf(stderr, "waiting for %s to archive the WAL that %s lacks\n", text_of(cluster, "primary"), next);
+        (void)error_set(error, "%s lacks WAL that is not archived yet, so the archive would get a gap", next);
+        return error_hint(error, "Repair the archive, or choose another standby. To switch over anyway, add "
+                                 "--accept-archive-gap, and make a backup afterwards.");
+    }
+    return OK;
+}
+
+/* Reads the status, again and again for a while if the next primary is not ready. Meanwhile that member can restart for
+ * a slot. */
+static status wait_until_ready(const struct client *client, const char *to, json_t **ret_cluster, struct error *error) {
+    nsec deadline = time_now() + READY_WAIT;
     struct switchover_plan plan;
     for (bool told = false;; told = true) {
         json_t *cluster;
         if (client_get(client, "/v1/status", &cluster, error) != OK)
             return FAILED;
-        const char *next = likely_primary(cluster, to), *slot = text_slot_not_ready(cluster, next);
-        bool is_possible = switchover_plan(cluster, to, &plan, error) == OK;
-        if (told && !is_possible && time_now() <= deadline) {
-            json_decref(cluster);
-            cli_wait();
-            continue;
-        }
-        if (slot == NULL || given.loses_slots || !is_possible) {
+        bool is_possible = switchover_plan(cluster, to, &plan, error) == OK, is_late = time_now() > deadline;
+        if (is_possible ? check_ready(cluster, likely_primary(cluster, to), !told, error) == OK : !told || is_late) {
             *ret_cluster = cluster;
             return OK;
         }
-        if (!told)
-            fprintf(stderr, "waiting for the slot %s to be ready on %s\n", slot, next);
-        (void)error_set(error, "the slot %s is not ready on %s, so its subscriber could miss rows", slot, next);
         json_decref(cluster);
-        if (time_now() > deadline)
-            return error_hint(error, "See \"ttorch slot list\". To switch over anyway, add --accept-slot-loss.");
+        if (is_late)
+            return FAILED;
         cli_wait();
     }
 }
@@ -255,7 +277,7 @@ static int plan_and_switch_over(const struct client *client, const char *to, boo
     struct error error;
     json_t *cluster = NULL;
     struct switchover_plan plan;
-    if (wait_for_slots(client, to, &cluster, &error) != OK)
+    if (wait_until_ready(client, to, &cluster, &error) != OK)
         return cli_failed(&error);
     bool possible = switchover_plan(cluster, to, &plan, &error) == OK;
     if (possible && yes)
@@ -269,9 +291,11 @@ static int plan_and_switch_over(const struct client *client, const char *to, boo
 
 static const struct option options[] = {
     {"--to", OPTION_TEXT, "MEMBER", "the new primary (default: the best standby)", &given.to, .likely = true},
-    {"--at", OPTION_TEXT, "TIME", "do it then: " TIMES_WORDS, &given.at, .excludes = 1},
+    {"--at", OPTION_TEXT, "TIME", "do it then: " TIMES_WORDS, &given.at, .excludes = 1 | 2},
     {"--accept-slot-loss", OPTION_FLAG, NULL, "do not wait for slots: their subscribers can miss rows",
      &given.loses_slots, .excludes = 1},
+    {"--accept-archive-gap", OPTION_FLAG, NULL, "do not wait for WAL that the new primary lacks to be archived",
+     &given.leaves_gap, .excludes = 2},
     {"--yes", OPTION_FLAG, NULL, "do not ask for confirmation", &given.yes, .letter = 'y'},
     {"--timeout", OPTION_SECONDS, "SECONDS", "how long to wait for the result", &given.timeout},
     {0}};

@@ -63,7 +63,7 @@ paths:
       requestBody:
         content:
           application/json:
-            schema: {type: object, properties: {to: {type: string}, accept_slot_loss: {type: boolean, description: "also if a slot is not ready there, so that its subscriber can miss rows"}}, additionalProperties: false}
+            schema: {type: object, properties: {to: {type: string}, accept_slot_loss: {type: boolean, description: "also if a slot is not ready there, so that its subscriber can miss rows"}, accept_archive_gap: {type: boolean, description: "also if that member lacks WAL that is not archived yet"}}, additionalProperties: false}
       responses:
         "202": {description: recorded, content: {application/json: {schema: {type: object, properties: {number: {type: integer}}}}}}
         "400": {$ref: "#/components/responses/Error"}
@@ -734,6 +734,7 @@ components:
         sessions: {type: integer, minimum: 0, description: "client connections"}
         sessions_max: {type: integer, minimum: 0, description: "max_connections; 0 = unknown"}
         slots_not_ready: {type: array, items: {type: string}, description: "slots that are ready on the primary and not on this member"}
+        lacks_unarchived_wal: {type: boolean, description: "the archive would get a gap if this standby took over now"}
         long_work: {type: string, description: "statement or base backup that runs there for more than a minute, and that a restart or switchover would end; empty if none"}
         disk_free_bytes: {type: integer, minimum: 0}
         disk_size_bytes: {type: integer, minimum: 0, description: "size of the fullest disk of PostgreSQL; 0 = unknown"}

@@ -31,6 +31,7 @@ struct successor successor_of(const Member *member, const Observation *seen) {
                               .leaving = seen->leaving,
                               .slots_ready = slots_count(seen->slots_ready),
                               .replay_left = left > REPLAY_NOTHING ? left : 0,
+                              .leaves_gap = seen->lacks_unarchived,
                               .priority = member->priority};
 }
 
@@ -60,10 +61,13 @@ int successor_compare(const struct successor *a, const struct successor *b) {
     /* 8. A member that has just failed as primary comes later. */
     if (a->failed_last != b->failed_last)
         return a->failed_last ? 1 : -1;
-    /* 9. The configured priority. */
+    /* 9. A member that can archive all WAL that the last primary has not archived. */
+    if (a->leaves_gap != b->leaves_gap)
+        return a->leaves_gap ? 1 : -1;
+    /* 10. The configured priority. */
     if (a->priority != b->priority)
         return a->priority > b->priority ? -1 : 1;
-    /* 10. The order of the members list. */
+    /* 11. The order of the members list. */
     require(a->member != b->member);
     return a->member < b->member ? -1 : 1;
 }

@@ -13,6 +13,7 @@ struct successor {
     uint64_t replay_left;  /* bytes of WAL that it has, and has yet to replay */
     bool asked_for;        /* an operator named it */
     bool failed_last;      /* its last assignment did not open */
+    bool leaves_gap;       /* it lacks WAL that is not archived yet */
     uint32_t priority;
 };
 

@@ -89,7 +89,8 @@ struct event {
             char to[NAME_MAX_LENGTH + 1]; /* "" = the best */
             uint64_t accept_loss_bytes;   /* FAILOVER */
             bool accept_unknown_loss;
-            Token token; /* ADD_TOKEN: expires after `expires_s`, 0 = never; REVOKE_TOKEN: its name */
+            bool accept_archive_gap; /* SWITCHOVER */
+            Token token;             /* ADD_TOKEN: expires after `expires_s`, 0 = never; REVOKE_TOKEN: its name */
             uint64_t expires_s;
             AddMember member;                 /* ADD_MEMBER, SET_MEMBER */
             bool has_priority;                /* SET_MEMBER: else it stays, as does the zone if that is "" */

@@ -7,7 +7,7 @@
 #include "orchestrator/slots.h"
 
 #define EXIT_DEADLINE (HANDOVER_DEADLINE + msec(2000)) /* then ttorchd is stopping, even if nobody took over */
-#define SLOTS_WAIT    msec(5000)                       /* for a standby on which the subscribers' slots are ready */
+#define READY_WAIT    msec(5000)                       /* for a standby that has the slots and the unarchived WAL */
 #define SPARED_VOTERS 3                                /* of so many one can go, and the others go on */
 
 /* ---- who stays ---- */
@@ -71,18 +71,20 @@ void handover_begin(struct core *core) {
     core->handover.stopping = true;
 }
 
-/* A stop can neither ask nor wait for long. If a slot is still not ready afterwards, the new primary reports it. */
-static bool waits_for_slots(struct core *core) {
+/* A stop can neither ask nor wait for long. What the next primary still lacks afterwards, it reports. */
+static bool waits_for_next(struct core *core) {
     char why[REASON_MAX_LENGTH + 1];
     const Member *next = candidate_standby(core, false, why, sizeof why);
-    return next != NULL && slots_lacking(core, next->id) != NULL && !core_due(core, core->handover.since + SLOTS_WAIT);
+    return next != NULL &&
+           (slots_lacking(core, next->id) != NULL || core_observation(core, next->id)->lacks_unarchived) &&
+           !core_due(core, core->handover.since + READY_WAIT);
 }
 
 void handover_propose(struct core *core, struct actions *actions) {
     const Topology *topology = &core->topology;
     if (!core->handover.stopping || topology_is_paused(topology) || !core_is_primary(core) || !topology->open ||
         topology->intent.kind != INTENT_NONE || core_running_epoch(core) != topology->epoch ||
-        !handover_successor_stays(core) || waits_for_slots(core))
+        !handover_successor_stays(core) || waits_for_next(core))
         return;
     Command *command = core_propose(core, actions, PROPOSER_MEMBER, Command_set_intent_tag);
     if (command == NULL)

@@ -105,6 +105,10 @@ static bool hand_over(struct core *core, struct actions *actions, Job *job, uint
                  slots_lacking(core, next->id), next->name);
         return false;
     }
+    if (next != NULL && core_observation(core, next->id)->lacks_unarchived) {
+        wait_for(core, "waiting for %s to archive the WAL that %s lacks", primary, next->name);
+        return false;
+    }
     job->now = topology->primary.member;
     Command *command = change_job(core, actions, job);
     if (command == NULL)

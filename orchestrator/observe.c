@@ -136,6 +136,8 @@ static void observe_server(struct core *core, Observation *own) {
     own->pending_restart = facts->pending_restart || own->must_restart || runs_replaced(facts);
     own->restart_lowers = facts->restart_lowers && facts->server == SERVER_PRIMARY;
     own->archive_off = facts->archive_off;
+    own->lacks_unarchived = facts->server == SERVER_STANDBY && !core->archives_nothing && core->archived.lsn != 0 &&
+                            facts->kept_from > core->archived.lsn;
     own->checksums = facts->checksums;
     own->refused_settings = facts->refused_settings;
     own->settings_read = facts->server == SERVER_PRIMARY ? facts->settings_read : 0;

@@ -83,6 +83,9 @@ static void request_switchover(struct core *core, struct actions *actions, const
     else if (slots_lacking(core, target->id) != NULL && !event->request.accept_unknown_loss)
         answer(actions, serial, 409, "the slot %s is not ready on %s, so its subscriber could miss rows",
                slots_lacking(core, target->id), target->name);
+    else if (core_observation(core, target->id)->lacks_unarchived && !event->request.accept_archive_gap)
+        answer(actions, serial, 409, "%s lacks WAL that is not archived yet, so the archive would get a gap",
+               target->name);
     else {
         Command *command = propose(core, actions, serial, Command_set_intent_tag);
         if (command == NULL)

@@ -96,6 +96,33 @@ void archive_look(struct pgctl *pgctl, bool ended) {
         tell_archived(pgctl, &marks);
 }
 
+static uint64_t oldest_segment(const char *data_directory, uint64_t segment_size) {
+    char path[PATH_MAX];
+    const struct dirent *entry;
+    uint32_t timeline;
+    uint64_t number, oldest = 0;
+    snprintf(path, sizeof path, "%s/pg_wal", data_directory);
+    DIR *directory = opendir(path);
+    while (directory != NULL && (entry = readdir(directory)) != NULL)
+        if (wal_is_segment(entry->d_name, segment_size, &timeline, &number) && (oldest == 0 || number < oldest))
+            oldest = number;
+    if (directory != NULL)
+        closedir(directory);
+    return oldest;
+}
+
+void archive_look_at_kept(struct pgctl *pgctl) {
+    struct archive_watch *watch = &pgctl->archive;
+    const char *data_directory = pgctl->config->postgresql.data_directory;
+    if (pgctl->slots.wanted.archived.lsn == 0 || time_now() < watch->kept_looked_at + LOOK_EVERY)
+        return;
+    watch->kept_looked_at = time_now();
+    if (watch->segment_size == 0)
+        watch->segment_size = wal_segment_size(data_directory);
+    if (watch->segment_size != 0)
+        pgctl->facts.kept_from = oldest_segment(data_directory, watch->segment_size) * watch->segment_size;
+}
+
 /* ---- what an operator has to know ---- */
 
 /* "5 min", "3 h", "2 days" */

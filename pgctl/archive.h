@@ -15,7 +15,7 @@ struct pgctl;
 struct archive_watch {
     uint64_t segment_size; /* of the running server's WAL; 0 = not known yet */
     Position flushed;      /* where its WAL ended when it was last seen to run */
-    nsec looked_at;
+    nsec looked_at, kept_looked_at;
     uint64_t waits_at; /* the first WAL that waits for archive_command; 0 = none does */
     nsec waits_since;  /* since when that has been the first */
     uint64_t lsn_then; /* and where the WAL ended at that time */
@@ -23,6 +23,8 @@ struct archive_watch {
 
 /* Looks how far the archive is, once a second at most, or now if the server has just `ended`. */
 void archive_look(struct pgctl *pgctl, bool ended);
+/* Looks where the WAL of a standby begins, once a second at most. A clone has none from before its copy. */
+void archive_look_at_kept(struct pgctl *pgctl);
 /* Adds what an operator has to know about the archive. */
 void archive_problems(const struct pgctl *pgctl, struct problems *problems);
 

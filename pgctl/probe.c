@@ -108,7 +108,7 @@ void facts_forget_inside(struct facts *facts) {
     facts->receive_lsn = 0;
     facts->receiver = facts->streaming = facts->durable_seen = facts->closed = facts->finished = false;
     facts->upstream_name[0] = '\0';
-    facts->durable_lsn = facts->oldest_lsn = 0;
+    facts->durable_lsn = facts->oldest_lsn = facts->kept_from = 0;
     facts->durable_pending = facts->answer_pending = facts->admission_pending = facts->commits_waiting = 0;
     facts->disk_busy_at = 0;
     facts->senders_count = 0;
@@ -298,9 +298,10 @@ static void look_at_disk(struct pgctl *pgctl, const char *wal_writers) {
         pgctl->facts.disk_busy_at = time_now();
 }
 
-static void take_standby(struct facts *facts) {
-    facts->server = SERVER_STANDBY;
-    facts->archived = (Position){0};
+static void take_standby(struct pgctl *pgctl) {
+    pgctl->facts.server = SERVER_STANDBY;
+    pgctl->facts.archived = (Position){0};
+    archive_look_at_kept(pgctl);
 }
 
 static void take_primary(struct pgctl *pgctl, const PGresult *result) {
@@ -367,7 +368,7 @@ static void take(struct pgctl *pgctl, const PGresult *result) {
     take_senders(facts, result);
     pause_seen(pgctl, result_bool(result, REPLAY_PAUSED));
     if (result_bool(result, IN_RECOVERY))
-        take_standby(facts);
+        take_standby(pgctl);
     else
         take_primary(pgctl, result);
     if (first || facts->senders_count != senders || facts->streaming != streaming)

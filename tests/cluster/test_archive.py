@@ -45,6 +45,27 @@ def test_a_switchover_does_not_wait_for_the_archive(cluster):
     wait_archived(cluster, segment)
 
 
+def test_a_switchover_waits_for_wal_that_a_clone_lacks(cluster):
+    """Only the primary and the older standby have that WAL, and only a primary archives."""
+    old, epoch, (clone, other) = cluster.primary(), cluster.epoch(), cluster.standbys()
+    cluster.hangs.touch()
+    try:
+        old.query("CREATE TABLE before_the_clone ()")
+        segment = old.query("SELECT pg_walfile_name(pg_switch_wal())")
+        old.ttorch("reclone", clone.name, "--from", old.name, "--yes")
+        cluster.wait_redundant()
+        cluster.wait(lambda: cluster.row(clone)["lacks_unarchived_wal"], 10, "the status tells what the clone lacks")
+        assert not cluster.row(other)["lacks_unarchived_wal"]
+        cluster.wait(lambda: old.status()["takeover"]["by"] == other.name, 10, "the other standby is preferred")
+        assert "--accept-archive-gap" in old.ttorch("switchover", "--to", clone.name, "--yes", check=False).stderr
+        assert cluster.epoch() == epoch
+    finally:
+        cluster.hangs.unlink()
+    old.ttorch("switchover", "--to", clone.name, "--yes")
+    assert (cluster.archive.path / segment).exists()
+    cluster.wait_redundant()
+
+
 def test_a_standby_follows_after_two_promotions_in_one_segment(cluster):
     """It reads the end of its timeline from the next timeline's segment, which PostgreSQL would rename to .partial."""
     primary, away = cluster.primary(), cluster.standbys()[0]
