@@ -28,9 +28,10 @@ static void round_end(struct pgctl *pgctl) {
     rehearsal->check = -1;
     rehearsal->again = false;
     pgctl->rehearsal.problems = rehearsal->found;
-    rehearsal->rounds++;
-    if (!again)
+    if (!again) { /* else it began before the last change, and the first round after a change checks more */
+        rehearsal->rounds++;
         rehearsal->awaited_until = 0;
+    }
     pgctl_tell_facts(pgctl);
     begin_in(pgctl, again ? CHANGE_MS : rehearsal->found.count > 0 ? TROUBLE_MS : ROUND_MS);
 }
