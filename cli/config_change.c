@@ -440,7 +440,7 @@ static int run_parts(const struct client *client, const struct config_change *ch
     if (text[0] != '\0' && try_draft(client, &draft, text, &config, &raced, &error) != OK)
         return raced ? EXIT_RACED : cli_failed(&error);
     int64_t was = number_of(config, "index");
-    if (draft != 0 && !change->merges && was != number_of(change->config, "index")) {
+    if (draft != 0 && was != number_of(change->config, "index")) {
         drop(client, draft);
         json_decref(config);
         return EXIT_RACED;
@@ -479,11 +479,7 @@ int config_change_run(const struct client *client, const struct config_change *c
         printf("Nothing changes.\n");
         return EXIT_DONE;
     }
-    json_t *now = NULL; /* an editor may have been open for long */
-    if (change->merges && client_get(client, "/v1/config", &now, &error) != OK)
-        return cli_failed(&error);
-    char *text = config_order_keep(now != NULL ? now : change->config, change->text, stdout);
-    json_decref(now);
+    char *text = config_order_keep(change->config, change->text, stdout);
     if (text == NULL)
         return cli_failed(&(struct error){"out of memory"});
     int code =

@@ -7,7 +7,6 @@ struct config_change {
     const char *reason;   /* for the history */
     const json_t *config; /* what the daemon answers to GET /v1/config */
     int64_t undoes;       /* number of the change that this one undoes; 0 = none */
-    bool merges;          /* it is right whatever others have changed since `config` */
     bool yes, dry_run;
 };
 

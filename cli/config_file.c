@@ -146,6 +146,7 @@ struct comparison {
     const json_t *config;
     const char *key, *scope;
     enum content content;
+    enum omitted omitted;
 };
 
 /* An error with its line in the file. */
@@ -256,6 +257,25 @@ static status compare_lines(const struct comparison *with, unsigned node, struct
     return OK;
 }
 
+static status compare_section(struct comparison *with, const struct section *section, const char *member, unsigned node,
+                              struct error *error) {
+    with->key = section->key;
+    with->scope = member != NULL ? member : section->scope;
+    with->content = section->content;
+    return is_list(with->content) ? compare_lines(with, node, error) : compare_values(with, node, error);
+}
+
+static status remove_omitted(struct comparison *with, unsigned root, const char *member, struct error *error) {
+    for (const struct section *section = sections; section < sections + SECTIONS; section++) {
+        bool is_there =
+            !tree_is_nothing(with->tree, root) && tree_find(with->tree, root, section->key, strlen(section->key)) != 0;
+        if (!is_there && (member == NULL || strcmp(section->scope, "all") == 0) &&
+            compare_section(with, section, member, 0, error) != OK)
+            return FAILED;
+    }
+    return OK;
+}
+
 /* The sections of the file, or those of a member, whose scope is "@m2". */
 static status compare_sections(struct comparison *with, unsigned root, const char *member, struct error *error) {
     const struct tree *tree = with->tree;
@@ -273,14 +293,10 @@ static status compare_sections(struct comparison *with, unsigned root, const cha
                 tree, key, error, "unknown section \"%.60s\"; valid are parameters, hba, ident and settings%s", name,
                 member == NULL ? ", primary_parameters, standby_parameters, primary_hba and so on, and members"
                                : " of a member");
-        with->key = name;
-        with->scope = member != NULL ? member : sections[i].scope;
-        with->content = sections[i].content;
-        unsigned node = tree_resolve(tree, tree->nodes[key].next);
-        if ((is_list(with->content) ? compare_lines(with, node, error) : compare_values(with, node, error)) != OK)
+        if (compare_section(with, &sections[i], member, tree_resolve(tree, tree->nodes[key].next), error) != OK)
             return FAILED;
     }
-    return OK;
+    return with->omitted == OMITTED_IS_REMOVED ? remove_omitted(with, root, member, error) : OK;
 }
 
 static status compare_members(struct comparison *with, unsigned node, struct error *error) {
@@ -318,12 +334,14 @@ static status check_lookalikes(const struct tree *tree, struct error *error) {
     return OK;
 }
 
-status config_file_compare(const char *text, const json_t *config, char **ret_change, struct error *error) {
+status config_file_compare(const char *text, const json_t *config, enum omitted omitted, char **ret_change,
+                           struct error *error) {
     struct tree tree;
     size_t length;
     if (tree_read(&tree, text, error) != OK)
         return FAILED;
-    struct comparison with = {.out = open_memstream(ret_change, &length), .tree = &tree, .config = config};
+    struct comparison with = {
+        .out = open_memstream(ret_change, &length), .tree = &tree, .config = config, .omitted = omitted};
     status result = with.out != NULL ? OK : error_set(error, "out of memory");
     if (result == OK)
         result = tree_has_settings(&tree, error) ? check_lookalikes(&tree, error) : FAILED;
@@ -334,8 +352,8 @@ status config_file_compare(const char *text, const json_t *config, char **ret_ch
     if (result == OK) {
         unsigned members = tree_find(&tree, 1, "members", strlen("members"));
         result = compare_sections(&with, 1, NULL, error);
-        if (result == OK && members != 0)
-            result = compare_members(&with, tree_resolve(&tree, tree.nodes[members].next), error);
+        if (result == OK && (members != 0 || omitted == OMITTED_IS_REMOVED))
+            result = compare_members(&with, members != 0 ? tree_resolve(&tree, tree.nodes[members].next) : 0, error);
     }
     if (with.out != NULL)
         fclose(with.out);

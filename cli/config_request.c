@@ -62,7 +62,6 @@ int config_undo_by(const struct config_request *request, const char *text, const
                                                                           .reason = reason,
                                                                           .config = request->config,
                                                                           .undoes = undoes,
-                                                                          .merges = request->merges,
                                                                           .yes = request->yes,
                                                                           .dry_run = request->dry_run});
     free(changes);

@@ -12,7 +12,6 @@ struct config_request {
     const char *member;                /* NULL = none was named */
     const char *scope;                 /* of model/document.h */
     int (*complain)(const char *what); /* the command line is wrong */
-    bool merges;                       /* as in config_change.h */
     bool yes, dry_run, json;
 };
 

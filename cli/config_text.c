@@ -36,26 +36,33 @@ static status check_members(const struct config_request *request, const char *ch
     return result;
 }
 
-static int compare(const struct config_request *request, const char *path, bool only_show, const char *reason) {
+/* Returns the lines of the change, to be freed; NULL after an error, which it has printed. */
+static char *read_changes(const struct config_request *request, const char *path, enum omitted omitted) {
     struct error error;
-    char *changes, *text = settings_read(path, &error);
-    if (text == NULL || config_file_compare(text, request->config, &changes, &error) != OK) {
-        free(text);
-        (void)error_prefix(&error, "%s", path);
-        return cli_failed(&error);
-    }
+    char *changes = NULL, *text = settings_read(path, &error);
+    status result = text != NULL ? config_file_compare(text, request->config, omitted, &changes, &error) : FAILED;
+    free(text);
+    if (result == OK && check_members(request, changes, &error) == OK)
+        return changes;
+    if (result == OK)
+        free(changes);
+    (void)error_prefix(&error, "%s", path);
+    (void)cli_failed(&error);
+    return NULL;
+}
+
+static int compare(const struct config_request *request, const char *path, bool only_show, const char *reason) {
+    char *changes = read_changes(request, path, OMITTED_STAYS);
     int code = EXIT_DONE;
-    if (check_members(request, changes, &error) != OK) {
-        (void)error_prefix(&error, "%s", path);
-        code = cli_failed(&error);
-    } else if (!only_show)
+    if (changes == NULL)
+        code = EXIT_FAILED;
+    else if (!only_show)
         code = config_change_by(request, changes, reason);
     else if (changes[0] == '\0')
         printf("%s and the cluster agree.\n", path);
     else
         config_lines_print(stdout, changes, request->config, UINT_MAX);
     free(changes);
-    free(text);
     return code;
 }
 
@@ -79,11 +86,60 @@ static const char *editor_name(void) {
     return visual != NULL && *visual != '\0' ? visual : editor != NULL && *editor != '\0' ? editor : "vi";
 }
 
-/* The text stays if it could not be used, and so does what the cluster had when the editor began: only what was changed
- * in the text changes in the cluster, whatever others do meanwhile. */
-int config_edit(const struct config_request *asked) {
-    struct config_request merging = *asked, *request = &merging;
-    merging.merges = true;
+static json_t *lines_named(const json_t *config, const char *name) {
+    json_t *lines = json_array();
+    size_t i;
+    const json_t *setting;
+    json_array_foreach(json_object_get(config, "settings"), i, setting) {
+        if (strcmp(text_of(setting, "name"), name) == 0)
+            json_array_append_new(lines, json_pack("[s, s]", text_of(setting, "scope"), text_of(setting, "value")));
+    }
+    return lines;
+}
+
+/* A list is written anew as a whole, so an edit would take back what others have changed in it since `before`. */
+static status check_lists(const char *changes, const json_t *before, const json_t *now, struct error *error) {
+    struct document_line line;
+    for (const char *at = changes; *at != '\0'; at = strchrnul(at, '\n'), at += *at == '\n') {
+        if (document_next(at + 1, &line) == NULL || !document_is_list(line.name))
+            continue;
+        json_t *old = lines_named(before, line.name), *new = lines_named(now, line.name);
+        bool is_same = json_equal(old, new);
+        json_decref(old);
+        json_decref(new);
+        if (!is_same) {
+            (void)error_set(error, "somebody has changed the lines of %s while you were editing; nothing was changed",
+                            line.name);
+            return error_hint(error, "To begin with the present lines, run \"ttorch config edit\" again.");
+        }
+    }
+    return OK;
+}
+
+/* Only what was changed in the text changes in the cluster. The plan compares it with what the cluster has now.
+ * `ret_is_outdated`: no other text helps, because the edit began with lines that have changed since. */
+static int record_edit(const struct config_request *began, const char *path, bool *ret_is_outdated) {
+    struct error error;
+    struct config_request request = *began;
+    json_t *now;
+    char *changes = read_changes(began, path, OMITTED_IS_REMOVED);
+    if (changes == NULL)
+        return EXIT_FAILED;
+    if (client_get(began->client, "/v1/config", &now, &error) != OK) {
+        free(changes);
+        return cli_failed(&error);
+    }
+    request.config = now;
+    *ret_is_outdated = check_lists(changes, began->config, now, &error) != OK;
+    int code = *ret_is_outdated ? cli_failed(&error) : config_change_by(&request, changes, "edited");
+    json_decref(now);
+    free(changes);
+    return code;
+}
+
+/* The text stays if it could not be used. */
+int config_edit(const struct config_request *request) {
+    bool is_outdated = false;
     char path[] = "/tmp/ttorch-config-XXXXXX.yaml", command[PATH_MAX_LENGTH + 64], answer[16];
     int fd = mkstemps(path, 5), code;
     FILE *out = fd >= 0 ? fdopen(fd, "w") : NULL;
@@ -100,9 +156,9 @@ int config_edit(const struct config_request *asked) {
             code = EXIT_FAILED;
             break;
         }
-        while ((code = compare(request, path, false, "edited")) == EXIT_RACED)
+        while ((code = record_edit(request, path, &is_outdated)) == EXIT_RACED)
             config_wait_aside();
-        if (code == EXIT_DONE)
+        if (code == EXIT_DONE || is_outdated)
             break;
         printf("Your text is in %s. Edit it again? [Y/n] ", path);
         fflush(stdout);
@@ -112,7 +168,7 @@ int config_edit(const struct config_request *asked) {
     if (code == EXIT_DONE)
         unlink(path);
     else
-        fprintf(stderr, "Your text stays in %s: ttorch config apply %s\n", path, path);
+        fprintf(stderr, "Your text stays in %s.\n", path);
     return code;
 }
 

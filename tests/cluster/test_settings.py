@@ -258,7 +258,10 @@ def test_editing(trio, tmp_path):
     """What is refused is not lost."""
     member = trio.members[0]
     editor = trio.directory / "editor"
-    editor.write_text("#!/bin/sh\nprintf 'parameters:\\n  work_mem: %s\\n' \"$VALUE\" >\"$1\"\n", encoding="utf-8")
+    editor.write_text("""#!/bin/sh
+grep -q '^parameters:' "$1" || echo parameters: >>"$1"
+sed -i -e '/^  work_mem:/d' -e "/^parameters:/a\\  work_mem: $VALUE" "$1"
+""", encoding="utf-8")
     editor.chmod(0o755)
 
     def edit(value, answers):

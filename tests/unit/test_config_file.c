@@ -50,7 +50,7 @@ static void test_files(void **state) {
         const struct row *row = &rows[i];
         struct error error = {""};
         char *change = NULL;
-        status result = config_file_compare(row->file, config, &change, &error);
+        status result = config_file_compare(row->file, config, OMITTED_STAYS, &change, &error);
         if (row->change == NULL
                 ? result == OK || strcmp(error.text, row->error) != 0 || strcmp(error.hint, row->hint) != 0
                 : result != OK || strcmp(change, row->change) != 0)
