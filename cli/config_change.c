@@ -201,15 +201,46 @@ static bool print_overridden(const json_t *cluster, const json_t *trials) {
     return by_file || by_ttorch;
 }
 
+/* PostgreSQL can run without its ttorchd, in a pause for example. Returns whether there is such a member. */
+static bool print_silent(const json_t *cluster) {
+    bool any = false;
+    size_t i;
+    const json_t *member;
+    json_array_foreach(json_object_get(cluster, "members"), i, member) {
+        if (!holds_data(member) || strcmp(text_of(member, "state"), "unreachable") != 0)
+            continue;
+        printf("%s does not answer. If its PostgreSQL runs, it keeps its settings and access rules until its ttorchd "
+               "is back.\n",
+               text_of(member, "name"));
+        any = true;
+    }
+    return any;
+}
+
+static void print_waiting_commits(const json_t *cluster, const char *text) {
+    size_t i;
+    const json_t *member;
+    json_array_foreach(json_object_get(cluster, "members"), i, member) {
+        if (strcmp(text_of(member, "duty"), "standby") == 0 && strcmp(text_of(member, "state"), "streaming") == 0)
+            return;
+    }
+    const char *line = strstr(text, "+all durability strict\n");
+    if (line != NULL && (line == text || line[-1] == '\n'))
+        printf("No standby streams now. With durability = strict, every commit waits until one does.\n");
+}
+
 /* Prints what changes, and who restarts in which order. `trials` is NULL if no member had to try anything. Returns how
  * many members have to restart. */
 static unsigned print_plan(const struct client *client, const struct config_change *change, const json_t *trials) {
     struct error error;
     json_t *cluster;
     config_lines_print(stdout, change->text, change->config, LINES_SHOWN);
+    config_order_print(stdout, change->config, change->text);
     if (client_get(client, "/v1/status", &cluster, &error) != OK)
         return 0;
-    bool is_overridden = print_overridden(cluster, trials);
+    bool is_for_all = !print_overridden(cluster, trials);
+    is_for_all = !print_silent(cluster) && is_for_all;
+    print_waiting_commits(cluster, change->text);
     unsigned restarts = mark_restarts(cluster, trials);
     if (restarts > 0 && strstr(change->text, "+all ") != NULL)
         mark_observers(cluster);
@@ -217,7 +248,7 @@ static unsigned print_plan(const struct client *client, const struct config_chan
         printf("PostgreSQL reads some of this only when it starts:\n");
         (void)restart_print_plan(cluster, NULL, true);
     } else
-        printf(is_overridden ? "No member has to restart.\n" : "All members apply this at once, without a restart.\n");
+        printf(is_for_all ? "All members apply this at once, without a restart.\n" : "No member has to restart.\n");
     json_decref(cluster);
     return restarts;
 }
@@ -479,12 +510,8 @@ int config_change_run(const struct client *client, const struct config_change *c
         printf("Nothing changes.\n");
         return EXIT_DONE;
     }
-    char *text = config_order_keep(change->config, change->text, stdout);
-    if (text == NULL)
-        return cli_failed(&(struct error){"out of memory"});
-    int code =
-        split_text(text, &draft, &core, &error) == OK ? run_parts(client, change, draft, core) : cli_failed(&error);
-    free(text);
+    int code = split_text(change->text, &draft, &core, &error) == OK ? run_parts(client, change, draft, core)
+                                                                     : cli_failed(&error);
     json_decref(core);
     free(draft);
     return code;

@@ -9,6 +9,7 @@
 
 #include "base/lookalike.h"
 #include "cli/config_core.h"
+#include "cli/config_order.h"
 #include "cli/text.h"
 #include "config/config.h"
 #include "config/tree.h"
@@ -35,6 +36,10 @@ static const struct section {
     {"settings", "all", SETTINGS},
 };
 #define SECTIONS (sizeof sections / sizeof *sections)
+
+/* One list with the access rules of all scopes. It stands in place of the sections for them, which have no order
+ * between each other. */
+#define ORDERED "ordered_hba"
 
 static const char *const list_names[] = {[HBA] = "pg_hba", [REMOVED_HBA] = HBA_REMOVED_LIST, [IDENT] = "pg_ident"};
 
@@ -99,14 +104,33 @@ static void print_section(FILE *out, const json_t *config, const char *key, cons
     }
 }
 
-/* The next member with settings of its own, in the order of the names; NULL: there is none behind `after`. */
+static bool is_access_rule(const json_t *setting) { return content_of(text_of(setting, "name")) == HBA; }
+
+static void print_ordered(FILE *out, const json_t *config) {
+    size_t i;
+    const json_t *setting;
+    fputs(ORDERED ":\n", out);
+    json_array_foreach(json_object_get(config, "settings"), i, setting) {
+        const char *scope = text_of(setting, "scope");
+        if (!is_access_rule(setting))
+            continue;
+        fputs("  - ", out);
+        if (strcmp(scope, "all") != 0)
+            fprintf(out, "%s%s: ", scope[0] == '@' ? "member " : "", scope + (scope[0] == '@'));
+        print_value(out, text_of(setting, "value"), HBA);
+    }
+}
+
+/* The next member with settings of its own, in the order of the names; NULL: there is none behind `after`. Access rules
+ * do not count. */
 static const char *next_member(const json_t *config, const char *after) {
     const char *next = NULL;
     size_t i;
     const json_t *setting;
     json_array_foreach(json_object_get(config, "settings"), i, setting) {
         const char *scope = text_of(setting, "scope");
-        if (scope[0] == '@' && strcmp(scope, after) > 0 && (next == NULL || strcmp(scope, next) < 0))
+        if (scope[0] == '@' && !is_access_rule(setting) && strcmp(scope, after) > 0 &&
+            (next == NULL || strcmp(scope, next) < 0))
             next = scope;
     }
     return next;
@@ -114,9 +138,12 @@ static const char *next_member(const json_t *config, const char *after) {
 
 void config_file_print(FILE *out, const json_t *config) {
     const char *member = "";
+    bool is_ordered = config_order_has_other_scopes(config, "all");
     for (size_t i = 0; i < SECTIONS; i++)
-        if (sections[i].content != SETTINGS)
+        if (sections[i].content != SETTINGS && (sections[i].content != HBA || !is_ordered))
             print_section(out, config, sections[i].key, sections[i].scope, sections[i].content, 0);
+    if (is_ordered)
+        print_ordered(out, config);
     static const char *const core[] = {"durability", "lease", "max_loss"};
     char buffer[TEXT_MAX];
     fputs("settings:\n", out);
@@ -133,7 +160,7 @@ void config_file_print(FILE *out, const json_t *config) {
     while ((member = next_member(config, member)) != NULL) {
         fprintf(out, "%s  %s:\n", next_member(config, "") == member ? "members:\n" : "", member + 1);
         for (i = 0; i < SECTIONS; i++)
-            if (strcmp(sections[i].scope, "all") == 0)
+            if (strcmp(sections[i].scope, "all") == 0 && sections[i].content != HBA)
                 print_section(out, config, sections[i].key, member, sections[i].content, 4);
     }
 }
@@ -147,6 +174,7 @@ struct comparison {
     const char *key, *scope;
     enum content content;
     enum omitted omitted;
+    bool is_ordered; /* the file has ORDERED */
 };
 
 /* An error with its line in the file. */
@@ -262,6 +290,10 @@ static status compare_section(struct comparison *with, const struct section *sec
     with->key = section->key;
     with->scope = member != NULL ? member : section->scope;
     with->content = section->content;
+    if (section->content == HBA && with->is_ordered)
+        return node == 0 ? OK
+                         : refuse(with->tree, node, error, "%s: the file has " ORDERED "; move these lines there",
+                                  section->key);
     return is_list(with->content) ? compare_lines(with, node, error) : compare_values(with, node, error);
 }
 
@@ -286,7 +318,7 @@ static status compare_sections(struct comparison *with, unsigned root, const cha
         while (i < SECTIONS &&
                (strcmp(sections[i].key, name) != 0 || (member != NULL && strcmp(sections[i].scope, "all") != 0)))
             i++;
-        if (i == SECTIONS && member == NULL && strcmp(name, "members") == 0)
+        if (i == SECTIONS && member == NULL && (strcmp(name, "members") == 0 || strcmp(name, ORDERED) == 0))
             continue;
         if (i == SECTIONS)
             return refuse(
@@ -308,7 +340,8 @@ static status compare_members(struct comparison *with, unsigned node, struct err
         return refuse(tree, node, error, "members: expected names of members, with their settings");
     json_array_foreach(json_object_get(with->config, "settings"), i, setting) {
         const char *of = text_of(setting, "scope");
-        if (of[0] == '@' && (tree_is_nothing(tree, node) || tree_find(tree, node, of + 1, strlen(of + 1)) == 0))
+        if (of[0] == '@' && !(with->is_ordered && is_access_rule(setting)) &&
+            (tree_is_nothing(tree, node) || tree_find(tree, node, of + 1, strlen(of + 1)) == 0))
             fprintf(with->out, "-%s %s\n", of, text_of(setting, "name"));
     }
     for (unsigned key = tree_is_nothing(tree, node) ? 0 : tree->nodes[node].first; key != 0;
@@ -321,6 +354,58 @@ static status compare_members(struct comparison *with, unsigned node, struct err
             return FAILED;
     }
     return OK;
+}
+
+/* An entry is a line, or "primary: LINE", "standbys: LINE" or "member m2: LINE". */
+static status write_ordered_line(const struct comparison *with, unsigned item, struct error *error) {
+    const struct tree *tree = with->tree;
+    const struct tree_node *node = &tree->nodes[tree_resolve(tree, item)];
+    char scope[80] = "all";
+    if (node->kind == TREE_SECTION && node->first != 0) {
+        const struct tree_node *key = &tree->nodes[node->first];
+        const char *name = key->value != NULL ? key->value : "";
+        bool is_member = strncmp(name, "member ", 7) == 0 && name[7] != '\0' && strpbrk(name + 7, " \t\n") == NULL;
+        if (tree->nodes[key->next].next != 0 ||
+            (!is_member && strcmp(name, "primary") != 0 && strcmp(name, "standbys") != 0))
+            return refuse(tree, item, error,
+                          ORDERED ": expected a line, \"primary: LINE\", \"standbys: LINE\" or \"member NAME: LINE\"");
+        snprintf(scope, sizeof scope, "%s%.70s", is_member ? "@" : "", is_member ? name + 7 : name);
+        node = &tree->nodes[tree_resolve(tree, key->next)];
+    }
+    if (node->kind != TREE_SCALAR || node->value[0] == '\0' || strchr(node->value, '\n') != NULL)
+        return refuse(tree, item, error, ORDERED ": each entry must be one line of text");
+    fprintf(with->out, "+%s pg_hba %s\n", scope, node->value);
+    return OK;
+}
+
+static status write_ordered(const struct comparison *with, unsigned node, struct error *error) {
+    const struct tree *tree = with->tree;
+    size_t i;
+    const json_t *setting;
+    if (!tree_is_nothing(tree, node) && tree->nodes[node].kind != TREE_LIST)
+        return refuse(tree, node, error, ORDERED ": expected a list of lines");
+    json_array_foreach(json_object_get(with->config, "settings"), i, setting) {
+        if (is_access_rule(setting))
+            fprintf(with->out, "-%s pg_hba\n", text_of(setting, "scope"));
+    }
+    for (unsigned item = tree_is_nothing(tree, node) ? 0 : tree->nodes[node].first; item != 0;
+         item = tree->nodes[item].next)
+        if (write_ordered_line(with, item, error) != OK)
+            return FAILED;
+    return OK;
+}
+
+static status compare_file(struct comparison *with, struct error *error) {
+    const struct tree *tree = with->tree;
+    unsigned members = tree_find(tree, 1, "members", strlen("members")),
+             ordered = tree_find(tree, 1, ORDERED, strlen(ORDERED));
+    with->is_ordered = ordered != 0;
+    if (compare_sections(with, 1, NULL, error) != OK ||
+        (ordered != 0 && write_ordered(with, tree_resolve(tree, tree->nodes[ordered].next), error) != OK))
+        return FAILED;
+    if (members == 0 && with->omitted == OMITTED_STAYS)
+        return OK;
+    return compare_members(with, members != 0 ? tree_resolve(tree, tree->nodes[members].next) : 0, error);
 }
 
 /* Else “text” would mean the quotation marks, too. */
@@ -337,11 +422,12 @@ static status check_lookalikes(const struct tree *tree, struct error *error) {
 status config_file_compare(const char *text, const json_t *config, enum omitted omitted, char **ret_change,
                            struct error *error) {
     struct tree tree;
+    char *lines = NULL;
     size_t length;
     if (tree_read(&tree, text, error) != OK)
         return FAILED;
     struct comparison with = {
-        .out = open_memstream(ret_change, &length), .tree = &tree, .config = config, .omitted = omitted};
+        .out = open_memstream(&lines, &length), .tree = &tree, .config = config, .omitted = omitted};
     status result = with.out != NULL ? OK : error_set(error, "out of memory");
     if (result == OK)
         result = tree_has_settings(&tree, error) ? check_lookalikes(&tree, error) : FAILED;
@@ -349,16 +435,13 @@ status config_file_compare(const char *text, const json_t *config, enum omitted 
         result = error_set(error, "the file has no settings");
         (void)error_hint(error, "\"ttorch config show --yaml\" prints a file to begin with.");
     }
-    if (result == OK) {
-        unsigned members = tree_find(&tree, 1, "members", strlen("members"));
-        result = compare_sections(&with, 1, NULL, error);
-        if (result == OK && (members != 0 || omitted == OMITTED_IS_REMOVED))
-            result = compare_members(&with, members != 0 ? tree_resolve(&tree, tree.nodes[members].next) : 0, error);
-    }
+    if (result == OK)
+        result = compare_file(&with, error);
     if (with.out != NULL)
         fclose(with.out);
     tree_free(&tree);
-    if (result != OK && with.out != NULL)
-        free(*ret_change);
-    return result;
+    if (result == OK)
+        *ret_change = config_order_write(config, lines, with.is_ordered ? ORDER_AS_WRITTEN : ORDER_KEPT);
+    free(lines);
+    return result == OK && *ret_change == NULL ? error_set(error, "out of memory") : result;
 }

@@ -8,12 +8,10 @@
 #include "cli/text.h"
 #include "model/document.h"
 
-#define SCOPE_SIZE 48
-
 const char *config_lines_scope(const char *scope, char *buffer) {
     if (strcmp(scope, "all") == 0)
         return "";
-    snprintf(buffer, SCOPE_SIZE, " on %s",
+    snprintf(buffer, CONFIG_SCOPE_SIZE, " on %s",
              scope[0] == '@'                 ? scope + 1
              : strcmp(scope, "primary") == 0 ? "the primary"
                                              : scope);
@@ -47,7 +45,7 @@ static bool is_set_again(const struct printer *printer, const struct document_li
     return false;
 }
 
-static bool is_known(const json_t *config, const struct document_line *line) {
+bool config_lines_is_known(const json_t *config, const struct document_line *line) {
     size_t i;
     const json_t *setting;
     json_array_foreach(json_object_get(config, "settings"), i, setting) {
@@ -61,7 +59,7 @@ static bool is_known(const json_t *config, const struct document_line *line) {
 
 static void print(struct printer *printer, const char *scope, const char *name, const char *before,
                   const struct document_line *after) {
-    char place[SCOPE_SIZE];
+    char place[CONFIG_SCOPE_SIZE];
     if (printer->lines++ >= printer->most)
         return;
     fprintf(printer->out, "  %s%s: ", name, config_lines_scope(scope, place));
@@ -71,14 +69,26 @@ static void print(struct printer *printer, const char *scope, const char *name, 
         fprintf(printer->out, "%s%s%.*s\n", before, *before != '\0' ? " -> " : "", (int)after->length, after->value);
 }
 
-/* Whether the change has a line of this list that the cluster does not have yet. */
-static bool has_unknown_line(const struct printer *printer, const struct document_line *list) {
+/* Whether the change writes the lines that this list has, and no others, in another order. */
+static bool only_reorders(const struct printer *printer, const struct document_line *list) {
+    const json_t *settings = json_object_get(printer->config, "settings"), *known;
     struct document_line line;
-    for (const char *at = printer->text; *at != '\0'; at = strchrnul(at, '\n'), at += *at == '\n')
-        if (at[0] == '+' && document_next(at + 1, &line) != NULL && strcmp(line.name, list->name) == 0 &&
-            strcmp(line.scope, list->scope) == 0 && !is_known(printer->config, &line))
-            return true;
-    return false;
+    size_t next = 0;
+    bool differs = false;
+    for (const char *at = printer->text; *at != '\0'; at = strchrnul(at, '\n'), at += *at == '\n') {
+        if (at[0] != '+' || document_next(at + 1, &line) == NULL || strcmp(line.name, list->name) != 0 ||
+            strcmp(line.scope, list->scope) != 0)
+            continue;
+        if (!config_lines_is_known(printer->config, &line))
+            return false;
+        do
+            known = json_array_get(settings, next++);
+        while (known != NULL &&
+               (strcmp(text_of(known, "name"), line.name) != 0 || strcmp(text_of(known, "scope"), line.scope) != 0));
+        const char *value = text_of(known, "value");
+        differs = differs || strlen(value) != line.length || memcmp(value, line.value, line.length) != 0;
+    }
+    return differs;
 }
 
 /* A list is removed and written anew as soon as one line differs. People want to see that line only. */
@@ -86,17 +96,14 @@ static void print_removed_lines(struct printer *printer, const struct document_l
     size_t i;
     const json_t *setting;
     unsigned before = printer->lines;
-    bool has_new = false;
     json_array_foreach(json_object_get(printer->config, "settings"), i, setting) {
         const char *value = text_of(setting, "value");
         if (strcmp(text_of(setting, "name"), line->name) != 0 || strcmp(text_of(setting, "scope"), line->scope) != 0)
             continue;
-        if (has_line(printer, '+', line->scope, line->name, value))
-            has_new = true;
-        else
+        if (!has_line(printer, '+', line->scope, line->name, value))
             print(printer, line->scope, line->name, value, NULL);
     }
-    if (has_new && printer->lines == before && !has_unknown_line(printer, line))
+    if (printer->lines == before && only_reorders(printer, line))
         print(printer, line->scope, line->name, "",
               &(struct document_line){.value = "in another order", .length = strlen("in another order")});
 }
@@ -116,7 +123,7 @@ static void print_line(struct printer *printer, char sign, const struct document
         print_removed_lines(printer, line);
     else if (sign == '-')
         print(printer, line->scope, line->name, line->value, NULL);
-    else if (!is_known(printer->config, line) || !has_line(printer, '-', line->scope, line->name, ""))
+    else if (!config_lines_is_known(printer->config, line) || !has_line(printer, '-', line->scope, line->name, ""))
         print(printer, line->scope, line->name, "", line);
 }
 

@@ -3,8 +3,14 @@
 #include <jansson.h>
 #include <stdio.h>
 
+#include "model/document.h"
+
+#define CONFIG_SCOPE_SIZE 48
+
 /* "  work_mem on m2: 4MB -> 64MB". `text` has lines of model/document.h, and `config` is what the daemon answers to GET
  * /v1/config. Of more than `most` lines the others are only counted. */
 void config_lines_print(FILE *out, const char *text, const json_t *config, unsigned most);
 /* Whose setting it is: "", " on m2", " on standbys", " on the primary". `buffer` has at least 48 bytes. */
 const char *config_lines_scope(const char *scope, char *buffer);
+/* Whether the cluster has this very line. */
+bool config_lines_is_known(const json_t *config, const struct document_line *line);

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cli/config_lines.h"
 #include "cli/text.h"
 #include "config/hba.h"
 #include "model/document.h"
@@ -14,7 +15,6 @@ struct rule {
     struct document_line line;
     long place;    /* in the whole list */
     size_t number; /* decides between equal places */
-    long was;      /* the place that it had, or that of the line which it replaces; 0 = none */
     bool stays;    /* it is in the list before and after the change */
 };
 
@@ -89,19 +89,26 @@ static bool is_removed(const char *text, const struct rule *rule) {
     return false;
 }
 
+/* A line that is there already stays where it is. */
+static bool has_rule(const struct rules *rules, const struct rule *rule) {
+    for (size_t i = 0; i < rules->count; i++)
+        if (same_rule(&rules->list[i], rule))
+            return true;
+    return false;
+}
+
 /* Lists the rules that exist after the change. Their order is right only within each scope so far. */
 static void read_new(const char *text, struct rules *old, struct rules *new) {
     for (size_t i = 0; i < old->count; i++)
         if (!is_removed(text, &old->list[i]))
             new->list[new->count++] = old->list[i];
     for (const char *at = text; *at != '\0'; at = next_line(at))
-        new->count += at[0] == '+' && read_rule(at, &new->list[new->count]);
+        new->count += at[0] == '+' && read_rule(at, &new->list[new->count]) && !has_rule(new, &new->list[new->count]);
     for (size_t i = 0; i < new->count; i++) {
         new->list[i].number = i;
         for (size_t j = 0; j < old->count && !new->list[i].stays; j++)
             if (!old->list[j].stays && same_rule(&old->list[j], &new->list[i])) {
                 old->list[j].stays = new->list[i].stays = true;
-                new->list[i].was = old->list[j].place;
             }
     }
 }
@@ -124,7 +131,7 @@ static void place_old_lines(const struct rules *old, struct rules *new) {
  * comes as early as its own scope allows, and another one as late. */
 static void place_new_line(const struct rules *old, struct rules *new, size_t at) {
     struct rule *rule = &new->list[at];
-    long after = 0, before = STEP * (long)(old->count + 1);
+    long replaced = 0, after = 0, before = STEP * (long)(old->count + 1);
     unsigned followers = 0; /* new lines that need one of those places, too */
     for (size_t i = 0; i < at; i++)
         if (same_scope(&new->list[i], rule))
@@ -143,11 +150,11 @@ static void place_new_line(const struct rules *old, struct rules *new, size_t at
         if (gone->stays || !same_scope(gone, rule) || gone->place <= after || gone->place >= before ||
             rejects(gone) != rejects(rule))
             continue;
-        rule->was = gone->place;
+        replaced = gone->place;
         if (!rejects(rule) && followers-- == 0)
             break;
     }
-    rule->place = rule->was != 0 ? rule->was : rejects(rule) ? after + (after % STEP == 0) : before - 1;
+    rule->place = replaced != 0 ? replaced : rejects(rule) ? after + (after % STEP == 0) : before - 1;
 }
 
 static int compare_places(const void *first, const void *second) {
@@ -172,28 +179,6 @@ static void put_in_order(const struct rules *old, struct rules *new) {
 
 /* ---- the result ---- */
 
-/* Two roles, or two members, have no host in common. */
-static bool can_meet(const struct rule *a, const struct rule *b) {
-    return !same_scope(a, b) && (strcmp(a->line.scope, "all") == 0 || strcmp(b->line.scope, "all") == 0 ||
-                                 (a->line.scope[0] == '@') != (b->line.scope[0] == '@'));
-}
-
-static void warn_of_overtaken(FILE *warnings, const struct rules *new) {
-    for (size_t i = 0; i < new->count; i++) {
-        const struct rule *reject = &new->list[i];
-        for (size_t j = 0; j < i && rejects(reject); j++) {
-            const struct rule *other = &new->list[j];
-            if (!can_meet(other, reject) || (other->was != 0 && other->was < reject->was) || rejects(other))
-                continue;
-            fprintf(warnings,
-                    "Warning: \"%.*s\" will stand behind \"%.*s\" of another list, and rejects no client that matches "
-                    "both.\n",
-                    (int)reject->line.length, reject->line.value, (int)other->line.length, other->line.value);
-            break;
-        }
-    }
-}
-
 /* If lines are only added at the end, nothing is removed, so that an undo can take them back. */
 static void print_change(FILE *out, const char *text, const struct rules *old, const struct rules *new) {
     struct rule unused;
@@ -206,31 +191,61 @@ static void print_change(FILE *out, const char *text, const struct rules *old, c
     for (size_t i = 0; i < old->count && !only_grows; i++)
         if (i == 0 || !same_scope(&old->list[i], &old->list[i - 1]))
             fprintf(out, "-%s pg_hba\n", old->list[i].line.scope);
-    for (size_t i = 0; i < new->count; i++) /* a line that is there already stays where it is */
+    for (size_t i = only_grows ? old->count : 0; i < new->count; i++)
         fprintf(out, "+%s pg_hba %.*s\n", new->list[i].line.scope, (int)new->list[i].line.length,
                 new->list[i].line.value);
 }
 
-char *config_order_keep(const json_t *config, const char *text, FILE *warnings) {
-    char *whole = NULL;
-    size_t length, most = json_array_size(json_object_get(config, "settings")) + 1;
+/* False when memory ran out. Both lists are to be freed in any case. */
+static bool read_both(const json_t *config, const char *text, struct rules *old, struct rules *new) {
+    size_t most = json_array_size(json_object_get(config, "settings")) + 1;
     for (const char *at = text; *at != '\0'; at = next_line(at))
         most++;
-    struct rules old = {calloc(most, sizeof *old.list), 0}, new = {calloc(most, sizeof *new.list), 0};
-    FILE *out = old.list != NULL && new.list != NULL ? open_memstream(&whole, &length) : NULL;
+    *old = (struct rules){calloc(most, sizeof *old->list), 0};
+    *new = (struct rules){calloc(most, sizeof *new->list), 0};
+    if (old->list == NULL || new->list == NULL)
+        return false;
+    read_old(config, old);
+    read_new(text, old, new);
+    return true;
+}
+
+char *config_order_write(const json_t *config, const char *text, enum config_order order) {
+    char *whole = NULL;
+    size_t length;
+    struct rules old, new;
+    FILE *out = read_both(config, text, &old, &new) ? open_memstream(&whole, &length) : NULL;
     if (out != NULL) {
-        read_old(config, &old);
-        read_new(text, &old, &new);
-        if (is_removed(text, NULL) && has_several_scopes(&new)) {
+        if (order == ORDER_KEPT && is_removed(text, NULL))
             put_in_order(&old, &new);
-            warn_of_overtaken(warnings, &new);
-            print_change(out, text, &old, &new);
-        } else {
-            fputs(text, out);
-        }
+        print_change(out, text, &old, &new);
         fclose(out);
     }
     free(old.list);
     free(new.list);
     return whole;
+}
+
+static bool has_access_rule(const char *text) {
+    struct rule unused;
+    for (const char *at = text; *at != '\0'; at = next_line(at))
+        if (read_rule(at, &unused))
+            return true;
+    return false;
+}
+
+void config_order_print(FILE *out, const json_t *config, const char *text) {
+    struct rules old, new;
+    char place[CONFIG_SCOPE_SIZE];
+    if (read_both(config, text, &old, &new) && has_access_rule(text) && has_several_scopes(&new)) {
+        fputs("The lines of hba will stand in this order. The first line that matches a client decides:\n", out);
+        for (size_t i = 0; i < new.count; i++) {
+            const struct document_line *line = &new.list[i].line;
+            const char *scope = config_lines_scope(line->scope, place);
+            fprintf(out, "  %.*s%s%s\n", (int)line->length, line->value, *scope != '\0' ? "    #" : "", scope);
+        }
+        fputs("To change the order, run \"ttorch config edit\" afterwards.\n", out);
+    }
+    free(old.list);
+    free(new.list);
 }

@@ -7,7 +7,13 @@
 
 /* `config` is what the daemon answers to GET /v1/config. */
 bool config_order_has_other_scopes(const json_t *config, const char *scope);
-/* Returns the lines of a change. If it writes the list of a scope again, they keep the order between the scopes.
- * It warns of each line that rejects, and comes behind a line of another scope that admits. To be
- * freed; NULL when memory ran out. */
-char *config_order_keep(const json_t *config, const char *text, FILE *warnings);
+
+enum config_order {
+    ORDER_KEPT,      /* the change writes lists of single scopes, and the order between the scopes stays */
+    ORDER_AS_WRITTEN /* it writes all access rules */
+};
+/* Returns the lines of a change that has the effect of `text`, with the access rules in that order. To be freed; NULL
+ * when memory ran out. */
+char *config_order_write(const json_t *config, const char *text, enum config_order order);
+/* Prints all access rules as they stand after a change of them, if they are of several scopes. */
+void config_order_print(FILE *out, const json_t *config, const char *text);

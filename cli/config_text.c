@@ -9,6 +9,7 @@
 #include "cli/config_change.h"
 #include "cli/config_file.h"
 #include "cli/config_lines.h"
+#include "cli/config_order.h"
 #include "cli/config_request.h"
 #include "cli/text.h"
 #include "config/edit.h"
@@ -25,12 +26,13 @@ static status check_members(const struct config_request *request, const char *ch
     struct document_line line;
     status result = OK;
     for (const char *at = changes; *at != '\0' && result == OK; at = strchrnul(at, '\n'), at += *at == '\n') {
-        if (at[0] != '+' || document_next(at + 1, &line) == NULL || line.scope[0] != '@')
+        if (at[0] != '+' || document_next(at + 1, &line) == NULL || line.scope[0] != '@' ||
+            config_lines_is_known(request->config, &line))
             continue;
         if (cluster == NULL)
             result = client_get(request->client, "/v1/status", &cluster, error);
-        if (result == OK)
-            result = cli_find_member(cluster, line.scope + 1, &member, error);
+        if (result == OK && cli_find_member(cluster, line.scope + 1, &member, error) != OK)
+            result = error_hint(error, "Add that member first, or remove its settings from the file.");
     }
     json_decref(cluster);
     return result;
@@ -60,8 +62,10 @@ static int compare(const struct config_request *request, const char *path, bool 
         code = config_change_by(request, changes, reason);
     else if (changes[0] == '\0')
         printf("%s and the cluster agree.\n", path);
-    else
+    else {
         config_lines_print(stdout, changes, request->config, UINT_MAX);
+        config_order_print(stdout, request->config, changes);
+    }
     free(changes);
     return code;
 }

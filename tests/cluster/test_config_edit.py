@@ -1,4 +1,4 @@
-"""`ttorch config edit` changes exactly what the operator has changed in the editor."""
+"""`ttorch config edit` and `apply` change exactly what the text says, and the plan says whom that does not reach."""
 import pathlib
 import re
 import shlex
@@ -23,16 +23,16 @@ def edit(member, script):
 def apply(member, text):
     path = member.directory / "wanted.yaml"
     path.write_text(text, encoding="utf-8")
-    member.ttorch("config", "apply", str(path), "--yes")
+    return member.ttorch("config", "apply", str(path), "--yes")
 
 
 def test_a_removed_section_is_removed(trio):
     member = trio.members[0]
-    apply(member, f"primary_hba: [{ADMITS}]\nmembers: {{{member.name}: {{hba: [{OTHER}]}}}}\n")
-    edited = edit(member, """sed -i -e '/^primary_hba:/,+1d' -e '/^members:/,$d' "$1" """)
+    apply(member, f"primary_hba: [{ADMITS}]\nmembers: {{{member.name}: {{hba: [{OTHER}], parameters: {{work_mem: 7MB}}}}}}\n")
+    edited = edit(member, """sed -i -e '/^ordered_hba:/,+2d' -e '/^members:/,$d' "$1" """)
     assert edited.returncode == 0, edited.stderr
     now = member.ttorch("config", "show", "--yaml")
-    assert ADMITS not in now and OTHER not in now
+    assert ADMITS not in now and OTHER not in now and "7MB" not in now
 
 
 def test_an_edit_keeps_a_line_that_was_added_meanwhile(trio):
@@ -47,3 +47,31 @@ def test_an_edit_keeps_a_line_that_was_added_meanwhile(trio):
         assert REJECTS in now and OTHER not in now
     finally:
         apply(member, "hba: []\n")
+
+
+def test_a_saved_file_brings_the_order_of_the_access_rules_back(trio):
+    member = trio.members[0]
+    member.ttorch("config", "set", f"hba={REJECTS}", "--member", member.name, "--yes")
+    plan = member.ttorch("config", "set", f"hba={ADMITS}", "--yes")
+    assert re.search(f"in this order.*\n  {REJECTS} +# on {member.name}\n  {ADMITS}\n", plan)
+    saved = member.ttorch("config", "show", "--yaml")
+    try:
+        apply(member, f"ordered_hba: [{ADMITS}, member {member.name}: {REJECTS}]\n")
+        trio.wait(lambda: re.search(f"{ADMITS}.*{REJECTS}", member.ttorch("config", "show", "hba"), re.DOTALL), 10, "the order changes")
+        apply(member, "ordered_hba: []\n")
+        apply(member, saved)
+        trio.wait(lambda: re.search(f"{REJECTS}.*{ADMITS}", member.ttorch("config", "show", "hba"), re.DOTALL), 10, "the order is back")
+        assert "Nothing changes" in apply(member, saved)
+    finally:
+        apply(member, "ordered_hba: []\n")
+
+
+def test_the_plan_names_a_member_that_does_not_answer(trio):
+    primary, away = trio.primary(), trio.standbys()[0]
+    away.stop()
+    try:
+        trio.wait(lambda: trio.row(away)["state"] == "unreachable", 20, "it is silent")
+        plan = primary.ttorch("config", "set", f"hba={REJECTS}", "--dry-run")
+    finally:
+        away.start()
+    assert f"{away.name} does not answer" in plan and "All members" not in plan

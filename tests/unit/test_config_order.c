@@ -13,8 +13,7 @@
 
 #include "cli/config_order.h"
 
-/* A list is written as words of two letters: the scope (a = all, p = primary), and a role. A capital rejects.
- * "!" stands for a warning. */
+/* A list is written as words of two letters: the scope (a = all, p = primary), and a role. A capital rejects. */
 static const char *scope_of(char letter) { return letter == 'a' ? "all" : "primary"; }
 
 static void write_line(char role, char ret_line[static 64]) {
@@ -37,13 +36,12 @@ static void order_after(const char *old, const char *scopes, const char *wanted,
         snprintf(change + strlen(change), sizeof change - strlen(change), "+%s pg_hba %s\n", scope_of(wanted[at]),
                  line);
     }
-    FILE *warnings = tmpfile();
-    assert_non_null(warnings);
-    char *text = config_order_keep(config, change, warnings), *end = ret_list;
+    char *text = config_order_write(config, change, ORDER_KEPT), *end = ret_list;
+    *end = '\0';
+    if (strstr(text, "-") == NULL) /* it only adds lines at the end */
+        end += sprintf(end, "%s", old);
     for (const char *at = text; (at = strchr(at, '+')) != NULL; at++)
         end += sprintf(end, "%s%c%c", end > ret_list ? " " : "", at[1], strstr(at, "host all ")[strlen("host all ")]);
-    strcpy(end, ftell(warnings) > 0 ? " !" : "");
-    fclose(warnings);
     free(text);
     json_decref(config);
 }
@@ -65,10 +63,10 @@ static void test_the_order_between_scopes_stays(void **state) {
         {"pB", "a", "ax aC", "pB ax aC"},
         {"ax pB ay", "a", "az", "pB az"}, /* the later of two places */
         {"ax pB ay", "a", "av aw", "av pB aw"},
-        {"ax pB", "a", "ay ax", "ay ax pB !"},
-        {"aB py ax", "a", "ax aB", "ax py aB !"},
-        {"ax pB ay", "a", "ay ax", "ay pB ax !"}, /* the operator swaps two */
-        {"aB py", "a", "ax", "py ax"},            /* it does not take the place of a reject */
+        {"ax pB", "a", "ay ax", "ay ax pB"},
+        {"aB py ax", "a", "ax aB", "ax py aB"},
+        {"ax pB ay", "a", "ay ax", "ay pB ax"}, /* the operator swaps two */
+        {"aB py", "a", "ax", "py ax"},          /* it does not take the place of a reject */
     };
     char list[128];
     (void)state;
