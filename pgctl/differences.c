@@ -166,7 +166,7 @@ static void compare_rules(struct pgctl *pgctl, const char *theirs) {
         redact_hba_line(rule);
         snprintf(remedy, sizeof remedy, "editor %.140s/pg_hba.conf", pgctl->config->postgresql.data_directory);
         problem_add(&pgctl->rehearsal.differences, "settings_differ", PROBLEM_WARNING, remedy,
-                    "pg_hba.conf lacks a line that the primary has, and clients would be rejected: %.90s", rule);
+                    "pg_hba.conf lacks a line that the primary has, so access differs after a failover: %.90s", rule);
         break;
     }
     free(ours);

@@ -3,6 +3,9 @@
 #include "config/config.h"
 #include "model/operation.h"
 
+/* For some wrong lines, such as a RADIUS server that is not found, pg_hba_file_rules has nulls and no error. */
+#define HBA_ERROR_SQL "coalesce(error, 'PostgreSQL cannot use an option of this line')"
+
 /* Writes the marked blocks of pg_hba.conf and pg_ident.conf. `slots` says which hosts may connect. NULL: they are not
  * known yet, and an older block stays. `hosts` has the addresses of those that are known by a name; it may be NULL.
  * `hidden`: no client may connect, only ttorch and other members. `withholds_wal`: no member may stream from it.

@@ -12,6 +12,7 @@
 
 #include "base/redact.h"
 #include "pgctl/differences.h"
+#include "pgctl/hba.h"
 #include "pgctl/internal.h"
 #include "pgctl/layout.h"
 #include "pgctl/login.h"
@@ -115,8 +116,8 @@ static const char settings_sql[] =
     "(SELECT concat_ws(E'\\t', sourcefile, sourceline, format('%s cannot be ''%s''', name, setting)) "
     "FROM f WHERE error = 'setting could not be applied' AND NOT EXISTS "
     "(SELECT FROM pg_settings s WHERE lower(s.name) = lower(f.name) AND pending_restart) ORDER BY seqno LIMIT 1), "
-    "(SELECT concat_ws(E'\\t', current_setting('hba_file'), line_number, error) FROM pg_hba_file_rules "
-    "WHERE error IS NOT NULL ORDER BY line_number LIMIT 1), "
+    "(SELECT concat_ws(E'\\t', current_setting('hba_file'), line_number, " HBA_ERROR_SQL ") FROM pg_hba_file_rules "
+    "WHERE error IS NOT NULL OR type IS NULL ORDER BY line_number LIMIT 1), "
     "(SELECT datconnlimit = -2 FROM pg_database WHERE datname = 'postgres'), "
     "CASE WHEN current_setting('hba_file') NOT LIKE current_setting('data_directory') || '/%' THEN "
     "current_setting('hba_file') END, "
@@ -250,6 +251,30 @@ static void check_questions(struct pgctl *pgctl) {
                 "CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() - '0/0' END, "
                 "CASE WHEN pg_is_in_recovery() THEN pg_last_wal_receive_lsn() - '0/0' END",
                 LOGIN_MS, on_prepared, pgctl);
+}
+
+/* ---- the WAL summarizer of PostgreSQL 17: no WAL is removed before it has read it ---- */
+
+static void on_summarizer(void *user, const PGresult *result, const struct error *error) {
+    (void)error;
+    if (result != NULL && PQntuples(result) == 1)
+        problem_add(found(user), "summarizer", PROBLEM_WARNING, "ttorch config set summarize_wal=off",
+                    "the WAL summarizer is %s behind, and PostgreSQL keeps all that WAL", PQgetvalue(result, 0, 0));
+    next(user);
+}
+
+static void check_summarizer(struct pgctl *pgctl) {
+    if (pgctl->server_version < 170000 || !reserve_has(pgctl, RESERVE_SQL)) {
+        next(pgctl);
+        return;
+    }
+    reserve_ask(
+        pgctl, RESERVE_SQL, false,
+        "SELECT pg_size_pretty(behind) FROM (SELECT CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() "
+        "ELSE pg_current_wal_lsn() END - pending_lsn AS behind FROM pg_get_wal_summarizer_state() "
+        "WHERE pending_lsn <> '0/0') s WHERE current_setting('summarize_wal')::bool "
+        "AND behind > pg_size_bytes(current_setting('max_wal_size'))",
+        LOGIN_MS, on_summarizer, pgctl);
 }
 
 /* ---- a WAL sender ---- */
@@ -514,6 +539,7 @@ const struct check rehearse_checks[] = {
     {"the questions of a failover", check_questions},
     {"the settings of the last start", fallback_check},
     {"a WAL sender", check_wal_sender},
+    {"the WAL summarizer", check_summarizer},
     {"PostgreSQL's programs", check_programs},
     {"disks", check_disks},
     {"the way to the other members", check_reach},

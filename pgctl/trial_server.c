@@ -15,10 +15,10 @@
 #define ASK_MS 5000
 
 static const struct {
-    const char *name, *file, *view, *guard;
+    const char *name, *file, *view, *parsed, *guard; /* `parsed`: a column that is null if the line is wrong */
 } files[TRIAL_FILES] = {
-    [TRIAL_HBA] = {"pg_hba", "pg_hba.conf", "pg_hba_file_rules", TRIAL_GUARD},
-    [TRIAL_IDENT] = {"pg_ident", "pg_ident.conf", "pg_ident_file_mappings", ""},
+    [TRIAL_HBA] = {"pg_hba", "pg_hba.conf", "pg_hba_file_rules", "type", TRIAL_GUARD},
+    [TRIAL_IDENT] = {"pg_ident", "pg_ident.conf", "pg_ident_file_mappings", "map_name", ""},
 };
 
 static void try_next_file(struct pgctl *pgctl);
@@ -107,14 +107,15 @@ static void file_tried(void *user, const PGresult *result, const struct error *e
 static void try_file(struct pgctl *pgctl) {
     struct trial *trial = &pgctl->trial;
     struct error error;
-    char sql[200];
+    char sql[300];
     if (write_file(pgctl, trial->lines[trial->file], &error) == FAILED) {
         pgctl->trial.tell(pgctl, error.text);
         return;
     }
     snprintf(sql, sizeof sql,
-             "SELECT line_number, error FROM %s WHERE error IS NOT NULL AND line_number >= %u ORDER BY 1 LIMIT 1",
-             files[trial->file].view, trial->first_line);
+             "SELECT line_number, " HBA_ERROR_SQL
+             " FROM %s WHERE (error IS NOT NULL OR %s IS NULL) AND line_number >= %u ORDER BY 1 LIMIT 1",
+             files[trial->file].view, files[trial->file].parsed, trial->first_line);
     session_ask(trial->session, sql, ASK_MS, file_tried, pgctl);
 }
 
