@@ -89,8 +89,12 @@ static bool heir_was_alone(const struct core *core, const Rule *rule) {
     if (rule->needed != 0 || heir != rule->primary.member)
         return false;
     const Observation *seen = core_observation(core, heir);
-    bool was_restored =
-        seen->fork.timeline == core->topology.timeline_offset + rule->epoch && claim_has_less(core, heir);
+    uint32_t timeline = core->topology.timeline_offset + rule->epoch;
+    bool has_opened = rule->epoch == core->topology.epoch && rule_last_epoch_opened(&core->topology);
+    bool left_before = seen->fork.timeline == timeline
+                           ? claim_has_less(core, heir)
+                           : seen->fork.lsn != 0 && seen->fork.timeline < timeline && has_opened;
+    bool was_restored = left_before || claim_ends_earlier(core, heir, rule->epoch);
     return seen->data_id == rule->primary.data_id && !was_restored;
 }
 

@@ -93,3 +93,9 @@ bool claim_has_less(const struct core *core, uint32_t member) {
     return !planted(RESTORED) && most->data_id != 0 && seen->data_id == most->data_id &&
            end.timeline <= core->topology.timeline_offset + most->epoch && end.lsn < most->lsn;
 }
+
+bool claim_ends_earlier(const struct core *core, uint32_t member, uint32_t epoch) {
+    const Flushed *most = &core->claim.had[member_place(member)];
+    const Observation *seen = core_observation(core, member);
+    return most->epoch == epoch && seen->data_id == most->data_id && seen->position.lsn < most->lsn;
+}

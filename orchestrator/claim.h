@@ -29,3 +29,6 @@ void claim_tell(const struct core *core, Observation *own);
 /* The member's data directory has less WAL than it had before, under the same number: it was restored from a backup. It
  * may lack commits that it acknowledged, so it covers no rule. */
 bool claim_has_less(const struct core *core, uint32_t member);
+/* All its WAL, doubted or not, ends before what it had in that epoch. WAL that continues it on any timeline does not.
+ */
+bool claim_ends_earlier(const struct core *core, uint32_t member, uint32_t epoch);

@@ -81,6 +81,38 @@ static void test_choices(void **state) {
     }
 }
 
+/* Commits waited for no standby. The primary's own data directory has them, unless it has less WAL than before. */
+static void test_a_primary_that_was_alone_and_ran_by_hand(void **state) {
+    static const struct {
+        struct answer m1;
+        bool is_chosen;
+    } rows[] = {
+        {{{4, 7000}, true}, true},
+        {{{5, 7000}, true, {4, 6500}}, true},
+        {{{4, 5000}, true}, false},
+        {{{5, 5000}, true}, false},
+        {{{5, 7000}, true, {4, 5000}}, false},
+        {{{5, 7000}, true, {3, 2000}}, false}, /* a backup was replayed to a time in an earlier epoch */
+    };
+    (void)state;
+    for (unsigned i = 0; i < sizeof rows / sizeof *rows; i++) {
+        witness_coordinates();
+        replicated.topology.protocol = PROTOCOL_OF_GRANTS;
+        replicated.topology.rules[0].needed = replicated.topology.rules[0].standbys_count = 0;
+        snapshot_comes();
+        primary_is_heard(); /* at 6000 */
+        epoch_is_sealed();
+        for (uint32_t id = 1; id <= 3; id++) {
+            says[id].released_seal = replicated.topology.seal_index;
+            member_is_heard(id);
+        }
+        member_gives(1, &rows[i].m1);
+        proposals_are_lost();
+        time_passes(20000);
+        assert_int_equal(proposed(Command_assign_tag) != NULL, rows[i].is_chosen);
+    }
+}
+
 /* `ttorch recover` is refused on a member that lacks what another one has. */
 static void test_a_doubted_member_is_ahead_by_its_fork(void **state) {
     (void)state;
@@ -96,6 +128,7 @@ static void test_a_doubted_member_is_ahead_by_its_fork(void **state) {
 
 int main(void) {
     const struct CMUnitTest tests[] = {cmocka_unit_test(test_choices),
+                                       cmocka_unit_test(test_a_primary_that_was_alone_and_ran_by_hand),
                                        cmocka_unit_test(test_a_doubted_member_is_ahead_by_its_fork)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
