@@ -22,7 +22,7 @@ static const char roots[] =
     "WITH wanted AS (SELECT $1::text AS name), "
     "tables AS (SELECT c.oid, relname::text, quote_ident(relname) AS quoted, nspname || '.' || relname AS whole, "
     "format('%I.%I', nspname, relname) AS quoted_whole FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace "
-    "WHERE relkind IN ('r', 'p', 'v', 'm', 'f') AND nspname !~ '^pg_t'), "
+    "WHERE relkind IN ('r', 'p', 'v', 'm', 'f') AND nspname !~ '^pg_' AND nspname <> 'information_schema'), "
     "found AS (SELECT oid, quoted_whole, name IN (relname, quoted, whole, quoted_whole) AS exact FROM tables, wanted "
     "WHERE name IN (relname, quoted, whole, quoted_whole) OR lower(name) IN (relname, whole)) "
     "SELECT oid, quoted_whole FROM found WHERE exact OR NOT EXISTS (SELECT FROM found WHERE exact) ORDER BY 2";
@@ -163,6 +163,16 @@ static status look_into(const struct restored *restored, const char *database, c
     return result;
 }
 
+/* People close a database before they drop it. */
+static status open_databases(const struct restored *restored, struct error *error) {
+    PGresult *done = restored_ask(restored, "postgres",
+                                  "UPDATE pg_database SET datallowconn = true WHERE NOT datallowconn AND datname <> "
+                                  "'template0' AND datconnlimit <> -2",
+                                  error);
+    PQclear(done);
+    return done != NULL ? OK : FAILED;
+}
+
 /* In the given database, or in the one that has such a table. A connection limit of -2 marks a database that was
  * being dropped. */
 static status find_tables(const struct restored *restored, const struct restore_words *words, struct tables *ret_tables,
@@ -239,6 +249,9 @@ static status write_dump(const struct restored *restored, const struct tables *t
     if (result == OK && is_sql && tables->monetary[0] != '\0' &&
         dprintf(file->fd, "SET lc_monetary = '%s';\n", tables->monetary) < 0)
         result = error_set(error, "could not write the dump: %s", strerror(errno));
+    if (result == OK && is_sql &&
+        dprintf(file->fd, "SET array_nulls = on;\n") < 0) /* else NULL in an array is a text */
+        result = error_set(error, "could not write the dump: %s", strerror(errno));
     if (result == OK)
         result = run_dump(restored, tables, file->fd, is_sql, error);
     run_as_root();
@@ -253,8 +266,8 @@ static status write_dump(const struct restored *restored, const struct tables *t
  * add its rows to a table that still exists, and set that table's sequences back. */
 static void print_loading(const char *file, bool is_sql, const char *locale) {
     fputs("To load it, run on the primary: runuser -u postgres -- ", stdout);
-    if (*locale != '\0')
-        printf("env PGOPTIONS=-clc_monetary=%s ", locale);
+    if (!is_sql) /* an SQL file has these settings itself */
+        printf("env PGOPTIONS='-carray_nulls=on%s%s' ", *locale != '\0' ? " -clc_monetary=" : "", locale);
     printf("%s -d DATABASE < '", is_sql ? "psql -X -1 -v ON_ERROR_STOP=1 -f -" : "pg_restore --single-transaction");
     for (const char *at = file; *at != '\0'; at++)
         fputs(*at == '\'' ? "'\\''" : (char[]){*at, '\0'}, stdout);
@@ -272,7 +285,9 @@ static status dump(const struct restored *restored, const struct restore_words *
     bool is_sql = end != NULL && strcmp(end, ".sql") == 0;
     struct tables tables = {.names = NULL};
     snprintf(tables.database, sizeof tables.database, "%s", words->database != NULL ? words->database : "");
-    status result = restored_roll_back_prepared(restored, error);
+    status result = open_databases(restored, error);
+    if (result == OK)
+        result = restored_roll_back_prepared(restored, error);
     if (result == OK)
         result = find_tables(restored, words, &tables, error);
     if (result == OK)

@@ -155,6 +155,10 @@ def test_a_dump_says_what_it_lacks(live, monkeypatch):
     assert (live.cluster.directory / "priced.sql").read_text(encoding="utf-8").startswith("SET lc_monetary = 'C.UTF-8';")
     sql_in(live, "prices", "CREATE TABLE labels AS SELECT U&'\\20AC' AS sign", "REVOKE CONNECT ON DATABASE prices FROM PUBLIC",
            "ALTER DATABASE prices SET client_encoding = 'LATIN1'")
+    sql_in(live, "prices", "CREATE TABLE domains AS SELECT ARRAY[NULL::text] AS names")
+    live.query("ALTER DATABASE prices ALLOW_CONNECTIONS false")
+    restore_table(live, "domains")
+    assert "SET array_nulls = on;" in (live.cluster.directory / "domains.sql").read_text(encoding="utf-8")
     whole = live.cluster.directory / "prices.sql"
     done = live.ttorch("backup", "restore", "--latest", "--database", "prices", "--into", str(whole), timeout=120, check=False)
     assert done.returncode == 0 and "\N{EURO SIGN}" in whole.read_text(encoding="utf-8")
@@ -289,7 +293,11 @@ def test_rehearsal_stays_out_of_the_history(live, make_cluster):
     live.query("DROP DATABASE dropped")  # the copy's log names the last commit before hundreds of history files
     live.query("INSERT INTO orders VALUES (201)")
     undone_at = live.query("SELECT clock_timestamp()").isoformat()
+    (make_directory(live.pgdata / "revoked") / "bob").write_text("newer than the backup", encoding="utf-8")
+    live.ttorch("config", "set", "ssl_crl_dir=revoked", "--yes")
+    live.cluster.wait(lambda: live.query("SHOW ssl_crl_dir"), 10, "PostgreSQL has the setting")
     said = live.ttorch("backup", "restore", "--to-time", before_drop, "--yes", timeout=180)
+    assert (live.pgdata / "revoked" / "bob").exists()
     sql_in(live, "dropped", "SELECT 1")
     assert live.query(committed) == committed_at
     assert "The restored tablespaces are in" in said and "prepared transaction 'open'" in said
