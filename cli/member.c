@@ -101,13 +101,18 @@ static int remove_member(const struct client *client) {
     json_t *cluster;
     if (client_get(client, "/v1/status", &cluster, &error) != OK)
         return cli_failed(&error);
-    status result = job_check_not_paused(cluster, &error); /* it would leave the rule at once, and stop only later */
-    if (result == OK && cli_find_member(cluster, given.name, &member, NULL) == OK)
+    status result = job_check_not_paused(cluster, &error);
+    bool is_silent = false;
+    if (result == OK && cli_find_member(cluster, given.name, &member, NULL) == OK) {
         (void)text_print_last_standby(cluster, member, "");
+        is_silent = holds_data(member) && !member_answers(member);
+    }
     json_decref(cluster);
     if (result != OK)
         return cli_failed(&error);
-    printf("This removes %s from the cluster and stops its PostgreSQL. The data stays on its host.%c", given.name,
+    printf("This removes %s from the cluster%s. The data stays on its host.%c", given.name,
+           is_silent ? ". It does not answer: if its PostgreSQL still runs, stop it yourself"
+                     : " and stops its PostgreSQL",
            given.yes ? '\n' : ' ');
     if (!given.yes && !cli_confirmed())
         return EXIT_FAILED;

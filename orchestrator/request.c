@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "model/jobs.h"
 #include "model/successor.h"
 #include "orchestrator/candidate.h"
 #include "orchestrator/operator.h"
@@ -277,6 +278,10 @@ static void request_remove_member(struct core *core, struct actions *actions, co
     const Member *member = topology_member_named(&core->topology, event->request.to);
     if (member == NULL) {
         answer(actions, event->request.serial, 404, "member \"%s\" does not exist", event->request.to);
+        return;
+    }
+    if (topology_is_paused(&core->topology)) { /* it would leave the rule at once, and stop only after the pause */
+        answer(actions, event->request.serial, 409, "the cluster is paused; run \"ttorch resume\" first");
         return;
     }
     if (prepares_first_data(core, member)) {
