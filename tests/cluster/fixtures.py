@@ -96,7 +96,8 @@ def trio(clusters, limit):
     cluster = clusters.take("trio", lambda: Cluster(3), Cluster.start)
     cluster.wait_redundant(60)
     yield cluster
-    ended = [member for member in cluster.members if not member.runs()]
+    has_passed = "trio" not in clusters.hurt  # else it may not have come to start what it has stopped
+    ended = [member for member in cluster.members if member.has_failed() or (has_passed and not member.runs())]
     assert not ended, f"ttorchd of {ended} has ended by itself"
 
 
