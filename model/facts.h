@@ -71,8 +71,9 @@ struct facts {
     uint32_t slots_syncing; /* primary: of those, a subscription copies a table through a slot that no standby has */
     uint32_t slots_unlisted[SLOTS_UNLISTED_MAX]; /* slot_name_hash() of the slots that ttorch has not adopted */
     uint16_t slots_unlisted_count;
-    Slot slot_found;     /* primary: it is there, and the cluster's list does not say so yet; name "" = none */
-    char slot_waits[64]; /* standby: this slot can be copied here at the next start of PostgreSQL; "" = none */
+    uint32_t slots_absent; /* of the list: the last round has not found them */
+    Slot slot_found;       /* primary: it is there, and the cluster's list does not say so yet; name "" = none */
+    char slot_waits[64];   /* standby: this slot can be copied here at the next start of PostgreSQL; "" = none */
     struct reach reach;
     struct slot_facts slots[SLOTS_SHOWN]; /* up to the first without a name */
     struct problems problems;             /* that pgctl found, and an operator has to solve */

@@ -141,11 +141,12 @@ static bool primary_goes_first(const struct core *core) {
 }
 
 /* A start brings the copy of a slot only if the primary was asked for it before. The only standby does not restart by
- * itself, and the switchover would wait for that copy forever. */
+ * itself, and the switchover would wait for that copy forever. Each turn is a step of the job, and restarts that do not
+ * help must end. */
 static bool needs_another_turn(const struct core *core, const Job *job, const Member *member) {
     return member->id != core->topology.primary.member && job_is_done_by(job, member->id) &&
-           core_has_heard(core, member->id, HEARD_AGE) && core_observation(core, member->id)->must_restart &&
-           slots_lacking(core, member->id) != NULL;
+           job->step < 2u * core->topology.members_count && core_has_heard(core, member->id, HEARD_AGE) &&
+           core_observation(core, member->id)->must_restart && slots_lacking(core, member->id) != NULL;
 }
 
 /* Standbys first, in the order of the members list, and the primary last. */

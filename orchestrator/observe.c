@@ -130,6 +130,7 @@ static void observe_server(struct core *core, Observation *own) {
     own->replay_bytes_per_s = core->standby.replay.bytes_per_s;
     own->must_restart = facts->lacks[0] != '\0' || facts->slot_waits[0] != '\0';
     own->slots_ready = facts->slots_ready;
+    own->slots_absent = facts->slots_absent;
     own->slots_unlisted_count = facts->slots_unlisted_count;
     memcpy(own->slots_unlisted, facts->slots_unlisted, sizeof *own->slots_unlisted * facts->slots_unlisted_count);
     own->slots_syncing = facts->slots_syncing;

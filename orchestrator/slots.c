@@ -224,6 +224,19 @@ static void name_unwaited(const struct core *core, const Epoch *last, Command *c
                  unwaited);
 }
 
+/* Slots that were added, and that the next primary would create. A subscriber may have used one of that name on the
+ * last primary, unless that member has looked for it since. */
+static uint32_t find_left_behind(const struct core *core, uint32_t last, uint32_t next) {
+    uint32_t set = 0;
+    for (unsigned i = 0; i < core->history.slots_count; i++) {
+        const Slot *slot = &core->history.slots[i];
+        bool is_there = core->topology.restoring == 0 &&
+                        (next == last || slots_has_unlisted(core_observation(core, next), slot->name));
+        set |= (uint32_t)(!slot->made && !slot->dropped && !is_there) << i;
+    }
+    return set & ~core_observation(core, last)->slots_absent;
+}
+
 void slots_judge_assignment(const struct core *core, Command *command) {
     const Topology *topology = &core->topology;
     Assign *assign = &command->body.assign;
@@ -238,13 +251,7 @@ void slots_judge_assignment(const struct core *core, Command *command) {
     uint32_t in_use = slots_in_use(&core->history);
     assign->slots_unready = in_use & ~slots_ready_on(core_observation(core, assign->primary.member),
                                                      core_observation(core, last->primary.member));
-    for (unsigned i = 0; i < core->history.slots_count; i++) { /* the new primary will create it anew */
-        const Slot *slot = &core->history.slots[i];
-        if (!slot->made && !slot->dropped &&
-            slots_has_unlisted(core_observation(core, last->primary.member), slot->name) &&
-            !slots_has_unlisted(core_observation(core, assign->primary.member), slot->name))
-            assign->slots_unready |= 1u << i;
-    }
+    assign->slots_unready |= find_left_behind(core, last->primary.member, assign->primary.member);
     bool logical_waited = topology->restoring == 0 && subscribers_waited(core, assign->primary.member);
     for (unsigned i = 0; i < core->history.slots_count && !is_whole; i++)
         if (!core->history.slots[i].logical || !logical_waited)

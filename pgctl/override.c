@@ -60,11 +60,21 @@ static bool ends_tls(const struct pgctl *pgctl, const struct override *override)
     return is_off && strcasecmp(override->name, "ssl") == 0 && pgctl->config->replication.tls;
 }
 
+/* PostgreSQL does not start with a logical slot and a lower wal_level. */
+static bool ends_logical_slots(const struct pgctl *pgctl, const struct override *override) {
+    return strcasecmp(override->name, "wal_level") == 0 && strcasecmp(override->value, "logical") != 0 &&
+           subscribers_copies(pgctl) != COPY_NONE;
+}
+
+static bool is_only_for_ttorch(const struct pgctl *pgctl, const struct override *override) {
+    return pgconf_is_forced(override->name) || ends_tls(pgctl, override) || ends_logical_slots(pgctl, override);
+}
+
 /* False if the line sets nothing that only ttorch may set. */
 static bool read_line(const struct pgctl *pgctl, struct override *ret_override, const char *line) {
     struct override read = {0};
     if (sscanf(line, " %63[A-Za-z_0-9.]%*[ =\t']%47[^'\n#]", read.name, read.value) < 1 ||
-        !(pgconf_is_forced(read.name) || ends_tls(pgctl, &read)))
+        !is_only_for_ttorch(pgctl, &read))
         return false;
     *ret_override = read;
     return true;
@@ -228,7 +238,7 @@ const char *overrides_sql(struct pgctl *pgctl) {
     int length =
         snprintf(sql, size,
                  "SELECT name, setting, regexp_replace(sourcefile, '.*/', ''), sourceline FROM pg_file_settings "
-                 "WHERE applied AND sourcefile <> '%s' AND lower(name) IN ('ssl'",
+                 "WHERE applied AND sourcefile <> '%s' AND lower(name) IN ('ssl', 'wal_level'",
                  pgctl->pgconf_path);
     for (unsigned i = 1; pgconf_forced(i) != NULL; i++) /* the first one, data_directory, nobody can override */
         length += snprintf(sql + length, size - (size_t)length, ", '%s'", pgconf_forced(i));
@@ -251,7 +261,7 @@ void overrides_found(struct pgctl *pgctl, const PGresult *result) {
         found = (struct override){0};
         snprintf(found.name, sizeof found.name, "%s", PQgetvalue(result, row, NAME));
         snprintf(found.value, sizeof found.value, "%s", PQgetvalue(result, row, VALUE));
-        if (!pgconf_is_forced(found.name) && !ends_tls(pgctl, &found))
+        if (!is_only_for_ttorch(pgctl, &found))
             continue;
         if (by_statement)
             snprintf(found.where, sizeof found.where, "ALTER SYSTEM");

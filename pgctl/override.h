@@ -32,7 +32,8 @@ struct overrides {
 
 status overrides_open(struct pgctl *pgctl, struct error *error) must_check;
 void overrides_close(struct pgctl *pgctl);
-/* Makes comments of what was set by ALTER SYSTEM before this PostgreSQL belonged to ttorch, and says nothing. */
+/* Makes comments of such lines of ALTER SYSTEM while PostgreSQL is down or does not belong to ttorch, and says nothing.
+ */
 void overrides_settle(struct pgctl *pgctl);
 /* The server came up, perhaps in another directory. */
 void overrides_watch(struct pgctl *pgctl);

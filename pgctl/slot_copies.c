@@ -231,7 +231,7 @@ bool copies_keep(struct pgctl *pgctl, const Slot *slot, const PGresult *found) {
         return keep_physical(pgctl, slot, found, row);
     if (!subscribers_are_synchronized(pgctl))
         return keep_installed(pgctl, slot, found, row);
-    if (strcmp(PQgetvalue(found, 0, FOUND_WAL_LEVEL), "logical") != 0) /* ttorch.conf has it from the next start on */
+    if (strcmp(PQgetvalue(found, 0, FOUND_WAL_LEVEL), "logical") != 0) /* it has that from the next start on */
         want_restart(pgctl, slot);
     /* PostgreSQL keeps a copy temporary until it can decode, and invalidates one that no longer can. */
     return row >= 0 && prepares_alike(pgctl, slot, found, row);
@@ -242,7 +242,8 @@ bool copies_keep(struct pgctl *pgctl, const Slot *slot, const PGresult *found) {
 /* Each slot has a line "= NAME RESTART CONFIRMED CATALOG_XMIN SNAPSHOT_BYTES DATABASE_OID IS_NEW". That of a two-phase
  * slot ends with the bytes of two_phase_at in hexadecimal. Lines "# HEX" with its state file and "+ HEX" with its
  * snapshot follow if ttorch makes the copies. A rewritten catalog table leaves files that decoding needs, and that a
- * standby without the slot removes: so there is no state while the slot needs such a file. */
+ * standby without the slot removes: so there is no state while the slot needs such a file. A slot that is
+ * invalidated, or that can skip rows, has no line. */
 #define PRIMARY_SQL                                                                                                 \
     "SELECT concat_ws(E'\\n', concat_ws(' ', '=', slot_name, coalesce(restart_lsn - '0/0', 0), "                    \
     "coalesce(confirmed_flush_lsn - '0/0', 0), coalesce(catalog_xmin::text, '0'), coalesce(length(snapshot), 0), "  \
@@ -257,7 +258,9 @@ bool copies_keep(struct pgctl *pgctl, const Slot *slot, const PGresult *found) {
     "FROM pg_replication_slots, LATERAL (SELECT slot_type = 'logical' AND %s AS copied) c, LATERAL (SELECT CASE "   \
     "WHEN copied THEN pg_read_binary_file(format('pg_logical/snapshots/%%s.snap', "                                 \
     "replace(restart_lsn::text, '/', '-')), 0, %d, true) END AS snapshot OFFSET 0) s "                              \
-    "WHERE NOT temporary AND wal_status IS DISTINCT FROM 'lost' AND slot_name IN ('%s'%s) AND NOT pg_is_in_recovery()"
+    "WHERE NOT temporary AND wal_status IS DISTINCT FROM 'lost' AND slot_name IN ('%s'%s) AND NOT "                 \
+    "pg_is_in_recovery() "                                                                                          \
+    "AND (pg_stat_file(format('pg_replslot/%%s/" MARK_LEFT "', slot_name), true)).size IS NULL"
 
 static void read_slot(struct pgctl *pgctl, const char *line) {
     struct subscribers *all = &pgctl->subscribers;

@@ -3,6 +3,7 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <fnmatch.h>
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -34,6 +35,19 @@ status slot_set_mark(const char *data_directory, const char *slot, const char *m
 }
 
 /* ---- WAL ---- */
+
+bool slot_copies_table(const char *data_directory) {
+    char path[PATH_MAX];
+    const struct dirent *entry;
+    bool found = false;
+    snprintf(path, sizeof path, "%s/pg_replslot", data_directory);
+    DIR *directory = opendir(path);
+    while (directory != NULL && !found && (entry = readdir(directory)) != NULL)
+        found = fnmatch("pg_[0-9]*_sync_[0-9]*", entry->d_name, 0) == 0;
+    if (directory != NULL)
+        closedir(directory);
+    return found;
+}
 
 bool slot_has_wal(const char *data_directory, uint64_t lsn, uint64_t segment_size) {
     char path[PATH_MAX], ending[SEGMENT_NAME_LENGTH + 1];

@@ -17,6 +17,9 @@ bool slot_has_mark(const char *data_directory, const char *slot, const char *mar
 status slot_set_mark(const char *data_directory, const char *slot, const char *mark, bool set,
                      struct error *error) must_check;
 
+/* Whether there is a slot through which a subscription copies a table. */
+bool slot_copies_table(const char *data_directory);
+
 /* Whether pg_wal has the segment with this position, of any timeline. */
 bool slot_has_wal(const char *data_directory, uint64_t lsn, uint64_t segment_size);
 

@@ -14,6 +14,7 @@
 #include "pgctl/password.h"
 #include "pgctl/rehearse_reach.h"
 #include "pgctl/room.h"
+#include "pgctl/slot_files.h"
 #include "pgctl/statements.h"
 
 #define ROUND_MS      10000
@@ -446,17 +447,17 @@ static void access_seen(void *user, const PGresult *result, const struct error *
 
 static void on_slots_changed(uv_fs_event_t *watch, const char *name, int events, int result) {
     (void)events;
-    if (result == 0 && name != NULL && strncmp(name, "pg_", 3) == 0 && strstr(name, "_sync_") != NULL)
+    if (result == 0 && name != NULL && strncmp(name, "ttorch_", 7) != 0 && strncmp(name, "pg_basebackup_", 14) != 0)
         slots_look_soon(watch->data);
 }
 
-/* A planned change must know at once that a subscription has begun to copy a table. If the kernel has no watch left,
- * the next round finds it. */
+/* A planned change, and `ttorch slot add`, must know at once that a subscriber has created a slot. If the kernel has no
+ * watch left, the next round finds it. */
 static void watch_slots(struct pgctl *pgctl) {
     uv_fs_event_t *watch = &pgctl->slots.watch;
     char path[PATH_MAX];
     snprintf(path, sizeof path, "%s/pg_replslot", pgctl->config->postgresql.data_directory);
-    if (is_primary(pgctl) && pgctl->slots.wanted.subscribers_count > 0 && !uv_is_active((uv_handle_t *)watch))
+    if (is_primary(pgctl) && !uv_is_active((uv_handle_t *)watch))
         (void)uv_fs_event_start(watch, on_slots_changed, path, 0);
 }
 
@@ -582,8 +583,10 @@ void pgctl_keep_slots(struct pgctl *pgctl, const struct slots *slots) {
                                    sizeof *slots->subscribers * slots->subscribers_count) == 0;
     keeper->wanted = *slots;
     keeper->known = true;
-    if (!same_subscribers)
+    if (!same_subscribers) {
+        pgctl->facts.slots_absent = 0; /* another slot can have the place in the list */
         subscribers_read_marks(pgctl);
+    }
     set_copies(pgctl);
     if (!same) {
         look_for_addresses(pgctl);
@@ -600,6 +603,8 @@ status slots_open(struct pgctl *pgctl, struct error *error) {
     uv_fs_event_init(pgctl->loop, &pgctl->slots.watch);
     pgctl->slots.tick.data = pgctl->slots.watch.data = pgctl;
     pgctl->subscribers.look_soon = slots_look_soon;
+    if (slot_copies_table(pgctl->config->postgresql.data_directory))
+        pgctl->facts.slots_syncing = UINT32_MAX; /* only a running primary tells for which slots */
     hosts_open(&pgctl->slots.hosts, pgctl->loop, on_new_addresses, pgctl);
     pgctl->slots.session = pgctl_session(pgctl, false);
     return pgctl->slots.session != NULL ? OK : error_set(error, "out of memory");

@@ -14,6 +14,7 @@
 
 #define FAILED_PAUSE msec(30000)
 #define WAITS_LONG   msec(20000)
+#define LEFT_TEXT    "can skip rows: it was not managed while this member was a standby"
 #define SYNC_SLOTS   "'^pg_[0-9]+_sync_[0-9]+'"
 
 /* Older versions lack some columns. Slots of subscriptions that copy their tables just now are not kept. */
@@ -146,10 +147,17 @@ static bool keep_at_primary(struct pgctl *pgctl, const Slot *slot, const PGresul
         make_slot(pgctl, slot, found);
     else if (row < 0)
         report_unusable(pgctl, slot, "is missing, so its subscriber would miss rows");
-    else if (found_true(found, row, FOUND_LOST))
-        report_unusable(pgctl, slot, "was unused for too long, or left on a standby: PostgreSQL has invalidated it");
-    if (row < 0 || found_true(found, row, FOUND_LOST))
+    if (row < 0)
         return false;
+    bool is_lost = found_true(found, row, FOUND_LOST), was_left = slot_has_mark(data_of(pgctl), slot->name, MARK_LEFT);
+    if (is_lost || was_left) {
+        report_unusable(pgctl, slot,
+                        is_lost ? "was unused for too long, or left on a standby: PostgreSQL has invalidated it"
+                                : LEFT_TEXT);
+        if (!slot->made) /* else a primary that lacks it would create a new one under its subscriber */
+            tell_found(pgctl, found, row);
+        return false;
+    }
     if (found_true(found, row, FOUND_LOGICAL) && PQgetisnull(found, row, FOUND_CONFIRMED_LSN))
         return false; /* it is still being created */
     if (!slot->made || (pgctl->slots.wanted.records_gaps && has_other_database(slot, found, row)))
@@ -227,8 +235,7 @@ static bool report_if_left(struct pgctl *pgctl, const char *name) {
         return false;
     snprintf(remedy, sizeof remedy, "drop the slot %.63s, create it again, and let the subscriber copy all data again",
              name);
-    problem_add(&pgctl->subscribers.problems, "slot_gap", PROBLEM_CRITICAL, remedy,
-                "the slot %s can skip rows: it was not managed while this member was a standby", name);
+    problem_add(&pgctl->subscribers.problems, "slot_gap", PROBLEM_CRITICAL, remedy, "the slot %s " LEFT_TEXT, name);
     return true;
 }
 
@@ -341,8 +348,6 @@ static bool keep_slot(struct pgctl *pgctl, const Slot *slot, const PGresult *fou
     struct subscriber *known = subscriber_of(pgctl, slot->name);
     known->was_gone = false;
     set_mark(pgctl, slot->name, MARK_NEW, false);
-    if (report_if_left(pgctl, slot->name)) /* it is not adopted, so no standby copies it */
-        return false;
     bool is_ready = is_primary(pgctl) ? keep_at_primary(pgctl, slot, found) : copies_keep(pgctl, slot, found);
     if (is_ready) /* as a copy, whose catalog rows were checked */
         set_mark(pgctl, slot->name, MARK_LEFT, false);
@@ -369,7 +374,7 @@ static void judge_waiting(struct pgctl *pgctl) {
 
 void subscribers_judge(struct pgctl *pgctl, const PGresult *found) {
     const struct slots *wanted = &pgctl->slots.wanted;
-    uint32_t ready = 0;
+    uint32_t ready = 0, absent = 0;
     pgctl->subscribers.problems.count = 0;
     pgctl->facts.slot_found.name[0] = pgctl->facts.slot_waits[0] = '\0';
     pgctl->subscribers.has_no_logical = true;
@@ -380,7 +385,9 @@ void subscribers_judge(struct pgctl *pgctl, const PGresult *found) {
         const Slot *slot = &wanted->subscribers[i];
         if (slot->dropped ? drop_slot(pgctl, slot, found) : keep_slot(pgctl, slot, found))
             ready |= 1u << i;
+        absent |= (uint32_t)(!slot->made && found_row(found, slot->name) < 0) << i;
     }
+    pgctl->facts.slots_absent = absent;
     pgctl->facts.slots_ready = ready;
     judge_waiting(pgctl);
     judge_unlisted(pgctl, found);

@@ -169,6 +169,25 @@ def test_a_planned_change_waits_while_a_table_is_copied(shop):
     shop.wait(lambda: is_ready(shop), 15, "the slot is ready again")
 
 
+def test_a_restarted_daemon_still_tells_that_a_table_was_being_copied(shop):
+    """Its PostgreSQL is down by then, and the failover waits for no answer of that."""
+    add_slot(shop)
+    read_until_ready(shop)
+    old, sync_slot = shop.primary(), "pg_16394_sync_16389_7723695994485727540"
+    in_shop(old, f"SELECT pg_create_logical_replication_slot('{sync_slot}', 'test_decoding')")
+    shop.wait(lambda: listed(shop)["ready"] == [old.name], 15, "the slot is ready on no standby")
+    epoch = shop.epoch()
+    old.kill_everything()
+    old.start()
+    new = shop.wait_new_epoch(epoch, 30)
+    shop.wait_redundant(60)
+    assert new is old or any("not ready on the new primary" in problem["text"] for problem in shop.wait(
+        lambda: problems(shop, "slot_gap"), 20, "it is reported"))
+    old.query(f"SELECT count(pg_drop_replication_slot(slot_name)) FROM pg_replication_slots WHERE slot_name = '{sync_slot}'")
+    if listed(shop)["gap_epoch"]:
+        new.ttorch("slot", "resolve", SLOT, "--yes")
+
+
 def test_rows_can_arrive_twice_as_the_manual_says(shop):
     add_slot(shop)
     read_until_ready(shop)
@@ -277,6 +296,36 @@ def test_a_slot_that_a_switchover_leaves_behind_is_not_replaced(shop):
     shop.wait_redundant(60)
     assert refused.returncode == 1 and f"only {first.name} has the slot own" in refused.stderr
     first.query("SELECT pg_drop_replication_slot('own')")
+
+
+def test_a_slot_that_can_skip_rows_is_never_created_anew(shop):
+    """The cluster records that it exists, so a primary that lacks it reports that."""
+    add_slot(shop)
+    read_until_ready(shop)
+    old = shop.primary()
+    in_shop(old, "SELECT pg_create_logical_replication_slot('stale', 'test_decoding')")
+    (old.pgdata / "pg_replslot/stale/ttorch.left").touch()
+    old.ttorch("slot", "add", "stale")
+    shop.wait(lambda: listed(shop, "stale")["made"], 20, "the cluster has recorded it")
+    assert listed(shop, "stale")["kind"] == "logical" and listed(shop, "stale")["ready"] == []
+    assert any("stale can skip rows" in problem["text"] for problem in problems(shop, "slot_gap"))
+    switch_to(shop, shop.standbys()[0])
+    shop.wait(lambda: any("stale is missing" in problem["text"] for problem in problems(shop, "slot_gap")), 30, "it is reported")
+    shop.primary().ttorch("slot", "drop", "stale", "--yes")
+
+
+def test_a_lower_wal_level_is_reverted(shop):
+    """PostgreSQL would not start with its copy of the slot."""
+    add_slot(shop)
+    read_until_ready(shop)
+    standby = shop.standbys()[0]
+    standby.stop()
+    with (standby.pgdata / "postgresql.auto.conf").open("a", encoding="utf-8") as file:
+        file.write("wal_level = 'replica'\n")
+    standby.start()
+    shop.wait_redundant(30)
+    standby.query("ALTER SYSTEM SET wal_level = replica")
+    shop.wait(lambda: "reverted wal_level" in standby.log(), 10, "it is reverted")
 
 
 def test_a_failover_before_the_adoption_of_a_slot_is_reported(shop):

@@ -199,7 +199,7 @@ static void test_a_slot_that_was_left_on_a_standby_is_reported_when_it_is_added(
     assert_false(is_ready(COPY("f")));
     assert_int_equal(pgctl->subscribers.problems.count, 1);
     assert_string_equal(pgctl->subscribers.problems.list[0].kind, "slot_gap");
-    assert_string_equal(pgctl->facts.slot_found.name, ""); /* it is not adopted */
+    assert_string_equal(pgctl->facts.slot_found.name, "feed"); /* so no other primary creates it anew */
     assert_int_equal(pgctl->facts.slots_unlisted_count, 1);
 }
 

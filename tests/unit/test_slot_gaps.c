@@ -97,6 +97,25 @@ static void test_a_failover_reports_who_can_miss_rows(void **state) {
     }
 }
 
+/* The primary may have a slot of that name which its ttorchd has not seen yet. */
+static void test_a_slot_that_was_just_added_is_reported_unless_it_is_new(void **state) {
+    (void)state;
+    for (uint32_t has_looked = 0; has_looked <= 1; has_looked++) {
+        witness_coordinates();
+        cluster_has_a_slot(PROTOCOL_OF_GRANTS);
+        replicated.history.slots[0].made = false;
+        snapshot_comes();
+        epoch_is_sealed();
+        says[1] = (Observation){.member = 1, .server = SERVER_DOWN, .slots_absent = has_looked};
+        member_is_heard(1);
+        standby_answers(2, BASE, false, 170000);
+        standby_answers(3, BASE, false, 170000);
+        assert_non_null(proposed(Command_assign_tag));
+        proposals_are_applied();
+        assert_int_equal(core.history.slots[0].gap_unready, !has_looked);
+    }
+}
+
 /* Another failover may have happened since the operator read the report. */
 static void test_only_the_report_that_was_read_ends(void **state) {
     Command resolve = {.version = PROTOCOL_OF_GRANTS,
@@ -189,6 +208,7 @@ static void test_a_planned_change_waits_for_a_slot_that_is_being_created(void **
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_a_failover_reports_who_can_miss_rows),
+        cmocka_unit_test(test_a_slot_that_was_just_added_is_reported_unless_it_is_new),
         cmocka_unit_test(test_only_the_report_that_was_read_ends),
         cmocka_unit_test(test_a_standby_that_was_promoted_by_hand_reports_the_slots),
         cmocka_unit_test(test_wal_from_the_archive_is_no_work_by_hand),
