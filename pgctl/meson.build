@@ -5,7 +5,7 @@ pgctl_sources = files(
   'probe.c', 'readable.c', 'refusals.c', 'rehearse.c', 'rehearse_checks.c', 'rehearse_reach.c', 'rehearse_start.c', 'replaced.c', 'reserve.c', 'room.c', 'slots.c', 'statements.c', 'stranger.c', 'subscribers.c', 'tablespaces.c',
   'libraries.c', 'thread.c', 'trial.c', 'transactions.c', 'unblock.c', 'version.c',
   'altered.c', 'trial_server.c', 'trial_words.c', 'mounts.c', 'unlogged.c', 'waldir.c', 'exclusive.c',
-  'slot_copies.c', 'slot_files.c', 'slot_list.c', 'unwaited.c',
+  'slot_copies.c', 'slot_files.c', 'slot_list.c', 'slot_unmanaged.c', 'unwaited.c',
 ) + guard_client_sources
 pgctl_lib = static_library('pgctl', pgctl_sources, dependencies: [base_dep, model_dep, net_dep, config_dep])
 pgctl_dep = declare_dependency(link_with: pgctl_lib, dependencies: [base_dep, model_dep, net_dep, config_dep])

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "pgctl/internal.h"
+#include "pgctl/slot_files.h"
 
 #define APART_MS       60000 /* a new logical slot waits for the transactions that are open */
 #define FIRST_OWN_COPY 17    /* PostgreSQL's version that copies logical slots itself */
@@ -100,4 +101,10 @@ void subscriber_ask(struct pgctl *pgctl, const char *name, const char *database,
     va_end(arguments);
     snprintf(known->database, sizeof known->database, "%s", database);
     ask_next(pgctl);
+}
+
+void subscriber_set_mark(struct pgctl *pgctl, const char *name, const char *mark, bool set) {
+    struct error error;
+    if (slot_set_mark(pgctl->config->postgresql.data_directory, name, mark, set, &error) == FAILED)
+        pgctl_notice(pgctl, "slots: %s", error.text);
 }

@@ -99,3 +99,5 @@ void subscriber_ask(struct pgctl *pgctl, const char *name, const char *database,
 bool subscribers_list_has(const struct slots *wanted, const char *name);
 /* This version of PostgreSQL copies logical slots itself. */
 bool subscribers_are_synchronized(const struct pgctl *pgctl);
+/* Sets or removes a mark of slot_files.h, and logs a failure. */
+void subscriber_set_mark(struct pgctl *pgctl, const char *name, const char *mark, bool set);

@@ -5,16 +5,15 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "model/slots.h"
 #include "pgctl/internal.h"
 #include "pgctl/libraries.h"
 #include "pgctl/slot_copies.h"
 #include "pgctl/slot_files.h"
+#include "pgctl/slot_unmanaged.h"
 #include "pgctl/statements.h"
 
 #define FAILED_PAUSE msec(30000)
 #define WAITS_LONG   msec(20000)
-#define LEFT_TEXT    "can skip rows: it was not managed while this member was a standby"
 #define SYNC_SLOTS   "'^pg_[0-9]+_sync_[0-9]+'"
 
 /* Older versions lack some columns. Slots of subscriptions that copy their tables just now are not kept. */
@@ -45,12 +44,6 @@ static void warn(struct pgctl *pgctl, enum problem_weight weight, const char *re
     vsnprintf(text, sizeof text, format, arguments);
     va_end(arguments);
     problem_add(&pgctl->subscribers.problems, "slot", weight, remedy, "%s", text);
-}
-
-static void set_mark(struct pgctl *pgctl, const char *name, const char *mark, bool set) {
-    struct error error;
-    if (slot_set_mark(data_of(pgctl), name, mark, set, &error) == FAILED)
-        pgctl_notice(pgctl, "slots: %s", error.text);
 }
 
 /* ---- the primary ---- */
@@ -153,7 +146,7 @@ static bool keep_at_primary(struct pgctl *pgctl, const Slot *slot, const PGresul
     if (is_lost || was_left) {
         report_unusable(pgctl, slot,
                         is_lost ? "was unused for too long, or left on a standby: PostgreSQL has invalidated it"
-                                : LEFT_TEXT);
+                                : SLOT_LEFT_TEXT);
         if (!slot->made) /* else a primary that lacks it would create a new one under its subscriber */
             tell_found(pgctl, found, row);
         return false;
@@ -174,137 +167,6 @@ static bool keep_at_primary(struct pgctl *pgctl, const Slot *slot, const PGresul
     return true;
 }
 
-bool subscriber_retains_much(uint64_t retained, uint64_t most, uint64_t free_bytes) {
-    return (most != 0 && retained >= most / 2) || retained >= free_bytes;
-}
-
-/* It may have more than `most` already: PostgreSQL looks only at checkpoints. */
-bool subscriber_is_lost_first(uint64_t retained, uint64_t most, uint64_t free_bytes) {
-    return most != 0 && (retained >= most || most - retained < free_bytes);
-}
-
-static uint64_t room_left(const struct pgctl *pgctl) {
-    return pgctl->facts.room.size == 0 ? UINT64_MAX : pgctl->facts.room.left;
-}
-
-/* The list has a dropped slot until every member has removed it. Meanwhile a subscriber can create another of that
- * name. NULL: the list does not mean this slot. */
-static const Slot *listed_as(const struct pgctl *pgctl, const char *name) {
-    const struct slots *wanted = &pgctl->slots.wanted;
-    for (unsigned i = 0; i < wanted->subscribers_count; i++)
-        if (strcmp(wanted->subscribers[i].name, name) == 0 &&
-            (!wanted->subscribers[i].dropped || (pgctl->facts.slots_ready & 1u << i) != 0))
-            return &wanted->subscribers[i];
-    return NULL;
-}
-
-/* Also slots that ttorch does not keep: a full disk stops all. */
-static void judge_retained(struct pgctl *pgctl, const PGresult *found) {
-    uint64_t most = pgctl->config->postgresql.slot_keep_bytes, free_bytes = room_left(pgctl);
-    char remedy[160], retained_text[SIZE_TEXT_MAX], limit[SIZE_TEXT_MAX];
-    for (int row = 0; row < PQntuples(found); row++) {
-        uint64_t retained = found_number(found, row, FOUND_RETAINED);
-        const char *name = PQgetvalue(found, row, FOUND_NAME);
-        if (*name == '\0' || found_true(found, row, FOUND_LOST) || !subscriber_retains_much(retained, most, free_bytes))
-            continue;
-        snprintf(remedy, sizeof remedy,
-                 listed_as(pgctl, name) != NULL ? "start its subscriber, or ttorch slot drop %.63s"
-                                                : "SELECT pg_drop_replication_slot('%.63s')",
-                 name);
-        if (subscriber_is_lost_first(retained, most, free_bytes))
-            warn(pgctl, PROBLEM_WARNING, remedy,
-                 "the slot %s keeps %s of WAL, and is lost at %s (postgresql.slot_keep)", name,
-                 size_text(retained, retained_text), size_text(most, limit));
-        else
-            warn(pgctl, PROBLEM_CRITICAL, remedy, "the slot %s keeps %s of WAL, and the disk has only %s left", name,
-                 size_text(retained, retained_text), size_text(free_bytes, limit));
-    }
-}
-
-/* From version 16 on, PostgreSQL invalidates a logical slot when it replays the removal of catalog rows that the slot
- * needs. Before that, the slot skips rows or fails. */
-static void mark_if_left(struct pgctl *pgctl, const PGresult *found, int row) {
-    if (!is_primary(pgctl) && pgctl->pgconf.primary_conninfo[0] != '\0' && pgctl->server_version < 160000 &&
-        found_true(found, row, FOUND_LOGICAL))
-        set_mark(pgctl, PQgetvalue(found, row, FOUND_NAME), MARK_LEFT, true);
-}
-
-static bool report_if_left(struct pgctl *pgctl, const char *name) {
-    char remedy[160];
-    if (!is_primary(pgctl) || !slot_has_mark(data_of(pgctl), name, MARK_LEFT))
-        return false;
-    snprintf(remedy, sizeof remedy, "drop the slot %.63s, create it again, and let the subscriber copy all data again",
-             name);
-    problem_add(&pgctl->subscribers.problems, "slot_gap", PROBLEM_CRITICAL, remedy, "the slot %s " LEFT_TEXT, name);
-    return true;
-}
-
-/* A standby keeps the slots that it had as the primary. Those that are read there, or that PostgreSQL copies, are
- * meant to be there. */
-static void judge_unlisted(struct pgctl *pgctl, const PGresult *found) {
-    struct facts *facts = &pgctl->facts;
-    const char *first = NULL;
-    char names[100] = "", remedy[160];
-    size_t length = 0;
-    facts->slots_unlisted_count = 0;
-    for (int row = 0; row < PQntuples(found); row++) {
-        const char *name = PQgetvalue(found, row, FOUND_NAME);
-        bool is_copy = !is_primary(pgctl) && found_true(found, row, FOUND_SYNCED);
-        const Slot *listed = listed_as(pgctl, name);
-        if (*name == '\0' || is_copy || (listed != NULL && (listed->made || listed->dropped)))
-            continue;
-        if (facts->slots_unlisted_count < SLOTS_UNLISTED_MAX)
-            facts->slots_unlisted[facts->slots_unlisted_count++] = slot_name_hash(name);
-        mark_if_left(pgctl, found, row);
-        if (listed != NULL || report_if_left(pgctl, name) ||
-            (!is_primary(pgctl) && !PQgetisnull(found, row, FOUND_ACTIVE_PID)))
-            continue;
-        first = first != NULL ? first : name;
-        if (length < sizeof names)
-            length += (size_t)snprintf(names + length, sizeof names - length, "%s%s", length > 0 ? ", " : "", name);
-    }
-    if (first == NULL)
-        return;
-    if (!is_primary(pgctl))
-        snprintf(remedy, sizeof remedy,
-                 "if no subscriber needs it, run on this member: SELECT pg_drop_replication_slot('%.63s')", first);
-    else if (found_true(found, found_row(found, first), FOUND_LOST))
-        snprintf(remedy, sizeof remedy, "PostgreSQL has invalidated it: SELECT pg_drop_replication_slot('%.63s')",
-                 first);
-    else
-        snprintf(remedy, sizeof remedy, "ttorch slot add %.63s", first);
-    problem_add(&pgctl->subscribers.problems, "slot_not_kept", PROBLEM_WARNING, remedy,
-                is_primary(pgctl)
-                    ? "a change of primary can lose the place of these subscribers' slots: %s"
-                    : "this standby retains WAL for slots that ttorch does not manage and nobody reads: %s",
-                names);
-}
-
-/* A subscription copies each table through a slot of its own. If that slot is lost after the copy and before the table
- * has caught up, the subscription asks for it forever. Its name does not show whose it is, so it counts for each
- * slot of the same database and plugin. */
-static void judge_syncing(struct pgctl *pgctl, const PGresult *found) {
-    const struct slots *wanted = &pgctl->slots.wanted;
-    struct subscribers *all = &pgctl->subscribers;
-    const char *name = NULL;
-    char remedy[160];
-    pgctl->facts.slots_syncing = 0;
-    for (unsigned i = 0; i < wanted->subscribers_count; i++) {
-        int row = found_row(found, wanted->subscribers[i].name);
-        if (row < 0 || PQgetisnull(found, row, FOUND_SYNC_SLOT))
-            continue;
-        pgctl->facts.slots_syncing |= 1u << i;
-        name = PQgetvalue(found, row, FOUND_SYNC_SLOT);
-    }
-    if (name == NULL || all->syncs_since == 0)
-        all->syncs_since = name != NULL ? time_now() : 0;
-    if (name == NULL || time_now() < all->syncs_since + WAITS_LONG)
-        return;
-    snprintf(remedy, sizeof remedy, "wait; if no subscription uses it: SELECT pg_drop_replication_slot('%.63s')", name);
-    problem_add(&all->problems, "slot_not_kept", PROBLEM_WARNING, remedy,
-                "a subscription copies a table through the slot %s, which a failover loses", name);
-}
-
 /* ---- a round ---- */
 
 /* An operator has dropped it. True while it is there. A subscriber that still uses it is disconnected, and may come
@@ -319,7 +181,7 @@ static bool drop_slot(struct pgctl *pgctl, const Slot *slot, const PGresult *fou
     known->was_gone |=
         row < 0 || (is_copy && known->there.is_new); /* PostgreSQL then reuses its copy for the new slot */
     if (row >= 0 && known->was_gone)
-        set_mark(pgctl, slot->name, MARK_NEW, true);
+        subscriber_set_mark(pgctl, slot->name, MARK_NEW, true);
     if (known->was_gone || slot_has_mark(data_of(pgctl), slot->name, MARK_NEW))
         return false;
     if (is_copy)
@@ -347,13 +209,13 @@ static bool has_plugin(struct pgctl *pgctl, const Slot *slot, const PGresult *fo
 static bool keep_slot(struct pgctl *pgctl, const Slot *slot, const PGresult *found) {
     struct subscriber *known = subscriber_of(pgctl, slot->name);
     known->was_gone = false;
-    set_mark(pgctl, slot->name, MARK_NEW, false);
+    subscriber_set_mark(pgctl, slot->name, MARK_NEW, false);
     bool is_ready = is_primary(pgctl) ? keep_at_primary(pgctl, slot, found) : copies_keep(pgctl, slot, found);
     if (is_ready) /* as a copy, whose catalog rows were checked */
-        set_mark(pgctl, slot->name, MARK_LEFT, false);
+        subscriber_set_mark(pgctl, slot->name, MARK_LEFT, false);
     if (!is_primary(pgctl))
         known->was_unready = slot->made && !is_ready;
-    set_mark(pgctl, slot->name, MARK_READY, is_ready);
+    subscriber_set_mark(pgctl, slot->name, MARK_READY, is_ready);
     return has_plugin(pgctl, slot, found) && is_ready;
 }
 
@@ -390,10 +252,10 @@ void subscribers_judge(struct pgctl *pgctl, const PGresult *found) {
     pgctl->facts.slots_absent = absent;
     pgctl->facts.slots_ready = ready;
     judge_waiting(pgctl);
-    judge_unlisted(pgctl, found);
+    unmanaged_judge_unlisted(pgctl, found);
     if (is_primary(pgctl)) {
-        judge_retained(pgctl, found);
-        judge_syncing(pgctl, found);
+        unmanaged_judge_retained(pgctl, found);
+        unmanaged_judge_syncing(pgctl, found);
         return;
     }
     if (pgctl->subscribers.answered_at != 0) /* until there is a new primary, the failover needs to know it */

@@ -15,10 +15,6 @@ extern const char subscribers_sql[];
 void subscribers_read_marks(struct pgctl *pgctl);
 /* Adds what is to be done to the statements of the slots' keeper. */
 void subscribers_judge(struct pgctl *pgctl, const PGresult *found);
-/* A slot is lost soon, or the disk is full soon: for a slot that keeps `retained` bytes of WAL, of `most` (0 = any). */
-bool subscriber_retains_much(uint64_t retained, uint64_t most, uint64_t free_bytes);
-/* PostgreSQL gives the slot up before it has filled the disk. */
-bool subscriber_is_lost_first(uint64_t retained, uint64_t most, uint64_t free_bytes);
 /* A slot is not ready here yet: the next round comes soon. */
 bool subscribers_wait(const struct pgctl *pgctl);
 /* Which settings the list needs; see struct pgconf. */

@@ -26,6 +26,7 @@
 #include "pgctl/replaced.h"
 #include "pgctl/room.h"
 #include "pgctl/server_log.h"
+#include "pgctl/slot_unmanaged.h"
 #include "pgctl/stranger.h"
 #include "pgctl/tablespaces.h"
 #include "pgctl/transactions.h"
