@@ -41,6 +41,8 @@ static const struct section {
  * between each other. */
 #define ORDERED "ordered_hba"
 
+static const char *const core[] = {"durability", "lease", "max_loss"}; /* they always have a value */
+
 static const char *const list_names[] = {[HBA] = "pg_hba", [REMOVED_HBA] = HBA_REMOVED_LIST, [IDENT] = "pg_ident"};
 
 static bool is_list(enum content content) { return content == HBA || content == REMOVED_HBA || content == IDENT; }
@@ -144,7 +146,6 @@ void config_file_print(FILE *out, const json_t *config) {
             print_section(out, config, sections[i].key, sections[i].scope, sections[i].content, 0);
     if (is_ordered)
         print_ordered(out, config);
-    static const char *const core[] = {"durability", "lease", "max_loss"};
     char buffer[TEXT_MAX];
     fputs("settings:\n", out);
     for (size_t i = 0; i < sizeof core / sizeof *core; i++)
@@ -395,6 +396,17 @@ static status write_ordered(const struct comparison *with, unsigned node, struct
     return OK;
 }
 
+static status check_core_is_there(const struct tree *tree, struct error *error) {
+    unsigned key = tree_find(tree, 1, "settings", strlen("settings"));
+    unsigned node = key != 0 ? tree_resolve(tree, tree->nodes[key].next) : 0;
+    for (size_t i = 0; i < sizeof core / sizeof *core; i++)
+        if (tree_is_nothing(tree, node) || tree_find(tree, node, core[i], strlen(core[i])) == 0) {
+            (void)error_set(error, "%s cannot be removed, because it always has a value", core[i]);
+            return error_hint(error, "Put it back below \"settings\", with the value that you want.");
+        }
+    return OK;
+}
+
 static status compare_file(struct comparison *with, struct error *error) {
     const struct tree *tree = with->tree;
     unsigned members = tree_find(tree, 1, "members", strlen("members")),
@@ -402,6 +414,8 @@ static status compare_file(struct comparison *with, struct error *error) {
     with->is_ordered = ordered != 0;
     if (compare_sections(with, 1, NULL, error) != OK ||
         (ordered != 0 && write_ordered(with, tree_resolve(tree, tree->nodes[ordered].next), error) != OK))
+        return FAILED;
+    if (with->omitted == OMITTED_IS_REMOVED && check_core_is_there(tree, error) != OK)
         return FAILED;
     if (members == 0 && with->omitted == OMITTED_STAYS)
         return OK;

@@ -162,13 +162,6 @@ static int compare_places(const void *first, const void *second) {
     return a->place != b->place ? (a->place < b->place ? -1 : 1) : a->number < b->number ? -1 : a->number > b->number;
 }
 
-static bool has_several_scopes(const struct rules *rules) {
-    for (size_t i = 1; i < rules->count; i++)
-        if (!same_scope(&rules->list[i], &rules->list[0]))
-            return true;
-    return false;
-}
-
 static void put_in_order(const struct rules *old, struct rules *new) {
     place_old_lines(old, new);
     for (size_t i = 0; i < new->count; i++)
@@ -237,7 +230,7 @@ static bool has_access_rule(const char *text) {
 void config_order_print(FILE *out, const json_t *config, const char *text) {
     struct rules old, new;
     char place[CONFIG_SCOPE_SIZE];
-    if (read_both(config, text, &old, &new) && has_access_rule(text) && has_several_scopes(&new)) {
+    if (read_both(config, text, &old, &new) && has_access_rule(text) && new.count > 1) {
         fputs("The lines of hba will stand in this order. The first line that matches a client decides:\n", out);
         for (size_t i = 0; i < new.count; i++) {
             const struct document_line *line = &new.list[i].line;

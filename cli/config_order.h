@@ -15,5 +15,5 @@ enum config_order {
 /* Returns the lines of a change that has the effect of `text`, with the access rules in that order. To be freed; NULL
  * when memory ran out. */
 char *config_order_write(const json_t *config, const char *text, enum config_order order);
-/* Prints all access rules as they stand after a change of them, if they are of several scopes. */
+/* Prints all access rules as they stand after a change of them, if there are several. */
 void config_order_print(FILE *out, const json_t *config, const char *text);

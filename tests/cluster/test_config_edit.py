@@ -11,11 +11,11 @@ pytestmark = pytest.mark.limit(120)
 ADMITS, REJECTS, OTHER = "host all bob 10.9.0.0/16 trust", "host all bob all reject", "host all eve 10.8.0.0/16 scram-sha-256"
 
 
-def edit(member, script):
+def edit(member, script, answers="y\n"):
     editor = member.directory / "editor"
     editor.write_text(f"#!/bin/sh -e\n{script}\n", encoding="utf-8")
     editor.chmod(0o755)
-    return subprocess.run(member.command("ttorch", "--config", member.config, "config", "edit"), input="y\n", text=True,
+    return subprocess.run(member.command("ttorch", "--config", member.config, "config", "edit"), input=answers, text=True,
                           capture_output=True, check=False, cwd=member.directory,
                           env={"PATH": "/usr/bin:/bin", "LC_ALL": "C.UTF-8", "EDITOR": str(editor)})
 
@@ -33,6 +33,12 @@ def test_a_removed_section_is_removed(trio):
     assert edited.returncode == 0, edited.stderr
     now = member.ttorch("config", "show", "--yaml")
     assert ADMITS not in now and OTHER not in now and "7MB" not in now
+
+
+def test_an_edit_cannot_remove_durability(trio):
+    edited = edit(trio.members[0], """sed -i '/^  durability:/d' "$1" """, answers="n\n")
+    assert edited.returncode == 1 and "durability cannot be removed" in edited.stderr
+    pathlib.Path(re.search(r"stays in (\S+\.yaml)", edited.stderr).group(1)).unlink()
 
 
 def test_an_edit_keeps_a_line_that_was_added_meanwhile(trio):
