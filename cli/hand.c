@@ -6,6 +6,7 @@
 #include "cli/cli.h"
 #include "cli/text.h"
 
+#define TELLS_AFTER    msec(3000)
 #define STREAMS_WITHIN msec(15000) /* a standby that has started, and can follow */
 
 static struct {
@@ -78,8 +79,21 @@ static int complain(const json_t *cluster, bool is_late) {
     return EXIT_FAILED;
 }
 
+/* The Raft leader tells why it chooses no primary. Returns whether there was something to print. */
+static bool print_why_no_primary(const json_t *cluster) {
+    const json_t *leader;
+    struct error unused;
+    if (*text_of(cluster, "primary") != '\0' ||
+        cli_find_member(cluster, text_of(cluster, "leader"), &leader, &unused) != OK ||
+        *text_of(leader, "activity") == '\0')
+        return false;
+    fprintf(stderr, "%s\n", text_of(leader, "activity"));
+    return true;
+}
+
 static int wait_for_result(const struct client *client, bool starts) {
     nsec deadline = time_now() + (nsec)(given.timeout * (double)NSEC_PER_SEC), ordered_at = time_now();
+    nsec tells_at = time_now() + TELLS_AFTER;
     for (;;) {
         struct error error;
         json_t *cluster;
@@ -90,6 +104,8 @@ static int wait_for_result(const struct client *client, bool starts) {
                 return cli_failed(&error);
             continue;
         }
+        if (starts && time_now() >= tells_at && print_why_no_primary(cluster))
+            tells_at = NSEC_NEVER;
         ordered_at = has_order(cluster) ? time_now() : ordered_at;
         is_late = is_late || time_now() >= ordered_at + STREAMS_WITHIN;
         enum verdict verdict = has_order(cluster) ? VERDICT_WAIT : starts ? judge_start(cluster) : judge_stop(cluster);

@@ -106,7 +106,9 @@ static void print_pause(FILE *out, const json_t *status, bool colours) {
     bool is_silent = strcmp(state, "unreachable") == 0 || strcmp(state, "unknown") == 0;
     bool ends_later = is_silent && number_of(paused, "latest_ms") > 0;
     text_time(number_of(paused, ends_later ? "latest_ms" : "until_ms"), number_of(status, "time_ms"), when);
-    if (is_silent && some_member_streams(status))
+    if (*text_of(status, "primary") == '\0' && json_is_true(json_object_get(status, "sealed")))
+        snprintf(line, sizeof line, "PAUSED until %s, AND THERE IS NO PRIMARY: see ttorch why", when);
+    else if (is_silent && some_member_streams(status))
         snprintf(line, sizeof line,
                  "PAUSED until %s: ttorchd on %s does not answer, but a standby still streams from its PostgreSQL",
                  when, text_of(status, "primary"));

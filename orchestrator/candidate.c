@@ -83,7 +83,26 @@ static unsigned rule_reports(const struct core *core, const Rule *rule) {
     return reports;
 }
 
-/* No other member has the commits of this rule. Its primary ran outside of ttorch since, and keeps its place. */
+static bool is_other_holder(const Member *member, uint32_t except) {
+    return member->id != except && member_is_full(member) && member->held_data_id != 0;
+}
+
+static bool others_hold_data(const struct core *core, uint32_t except) {
+    for (unsigned i = 0; i < core->topology.members_count; i++)
+        if (is_other_holder(&core->topology.members[i], except))
+            return true;
+    return false;
+}
+
+static bool other_holders_answer(const struct core *core, uint32_t except) {
+    for (unsigned i = 0; i < core->topology.members_count; i++)
+        if (is_other_holder(&core->topology.members[i], except) && !answer_is_given(core, core->topology.members[i].id))
+            return false;
+    return true;
+}
+
+/* No other member has the commits of this rule. Its primary ran outside of ttorch since, and keeps its place. Without a
+ * fork, only the WAL of another member shows that this is no older copy which has grown since. */
 static bool heir_was_alone(const struct core *core, const Rule *rule) {
     uint32_t heir = core->coordinator.heir;
     if (rule->needed != 0 || heir != rule->primary.member)
@@ -95,7 +114,8 @@ static bool heir_was_alone(const struct core *core, const Rule *rule) {
                            ? claim_has_less(core, heir)
                            : seen->fork.lsn != 0 && seen->fork.timeline < timeline && has_opened;
     bool was_restored = left_before || claim_ends_earlier(core, heir, rule->epoch);
-    return seen->data_id == rule->primary.data_id && !was_restored;
+    return seen->data_id == rule->primary.data_id && !was_restored &&
+           (seen->fork.lsn != 0 || seen->verdict == WAL_SAME || !others_hold_data(core, heir));
 }
 
 static bool rule_covered(const struct core *core, const Rule *rule) {
@@ -204,9 +224,15 @@ static bool all_reachable_report(const struct core *core) {
 /* The loss is what the primary was heard to have written, less what the chosen member has. */
 static bool async_loss_allowed(struct core *core, struct choice *choice) {
     const Topology *topology = &core->topology;
-    struct choice unused;
-    if (all_rules_covered(core, 0, &unused))
+    struct choice uncovered;
+    if (all_rules_covered(core, 0, &uncovered))
         return true; /* nothing is lost: the old primary itself answers, for one */
+    bool is_doubted = core_observation(core, choice->member)->doubted;
+    if (choice->member == topology->primary.member && (is_doubted || !other_holders_answer(core, choice->member))) {
+        memcpy(choice->why, uncovered.why, sizeof choice->why); /* it may be an older copy, and a standby has more */
+        return false;
+    }
+    uint64_t kept_lsn = is_doubted ? choice->known.lsn : choice->base.lsn;
     if (!all_reachable_report(core) && !core_due(core, core->coordinator.sealed_at + ASYNC_WAIT)) {
         snprintf(choice->why, sizeof choice->why, "waiting up to 1 s for every member to report its WAL position");
         return false;
@@ -218,8 +244,8 @@ static bool async_loss_allowed(struct core *core, struct choice *choice) {
                  core_member_name(core, topology->primary.member));
         return false;
     }
-    if (core->primary_wal.epoch == topology->epoch && core->primary_wal.lsn > choice->base.lsn)
-        choice->lost_bytes = core->primary_wal.lsn - choice->base.lsn;
+    if (core->primary_wal.epoch == topology->epoch && core->primary_wal.lsn > kept_lsn)
+        choice->lost_bytes = core->primary_wal.lsn - kept_lsn;
     if (choice->lost_bytes <= topology->settings.max_loss_bytes)
         return true;
     char loss[SIZE_TEXT_MAX], bound[SIZE_TEXT_MAX];

@@ -1,12 +1,14 @@
 """Operators promote PostgreSQL by hand, or start it as a primary. Its WAL then has numbers that the cluster uses, too."""
 import contextlib
 import re
+import shutil
 import signal
 
 import pytest
 
 from byhand import run
 from cluster import Cluster, postgres_programs
+from test_backup import copy_of
 
 
 @pytest.fixture
@@ -109,6 +111,51 @@ def test_a_standby_promoted_in_a_pause_keeps_its_commits(pair):
     assert pair.wait(lambda: (now := pair.primary()) is standby and not pair.status().get("pause") and now, 40, "it is chosen")
     check_standby_takes_over(pair, "after_the_pause")
     assert has_table(primary, "in_the_pause")
+
+
+def stop_both_in_a_pause(cluster):
+    """The primary's last commits wait for no standby."""
+    primary, standby = cluster.primary(), cluster.standbys()[0]
+    primary.ttorch("pause", "10min")
+    primary.ttorch("stop", standby.name, "--yes")
+    cluster.wait(lambda: primary.status()["degraded"] and len(primary.status()["rules"]) == 1, 20, "the rule names no standby")
+    primary.ttorch("stop", primary.name, "--yes")
+    return primary, standby
+
+
+def write_without_the_signal(member, table):
+    (member.pgdata / "standby.signal").unlink(missing_ok=True)
+    pg_ctl(member, "start")
+    write_alone(member, table)
+    pg_ctl(member, "stop")
+
+
+def test_a_lone_primary_that_ran_by_hand_is_compared_with_a_standby(pair):
+    primary, standby = stop_both_in_a_pause(pair)
+    write_without_the_signal(primary, "while_alone")
+    assert "start the other members" in primary.ttorch("start", primary.name, "--timeout", "8", check=False).stderr
+    primary.ttorch("start", standby.name, check=False)
+    pair.wait(lambda: pair.primary() is primary, 30, "it is the primary again")
+    primary.ttorch("resume", "--yes")
+    pair.wait_redundant(60)
+    assert has_table(primary, "while_alone")
+
+
+def test_an_older_copy_of_a_lone_primary_does_not_replace_the_standby(pair):
+    """It has written past the place where the cluster was."""
+    copy = copy_of(pair.primary(), pair.primary().directory / "copy")
+    pair.primary().query("CREATE TABLE after_the_copy ()")
+    primary, standby = stop_both_in_a_pause(pair)
+    shutil.rmtree(primary.pgdata)
+    copy.rename(primary.pgdata)
+    write_without_the_signal(primary, "in_the_copy")
+    assert primary.ttorch("start", primary.name, "--timeout", "2", check=False).returncode == 1
+    primary.ttorch("resume", "--yes", "--timeout", "1", check=False)
+    pair.wait(lambda: "ttorch failover" in primary.ttorch("status", check=False).stdout and pair.row(standby)["state"] != "down", 40, "it waits")
+    pair.wait(lambda: primary.ttorch("failover", "--to", standby.name, "--accept-loss=unknown", "--yes", check=False).returncode == 0,
+              30, "the operator chooses the standby")
+    pair.wait_redundant(90)
+    assert has_table(pair.primary(), "after_the_copy")
 
 
 def test_a_standby_is_promoted_after_a_crash_in_a_pause(pair):

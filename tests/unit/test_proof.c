@@ -86,8 +86,12 @@ static void test_a_primary_that_was_alone_and_ran_by_hand(void **state) {
     static const struct {
         struct answer m1;
         bool is_chosen;
+        struct answer m2;
     } rows[] = {
-        {{{4, 7000}, true}, true},
+        {{{4, 7000}, true}, false}, /* an older copy can have grown */
+        {{{4, 7000}, true, {0}, {4, 5500}, WAL_SAME}, true, {{4, 5500}}},
+        {{{4, 7000}, true, {0}, {4, 5500}, WAL_DIFFERS}, false, {{4, 5500}}},
+        {{{4, 5800}, true, {0}, {4, 5500}, WAL_SAME}, false, {{4, 5500}}},
         {{{5, 7000}, true, {4, 6500}}, true},
         {{{4, 5000}, true}, false},
         {{{5, 5000}, true}, false},
@@ -107,6 +111,7 @@ static void test_a_primary_that_was_alone_and_ran_by_hand(void **state) {
             member_is_heard(id);
         }
         member_gives(1, &rows[i].m1);
+        member_gives(2, &rows[i].m2);
         proposals_are_lost();
         time_passes(20000);
         assert_int_equal(proposed(Command_assign_tag) != NULL, rows[i].is_chosen);
