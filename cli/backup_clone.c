@@ -123,8 +123,7 @@ static status restore(const struct backups *backups, const char *primary, struct
     if (start == 0)
         return error_set(error, "%s has no start of its WAL", label);
     if (look_at(&contents, backups->config, fresh, error) != OK ||
-        restore_rules_fetch(backups, primary, fresh, error) != OK ||
-        restore_rules_keep_tls(backups, fresh, error) != OK)
+        restore_rules_fetch(backups, primary, fresh, error) != OK)
         return FAILED;
     return archive_fetch(line, backups, fresh, chosen.timeline, start, contents.segment_size, &segments, error);
 }

@@ -141,8 +141,10 @@ static status look_at_tables(struct tables *tables, struct error *error) {
 static status look_into(const struct restored *restored, const char *database, const char *table, struct tables *tables,
                         struct error *error) {
     PGconn *connection = restored_connect(restored, database, error);
-    if (connection == NULL)
-        return FAILED;
+    if (connection == NULL) {
+        (void)error_prefix(error, "database \"%s\"", database);
+        return error_hint(error, "If the table was in another database, name that one with --database.");
+    }
     PGresult *found = find_roots(connection, table);
     status result = OK;
     if (PQresultStatus(found) != PGRES_TUPLES_OK && !is_untranslatable(found)) {

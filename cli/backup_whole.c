@@ -83,6 +83,8 @@ static void print_plan(const json_t *own, const struct kept *kept, const struct 
     puts("If the cluster has subscriptions: their publishers do not send the rows again that arrived after that point. "
          "Copy those tables again afterwards.");
     puts("Unlogged tables are empty afterwards.");
+    puts("Every member gets the backup's roles, passwords, postgresql.conf, ALTER SYSTEM values, and other files in "
+         "the data directory, such as certificates and revocation lists. Revoke again what you have revoked since.");
     puts("Clients can continue to work until the backup is restored. Then their sessions end.");
 }
 

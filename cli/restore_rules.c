@@ -9,8 +9,6 @@
 #include "base/file.h"
 #include "cli/backup_remote.h"
 #include "cli/conf_files.h"
-#include "cli/restored.h"
-#include "cli/run.h"
 
 static status fetch_file(const struct backups *backups, const char *primary, const char *directory, const char *name,
                          struct error *error) {
@@ -80,47 +78,8 @@ static status keep_own_file(const struct backups *backups, const char *directory
     return result;
 }
 
-/* The path in this member's data directory that the setting names; false if it names none that exists. */
-static bool find_own_path(const struct config *config, const char *setting, char ret_path[static PATH_MAX]) {
-    const char *live = config->postgresql.data_directory;
-    char programs[PATH_MAX - 16], program[PATH_MAX], file[PATH_MAX + 32], value[PATH_MAX];
-    struct error ignored;
-    restored_programs(programs, sizeof programs, config, live);
-    snprintf(program, sizeof program, "%s/postgres", programs);
-    snprintf(file, sizeof file, "config_file=%s/ttorch_main.conf", live);
-    const char *const argv[] = {program, "-C", setting, "-D", live, file_exists(strchr(file, '=') + 1) ? "-c" : NULL,
-                                file,    NULL};
-    if (run_and_read(argv, value, sizeof value, &ignored) != OK)
-        return false;
-    value[strcspn(value, "\n")] = '\0';
-    size_t length = strlen(live);
-    const char *inner = strncmp(value, live, length) == 0 && value[length] == '/' ? value + length + 1 : value;
-    return *inner != '\0' && *inner != '/' && strstr(inner, "..") == NULL &&
-           snprintf(ret_path, PATH_MAX, "%s/%s", live, inner) < PATH_MAX && file_exists(ret_path);
-}
-
-status restore_rules_keep_tls(const struct backups *backups, const char *directory, struct error *error) {
-    static const char *const settings[] = {"ssl_ca_file", "ssl_crl_file", "ssl_crl_dir", "ssl_cert_file",
-                                           "ssl_key_file"};
-    const char *live = backups->config->postgresql.data_directory;
-    char path[PATH_MAX];
-    for (size_t i = 0; i < sizeof settings / sizeof *settings; i++) {
-        if (!find_own_path(backups->config, settings[i], path))
-            continue;
-        const char *inner = path + strlen(live) + 1;
-        const char *const copy[] = {"env", "-C",  live,      "cp", "-a", "--parents", "--remove-destination",
-                                    "--",  inner, directory, NULL};
-        if (run_program(copy, error) != OK ||
-            run_program((const char *const[]){"sync", "-f", directory, NULL}, error) != OK)
-            return error_prefix(error, "could not keep %s", path);
-    }
-    return OK;
-}
-
 status restore_rules_keep(const struct backups *backups, const char *primary, const char *directory,
                           struct error *error) {
-    if (restore_rules_keep_tls(backups, directory, error) != OK)
-        return FAILED;
     if (is_remote(backups, primary))
         return restore_rules_fetch(backups, primary, directory, error) == OK ? OK
                                                                              : restore_rules_advise(primary, error);

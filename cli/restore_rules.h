@@ -1,13 +1,11 @@
-/* A restore of the cluster keeps the present pg_hba.conf and pg_ident.conf. So it does with the certificates and
- * revocation lists in the data directory. The backup's files may admit somebody who has lost that right since. */
+/* A restore of the cluster keeps the present pg_hba.conf and pg_ident.conf. The backup's files may admit somebody who
+ * has lost that right since. */
 #pragma once
 #include "cli/pgbackrest.h"
 
 /* Writes them into the restored `directory`. `primary` is "" if none answers: then they are this member's. */
 status restore_rules_keep(const struct backups *backups, const char *primary, const char *directory,
                           struct error *error) must_check;
-/* Copies only the files of TLS, from this member's data directory if it has one. */
-status restore_rules_keep_tls(const struct backups *backups, const char *directory, struct error *error) must_check;
 /* Whether that would work now. A restore asks before its long part. */
 status restore_rules_check(const struct backups *backups, const char *primary, struct error *error) must_check;
 /* Writes the primary's files into `directory`. FAILED also if they name other files. */

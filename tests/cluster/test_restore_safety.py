@@ -293,11 +293,8 @@ def test_rehearsal_stays_out_of_the_history(live, make_cluster):
     live.query("DROP DATABASE dropped")  # the copy's log names the last commit before hundreds of history files
     live.query("INSERT INTO orders VALUES (201)")
     undone_at = live.query("SELECT clock_timestamp()").isoformat()
-    (make_directory(live.pgdata / "revoked") / "bob").write_text("newer than the backup", encoding="utf-8")
-    live.ttorch("config", "set", "ssl_crl_dir=revoked", "--yes")
-    live.cluster.wait(lambda: live.query("SHOW ssl_crl_dir"), 10, "PostgreSQL has the setting")
     said = live.ttorch("backup", "restore", "--to-time", before_drop, "--yes", timeout=180)
-    assert (live.pgdata / "revoked" / "bob").exists()
+    assert "certificates and revocation lists" in said
     sql_in(live, "dropped", "SELECT 1")
     assert live.query(committed) == committed_at
     assert "The restored tablespaces are in" in said and "prepared transaction 'open'" in said
