@@ -144,7 +144,7 @@ struct facts {
     char unlogged[100];                          /* primary: "public.cache in shop and 2 more" */
     Position shutdown;   /* where the last record begins of the last clean stop as a primary; zeros = none was seen */
     uint64_t oldest_lsn; /* primary: start of the oldest WAL segment that it has; 0 = unknown */
-    uint64_t kept_from;  /* standby with an archive: start of the oldest WAL segment that it has; 0 = unknown */
+    uint64_t kept_from;  /* standby: start of the oldest WAL segment that it has; 0 = unknown */
     bool archives;       /* archive_command, or a library, keeps its WAL */
     bool archives_late;  /* archive_timeout is 0, so a segment waits until it is full */
     bool archives_elsewhere; /* not with the command that ttorch writes for its backups, or not at all */

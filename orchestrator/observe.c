@@ -105,6 +105,14 @@ static bool runs_replaced(const struct facts *facts) {
     return false;
 }
 
+/* A ttorchd that has just started has not heard yet how far the archive is. Older primaries never tell that. */
+static bool may_lack_unarchived(const struct core *core) {
+    if (core->facts.server != SERVER_STANDBY || core->archives_nothing)
+        return false;
+    return core->archived.lsn != 0 ? core->facts.kept_from > core->archived.lsn
+                                   : core->facts.archives && core->topology.protocol >= PROTOCOL_OF_GRANTS;
+}
+
 static void observe_server(struct core *core, Observation *own) {
     const struct facts *facts = &core->facts;
     const struct detached *detached = &core->standby.detached;
@@ -137,8 +145,7 @@ static void observe_server(struct core *core, Observation *own) {
     own->pending_restart = facts->pending_restart || own->must_restart || runs_replaced(facts);
     own->restart_lowers = facts->restart_lowers && facts->server == SERVER_PRIMARY;
     own->archive_off = facts->archive_off;
-    own->lacks_unarchived = facts->server == SERVER_STANDBY && !core->archives_nothing && core->archived.lsn != 0 &&
-                            facts->kept_from > core->archived.lsn;
+    own->lacks_unarchived = may_lack_unarchived(core);
     own->checksums = facts->checksums;
     own->refused_settings = facts->refused_settings;
     own->settings_read = facts->server == SERVER_PRIMARY ? facts->settings_read : 0;
