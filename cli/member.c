@@ -102,18 +102,14 @@ static int remove_member(const struct client *client) {
     if (client_get(client, "/v1/status", &cluster, &error) != OK)
         return cli_failed(&error);
     status result = job_check_not_paused(cluster, &error);
-    bool is_silent = false;
-    if (result == OK && cli_find_member(cluster, given.name, &member, NULL) == OK) {
+    if (result == OK && cli_find_member(cluster, given.name, &member, NULL) == OK)
         (void)text_print_last_standby(cluster, member, "");
-        is_silent = holds_data(member) && !member_answers(member);
-    }
     json_decref(cluster);
     if (result != OK)
         return cli_failed(&error);
-    printf("This removes %s from the cluster%s. The data stays on its host.%c", given.name,
-           is_silent ? ". It does not answer: if its PostgreSQL still runs, stop it yourself"
-                     : " and stops its PostgreSQL",
-           given.yes ? '\n' : ' ');
+    printf("This removes %s from the cluster. Its ttorchd stops its PostgreSQL; if that ttorchd does not run, stop "
+           "PostgreSQL yourself. The data stays on its host.%c",
+           given.name, given.yes ? '\n' : ' ');
     if (!given.yes && !cli_confirmed())
         return EXIT_FAILED;
     int code = leave(client);
