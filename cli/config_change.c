@@ -201,20 +201,33 @@ static bool print_overridden(const json_t *cluster, const json_t *trials) {
     return by_file || by_ttorch;
 }
 
-/* PostgreSQL can run without its ttorchd, in a pause for example. Returns whether there is such a member. */
-static bool print_silent(const json_t *cluster) {
+/* PostgreSQL can run outside of its ttorchd's control, in a pause for example. Returns whether there is such a member.
+ */
+static bool print_unreached(const json_t *cluster) {
     bool any = false;
     size_t i;
     const json_t *member;
     json_array_foreach(json_object_get(cluster, "members"), i, member) {
-        if (!holds_data(member) || strcmp(text_of(member, "state"), "unreachable") != 0)
+        const char *state = text_of(member, "state");
+        bool by_hand = strcmp(state, "started by hand") == 0;
+        if (!holds_data(member) || strcmp(state, "invited") == 0 || (member_answers(member) && !by_hand))
             continue;
-        printf("%s does not answer. If its PostgreSQL runs, it keeps its settings and access rules until its ttorchd "
-               "is back.\n",
-               text_of(member, "name"));
+        printf(
+            "%s %s. If its PostgreSQL runs, it keeps its settings and access rules until ttorch controls it again.\n",
+            text_of(member, "name"), by_hand ? "was started by hand" : "does not answer");
         any = true;
     }
     return any;
+}
+
+static bool print_unchecked_tls(const char *text) {
+    struct document_line line;
+    for (const char *at = text; *at != '\0'; at = strchrnul(at, '\n'), at += *at == '\n')
+        if (document_next(at + 1, &line) != NULL && strncmp(line.name, "ssl_", 4) == 0) {
+            printf("PostgreSQL checks its ssl_* settings only when it loads them. Run \"ttorch status\" afterwards.\n");
+            return true;
+        }
+    return false;
 }
 
 static void print_waiting_commits(const json_t *cluster, const char *text) {
@@ -239,7 +252,8 @@ static unsigned print_plan(const struct client *client, const struct config_chan
     if (client_get(client, "/v1/status", &cluster, &error) != OK)
         return 0;
     bool is_for_all = !print_overridden(cluster, trials);
-    is_for_all = !print_silent(cluster) && is_for_all;
+    is_for_all = !print_unreached(cluster) && is_for_all;
+    is_for_all = !print_unchecked_tls(change->text) && is_for_all;
     print_waiting_commits(cluster, change->text);
     unsigned restarts = mark_restarts(cluster, trials);
     if (restarts > 0 && strstr(change->text, "+all ") != NULL)

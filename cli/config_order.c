@@ -172,6 +172,13 @@ static void put_in_order(const struct rules *old, struct rules *new) {
 
 /* ---- the result ---- */
 
+static bool is_first_of_scope(const struct rules *rules, size_t at) {
+    for (size_t i = 0; i < at; i++)
+        if (same_scope(&rules->list[i], &rules->list[at]))
+            return false;
+    return true;
+}
+
 /* If lines are only added at the end, nothing is removed, so that an undo can take them back. */
 static void print_change(FILE *out, const char *text, const struct rules *old, const struct rules *new) {
     struct rule unused;
@@ -182,7 +189,7 @@ static void print_change(FILE *out, const char *text, const struct rules *old, c
         if (!read_rule(at, &unused))
             fprintf(out, "%.*s\n", (int)strcspn(at, "\n"), at);
     for (size_t i = 0; i < old->count && !only_grows; i++)
-        if (i == 0 || !same_scope(&old->list[i], &old->list[i - 1]))
+        if (is_first_of_scope(old, i))
             fprintf(out, "-%s pg_hba\n", old->list[i].line.scope);
     for (size_t i = only_grows ? old->count : 0; i < new->count; i++)
         fprintf(out, "+%s pg_hba %.*s\n", new->list[i].line.scope, (int)new->list[i].line.length,
@@ -231,7 +238,9 @@ void config_order_print(FILE *out, const json_t *config, const char *text) {
     struct rules old, new;
     char place[CONFIG_SCOPE_SIZE];
     if (read_both(config, text, &old, &new) && has_access_rule(text) && new.count > 1) {
-        fputs("The lines of hba will stand in this order. The first line that matches a client decides:\n", out);
+        fputs("The cluster's lines of hba will stand in this order, behind any postgresql.hba of a host's own file. "
+              "The first line that matches a client decides:\n",
+              out);
         for (size_t i = 0; i < new.count; i++) {
             const struct document_line *line = &new.list[i].line;
             const char *scope = config_lines_scope(line->scope, place);

@@ -69,6 +69,15 @@ void cluster_settings_lines(FILE *out, const struct config *config, const char *
     free(text);
 }
 
+void cluster_settings_rules_of_members(FILE *out, const struct config *config) {
+    struct document_line line;
+    char *text = read_settings(config);
+    for (const char *at = text; at != NULL && (at = document_next(at, &line)) != NULL;)
+        if (strcmp(line.name, "pg_hba") == 0 && rank_of(line.scope) == OF_MEMBER)
+            fprintf(out, "%.*s\n", (int)line.length, line.value);
+    free(text);
+}
+
 bool cluster_settings_are_overridden(const struct config *config, const char *name) {
     const struct config_parameters *lists[] = {&config->postgresql.all, &config->postgresql.primary,
                                                &config->postgresql.standby};

@@ -15,6 +15,8 @@ bool cluster_settings_value(const struct config *config, const char *name, bool 
 unsigned cluster_settings_number(const struct config *config, const char *name, bool is_primary, unsigned otherwise);
 /* Lines of `pg_hba` or `pg_ident`. */
 void cluster_settings_lines(FILE *out, const struct config *config, const char *name, bool is_primary);
+/* The lines of `pg_hba` that are meant for a single member, whichever that is. */
+void cluster_settings_rules_of_members(FILE *out, const struct config *config);
 /* Whether this host's own file sets the parameter, so that what is said for the cluster has no effect here. */
 bool cluster_settings_are_overridden(const struct config *config, const char *name);
 

@@ -141,7 +141,8 @@ static bool has_rule(const struct pgctl *pgctl, const char *text, const char *wa
     return false;
 }
 
-/* Lines that are for the primary alone will be here, too, once this server is one. */
+/* Lines that are for the primary alone will be here, too, once this server is one. Those for one member are meant to
+ * differ. */
 static char *read_own_rules(const struct pgctl *pgctl) {
     char path[PATH_MAX], *rules = NULL;
     size_t size;
@@ -151,6 +152,7 @@ static char *read_own_rules(const struct pgctl *pgctl) {
     if (out != NULL) {
         fprintf(out, "%s\n", text);
         cluster_settings_lines(out, pgctl->config, "pg_hba", true);
+        cluster_settings_rules_of_members(out, pgctl->config);
         fclose(out);
     }
     free(text);

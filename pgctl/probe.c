@@ -173,6 +173,7 @@ static bool compare_files(struct pgctl *pgctl) {
     if (!probe->answered || probe->load_us == probe->compared_us || must_wait || pgctl_server_is_untouched(pgctl))
         return false;
     probe->compared_us = probe->load_us;
+    pgctl_rehearse_soon(pgctl); /* while the end of the log tells what the reload did */
     slots_check_restart(pgctl);
     session_ask(probe->session, overrides_sql(pgctl), ANSWER_MAX_MS, on_files_compared, pgctl);
     return true;

@@ -114,7 +114,7 @@ void rehearse_server_changed(struct pgctl *pgctl) {
     rehearsal->check = -1;
     rehearsal->rounds = 0;
     rehearsal->awaited_until = 0;
-    rehearsal->watches = rehearsal->again = rehearsal->settings_kept = false;
+    rehearsal->watches = rehearsal->again = rehearsal->settings_kept = rehearsal->keeps_former_tls = false;
     rehearsal->start_due = time_now() + msec(REHEARSE_START_MS);
     memset(&pgctl->rehearsal.problems, 0, sizeof pgctl->rehearsal.problems);
 }

@@ -20,6 +20,7 @@
 #include "pgctl/readable.h"
 #include "pgctl/rehearse_reach.h"
 #include "pgctl/replaced.h"
+#include "pgctl/server_log.h"
 #include "pgctl/text.h"
 #include "pgctl/unblock.h"
 
@@ -251,6 +252,19 @@ static void check_questions(struct pgctl *pgctl) {
                 "CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() - '0/0' END, "
                 "CASE WHEN pg_is_in_recovery() THEN pg_last_wal_receive_lsn() - '0/0' END",
                 LOGIN_MS, on_prepared, pgctl);
+}
+
+/* ---- certificates, revocation lists and ciphers ---- */
+
+static void check_tls(struct pgctl *pgctl) {
+    char remedy[160];
+    server_log_judge_tls(pgctl, &pgctl->rehearsal.keeps_former_tls);
+    snprintf(remedy, sizeof remedy, "correct the setting or the file that %.100s names, and reload", pgctl->log_path);
+    if (pgctl->rehearsal.keeps_former_tls)
+        problem_add(
+            found(pgctl), "settings_file", PROBLEM_CRITICAL, remedy,
+            "PostgreSQL has rejected its ssl_* settings, and uses its former certificates and revocation lists");
+    next(pgctl);
 }
 
 /* ---- the WAL summarizer of PostgreSQL 17: no WAL is removed before it has read it ---- */
@@ -539,6 +553,7 @@ const struct check rehearse_checks[] = {
     {"the questions of a failover", check_questions},
     {"the settings of the last start", fallback_check},
     {"a WAL sender", check_wal_sender},
+    {"the settings of TLS", check_tls},
     {"the WAL summarizer", check_summarizer},
     {"PostgreSQL's programs", check_programs},
     {"disks", check_disks},

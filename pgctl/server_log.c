@@ -2,11 +2,13 @@
 
 #include <pwd.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define NEWEST 8192
+#define NEWEST        8192
+#define RELOAD_WITHIN (1 << 20) /* bytes of the log */
 
 /* PostgreSQL names the files of its collector there. It removes the list when it starts without one. */
 static bool find_list(const struct pgctl *pgctl, char *ret_path, struct stat *ret_at) {
@@ -77,6 +79,18 @@ void server_log_read(const struct pgctl *pgctl, char *ret_text, size_t size) {
     read_collected(pgctl, ret_text, size / 2);
     size_t length = strlen(ret_text);
     (void)read_end(pgctl->log_path, pgctl->op.log_offset, ret_text + length, size - length);
+}
+
+void server_log_judge_tls(const struct pgctl *pgctl, bool *ret_has_failed) {
+    char *text = malloc(RELOAD_WITHIN), *last = NULL;
+    if (text == NULL)
+        return;
+    server_log_read(pgctl, text, RELOAD_WITHIN);
+    for (char *found = text; (found = strstr(found, "received SIGHUP, reloading configuration files")) != NULL; found++)
+        last = found;
+    if (last != NULL)
+        *ret_has_failed = strstr(last, "SSL configuration was not reloaded") != NULL;
+    free(text);
 }
 
 /* ---- why it has ended ---- */

@@ -1,5 +1,6 @@
 #include "pgctl/trial.h"
 
+#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -54,6 +55,31 @@ static bool library_fault(const struct pgctl *pgctl, const char *libraries, char
         return true;
     }
     return false;
+}
+
+/* PostgreSQL's program accepts any name, and a running server then keeps its former certificates. */
+static bool file_fault(const struct pgctl *pgctl, const char *name, const char *value, char *ret_fault, size_t size) {
+    char path[2 * PATH_MAX];
+    const char *end = strrchr(name, '_');
+    if (strncasecmp(name, "ssl_", 4) != 0 || (strcasecmp(end, "_file") != 0 && strcasecmp(end, "_dir") != 0) ||
+        *value == '\0' || (*value != '/' && pgctl->data.state != DATA_COMPLETE))
+        return false;
+    snprintf(path, sizeof path, "%s/%s", pgctl->config->postgresql.data_directory, value);
+    if (access(*value == '/' ? value : path, R_OK) == 0)
+        return false;
+    snprintf(ret_fault, size, "%.20s: %.90s: %s", name, *value == '/' ? value : path, strerror(errno));
+    return true;
+}
+
+/* Each other member needs a WAL sender and a slot, and ttorch needs one more of each. */
+static bool count_fault(const struct pgctl *pgctl, const char *name, const char *value, char *ret_fault, size_t size) {
+    long least = (long)pgctl->slots.wanted.count + 1;
+    if ((strcasecmp(name, "max_wal_senders") != 0 && strcasecmp(name, "max_replication_slots") != 0) ||
+        strtol(value, NULL, 0) >= least)
+        return false;
+    snprintf(ret_fault, size, "%.30s must be at least %ld for the members and ttorch; clones and subscribers need more",
+             name, least);
+    return true;
 }
 
 /* ---- what PostgreSQL's program says ---- */
@@ -154,6 +180,9 @@ static void collect_parameter(struct collector *collector, char sign, const stru
                             library_fault(pgctl, word, collector->fault, collector->fault_size)))
         return;
     if (!cluster_settings_are_overridden(pgctl->config, line->name)) {
+        if (sign == '+' && (file_fault(pgctl, line->name, word, collector->fault, collector->fault_size) ||
+                            count_fault(pgctl, line->name, word, collector->fault, collector->fault_size)))
+            return;
         fprintf(collector->names, "\n%s\n", line->name);
         fprintf(collector->values, "%s(", ftell(collector->values) > 0 ? ", " : "");
         print_quoted(collector->values, line->name, strlen(line->name));
@@ -189,6 +218,11 @@ static void collect(struct collector *collector, const char *draft) {
             continue;
         if (!document_is_list(line.name))
             collect_parameter(collector, at[0], &line);
+        else if (at[0] == '+' && strcmp(line.name, HBA_REMOVED_LIST) != 0 && line.length > 0 &&
+                 line.value[line.length - 1] == '\\')
+            snprintf(collector->fault, collector->fault_size,
+                     "a line of %s ends in a backslash, which would join it with the next line; remove that",
+                     line.name);
         else if (at[0] == '+' && strcmp(line.name, HBA_REMOVED_LIST) != 0)
             fprintf(collector->lines[strcmp(line.name, "pg_hba") == 0 ? TRIAL_HBA : TRIAL_IDENT], "%.*s\n",
                     (int)line.length, line.value);

@@ -19,7 +19,8 @@ def test_every_member_follows(trio, ledger):
     first.ttorch("config", "set", "work_mem=12MB", "--yes")
     trio.wait(lambda: shown(trio, "work_mem") == {"12MB"}, 30, "all have it")
     for wrong in "work_mem=12 apples", "work_mom=12MB", "shared_preload_libraries=nothing_like_that", "fsync=off", \
-                 "pg_hba=host all all", "hba=host all all all radius radiusservers=127.0.0.1 radiussecrets=s radiusports=x":
+                 "pg_hba=host all all", "ssl_crl_file=missing.crl", "max_wal_senders=1", "hba=host all all all md5 # D:\\", \
+                 "hba=host all all all radius radiusservers=127.0.0.1 radiussecrets=s radiusports=x":
         refused = second.ttorch("config", "set", wrong, "--yes", check=False)
         assert refused.returncode == 1 and "cannot use this" in refused.stderr, wrong
     assert "work_mem = 12MB" in second.ttorch("config", "history")
