@@ -146,11 +146,20 @@ static bool all_rules_covered(const struct core *core, uint32_t accepted, struct
         if (rule_covered(core, rule) || rule->epoch <= accepted)
             continue;
         uint32_t doubted = doubted_member_of(core, rule);
+        if (doubted != 0 && core_observation(core, doubted)->compared.lsn != 0 &&
+            core_observation(core, doubted)->verdict == WAL_UNKNOWN) {
+            snprintf(
+                choice->why, sizeof choice->why,
+                "%s ran outside of ttorch, and its WAL could not be compared. If its data directory is no older copy: "
+                "ttorch failover --to %s",
+                core_member_name(core, doubted), core_member_name(core, doubted));
+            return false;
+        }
         if (doubted != 0) {
             snprintf(choice->why, sizeof choice->why,
-                     "%s ran outside of ttorch, and may lack acknowledged commits: start the other members, or use "
-                     "\"ttorch failover --to %s\"",
-                     core_member_name(core, doubted), core_member_name(core, doubted));
+                     "%s ran outside of ttorch, and may lack acknowledged commits: start the other members; "
+                     "\"ttorch failover\" shows the possible loss",
+                     core_member_name(core, doubted));
             return false;
         }
         char text[96], standbys[32] = "";
@@ -221,6 +230,16 @@ static bool all_reachable_report(const struct core *core) {
     return true;
 }
 
+/* The last primary answers, and does not cover its rule. It may be an older copy, and then a standby has more. Or it
+ * has every commit, and only the proof is missing. max_loss is not meant for either. */
+static bool async_waits_for_operator(const struct core *core, const struct choice *choice) {
+    uint32_t last = core->topology.primary.member;
+    const Observation *seen = core_observation(core, last);
+    if (choice->member == last)
+        return seen->doubted || !other_holders_answer(core, last);
+    return answer_is_given(core, last) && seen->doubted && seen->verdict != WAL_DIFFERS;
+}
+
 /* The loss is what the primary was heard to have written, less what the chosen member has. */
 static bool async_loss_allowed(struct core *core, struct choice *choice) {
     const Topology *topology = &core->topology;
@@ -228,8 +247,8 @@ static bool async_loss_allowed(struct core *core, struct choice *choice) {
     if (all_rules_covered(core, 0, &uncovered))
         return true; /* nothing is lost: the old primary itself answers, for one */
     bool is_doubted = core_observation(core, choice->member)->doubted;
-    if (choice->member == topology->primary.member && (is_doubted || !other_holders_answer(core, choice->member))) {
-        memcpy(choice->why, uncovered.why, sizeof choice->why); /* it may be an older copy, and a standby has more */
+    if (async_waits_for_operator(core, choice)) {
+        memcpy(choice->why, uncovered.why, sizeof choice->why);
         return false;
     }
     uint64_t kept_lsn = is_doubted ? choice->known.lsn : choice->base.lsn;

@@ -169,6 +169,10 @@ bool proof_is_needed(const struct core *core, uint32_t timeline) {
            timeline < proof_first_clear_timeline(&core->topology);
 }
 
+bool proof_is_open(const struct core *core) {
+    return proof_is_doubted(core) || core->facts.given_timeline < proof_first_clear_timeline(&core->topology);
+}
+
 bool proof_has_verdict(const struct core *core, WalVerdict *ret_verdict) {
     const struct verified *verified = &core->standby.detached.verified;
     *ret_verdict = verified->verdict;

@@ -19,6 +19,9 @@
 bool proof_is_doubted(const struct core *core);
 /* Numbers cannot show whether WAL that ends on this timeline here is part of the history. */
 bool proof_is_needed(const struct core *core, uint32_t timeline);
+/* The data directory may have commits that the primary lacks, whatever its numbers say: it is doubted, or it has
+ * followed no primary since an heir took over. */
+bool proof_is_open(const struct core *core);
 /* As a detached standby whose WAL needs a proof: true once it was compared with the primary of the standing epoch. */
 bool proof_has_verdict(const struct core *core, WalVerdict *ret_verdict);
 /* As a detached standby in a sealed epoch: its WAL must be compared with the highest answer of the others. */

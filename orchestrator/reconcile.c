@@ -326,8 +326,7 @@ static void fill_operation(const struct core *core, struct operation *operation)
     case OP_CLONE:
         if (core->standby.must_rewind)
             operation->base = core->standby.left_lineage_at;
-        operation->keeps_old = (proof_is_doubted(core) || (core->standby.must_rewind && core->standby.is_unproven)) &&
-                               operation->base.lsn == 0;
+        operation->keeps_old = proof_is_open(core) && operation->base.lsn == 0;
         /* A failover can still choose the old data, and no other standby's slot holds subscribers back. */
         operation->leaves_slot = discard_is_named(core) && rule_newest(&core->topology)->standbys_count == 1;
         break;

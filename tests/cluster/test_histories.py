@@ -151,11 +151,34 @@ def test_an_older_copy_of_a_lone_primary_does_not_replace_the_standby(pair):
     write_without_the_signal(primary, "in_the_copy")
     assert primary.ttorch("start", primary.name, "--timeout", "2", check=False).returncode == 1
     primary.ttorch("resume", "--yes", "--timeout", "1", check=False)
-    pair.wait(lambda: "ttorch failover" in primary.ttorch("status", check=False).stdout and pair.row(standby)["state"] != "down", 40, "it waits")
+    pair.wait(lambda: pair.row(standby)["state"] != "down", 40, "the standby runs")
+    pair.wait(lambda: "ttorch failover" in primary.ttorch("status", check=False).stdout, 40, "the cluster waits")
     pair.wait(lambda: primary.ttorch("failover", "--to", standby.name, "--accept-loss=unknown", "--yes", check=False).returncode == 0,
               30, "the operator chooses the standby")
     pair.wait_redundant(90)
     assert has_table(pair.primary(), "after_the_copy")
+
+
+def test_a_standby_keeps_its_directory_if_the_operator_chooses_the_copy(pair):
+    """The copy has no WAL any more with which the standby's could be compared."""
+    copy = copy_of(pair.primary(), pair.primary().directory / "copy")
+    pair.primary().query("CREATE TABLE only_on_the_standby ()")
+    primary, standby = stop_both_in_a_pause(pair)
+    kept_before = set(standby.pgdata.parent.glob("*.before-*"))
+    shutil.rmtree(primary.pgdata)
+    copy.rename(primary.pgdata)
+    (primary.pgdata / "standby.signal").unlink(missing_ok=True)
+    pg_ctl(primary, "start")
+    for number in range(4):
+        write_alone(primary, f"far_{number}")
+        primary.query("SELECT pg_switch_wal(); CHECKPOINT")
+    pg_ctl(primary, "stop")
+    primary.ttorch("start", primary.name, "--timeout", "2", check=False)
+    primary.ttorch("resume", "--yes", "--timeout", "1", check=False)
+    pair.wait(lambda: primary.ttorch("failover", "--to", primary.name, "--accept-loss=unknown", "--yes", check=False).returncode == 0,
+              30, "the operator chooses the copy")
+    pair.wait_redundant(90)
+    assert set(standby.pgdata.parent.glob("*.before-*")) - kept_before
 
 
 def test_a_standby_is_promoted_after_a_crash_in_a_pause(pair):

@@ -118,6 +118,40 @@ static void test_a_primary_that_was_alone_and_ran_by_hand(void **state) {
     }
 }
 
+/* max_loss would allow each of these. */
+static void test_async_takes_a_standby_only_if_the_primary_differs(void **state) {
+    static const struct {
+        struct answer m1, m2;
+        uint32_t chosen;
+    } rows[] = {
+        {{{4, 7000}, true}, {{0}}, 0},
+        {{{4, 7000}, true}, {{4, 5500}}, 0},
+        {{{4, 7000}, true, {0}, {4, 5500}, WAL_SAME}, {{4, 5500}}, 1},
+        {{{4, 7000}, true, {0}, {4, 5500}, WAL_DIFFERS}, {{4, 5500}}, 2},
+    };
+    (void)state;
+    for (unsigned i = 0; i < sizeof rows / sizeof *rows; i++) {
+        witness_coordinates();
+        replicated.topology.protocol = PROTOCOL_OF_GRANTS;
+        replicated.topology.settings.durability = DURABILITY_ASYNC;
+        replicated.topology.settings.max_loss_bytes = 1 << 20;
+        replicated.topology.rules[0].needed = replicated.topology.rules[0].standbys_count = 0;
+        snapshot_comes();
+        primary_is_heard();
+        epoch_is_sealed();
+        for (uint32_t id = 1; id <= 3; id++) {
+            says[id].released_seal = replicated.topology.seal_index;
+            member_is_heard(id);
+        }
+        member_gives(1, &rows[i].m1);
+        member_gives(2, &rows[i].m2);
+        proposals_are_lost();
+        time_passes(20000);
+        const Command *command = proposed(Command_assign_tag);
+        assert_int_equal(command != NULL ? command->body.assign.primary.member : 0, rows[i].chosen);
+    }
+}
+
 /* `ttorch recover` is refused on a member that lacks what another one has. */
 static void test_a_doubted_member_is_ahead_by_its_fork(void **state) {
     (void)state;
@@ -133,6 +167,7 @@ static void test_a_doubted_member_is_ahead_by_its_fork(void **state) {
 
 int main(void) {
     const struct CMUnitTest tests[] = {cmocka_unit_test(test_choices),
+                                       cmocka_unit_test(test_async_takes_a_standby_only_if_the_primary_differs),
                                        cmocka_unit_test(test_a_primary_that_was_alone_and_ran_by_hand),
                                        cmocka_unit_test(test_a_doubted_member_is_ahead_by_its_fork)};
     return cmocka_run_group_tests(tests, NULL, NULL);
