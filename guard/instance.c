@@ -118,6 +118,8 @@ static void look_and_kill(struct instance *instance) {
     if (instance->taken < 0) {
         instance_processes_kill(instance->postmaster);
     } else {
+        /* A subscription that sees the postmaster's death confirms a commit that has waited for a standby in vain. */
+        (void)takeover_signal(&instance->takeover, SIGSTOP);
         pidfd_send_signal(instance->taken, SIGKILL, NULL, 0);
         if (takeover_signal(&instance->takeover, SIGKILL) == 0) {
             all_ended(instance);
