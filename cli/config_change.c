@@ -224,7 +224,8 @@ static bool print_unchecked_tls(const char *text) {
     struct document_line line;
     for (const char *at = text; *at != '\0'; at = strchrnul(at, '\n'), at += *at == '\n')
         if (document_next(at + 1, &line) != NULL && strncmp(line.name, "ssl_", 4) == 0) {
-            printf("PostgreSQL checks its ssl_* settings only when it loads them. Run \"ttorch status\" afterwards.\n");
+            printf("PostgreSQL checks its ssl_* settings only when it loads them. If it rejects them, it keeps the "
+                   "former ones, and logs \"SSL configuration was not reloaded\". Look for that on each member.\n");
             return true;
         }
     return false;

@@ -22,6 +22,8 @@ static const struct managed {
     {"promote_trigger_file", NULL, "only ttorch can promote a standby", "Remove it."},
     {"restart_after_crash", NULL, "ttorch keeps it off, and fails over instead", "Remove it."},
     {"wal_level", "minimal", "standbys need at least replica", "Use replica or logical."},
+    {"max_wal_senders", "0", "standbys and ttorch itself need WAL senders", "Remove it."},
+    {"max_replication_slots", "0", "each standby needs a slot", "Remove it."},
     {"hot_standby", NULL, "ttorch keeps it on", "Remove it."},
     {"fsync", NULL, "ttorch keeps it on, so that no commit is lost", "Remove it."},
     {"full_page_writes", NULL, "ttorch keeps it on, because pg_rewind needs it", "Remove it."},

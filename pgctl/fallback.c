@@ -106,6 +106,12 @@ static bool listens_at_name(const struct pgctl *pgctl) {
     return false;
 }
 
+/* A reload may have tightened one since the last start. Its former value would admit revoked certificates. */
+static bool restricts_logins(const char *name) {
+    return strncmp(name, "ssl_crl_", 8) == 0 || strcmp(name, "ssl_ca_file") == 0 ||
+           strcmp(name, "ssl_min_protocol_version") == 0;
+}
+
 void fallback_end_search(struct fallback_search *search) {
     free(search->text);
     free(search);
@@ -142,6 +148,8 @@ struct fallback_search *fallback_search(const struct pgctl *pgctl) {
             continue;
         *value++ = '\0';
         if (pgconf_is_forced(line) && (strcmp(line, LISTENS) != 0 || !listens_at_name(pgctl)))
+            continue;
+        if (restricts_logins(line))
             continue;
         if (setting_can_be_secret(line) && !value_is_plain(value))
             continue; /* every user of the host can read the arguments of a program */

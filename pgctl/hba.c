@@ -87,6 +87,13 @@ static bool is_listed(const char *text, const char *start, const char *at) {
     return line[0] != '\0' && strstr(text, wanted) != NULL;
 }
 
+/* PostgreSQL continues even a comment on the next line if it ends in a backslash, and then ignores that line. */
+static void end_comments(char *text) {
+    for (char *at = text, *end; at != NULL && (end = strchr(at, '\n')) != NULL; at = end + 1)
+        if (end > at && end[-1] == '\\' && memchr(at, '#', (size_t)(end - at)) != NULL)
+            end[-1] = ' ';
+}
+
 /* The lines of the host's settings file, and then the cluster's. NULL when out of memory. */
 static char *users_lines(const struct config *config, const char *removed, bool primary) {
     char *text = NULL;
@@ -101,6 +108,7 @@ static char *users_lines(const struct config *config, const char *removed, bool 
     fputs(HBA_OF_CLUSTER "\n", out);
     cluster_settings_lines(out, config, "pg_hba", primary);
     fclose(out);
+    end_comments(text);
     return text;
 }
 

@@ -257,12 +257,11 @@ static void check_questions(struct pgctl *pgctl) {
 /* ---- certificates, revocation lists and ciphers ---- */
 
 static void check_tls(struct pgctl *pgctl) {
-    char remedy[160];
     server_log_judge_tls(pgctl, &pgctl->rehearsal.keeps_former_tls);
-    snprintf(remedy, sizeof remedy, "correct the setting or the file that %.100s names, and reload", pgctl->log_path);
     if (pgctl->rehearsal.keeps_former_tls)
         problem_add(
-            found(pgctl), "settings_file", PROBLEM_CRITICAL, remedy,
+            found(pgctl), "settings_file", PROBLEM_CRITICAL,
+            "correct what PostgreSQL's log names before \"SSL configuration was not reloaded\", and reload",
             "PostgreSQL has rejected its ssl_* settings, and uses its former certificates and revocation lists");
     next(pgctl);
 }

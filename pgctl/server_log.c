@@ -81,15 +81,25 @@ void server_log_read(const struct pgctl *pgctl, char *ret_text, size_t size) {
     (void)read_end(pgctl->log_path, pgctl->op.log_offset, ret_text + length, size - length);
 }
 
+static const char *find_last(const char *text, const char *words) {
+    const char *last = NULL;
+    for (const char *found = text; (found = strstr(found, words)) != NULL; found++)
+        last = found;
+    return last;
+}
+
+/* The guard's log may have been shortened since the start, so its offset says nothing. */
 void server_log_judge_tls(const struct pgctl *pgctl, bool *ret_has_failed) {
-    char *text = malloc(RELOAD_WITHIN), *last = NULL;
+    char *text = malloc(RELOAD_WITHIN);
     if (text == NULL)
         return;
-    server_log_read(pgctl, text, RELOAD_WITHIN);
-    for (char *found = text; (found = strstr(found, "received SIGHUP, reloading configuration files")) != NULL; found++)
-        last = found;
-    if (last != NULL)
-        *ret_has_failed = strstr(last, "SSL configuration was not reloaded") != NULL;
+    read_collected(pgctl, text, RELOAD_WITHIN);
+    if (text[0] == '\0')
+        (void)read_end(pgctl->log_path, 0, text, RELOAD_WITHIN);
+    const char *start = find_last(text, "starting PostgreSQL");
+    const char *reload = find_last(start != NULL ? start : text, "received SIGHUP, reloading configuration files");
+    if (reload != NULL)
+        *ret_has_failed = strstr(reload, "SSL configuration was not reloaded") != NULL;
     free(text);
 }
 

@@ -1,5 +1,6 @@
 """Who can connect: `ttorch config` shows every line of pg_hba.conf and removes it, and hostssl requires TLS."""
 import json
+import signal
 
 import psycopg2
 import pytest
@@ -140,3 +141,20 @@ def test_lines_of_the_file_are_removed(pair):
         assert refused.returncode == 1 and reason in refused.stderr
     member.ttorch("config", "undo", "--yes")
     wait_admits(pair, "prefer", True)
+
+
+def test_a_comment_of_a_host_does_not_swallow_the_next_line(pair):
+    before = pair.options["postgresql"]["hba"]
+
+    def use(lines):
+        pair.options["postgresql"]["hba"] = lines
+        for member in pair.members:
+            member.write_config()
+            member.signal(signal.SIGHUP)
+    use([*before, "host all app all scram-sha-256"])
+    try:
+        wait_admits(pair, "prefer", True)
+        use([*before, "host all anna all md5 # to D:\\", "host all app all reject", "host all app all scram-sha-256"])
+        wait_admits(pair, "prefer", False)
+    finally:
+        use(before)

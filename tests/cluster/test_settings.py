@@ -226,12 +226,13 @@ def test_settings_with_which_nothing_starts(trio, ledger):
         trio.wait(lambda: why in primary.ttorch("config", "set", wrong, "--dry-run", check=False).stderr, 30, why)
     primary.write_config()
     primary.signal(signal.SIGHUP)
-    primary.ttorch("config", "set", "unix_socket_group=nobody_has_this", "--yes")
+    primary.ttorch("config", "set", "unix_socket_group=nobody_has_this", "ssl_min_protocol_version=TLSv1.3", "--yes")
     trio.wait(lambda: all(row["pending_restart"] for row in trio.status()["members"]), 30, "all wait for a restart")
     ended = primary.ttorch("restart", "--pending", "--yes", timeout=150, check=False)
     assert ended.returncode == 1 and "does not start with its new settings" in ended.stderr, ended.stderr
     assert trio.primary() is primary
     tried = next(member for member in trio.standbys() if f"PostgreSQL on {member} " in ended.stderr)
+    assert tried.query("SHOW ssl_min_protocol_version") == "TLSv1.3", "what restricts logins does not go back"
     primary.ttorch("config", "undo", "--yes")
     primary.ttorch("restart", str(tried), "--yes", timeout=150)
     trio.wait_redundant(60)

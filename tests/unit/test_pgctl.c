@@ -1132,7 +1132,8 @@ static void closed(void) {
     must_tell_only(&a, (const char *const[]){"parameter max_connections waits for a restart of PostgreSQL",
                                              "PostgreSQL must restart for max_connections", "it answers late",
                                              "sessions for clients are in use", "too many clients already",
-                                             "the database postgres is closed", NULL});
+                                             "the database postgres is closed",
+                                             "other settings than this host: work_mem", NULL});
     must_tell_only(
         &b, (const char *const[]){
                 "slots: ", "could not search the database postgres", /* its server was killed */
