@@ -236,7 +236,9 @@ static status compare_values(const struct comparison *with, unsigned node, struc
                           written != NULL ? written : "a parameter");
         if (tree_is_nothing(tree, value)) {
             (void)refuse(tree, key, error, "%s: %s has no value", with->key, written);
-            return error_hint(error, "Remove the line to unset it, or write '' for an empty text.");
+            return error_hint(error, config_core_value(NULL, written, (char[TEXT_MAX]){0}) != NULL
+                                         ? "Write the value that you want."
+                                         : "Remove the line to unset it, or write '' for an empty text.");
         }
         if (with->content == PARAMETERS && config_place_of(written) != CONFIG_NO_SETTING)
             return refuse(tree, key, error, "%s: %s is a setting of ttorch; it belongs below \"settings\"", with->key,
