@@ -148,8 +148,6 @@ void instance_processes_kill(pid_t postmaster) {
 
 /* ---- how sessions know that their postmaster lives ---- */
 
-#define DESCRIPTORS_LOOKED 64 /* it is among the first that a postmaster opens */
-
 static bool pipe_look(pid_t pid, int fd, ino_t *ret_pipe) {
     char path[PROCESS_PATH_MAX];
     struct stat found;
@@ -161,23 +159,34 @@ static bool pipe_look(pid_t pid, int fd, ino_t *ret_pipe) {
     return lstat(path, &found) == 0 && (found.st_mode & 0700) == 0300; /* open for writing only */
 }
 
+struct pipe_search {
+    pid_t postmaster;
+    ino_t output, errors;
+    unsigned count;
+    int found;
+};
+
+static void note_pipe(void *user, int fd) {
+    struct pipe_search *search = user;
+    ino_t pipe;
+    if (!pipe_look(search->postmaster, fd, &pipe) || pipe == search->output || pipe == search->errors)
+        return;
+    search->count++;
+    search->found = fd;
+}
+
 /* Of the pipes that a postmaster writes to, the other one leads to its log collector: its output and errors go there.
- */
+ * The pipe can have any number, because with io_method = io_uring a ring for each process is opened before it. */
 int postmaster_alive_open(pid_t postmaster) {
-    ino_t output, errors, pipe;
-    int found = -1;
-    (void)pipe_look(postmaster, STDOUT_FILENO, &output);
-    (void)pipe_look(postmaster, STDERR_FILENO, &errors);
-    for (int fd = STDERR_FILENO + 1; fd < DESCRIPTORS_LOOKED; fd++) {
-        if (!pipe_look(postmaster, fd, &pipe) || pipe == output || pipe == errors)
-            continue;
-        if (found >= 0)
-            return -1; /* a library has one, too */
-        found = fd;
-    }
+    struct pipe_search search = {.postmaster = postmaster};
     char path[PROCESS_PATH_MAX];
-    snprintf(path, sizeof path, "/proc/%d/fd/%d", (int)postmaster, found);
-    return found >= 0 ? open(path, O_WRONLY | O_NONBLOCK | O_CLOEXEC) : -1;
+    (void)pipe_look(postmaster, STDOUT_FILENO, &search.output);
+    (void)pipe_look(postmaster, STDERR_FILENO, &search.errors);
+    process_visit_descriptors(postmaster, note_pipe, &search);
+    if (search.count != 1)
+        return -1; /* there is none yet, or a library has one, too */
+    snprintf(path, sizeof path, "/proc/%d/fd/%d", (int)postmaster, search.found);
+    return open(path, O_WRONLY | O_NONBLOCK | O_CLOEXEC);
 }
 
 /* ---- the mark ---- */

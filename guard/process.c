@@ -84,9 +84,10 @@ struct directory_entry { /* of getdents64: readdir would allocate */
     char name[];
 };
 
-void processes_visit(void (*visit)(void *user, pid_t pid), void *user) {
+/* Visits the entries whose names are numbers above 0. */
+static void visit_numbers(const char *path, void (*visit)(void *user, int number), void *user) {
     _Alignas(struct directory_entry) char buffer[8192];
-    int directory = open("/proc", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    int directory = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (directory < 0)
         return;
     long length;
@@ -94,9 +95,17 @@ void processes_visit(void (*visit)(void *user, pid_t pid), void *user) {
         for (long at = 0; at < length;) {
             const struct directory_entry *entry = (const void *)(buffer + at);
             if (entry->name[0] >= '1' && entry->name[0] <= '9')
-                visit(user, (pid_t)strtol(entry->name, NULL, 10));
+                visit(user, (int)strtol(entry->name, NULL, 10));
             at += entry->length;
         }
     }
     close(directory);
+}
+
+void processes_visit(void (*visit)(void *user, pid_t pid), void *user) { visit_numbers("/proc", visit, user); }
+
+void process_visit_descriptors(pid_t pid, void (*visit)(void *user, int fd), void *user) {
+    char path[PROCESS_PATH_MAX];
+    snprintf(path, sizeof path, "/proc/%d/fd", (int)pid);
+    visit_numbers(path, visit, user);
 }

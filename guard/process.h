@@ -27,3 +27,5 @@ bool process_title(pid_t pid, char *ret_title, size_t size);
 bool process_is_postgres(pid_t pid);
 /* Calls `visit` for each process, in the order of their numbers. */
 void processes_visit(void (*visit)(void *user, pid_t pid), void *user);
+/* Calls `visit` for each open file descriptor of the process, except its standard input. */
+void process_visit_descriptors(pid_t pid, void (*visit)(void *user, int fd), void *user);

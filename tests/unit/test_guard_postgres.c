@@ -128,14 +128,12 @@ static void test_postgres_dies_at_the_deadline(void **unused) {
 }
 
 /* Hundreds of sessions that end by themselves would take the processors from whoever has to notice. */
-static void test_sessions_do_not_outrun_the_guard(void **unused) {
+static void sessions_do_not_outrun_the_guard(const char *name, const char *const *argv) {
     struct client client;
     struct sessions sessions;
-    (void)unused;
-    postgres_needed();
     command("rm -rf %s/log", data_directory);
-    client_open(&client, "outrun");
-    start(&client, postgres_argv());
+    client_open(&client, name);
+    start(&client, argv);
     await(&client, postgres_answers());
     arm(&client, 1, NSEC_NEVER);
     sessions_open(&sessions);
@@ -147,6 +145,25 @@ static void test_sessions_do_not_outrun_the_guard(void **unused) {
     command("! grep 'unexpected postmaster exit' %s/log/*", data_directory);
     sessions_close(&sessions);
     client_end(&client);
+}
+
+static void test_sessions_do_not_outrun_the_guard(void **unused) {
+    (void)unused;
+    postgres_needed();
+    sessions_do_not_outrun_the_guard("outrun", postgres_argv());
+}
+
+/* With io_method = io_uring, PostgreSQL 18 opens more than a hundred files before the pipe that its sessions watch. */
+static void test_the_postmaster_has_many_files_open(void **unused) {
+    const char *argv[24] = {
+        "/bin/bash", "-c",
+        "for fd in {3..150}; do [ -e /proc/$$/fd/$fd ] || eval \"exec $fd</dev/null\"; done; exec \"$@\"", "bash"};
+    (void)unused;
+    postgres_needed();
+    const char *const *postgres = postgres_argv();
+    for (unsigned i = 0; postgres[i] != NULL; i++)
+        argv[4 + i] = postgres[i];
+    sessions_do_not_outrun_the_guard("files", argv);
 }
 
 static void test_new_guard_kills_what_is_left(void **unused) {
@@ -281,6 +298,7 @@ int main(void) {
         cmocka_unit_test(test_postgres_stops_fast),
         cmocka_unit_test(test_postgres_dies_at_the_deadline),
         cmocka_unit_test(test_sessions_do_not_outrun_the_guard),
+        cmocka_unit_test(test_the_postmaster_has_many_files_open),
         cmocka_unit_test(test_new_guard_kills_what_is_left),
         cmocka_unit_test(test_running_postgres_is_taken_over),
         cmocka_unit_test(test_taken_over_postgres_stops_fast),
