@@ -335,6 +335,7 @@ static status refusal_received(struct connection *connection, const struct frame
         return error_set(error, "malformed refusal");
     text_clean(refused.reason);
     peer->refused = true;
+    snprintf(peer->refusal, sizeof peer->refusal, "%.*s", (int)sizeof peer->refusal - 1, refused.reason);
     peer->retry_at = time_now() + msec(RECONNECT_REFUSED_MS);
     peers->hooks->refused(peers->hooks_user, peer, refused.code);
     return error_set(error, "%.*s", (int)sizeof error->text - 1, refused.reason);
@@ -363,6 +364,7 @@ static status on_frame(struct connection *connection, const struct frame *frame,
         return program_received(connection, frame, error);
     if (greeting || peer == NULL)
         return error_set(error, "frame %d where a hello was expected", frame->type);
+    peer->refusal[0] = '\0'; /* a hello does not show that: a member that calls sends it before it has read ours */
     if (frame->type == FRAME_MESSAGE)
         peers->callbacks.message(peers->user, peer->address.name, frame->payload, frame->length);
     else if (frame->type != FRAME_PING)

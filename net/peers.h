@@ -77,7 +77,8 @@ struct peer {
     bool listed;    /* in the settings file */
     bool up;        /* as the `peer` callback was told */
     char why[WHY_MAX];
-    struct peers *peers; /* from here on: of peers.c */
+    char refusal[WHY_MAX]; /* why it last refused this member; "" once it has let this member in */
+    struct peers *peers;   /* from here on: of peers.c */
     struct connection *connection;
     struct resolver resolver;
     bool greeted; /* on this connection */

@@ -32,7 +32,7 @@ static void on_refused(void *user, struct peer *peer, uint32_t code) {
 static void on_opened(void *user, struct peer *peer) {
     struct consensus *consensus = user;
     struct member *member = member_of(consensus, peer);
-    member->disowns = member->outdates = false;
+    member->outdates = false;
     member->feeding.on = false;
     if (member->cluster_id != 0 && !member->told_fresh)
         peer_report(peer, true, "");

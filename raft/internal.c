@@ -58,8 +58,8 @@ const char *consensus_damage(const struct consensus *consensus) {
     if (consensus->damage[0] != '\0')
         return consensus->damage;
     for (unsigned i = 0; i < consensus->members_count; i++)
-        if (consensus->members[i].disowns)
-            return consensus->members[i].peer->why;
+        if (consensus->members[i].disowns && consensus->members[i].peer->refusal[0] != '\0')
+            return consensus->members[i].peer->refusal;
     bool begins = consensus->identity.cluster_id == 0 && !consensus->identity.rejoining && !consensus->joins;
     return begins && consensus->former[0] != '\0' ? consensus->former : NULL;
 }

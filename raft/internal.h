@@ -46,7 +46,7 @@ struct member {
     bool rejoining, joins;
     bool told_fresh;      /* the last that it heard from this member is that it belongs to no cluster yet */
     bool outdates;        /* this member's ttorchd is too old for the cluster, as `peer->why` says */
-    bool disowns;         /* it says that this member's Raft log is not the one that it had, as `peer->why` says */
+    bool disowns;         /* `peer->refusal`, if any, says that this member's Raft log is not the one that it had */
     nsec answered_at;     /* when it last answered this leader in its present term */
     uint64_t admitted_id; /* the raft id that is known to be recorded */
     /* Its settings, compared with this member's before one of the two belongs to a cluster. */
