@@ -58,12 +58,21 @@ static bool is_kept(const char *name, const char *value) {
     return is_off && strcasecmp(name, "restart_after_crash") == 0;
 }
 
+/* PostgreSQL also reads "00", "0x0" and "0.0" as zero. */
+static bool is_same_value(const char *value, const char *forbidden) {
+    char *end;
+    if (strcmp(forbidden, "0") != 0)
+        return strcasecmp(value, forbidden) == 0;
+    double number = strtod(value, &end);
+    return end != value && number <= 0.5;
+}
+
 static const struct managed *find_managed(const char *name, const char *value) {
     for (size_t i = 0; i < sizeof managed / sizeof managed[0]; i++) {
         size_t length = strlen(managed[i].name);
         bool same = managed[i].name[length - 1] == '*' ? strncasecmp(name, managed[i].name, length - 1) == 0
                                                        : strcasecmp(name, managed[i].name) == 0;
-        if (same && (managed[i].value == NULL || strcasecmp(value, managed[i].value) == 0))
+        if (same && (managed[i].value == NULL || is_same_value(value, managed[i].value)))
             return &managed[i];
     }
     return NULL;

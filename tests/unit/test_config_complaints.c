@@ -344,6 +344,7 @@ static const char *const managed_rows[][3] = {
     {"promote_trigger_file", "x", "only ttorch can promote a standby + Remove it."},
     {"restart_after_crash", "on", "ttorch keeps it off, and fails over instead + Remove it."},
     {"wal_level", "minimal", "standbys need at least replica + Use replica or logical."},
+    {"max_wal_senders", "00", "standbys and ttorch itself need WAL senders + Remove it."},
     {"hot_standby", "off", "ttorch keeps it on + Remove it."},
     {"fsync", "off", "ttorch keeps it on, so that no commit is lost + Remove it."},
     {"full_page_writes", "off", "ttorch keeps it on, because pg_rewind needs it + Remove it."},
