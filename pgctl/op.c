@@ -414,6 +414,13 @@ bool op_could_ask(struct pgctl *pgctl, const struct child_result *result) {
     return false;
 }
 
+bool op_data_is_granted(const struct pgctl *pgctl) {
+    const struct datadir *now = &pgctl->data, *then = &pgctl->op.granted;
+    return now->state == DATA_EMPTY ||
+           (now->state == then->state && now->data_id == then->data_id &&
+            now->system_identifier == then->system_identifier && now->doubted == then->doubted);
+}
+
 status op_need_down(struct pgctl *pgctl) {
     if (pgctl->guard_state.connected && pgctl->guard_state.server == GUARD_DOWN)
         return OK;

@@ -106,7 +106,7 @@ struct op {
     struct label label;                 /* REWIND: of the data directory before */
     char tablespaces[CHILD_OUTPUT_MAX]; /* CLONE: as the upstream lists them */
     char skipped[120];                  /* CLONE: a file with data that pg_basebackup has left out; "" = none */
-    struct datadir cloned_beside;       /* CLONE, for REPLACE: the data directory when the clone began */
+    struct datadir granted;             /* CLONE, REPLACE, REWIND: the data directory as the core knew it */
     nsec copying_since;                 /* CLONE, REWIND: 0 = not yet */
 };
 
@@ -144,6 +144,8 @@ const char *op_database(const struct pgctl *pgctl);
 void op_ask_upstream(struct pgctl *pgctl, const char *query);
 /* Whether a program could ask there. If not, the step begins again with the other database, or the operation fails. */
 bool op_could_ask(struct pgctl *pgctl, const struct child_result *result);
+/* False: an operator has put another data directory there, or mounted its disk, since the core granted its removal. */
+bool op_data_is_granted(const struct pgctl *pgctl);
 status op_need_down(struct pgctl *pgctl) must_check;    /* REFUSED while a server runs */
 status op_need_running(struct pgctl *pgctl) must_check; /* REFUSED while none runs */
 status op_write_pgconf(struct pgctl *pgctl) must_check; /* ttorch's settings, for op_reload */

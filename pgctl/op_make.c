@@ -285,11 +285,13 @@ static void clone_begin(struct pgctl *pgctl) {
     struct error error;
     if (op_need_down(pgctl) == FAILED || need_no_mount(pgctl) == FAILED)
         return;
+    pgctl->op.granted = pgctl->data;
     pgctl_search_data(pgctl);
-    pgctl->op.cloned_beside = pgctl->data;
     pgctl->op.skipped[0] = '\0';
     if (pgctl->data.state == DATA_REFUSED)
         op_refuse(pgctl, "%s", pgctl->data.refused);
+    else if (!op_data_is_granted(pgctl))
+        op_refuse(pgctl, "the data directory has changed since ttorch decided to clone");
     else if (files_write_pgpass(pgctl, &error) == FAILED)
         op_failed(pgctl, &error);
     else
@@ -524,14 +526,6 @@ const struct op_steps clone_steps = {steps_of_clone, MAKE_CLEAN, 24 * 3600 * 100
 
 enum { REPLACE_EXCHANGE, REPLACE_REMOVE };
 
-/* Somebody may have put a data directory there during the clone, or mounted its disk. */
-static bool is_what_was_granted(const struct pgctl *pgctl) {
-    const struct datadir *now = &pgctl->data, *then = &pgctl->op.cloned_beside;
-    return now->state == DATA_EMPTY ||
-           (now->state == then->state && now->data_id == then->data_id &&
-            now->system_identifier == then->system_identifier && now->doubted == then->doubted);
-}
-
 /* If the archive had the WAL that the present data directory lacked, the clone has made no other one. */
 static void replace(struct pgctl *pgctl) {
     const char *live = pgctl->config->postgresql.data_directory;
@@ -541,7 +535,7 @@ static void replace(struct pgctl *pgctl) {
     pgctl_search_data(pgctl);
     if (pgctl->data.state == DATA_REFUSED)
         op_refuse(pgctl, "%s", pgctl->data.refused);
-    else if (!is_what_was_granted(pgctl))
+    else if (!op_data_is_granted(pgctl))
         op_refuse(pgctl, "the data directory has changed since the clone began");
     else if (!datadir_is_gone(pgctl->fresh_directory)) {
         if (swap_in(pgctl) == OK)

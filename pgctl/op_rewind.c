@@ -64,8 +64,11 @@ static void rewind_check(struct pgctl *pgctl) {
     pgctl->op.recovered = false;
     if (op_need_down(pgctl) == FAILED)
         return;
+    pgctl->op.granted = pgctl->data;
     pgctl_search_data(pgctl);
-    if (tablespaces_overlap(pgctl->config->postgresql.data_directory, pgctl->server_version / 10000, other))
+    if (pgctl->data.state == DATA_COMPLETE && !op_data_is_granted(pgctl))
+        op_fail(pgctl, "the data directory has changed since ttorch decided to rewind it");
+    else if (tablespaces_overlap(pgctl->config->postgresql.data_directory, pgctl->server_version / 10000, other))
         op_refuse(pgctl, "a tablespace shares its place with other files, which pg_rewind would remove: %.200s", other);
     else if (mounted_find_below(MOUNTED_TABLE, pgctl->config->postgresql.data_directory, "pg_wal", other))
         op_refuse(pgctl, "pg_rewind would change the file system at %.200s", other);
