@@ -168,6 +168,16 @@ static void keep_reason(struct fallback *fallback, const struct error *reason) {
              words != NULL ? words + strlen("FATAL:  ") : reason->text);
 }
 
+/* The words of be-secure-openssl.c and be-secure-common.c. */
+static bool concerns_tls(const struct error *reason) {
+    static const char *const words[] = {"ssl",    "tls",           "certificate", "private key",
+                                        "cipher", "DH parameters", "ECDH",        "group names"};
+    for (size_t i = 0; i < sizeof words / sizeof *words; i++)
+        if (strcasestr(reason->text, words[i]) != NULL)
+            return true;
+    return false;
+}
+
 bool fallback_found(struct pgctl *pgctl, const struct child_result *result, const struct error *reason) {
     struct fallback *fallback = &pgctl->fallback;
     char output[CHILD_OUTPUT_MAX], *rest = output;
@@ -179,6 +189,8 @@ bool fallback_found(struct pgctl *pgctl, const struct child_result *result, cons
         if (value == NULL || strlen(line) >= sizeof fallback->settings[0])
             continue;
         *value++ = '\0';
+        if (strncmp(line, "ssl", 3) == 0 && !concerns_tls(reason))
+            continue; /* a reload may have replaced a certificate or a cipher for good reasons */
         if (strtoul(value, NULL, 10) < least(pgctl, line))
             snprintf(setting, sizeof fallback->settings[0], "%s=%lu", line, least(pgctl, line));
         else

@@ -262,7 +262,8 @@ static void check_tls(struct pgctl *pgctl) {
         problem_add(
             found(pgctl), "settings_file", PROBLEM_CRITICAL,
             "correct what PostgreSQL's log names before \"SSL configuration was not reloaded\", and reload",
-            "PostgreSQL has rejected its ssl_* settings, and uses its former certificates and revocation lists");
+            "PostgreSQL has rejected its ssl_* settings: it uses its former certificates and revocation lists, and "
+            "may not start again");
     next(pgctl);
 }
 

@@ -23,7 +23,7 @@ void server_log_begin(struct pgctl *pgctl) {
     pgctl->op.logs_at = find_list(pgctl, list, &log) ? log.st_mtim : (struct timespec){0};
 }
 
-/* The end of a file, but nothing before `begin`. */
+/* The end of a file, but nothing before `begin`. A crash or logrotate's copytruncate can leave zeros in a log. */
 static size_t read_end(const char *path, long begin, char *ret_text, size_t size) {
     struct stat at;
     size_t length = 0;
@@ -36,6 +36,9 @@ static size_t read_end(const char *path, long begin, char *ret_text, size_t size
             length = fread(ret_text, 1, size - 1, log);
         fclose(log);
     }
+    for (size_t i = 0; i < length; i++)
+        if (ret_text[i] == '\0')
+            ret_text[i] = '\n';
     ret_text[length] = '\0';
     return length;
 }
@@ -90,11 +93,13 @@ static const char *find_last(const char *text, const char *words) {
 
 /* The guard's log may have been shortened since the start, so its offset says nothing. */
 void server_log_judge_tls(const struct pgctl *pgctl, bool *ret_has_failed) {
-    char *text = malloc(RELOAD_WITHIN);
+    char list[PATH_MAX], *text = malloc(RELOAD_WITHIN);
+    struct stat at;
     if (text == NULL)
         return;
-    read_collected(pgctl, text, RELOAD_WITHIN);
-    if (text[0] == '\0')
+    if (find_list(pgctl, list, &at))
+        read_collected(pgctl, text, RELOAD_WITHIN);
+    else
         (void)read_end(pgctl->log_path, 0, text, RELOAD_WITHIN);
     const char *start = find_last(text, "starting PostgreSQL");
     const char *reload = find_last(start != NULL ? start : text, "received SIGHUP, reloading configuration files");
