@@ -138,6 +138,18 @@ static uint32_t doubted_member_of(const struct core *core, const Rule *rule) {
     return 0;
 }
 
+/* The last primary answers with doubted WAL that goes at least as far as every other answer, and no comparison has
+ * shown it to be another history. It may have every commit, and only the proof is missing. */
+static bool primary_lacks_only_proof(const struct core *core) {
+    uint32_t last = core->topology.primary.member;
+    if (!answer_is_given(core, last))
+        return false;
+    const Observation *seen = core_observation(core, last);
+    uint32_t other = proof_highest_answer(core, last);
+    return seen->doubted && seen->verdict != WAL_DIFFERS &&
+           (other == 0 || seen->position.lsn >= counted_end(core, other).lsn);
+}
+
 /* The members that answer have every commit that was acknowledged. Rules of epochs up to `accepted` need not be
  * covered: an operator accepted their loss. He did not know of later ones. */
 static bool all_rules_covered(const struct core *core, uint32_t accepted, struct choice *choice) {
@@ -146,7 +158,8 @@ static bool all_rules_covered(const struct core *core, uint32_t accepted, struct
         if (rule_covered(core, rule) || rule->epoch <= accepted)
             continue;
         uint32_t doubted = doubted_member_of(core, rule);
-        if (doubted != 0 && core_observation(core, doubted)->compared.lsn != 0 &&
+        if (doubted == core->topology.primary.member && primary_lacks_only_proof(core) &&
+            core_observation(core, doubted)->compared.lsn != 0 &&
             core_observation(core, doubted)->verdict == WAL_UNKNOWN) {
             snprintf(
                 choice->why, sizeof choice->why,
@@ -237,7 +250,7 @@ static bool async_waits_for_operator(const struct core *core, const struct choic
     const Observation *seen = core_observation(core, last);
     if (choice->member == last)
         return seen->doubted || !other_holders_answer(core, last);
-    return answer_is_given(core, last) && seen->doubted && seen->verdict != WAL_DIFFERS;
+    return primary_lacks_only_proof(core);
 }
 
 /* The loss is what the primary was heard to have written, less what the chosen member has. */
@@ -308,7 +321,8 @@ static void measure_loss(const struct core *core, struct choice *choice) {
         choice->loss_unknown = true;
         return;
     }
-    choice->loss_unknown = core->coordinator.leaves_heir;
+    choice->loss_unknown =
+        core->coordinator.leaves_heir || (choice->member != topology->primary.member && primary_lacks_only_proof(core));
     for (unsigned i = 0; i < topology->rules_count; i++)
         if (!rule_covered(core, &topology->rules[i]) && topology->rules[i].epoch > core->primary_wal.epoch)
             choice->loss_unknown = true;

@@ -265,8 +265,10 @@ struct core {
     struct {
         uint32_t epoch;
         uint64_t lsn;
-    } primary_wal;         /* the furthest that a primary was heard to have written, in its epoch */
-    bool archives_nothing; /* what the last primary that was heard said of its archive; see struct slots */
+        bool predates_resume; /* the primary was not heard to write since the last pause */
+    } primary_wal;            /* the furthest that a primary was heard to have written, in its epoch */
+    nsec paused_at;           /* the last step at which the cluster was paused; 0 = none */
+    bool archives_nothing;    /* what the last primary that was heard said of its archive; see struct slots */
     Position archived;
 
     /* membership.c */
@@ -318,7 +320,6 @@ struct core {
         bool wrote_alone;       /* at the last step there was evidence that our PostgreSQL wrote outside the cluster */
         bool owes_report;       /* the list of subscribers' slots does not show that yet */
         uint32_t idle_epoch;    /* its primary did not write during a pause, and no later one has opened; 0 = none */
-        nsec paused_at;         /* the last step at which the cluster was paused; 0 = none */
     } slots;
 
     /* Last, as only the places of members that there are get touched. */

@@ -61,6 +61,12 @@ static bool some_standby_has_more(const struct core *core, Position position) {
     return false;
 }
 
+/* In a pause ttorch starts no PostgreSQL, so the time begins again when the pause ends. */
+static bool heir_has_had_its_time(struct core *core) {
+    bool counts_from_pause = !core_is_paused(core) && core->paused_at > core->coordinator.sealed_at;
+    return core_due(core, (counts_from_pause ? core->paused_at : core->coordinator.sealed_at) + HEIR_WAIT);
+}
+
 enum inheritance { INHERITS, DOES_NOT_INHERIT, NOT_YET_KNOWN };
 
 static enum inheritance judge_heir(struct core *core, uint32_t member) {
@@ -78,7 +84,7 @@ static enum inheritance judge_heir(struct core *core, uint32_t member) {
     bool is_compared = position_compare(seen->compared, other) == 0;
     if (is_compared && seen->verdict != WAL_UNKNOWN)
         return seen->verdict == WAL_SAME ? INHERITS : DOES_NOT_INHERIT;
-    if (!is_compared && !core_due(core, core->coordinator.sealed_at + HEIR_WAIT))
+    if (!is_compared && !heir_has_had_its_time(core))
         return NOT_YET_KNOWN;
     return has_fork ? INHERITS : DOES_NOT_INHERIT; /* the old WAL is gone, and only the history file is left to ask */
 }
@@ -125,7 +131,7 @@ uint32_t proof_awaited_member(struct core *core) {
         bool may_be_heir = answer_is_given(core, member->id)
                                ? may_inherit(core, member) && judge_heir(core, member->id) == NOT_YET_KNOWN
                                : rules_name_data(&core->topology, (DataId){member->id, member->held_data_id});
-        if (may_be_heir && !core_due(core, core->coordinator.sealed_at + HEIR_WAIT))
+        if (may_be_heir && !heir_has_had_its_time(core))
             return member->id;
     }
     return 0;

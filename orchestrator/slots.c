@@ -199,7 +199,7 @@ static bool has_all_wal(const struct core *core, const Epoch *last, Position bas
  * nothing since the last pause. */
 static bool may_have_run_by_hand(const struct core *core, uint32_t member) {
     return core_observation(core, member)->hand != HAND_NONE || core->slots.idle_epoch != 0 ||
-           core->heard_at[member_place(member)] <= core->slots.paused_at;
+           core->heard_at[member_place(member)] <= core->paused_at;
 }
 
 /* From PostgreSQL 17 on, a logical subscriber gets only the WAL that all standbys of the rule have (pgctl/pgconf.c). A
@@ -307,8 +307,6 @@ void slots_step(struct core *core, struct actions *actions) {
     if (core_is_primary(core) && core->synced && core->history.slots_count > 0)
         propose_slots(core, actions);
     report_writing_alone(core, actions);
-    if (topology_is_paused(&core->topology))
-        core->slots.paused_at = core->now;
     if (core->topology.open && core->topology.epoch != core->slots.idle_epoch)
         core->slots.idle_epoch = 0;
     if (topology_is_paused(&core->topology) && core->topology.open &&

@@ -181,6 +181,22 @@ def test_a_standby_keeps_its_directory_if_the_operator_chooses_the_copy(pair):
     assert set(standby.pgdata.parent.glob("*.before-*")) - kept_before
 
 
+def test_a_directory_that_comes_back_is_not_cloned_over_unseen(pair):
+    """ttorchd saw it vanish, and has not looked since."""
+    primary, standby = stop_both_in_a_pause(pair)
+    kept_before = set(primary.pgdata.parent.glob("*.before-*"))
+    away = primary.pgdata.rename(primary.directory / "away")
+    pair.wait(lambda: pair.row(primary)["state"] == "empty", 20, "ttorchd misses it")
+    away.rename(primary.pgdata)
+    write_without_the_signal(primary, "moved_back")
+    primary.ttorch("resume", "--yes", "--timeout", "1", check=False)
+    pair.wait(lambda: primary.ttorch("failover", "--to", standby.name, "--accept-loss=unknown", "--yes", check=False).returncode == 0,
+              60, "the operator chooses the standby")
+    pair.wait_redundant(90)
+    assert set(primary.pgdata.parent.glob("*.before-*")) - kept_before or "rewind done" in primary.log()
+    assert "has changed since ttorch decided to clone" in primary.log()
+
+
 def test_a_standby_is_promoted_after_a_crash_in_a_pause(pair):
     """It takes the timeline that the next epoch would get. The failover after the pause must lose nothing."""
     primary, standby, epoch = pair.primary(), pair.standbys()[0], pair.epoch()
@@ -257,3 +273,20 @@ def test_a_standby_was_cut_off_at_the_beginning_of_the_new_timeline(pair):
     primary.ttorch("resume", "--yes")
     pair.wait_redundant(60)
     assert has_table(pair.primary(), "after_the_cut")
+
+
+@pytest.mark.limit(120)
+def test_async_waits_for_a_primary_that_ran_by_hand(make_cluster):
+    """The standby answers long before it, and seems to lack nothing."""
+    cluster = make_cluster(2, witness=True, durability="async").start()
+    cluster.wait(lambda: cluster.primary() and cluster.row(cluster.standbys()[0])["state"] == "streaming", 60, "the standby streams")
+    primary, standby = cluster.primary(), cluster.standbys()[0]
+    primary.ttorch("pause", "10min")
+    primary.ttorch("stop", primary.name, "--yes")
+    with daemon_away(primary):
+        write_without_the_signal(primary, "by_hand")
+        cluster.wait(lambda: "--primary-is-off" in standby.ttorch("status", check=False).stdout, 20, "the others miss it")
+        standby.ttorch("resume", "--primary-is-off", "--yes", "--timeout", "1", check=False)
+        cluster.wait(lambda: "amount of lost WAL would be unknown" in standby.ttorch("status", check=False).stdout, 40, "the cluster waits")
+    cluster.wait(lambda: cluster.primary() is primary, 40, "it is the primary again")
+    assert has_table(primary, "by_hand")

@@ -152,6 +152,56 @@ static void test_async_takes_a_standby_only_if_the_primary_differs(void **state)
     }
 }
 
+static void set_async_pause(bool is_paused) {
+    replicated.topology.protocol = PROTOCOL_OF_GRANTS;
+    replicated.topology.settings.durability = DURABILITY_ASYNC;
+    replicated.topology.settings.max_loss_bytes = 1 << 20;
+    replicated.topology.rules[0].needed = replicated.topology.rules[0].standbys_count = 0;
+    replicated.topology.pause = is_paused ? (Pause){.number = 9, .duration_s = 600} : (Pause){0};
+    snapshot_comes();
+}
+
+/* An operator can start a primary that was stopped in a pause, and write any amount that nobody hears of. */
+static void test_async_cannot_measure_a_primary_that_stopped_in_a_pause(void **state) {
+    static const struct {
+        const char *what;
+        bool stops, is_silent, writes_again;
+        uint32_t chosen;
+    } rows[] = {
+        {"it is stopped, and still recovers", .stops = true, .chosen = 0},
+        {"it is stopped, and its host fails", .stops = true, .is_silent = true, .chosen = 0},
+        {"its host fails while it writes", .is_silent = true, .chosen = 2},
+        {"it fails after the pause", .writes_again = true, .stops = true, .chosen = 2},
+    };
+    (void)state;
+    for (unsigned i = 0; i < sizeof rows / sizeof *rows; i++) {
+        witness_coordinates();
+        set_async_pause(true);
+        primary_is_heard();
+        if (rows[i].writes_again) {
+            set_async_pause(false);
+            time_passes(1000);
+        }
+        says[1].running_epoch = rows[i].stops ? 0 : says[1].running_epoch;
+        member_is_heard(1);
+        if (rows[i].is_silent)
+            member_falls_silent(1);
+        time_passes(1000);
+        set_async_pause(false);
+        epoch_is_sealed();
+        for (uint32_t id = rows[i].is_silent ? 2 : 1; id <= 3; id++) {
+            says[id].released_seal = replicated.topology.seal_index;
+            member_is_heard(id);
+        }
+        member_answers(2, (Position){4, 5500});
+        proposals_are_lost();
+        time_passes(60000);
+        const Command *command = proposed(Command_assign_tag);
+        if ((command != NULL ? command->body.assign.primary.member : 0) != rows[i].chosen)
+            fail_msg("%s: %s", rows[i].what, core.coordinator.why);
+    }
+}
+
 /* `ttorch recover` is refused on a member that lacks what another one has. */
 static void test_a_doubted_member_is_ahead_by_its_fork(void **state) {
     (void)state;
@@ -168,6 +218,7 @@ static void test_a_doubted_member_is_ahead_by_its_fork(void **state) {
 int main(void) {
     const struct CMUnitTest tests[] = {cmocka_unit_test(test_choices),
                                        cmocka_unit_test(test_async_takes_a_standby_only_if_the_primary_differs),
+                                       cmocka_unit_test(test_async_cannot_measure_a_primary_that_stopped_in_a_pause),
                                        cmocka_unit_test(test_a_primary_that_was_alone_and_ran_by_hand),
                                        cmocka_unit_test(test_a_doubted_member_is_ahead_by_its_fork)};
     return cmocka_run_group_tests(tests, NULL, NULL);
