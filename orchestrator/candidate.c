@@ -269,7 +269,8 @@ static bool async_loss_allowed(struct core *core, struct choice *choice) {
         snprintf(choice->why, sizeof choice->why, "waiting up to 1 s for every member to report its WAL position");
         return false;
     }
-    if (core->primary_wal.epoch != topology->epoch && rule_last_epoch_opened(topology)) {
+    if (pause_hides_primary_wal(core) ||
+        (core->primary_wal.epoch != topology->epoch && rule_last_epoch_opened(topology))) {
         snprintf(choice->why, sizeof choice->why,
                  "waiting for %s, because the amount of lost WAL would be unknown; to fail over without it, use "
                  "\"ttorch failover\"",
@@ -313,7 +314,7 @@ static void add_loss(struct choice *choice, uint64_t bytes) {
 }
 
 /* What would be lost: WAL that the last primary was heard to have written, or that another member has. It is unknown if
- * a rule is not covered, and nobody has heard its primary write. */
+ * a rule is not covered, and nobody has heard its primary write, or not since a pause. */
 static void measure_loss(const struct core *core, struct choice *choice) {
     const Topology *topology = &core->topology;
     const Epoch *heard = topology_epoch(topology, core->primary_wal.epoch);
@@ -324,7 +325,8 @@ static void measure_loss(const struct core *core, struct choice *choice) {
     choice->loss_unknown =
         core->coordinator.leaves_heir || (choice->member != topology->primary.member && primary_lacks_only_proof(core));
     for (unsigned i = 0; i < topology->rules_count; i++)
-        if (!rule_covered(core, &topology->rules[i]) && topology->rules[i].epoch > core->primary_wal.epoch)
+        if (!rule_covered(core, &topology->rules[i]) &&
+            (topology->rules[i].epoch > core->primary_wal.epoch || pause_hides_primary_wal(core)))
             choice->loss_unknown = true;
     if (heard != NULL)
         add_loss(choice, missing_bytes(topology, choice->known, (Position){heard->timeline, core->primary_wal.lsn}));

@@ -265,10 +265,10 @@ struct core {
     struct {
         uint32_t epoch;
         uint64_t lsn;
-        bool predates_resume; /* the primary was not heard to write since the last pause */
-    } primary_wal;            /* the furthest that a primary was heard to have written, in its epoch */
-    nsec paused_at;           /* the last step at which the cluster was paused; 0 = none */
-    bool archives_nothing;    /* what the last primary that was heard said of its archive; see struct slots */
+        uint64_t pause_ended_ms; /* the topology's, when it was heard */
+    } primary_wal;               /* the furthest that a primary was heard to have written, in its epoch */
+    nsec paused_at;              /* the last step at which the cluster was paused; 0 = none */
+    bool archives_nothing;       /* what the last primary that was heard said of its archive; see struct slots */
     Position archived;
 
     /* membership.c */

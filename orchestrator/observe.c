@@ -293,6 +293,7 @@ static void copy_unurgent(Observation *to, const Observation *from) {
     to->disk_busy = from->disk_busy;
     to->heard_epoch = from->heard_epoch;
     to->heard_lsn = from->heard_lsn;
+    to->heard_pause_ended_ms = from->heard_pause_ended_ms;
     to->room_bytes = from->room_bytes;
     to->sessions = from->sessions;
     to->transactions = from->transactions;
@@ -355,6 +356,7 @@ void observe_step(struct core *core, struct actions *actions) {
     }
     own.heard_epoch = core->primary_wal.epoch;
     own.heard_lsn = core->primary_wal.lsn;
+    own.heard_pause_ended_ms = core->primary_wal.pause_ended_ms;
     claim_tell(core, &own);
     observe_texts(core, &own);
     hand_observe(core, &own);

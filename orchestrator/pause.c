@@ -14,27 +14,14 @@
 
 bool core_is_paused(const struct core *core) { return topology_is_paused(&core->topology); }
 
-/* An operator can start a primary that has stopped in a pause, and no member hears what it writes then. Its last known
- * position must not bound the loss of a failover. */
-static void forget_primary_wal(struct core *core) {
-    uint32_t primary = core->topology.primary.member;
-    if (core_is_paused(core)) {
-        core->paused_at = core->now;
-        core->primary_wal.predates_resume = true;
-    }
-    if (!core->primary_wal.predates_resume || primary == 0)
-        return;
-    if (core_observation(core, primary)->running_epoch != core->topology.epoch) {
-        core->primary_wal.epoch = 0;
-        core->primary_wal.lsn = 0;
-    } else if (core->heard_at[member_place(primary)] > core->paused_at) {
-        core->primary_wal.predates_resume = false;
-    }
+bool pause_hides_primary_wal(const struct core *core) {
+    return core_is_paused(core) || core->primary_wal.pause_ended_ms != core->topology.pause_ended_ms;
 }
 
 /* The primary's clock may be 2 % slower than ours. */
 void pause_learn(struct core *core) {
-    forget_primary_wal(core);
+    if (core_is_paused(core))
+        core->paused_at = core->now;
     const Pause *pause = &core->topology.pause;
     nsec left = msec(pause_left_ms(pause)), passed_at = core->now + left + left / 50 + KILL_TIME;
     if (core->pause.term != pause_term(pause))

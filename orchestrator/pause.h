@@ -19,6 +19,9 @@
 #include "orchestrator/core.h"
 
 bool core_is_paused(const struct core *core);
+/* Whether the primary was not heard to write since the last pause. In a pause PostgreSQL can write while no member
+ * hears it, so its last known position is no bound for the loss of a failover. */
+bool pause_hides_primary_wal(const struct core *core);
 /* Works out when the late deadline has certainly passed. To be called in each step, after its event. */
 void pause_learn(struct core *core);
 /* A ChangePause was applied. If this daemon has proposed a late deadline by it, its guard gets that. */

@@ -144,15 +144,17 @@ static void absorb_role(struct core *core, const struct event *event) {
 
 /* Members tell each other how far they have heard the primary to have written: a coordinator that has to measure a loss
  * may have started after the primary was lost. */
-static void hear_of_primary(struct core *core, uint32_t epoch, uint64_t lsn) {
+static void hear_of_primary(struct core *core, uint32_t epoch, uint64_t lsn, uint64_t pause_ended_ms) {
+    if (epoch == 0 || epoch < core->primary_wal.epoch)
+        return;
     if (epoch > core->topology.epoch)
         return; /* we have yet to apply its assignment */
-    if (epoch > core->primary_wal.epoch) {
-        core->primary_wal.epoch = epoch;
-        core->primary_wal.lsn = 0;
-    }
-    if (epoch != 0 && epoch == core->primary_wal.epoch && lsn > core->primary_wal.lsn)
+    bool is_new = epoch > core->primary_wal.epoch;
+    core->primary_wal.epoch = epoch;
+    if (is_new || lsn > core->primary_wal.lsn)
         core->primary_wal.lsn = lsn;
+    if (is_new || pause_ended_ms == core->topology.pause_ended_ms)
+        core->primary_wal.pause_ended_ms = pause_ended_ms;
 }
 
 /* A primary that was just promoted has yet to look, and says neither. */
@@ -176,8 +178,8 @@ static void absorb_observation(struct core *core, uint32_t from, const Observati
     if (topology_full_member(&core->topology, from) == NULL)
         return; /* no decision rests on what an observer says of others */
     hear_of_archive(core, from, seen->archived, seen->archives_nothing);
-    hear_of_primary(core, seen->running_epoch, seen->position.lsn);
-    hear_of_primary(core, seen->heard_epoch, seen->heard_lsn);
+    hear_of_primary(core, seen->running_epoch, seen->position.lsn, core->topology.pause_ended_ms);
+    hear_of_primary(core, seen->heard_epoch, seen->heard_lsn, seen->heard_pause_ended_ms);
     claim_heard(core, from, seen->running_epoch, seen->position.lsn, seen->senders, seen->senders_count);
     claim_learn(core, seen);
 }

@@ -276,14 +276,18 @@ def test_a_standby_was_cut_off_at_the_beginning_of_the_new_timeline(pair):
 
 
 @pytest.mark.limit(120)
-def test_async_waits_for_a_primary_that_ran_by_hand(make_cluster):
+@pytest.mark.parametrize("is_stop_heard", [True, False], ids=["ttorch stop", "ttorchd stops first"])
+def test_async_waits_for_a_primary_that_ran_by_hand(make_cluster, is_stop_heard):
     """The standby answers long before it, and seems to lack nothing."""
     cluster = make_cluster(2, witness=True, durability="async").start()
     cluster.wait(lambda: cluster.primary() and cluster.row(cluster.standbys()[0])["state"] == "streaming", 60, "the standby streams")
     primary, standby = cluster.primary(), cluster.standbys()[0]
     primary.ttorch("pause", "10min")
-    primary.ttorch("stop", primary.name, "--yes")
+    if is_stop_heard:
+        primary.ttorch("stop", primary.name, "--yes")
     with daemon_away(primary):
+        if not is_stop_heard:
+            pg_ctl(primary, "stop")
         write_without_the_signal(primary, "by_hand")
         cluster.wait(lambda: "--primary-is-off" in standby.ttorch("status", check=False).stdout, 20, "the others miss it")
         standby.ttorch("resume", "--primary-is-off", "--yes", "--timeout", "1", check=False)

@@ -157,20 +157,22 @@ static void set_async_pause(bool is_paused) {
     replicated.topology.settings.durability = DURABILITY_ASYNC;
     replicated.topology.settings.max_loss_bytes = 1 << 20;
     replicated.topology.rules[0].needed = replicated.topology.rules[0].standbys_count = 0;
+    replicated.topology.pause_ended_ms += !is_paused && replicated.topology.pause.number != 0;
     replicated.topology.pause = is_paused ? (Pause){.number = 9, .duration_s = 600} : (Pause){0};
     snapshot_comes();
 }
 
-/* An operator can start a primary that was stopped in a pause, and write any amount that nobody hears of. */
+/* In a pause, PostgreSQL can write any amount that nobody hears of. */
 static void test_async_cannot_measure_a_primary_that_stopped_in_a_pause(void **state) {
     static const struct {
         const char *what;
-        bool stops, is_silent, writes_again;
+        bool stops, is_silent, is_told, writes_again;
         uint32_t chosen;
     } rows[] = {
         {"it is stopped, and still recovers", .stops = true, .chosen = 0},
         {"it is stopped, and its host fails", .stops = true, .is_silent = true, .chosen = 0},
-        {"its host fails while it writes", .is_silent = true, .chosen = 2},
+        {"its host fails while it writes", .is_silent = true, .chosen = 0},
+        {"a member that missed the pause has heard it", .is_silent = true, .is_told = true, .chosen = 0},
         {"it fails after the pause", .writes_again = true, .stops = true, .chosen = 2},
     };
     (void)state;
@@ -189,6 +191,8 @@ static void test_async_cannot_measure_a_primary_that_stopped_in_a_pause(void **s
         time_passes(1000);
         set_async_pause(false);
         epoch_is_sealed();
+        says[2].heard_epoch = rows[i].is_told ? 3 : 0;
+        says[2].heard_lsn = rows[i].is_told ? 5500 : 0;
         for (uint32_t id = rows[i].is_silent ? 2 : 1; id <= 3; id++) {
             says[id].released_seal = replicated.topology.seal_index;
             member_is_heard(id);

@@ -253,6 +253,11 @@ static void only_m2_is_left(Position position, uint64_t written) {
 }
 static void a_loss_is_known(void) { only_m2_is_left((Position){4, 6000}, 6000 + (5 << 20)); }
 static void a_loss_is_unknown(void) { only_m2_is_left((Position){4, 6000}, 0); }
+static void m1_was_lost_in_a_pause(void) {
+    a_loss_is_known();
+    replicated.topology.pause_ended_ms = 1000;
+    snapshot_comes();
+}
 static void m2_missed_the_last_epoch(void) { only_m2_is_left((Position){3, 4900}, 7000); }
 static void m2_went_another_way(void) { only_m2_is_left((Position){3, 5600}, 7000); }
 static void m3_answers_too(void) {
@@ -285,6 +290,9 @@ static void test_failover(void **state) {
          "anna accepted the loss of 5.0 MB of WAL"},
         {"a size is accepted, and nobody knows it", 2, a_loss_is_unknown, FAILOVER(.to = "m2", .accept_loss_bytes = 99),
          409, "the loss with m2 is unknown; to accept it, use --accept-loss=unknown"},
+        {"what was heard before a pause is no bound", 2, m1_was_lost_in_a_pause,
+         FAILOVER(.to = "m2", .accept_loss_bytes = 1 << 30), 409,
+         "the loss with m2 is unknown; to accept it, use --accept-loss=unknown"},
         {"anything is accepted", 2, a_loss_is_unknown, FAILOVER(.to = "m2", .accept_unknown_loss = true), 0,
          "anna accepted the loss of an unknown amount of WAL, and chose m2"},
     };
