@@ -280,6 +280,13 @@ static bool history_forks_with_us(const struct core *core) {
     return epoch != NULL && lineage_end(topology, topology->epoch, epoch->base.timeline) == epoch->base.lsn;
 }
 
+/* Grants and jobs are about the data directory that the cluster knows. Somebody has put another one in its place. */
+static bool data_was_put_back(const struct core *core) {
+    const Member *self = topology_member(&core->topology, core->self);
+    return core->facts.data == DATA_COMPLETE &&
+           (core_data_is_foreign(core) || core->facts.data_id < self->held_data_id);
+}
+
 static void fill_operation(const struct core *core, struct operation *operation) {
     const Topology *topology = &core->topology;
     const Member *self = topology_member(topology, core->self); /* NULL: told to stop before the cluster is known */
@@ -326,7 +333,7 @@ static void fill_operation(const struct core *core, struct operation *operation)
     case OP_CLONE:
         if (core->standby.must_rewind)
             operation->base = core->standby.left_lineage_at;
-        operation->keeps_old = proof_is_open(core) && operation->base.lsn == 0;
+        operation->keeps_old = data_was_put_back(core) || (proof_is_open(core) && operation->base.lsn == 0);
         /* A failover can still choose the old data, and no other standby's slot holds subscribers back. */
         operation->leaves_slot = discard_is_named(core) && rule_newest(&core->topology)->standbys_count == 1;
         break;

@@ -49,3 +49,25 @@ def test_a_promoted_standby_is_replaced_only_after_it_has_left_the_rule(trio, le
     assert f"commits now wait for ANY 1 ({trio.standbys()[1]})" in log[:log.index("replace done")]
     trio.wait_redundant(60)
     trio.check_ledger(ledger)
+
+
+@pytest.mark.limit(120)
+def test_a_reclone_keeps_a_directory_that_is_put_back_meanwhile(make_cluster):
+    """The operator has confirmed the removal of another one."""
+    cluster = make_cluster(2, witness=True).bootstrap()
+    primary, cloned = cluster.primary(), cluster.standbys()[0]
+    saved = cloned.directory / "saved"
+    cloned.stop()
+    cloned.pgdata.rename(saved)
+    (saved / "only_here").touch()
+    cloned.start()
+    cluster.wait_redundant(60)
+    cloned.write_config(replication={"clone_rate": "8MB"})
+    cloned.signal(signal.SIGHUP)
+    cluster.wait(lambda: not (cloned.directory / "data.new").exists(), 10, "the first clone is in its place")
+    primary.ttorch("reclone", cloned.name, "--yes", "--timeout", "1", check=False)
+    cluster.wait((cloned.directory / "data.new" / "backup_label").exists, 10, "the clone begins")
+    cloned.pgdata.rename(cloned.directory / "aside")
+    saved.rename(cloned.pgdata)
+    cluster.wait(lambda: "reclone of" in cloned.log() and not primary.status()["jobs"], 60, "the job ends")
+    assert list(cloned.directory.glob("data*/only_here"))
