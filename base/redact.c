@@ -110,6 +110,15 @@ void redact_server_message(char *message) {
     }
 }
 
+void redact_server_log(char *line) {
+    static const char *const before[] = {"command \"", "command \\\"", "command was: "};
+    for (size_t i = 0; i < COUNT(before); i++) {
+        char *at = strstr(line, before[i]);
+        if (at != NULL)
+            hide(at + strlen("command "), strlen(at + strlen("command ")));
+    }
+}
+
 /* A password with a space or a "=" in it ends up as an option, which PostgreSQL prints in quotes or after a colon. */
 void redact_hba_error(char *error) {
     char *at = error + strcspn(error, ":\"");

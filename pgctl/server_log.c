@@ -7,6 +7,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/redact.h"
+
 #define NEWEST        8192
 #define RELOAD_WITHIN (1 << 20) /* bytes of the log */
 
@@ -156,6 +158,7 @@ void server_log_reason(struct pgctl *pgctl, struct error *ret_error) {
     for (const char *line = strtok_r(text, "\n", &rest); line != NULL; line = strtok_r(NULL, "\n", &rest))
         if (tells_why(line) || last[0] == '\0')
             snprintf(last, sizeof last, "%s", line);
+    redact_server_log(last);
     take_cause(pgctl, last);
     (void)error_set(ret_error, "PostgreSQL ended: %s", last[0] != '\0' ? last : "its log has no reason");
 }
