@@ -168,36 +168,72 @@ static void keep_reason(struct fallback *fallback, const struct error *reason) {
              words != NULL ? words + strlen("FATAL:  ") : reason->text);
 }
 
-/* The words of be-secure-openssl.c and be-secure-common.c. */
-static bool concerns_tls(const struct error *reason) {
-    static const char *const words[] = {"ssl",    "tls",           "certificate", "private key",
-                                        "cipher", "DH parameters", "ECDH",        "group names"};
-    for (size_t i = 0; i < sizeof words / sizeof *words; i++)
-        if (strcasestr(reason->text, words[i]) != NULL)
+static void use_setting(struct fallback *fallback, const char *setting) {
+    size_t length = strlen(fallback->names);
+    if (fallback->count == FALLBACK_MAX)
+        return;
+    snprintf(fallback->settings[fallback->count++], sizeof fallback->settings[0], "%s", setting);
+    snprintf(fallback->names + length, sizeof fallback->names - length, "%s%.*s", length > 0 ? ", " : "",
+             (int)strcspn(setting, "="), setting);
+}
+
+/* The words of be-secure-openssl.c and be-secure-common.c that stand before any path or name, and their settings. */
+static const struct {
+    const char *words, *names;
+} tls_complaints[] = {
+    {"server certificate file", "ssl_cert_file= ssl_key_file= ssl_passphrase_command="},
+    {"private key", "ssl_cert_file= ssl_key_file= ssl_passphrase_command="},
+    {"command ", "ssl_cert_file= ssl_key_file= ssl_passphrase_command="},
+    {"cipher", "ssl_ciphers= ssl_tls13_ciphers="},
+    {"DH parameters", "ssl_dh_params_file="},
+    {"ECDH", "ssl_ecdh_curve= ssl_groups="},
+    {"group names", "ssl_groups="},
+    {"protocol version", "ssl_max_protocol_version="},
+};
+
+static bool is_complained_of(const char *setting, const struct error *reason) {
+    const char *fatal = strstr(reason->text, "FATAL"), *words = fatal != NULL ? fatal : reason->text;
+    words += strspn(words, "FATAL:, \""); /* as text, or in a table */
+    for (size_t i = 0; i < sizeof tls_complaints / sizeof *tls_complaints; i++) {
+        const char *found = strstr(words, tls_complaints[i].words), *names = tls_complaints[i].names;
+        if (found != NULL && found < words + strcspn(words, "\"") &&
+            memmem(names, strlen(names), setting, strcspn(setting, "=") + 1) != NULL)
             return true;
+    }
     return false;
+}
+
+/* The others keep their new values: a reload may have replaced a certificate or a cipher for good reasons. */
+static bool use_held_settings(struct fallback *fallback, const struct error *reason) {
+    unsigned before = fallback->count;
+    for (unsigned i = 0; i < fallback->held_count; i++)
+        if (fallback->held[i][0] != '\0' && is_complained_of(fallback->held[i], reason)) {
+            use_setting(fallback, fallback->held[i]);
+            fallback->held[i][0] = '\0';
+        }
+    return fallback->count > before;
 }
 
 bool fallback_found(struct pgctl *pgctl, const struct child_result *result, const struct error *reason) {
     struct fallback *fallback = &pgctl->fallback;
-    char output[CHILD_OUTPUT_MAX], *rest = output;
+    char output[CHILD_OUTPUT_MAX], *rest = output, setting[sizeof fallback->settings[0]];
     *fallback = (struct fallback){.count = 0};
     snprintf(output, sizeof output, "%s", result->output);
-    for (char *line = strsep(&rest, "\n"); line != NULL && fallback->count < FALLBACK_MAX; line = strsep(&rest, "\n")) {
-        char *value = strchr(line, ' '), *setting = fallback->settings[fallback->count];
-        size_t length = strlen(fallback->names);
-        if (value == NULL || strlen(line) >= sizeof fallback->settings[0])
+    for (char *line; (line = strsep(&rest, "\n")) != NULL;) {
+        char *value = strchr(line, ' ');
+        if (value == NULL || strlen(line) >= sizeof setting)
             continue;
         *value++ = '\0';
-        if (strncmp(line, "ssl", 3) == 0 && !concerns_tls(reason))
-            continue; /* a reload may have replaced a certificate or a cipher for good reasons */
         if (strtoul(value, NULL, 10) < least(pgctl, line))
-            snprintf(setting, sizeof fallback->settings[0], "%s=%lu", line, least(pgctl, line));
+            snprintf(setting, sizeof setting, "%s=%lu", line, least(pgctl, line));
         else
-            snprintf(setting, sizeof fallback->settings[0], "%.60s=%.250s", line, value);
-        snprintf(fallback->names + length, sizeof fallback->names - length, "%s%s", length > 0 ? ", " : "", line);
-        fallback->count++;
+            snprintf(setting, sizeof setting, "%.60s=%.250s", line, value);
+        if (strncmp(line, "ssl", 3) != 0)
+            use_setting(fallback, setting);
+        else if (fallback->held_count < FALLBACK_MAX)
+            memcpy(fallback->held[fallback->held_count++], setting, sizeof setting);
     }
+    (void)use_held_settings(fallback, reason);
     if (fallback->count == 0)
         return false;
     keep_reason(fallback, reason);
@@ -215,11 +251,11 @@ static char *find_fallback(struct fallback *fallback, const char *name) {
 }
 
 static bool substitute(struct fallback *fallback, const char *name, const char *value, const char *repair) {
-    size_t length = strlen(fallback->names);
-    if (fallback->count == FALLBACK_MAX || find_fallback(fallback, name) != NULL)
+    char setting[sizeof fallback->settings[0]];
+    if (fallback->count == FALLBACK_MAX || find_fallback(fallback, name) != NULL ||
+        snprintf(setting, sizeof setting, "%s=%s", name, value) >= (int)sizeof setting)
         return false;
-    snprintf(fallback->settings[fallback->count++], sizeof fallback->settings[0], "%s=%s", name, value);
-    snprintf(fallback->names + length, sizeof fallback->names - length, "%s%s", length > 0 ? ", " : "", name);
+    use_setting(fallback, setting);
     snprintf(fallback->repair, sizeof fallback->repair, "%s", repair);
     return true;
 }
@@ -272,7 +308,9 @@ bool fallback_substitute(struct pgctl *pgctl, const struct error *reason) {
     if (library == NULL)
         library = strstr(reason->text, "could not load library \"");
     config_certificate_path(pgctl->config, pem, sizeof pem);
-    if (library != NULL)
+    if (use_held_settings(fallback, reason))
+        found = true;
+    else if (library != NULL)
         found = do_without_library(pgctl, strchr(library, '"') + 1);
     else if (strstr(reason->text, "private key") != NULL || strstr(reason->text, "server certificate file") != NULL)
         found = file_exists(pem) && substitute(fallback, "ssl_cert_file", pem, "correct the file") &&

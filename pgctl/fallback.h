@@ -17,6 +17,8 @@ struct child_result;
 struct fallback {
     char settings[FALLBACK_MAX][320]; /* "name=value", in use at this start; `count` of them */
     unsigned count;
+    char held[FALLBACK_MAX][320]; /* former TLS settings: one is used only if PostgreSQL complains of the new value */
+    unsigned held_count;
     char names[160];  /* of these, for people */
     char reason[160]; /* why PostgreSQL did not start without them */
     char repair[48];  /* what to do: the settings are as before, but what one needs is gone; "" = they have changed */

@@ -1,0 +1,51 @@
+"""A start that fails gets the former value of only those TLS settings that PostgreSQL has complained of."""
+import subprocess
+
+import pytest
+
+from cluster import give
+
+
+def make_certificate(member, name):
+    path = member.directory / f"{name}.pem"
+    subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes", "-subj",
+                    f"/CN={name}", "-keyout", path, "-out", path], check=True, capture_output=True)
+    path.chmod(0o600)
+    give(path)
+    return str(path)
+
+
+@pytest.fixture(name="member")
+def started_member(make_cluster):
+    member = make_cluster(1).bootstrap().primary()
+    member.cluster.wait((member.directory / "ttorch/postgresql/started.conf").exists, 30, "its settings are kept")
+    return member
+
+
+def restart_with(member, **settings):
+    epoch = member.cluster.epoch()
+    for name, value in settings.items():
+        member.query(f"ALTER SYSTEM SET {name} = %s", value)
+    member.stop()
+    member.start()
+    member.cluster.wait_new_epoch(epoch, 40)
+
+
+@pytest.mark.limit(90)
+def test_a_new_certificate_stays_if_other_settings_are_wrong(member):
+    """The library stops the first start, and the cipher the second."""
+    new, ciphers = make_certificate(member, "new"), member.query("SHOW ssl_ciphers")
+    restart_with(member, ssl_cert_file=new, ssl_key_file=new, ssl_ciphers="HIHG", shared_preload_libraries="sslutils")
+    assert member.query("SHOW ssl_ciphers") == ciphers
+    assert member.query("SHOW ssl_cert_file") == new
+
+
+@pytest.mark.limit(90)
+def test_a_failed_passphrase_command_is_not_shown(member):
+    plain, locked = make_certificate(member, "plain"), member.directory / "locked.pem"
+    subprocess.run(["openssl", "pkey", "-in", plain, "-aes128", "-passout", "pass:word", "-out", locked], check=True)
+    locked.chmod(0o600)
+    give(locked)
+    restart_with(member, ssl_cert_file=plain, ssl_key_file=str(locked), ssl_passphrase_command="false --token S3CRET")
+    member.cluster.wait(lambda: "ssl_key_file" in member.ttorch("status", check=False).stdout, 30, "the fallback is reported")
+    assert "S3CRET" not in member.log() + str(member.status())
