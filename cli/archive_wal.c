@@ -36,7 +36,11 @@ status archive_get(const struct backups *backups, const char *data_directory, co
     *ret_is_there = code == 0;
     if (code == 0 || code == 1)
         return OK;
-    return error_set(error, "could not fetch %s from the archive: %.*s", name, (int)strcspn(errors, "\n"), errors);
+    const char *cause = errors + strcspn(errors, "\n"); /* it follows on a line of its own, such as a full disk */
+    int length = (int)(cause - errors);
+    cause += strspn(cause, "\n ");
+    return error_set(error, "could not fetch %s from the archive: %.*s%s%.*s", name, length, errors,
+                     cause[0] != '\0' ? " " : "", (int)strcspn(cause, "\n"), cause);
 }
 
 status archive_read_timelines(struct timelines *ret_line, const struct backups *backups, uint32_t timeline,
