@@ -230,7 +230,8 @@ def asking(name, *words, undone=()):
 
         def was_never_done(complaint):
             status = host.cluster.status()
-            return "does not set" in complaint or "not in maintenance" in complaint and status and not status["jobs"]
+            is_idle = status and not status["jobs"] and not any(member["maintenance"] for member in status["members"])
+            return "does not set" in complaint or "not in maintenance" in complaint and is_idle
 
         def undo():
             """The request may have been lost with its coordinator: then there is nothing to take back."""
