@@ -66,7 +66,7 @@ static void rewind_check(struct pgctl *pgctl) {
         return;
     pgctl->op.granted = pgctl->data;
     pgctl_search_data(pgctl);
-    if (pgctl->data.state == DATA_COMPLETE && !op_data_is_granted(pgctl))
+    if (pgctl->data.state == DATA_COMPLETE && pgctl->data.data_id != 0 && !op_data_is_granted(pgctl))
         op_fail(pgctl, "the data directory has changed since ttorch decided to rewind it");
     else if (tablespaces_overlap(pgctl->config->postgresql.data_directory, pgctl->server_version / 10000, other))
         op_refuse(pgctl, "a tablespace shares its place with other files, which pg_rewind would remove: %.200s", other);

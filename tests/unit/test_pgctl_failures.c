@@ -14,7 +14,8 @@ static uint32_t epoch, timeline = 1;
 
 static void must_name_the_failure(const char *text) {
     bool is_named = strstr(text, FAILURE_TEXT) != NULL || strstr(text, "not a directory") != NULL || /* of a program */
-                    strstr(text, "cannot execute SQL commands in WAL sender") != NULL;
+                    strstr(text, "cannot execute SQL commands in WAL sender") != NULL ||
+                    strstr(text, "has changed since ttorch decided") != NULL; /* one of two looks at it has failed */
     if (!is_named)
         fail_msg("this does not say what has failed: %s", text);
 }
