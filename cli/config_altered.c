@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "cli/config_file.h"
+#include "cli/config_lines.h"
 #include "cli/config_request.h"
 #include "cli/text.h"
 

@@ -9,6 +9,7 @@
 
 #include "base/lookalike.h"
 #include "cli/config_core.h"
+#include "cli/config_lines.h"
 #include "cli/config_order.h"
 #include "cli/text.h"
 #include "config/config.h"
@@ -57,16 +58,6 @@ static enum content content_of(const char *name) {
 
 static bool is_in(const json_t *setting, const char *scope, enum content content) {
     return strcmp(text_of(setting, "scope"), scope) == 0 && content_of(text_of(setting, "name")) == content;
-}
-
-const char *config_value(const json_t *config, const char *scope, const char *name) {
-    size_t i;
-    const json_t *setting;
-    json_array_foreach(json_object_get(config, "settings"), i, setting) {
-        if (strcmp(text_of(setting, "scope"), scope) == 0 && strcmp(text_of(setting, "name"), name) == 0)
-            return text_of(setting, "value");
-    }
-    return NULL;
 }
 
 /* ---- writing ---- */

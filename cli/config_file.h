@@ -19,5 +19,3 @@ enum omitted { OMITTED_STAYS, OMITTED_IS_REMOVED };
  * section that is in the file, what the file does not name is removed. */
 status config_file_compare(const char *text, const json_t *config, enum omitted omitted, char **ret_change,
                            struct error *error) must_check;
-/* The value of a setting in the cluster, or NULL. */
-const char *config_value(const json_t *config, const char *scope, const char *name);

@@ -4,9 +4,18 @@
 #include <string.h>
 
 #include "cli/config_core.h"
-#include "cli/config_file.h"
 #include "cli/text.h"
 #include "model/document.h"
+
+const char *config_value(const json_t *config, const char *scope, const char *name) {
+    size_t i;
+    const json_t *setting;
+    json_array_foreach(json_object_get(config, "settings"), i, setting) {
+        if (strcmp(text_of(setting, "scope"), scope) == 0 && strcmp(text_of(setting, "name"), name) == 0)
+            return text_of(setting, "value");
+    }
+    return NULL;
+}
 
 const char *config_lines_scope(const char *scope, char *buffer) {
     if (strcmp(scope, "all") == 0)

@@ -12,5 +12,7 @@
 void config_lines_print(FILE *out, const char *text, const json_t *config, unsigned most);
 /* Whose setting it is: "", " on m2", " on standbys", " on the primary". `buffer` has at least 48 bytes. */
 const char *config_lines_scope(const char *scope, char *buffer);
+/* The value of a setting in the cluster, or NULL. */
+const char *config_value(const json_t *config, const char *scope, const char *name);
 /* Whether the cluster has this very line. */
 bool config_lines_is_known(const json_t *config, const struct document_line *line);

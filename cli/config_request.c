@@ -8,6 +8,7 @@
 
 #include "cli/config_change.h"
 #include "cli/config_file.h"
+#include "cli/config_lines.h"
 
 #define RACES_MAX 40
 

@@ -185,7 +185,6 @@ status files_prepare_start(struct pgctl *pgctl, struct error *error) {
         pgconf_clean_auto(data_directory, error) == FAILED || write_hba(pgctl, &changed, error) == FAILED ||
         files_write_pgpass(pgctl, error) == FAILED || placeholders_remove_trailing(data_directory, error) == FAILED)
         return FAILED;
-    overrides_settle(pgctl);
     subscribers_install(pgctl);
     pgctl->op.never_promoted = true;
     return files_write_pgconf(pgctl, error);

@@ -421,6 +421,13 @@ bool op_data_is_granted(const struct pgctl *pgctl) {
             now->system_identifier == then->system_identifier && now->doubted == then->doubted);
 }
 
+status op_prepare_start(struct pgctl *pgctl, struct error *error) {
+    if (files_prepare_start(pgctl, error) == FAILED)
+        return FAILED;
+    overrides_settle(pgctl);
+    return OK;
+}
+
 status op_need_down(struct pgctl *pgctl) {
     if (pgctl->guard_state.connected && pgctl->guard_state.server == GUARD_DOWN)
         return OK;
@@ -522,7 +529,7 @@ status op_start_server(struct pgctl *pgctl, const struct pgconf *pgconf) {
     if (port_is_free(pgctl->config->postgresql.listen_addresses, pgctl->config->postgresql.port,
                      pgctl->config->postgresql.socket_directory, pgctl->config->postgresql.bin_directory,
                      &error) == OK &&
-        files_prepare_start(pgctl, &error) == OK && keep_unlogged(pgctl, &error) == OK &&
+        op_prepare_start(pgctl, &error) == OK && keep_unlogged(pgctl, &error) == OK &&
         guard_start(pgctl->guard, argv, &error) == OK)
         return OK;
     op_failed(pgctl, &error);

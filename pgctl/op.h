@@ -146,6 +146,8 @@ void op_ask_upstream(struct pgctl *pgctl, const char *query);
 bool op_could_ask(struct pgctl *pgctl, const struct child_result *result);
 /* False: an operator has put another data directory there, or mounted its disk, since the core granted its removal. */
 bool op_data_is_granted(const struct pgctl *pgctl);
+/* Writes the files for a start, and disables what ALTER SYSTEM must not set. */
+status op_prepare_start(struct pgctl *pgctl, struct error *error) must_check;
 status op_need_down(struct pgctl *pgctl) must_check;    /* REFUSED while a server runs */
 status op_need_running(struct pgctl *pgctl) must_check; /* REFUSED while none runs */
 status op_write_pgconf(struct pgctl *pgctl) must_check; /* ttorch's settings, for op_reload */

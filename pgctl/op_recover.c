@@ -121,7 +121,7 @@ static void recover_checked(struct pgctl *pgctl, const struct child_result *resu
     op_control_read(pgctl, result);
     pgctl->op.former_minimums = pgctl->minimums;
     recover_keep_minimums(pgctl, &pgctl->minimums);
-    if (files_prepare_start(pgctl, &error) == FAILED)
+    if (op_prepare_start(pgctl, &error) == FAILED)
         op_failed(pgctl, &error);
     else
         op_enter(pgctl, RECOVER_RUN);
@@ -225,7 +225,7 @@ static bool recover_with_more(struct pgctl *pgctl) {
         return false;
     pgctl->op.restarted = true;
     pgctl->minimums = pgctl->op.former_minimums;
-    if (files_prepare_start(pgctl, &error) == FAILED)
+    if (op_prepare_start(pgctl, &error) == FAILED)
         op_failed(pgctl, &error);
     else
         op_enter(pgctl, RECOVER_RUN);

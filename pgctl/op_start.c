@@ -164,7 +164,7 @@ static void start_wanted(struct pgctl *pgctl) {
         argv[6 + i] = minimum_name(i);
     pgconf_of_nobody(&pgctl->pgconf);
     memset(&pgctl->minimums, 0, sizeof pgctl->minimums);
-    status written = files_prepare_start(pgctl, &error);
+    status written = op_prepare_start(pgctl, &error);
     pgctl->minimums = found;
     if (written == FAILED)
         op_failed(pgctl, &error);
