@@ -128,7 +128,8 @@ def test_a_file_with_a_thousand_lines(trio, tmp_path):
                   == 1000 and each.query("SHOW shop.setting499") == "499", 30, f"{each} has them")
     assert "agree" in member.ttorch("config", "diff", str(file))
     assert "Nothing changes" in member.ttorch("config", "apply", str(file), "--yes")
-    file.write_text(f"hba:\n{lines}{lines.replace('reader', 'writer') * 4}", encoding="utf-8")
+    more = "".join(lines.replace("reader", f"writer{copy}_") for copy in range(4))
+    file.write_text(f"hba:\n{lines}{more}", encoding="utf-8")
     refused = member.ttorch("config", "apply", str(file), "--yes", check=False)
     assert refused.returncode == 1 and "1,000 lines" in refused.stderr, refused.stderr
     file.write_text("members:\n  m9:\n    parameters: {work_mem: 2MB}\n", encoding="utf-8")
