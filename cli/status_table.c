@@ -291,15 +291,19 @@ static void print_changes(FILE *out, const json_t *status, bool colours) {
         warn(out, colours, YELLOW, "the new primary is being promoted; clients are not sent to it yet");
 }
 
-/* A member with a PostgreSQL reports its failed outputs as problems, which stand above. */
-static bool is_problem(const json_t *status, const char *output) {
+/* A member with a PostgreSQL reports its failed outputs as problems, which stand above. That takes a moment, and
+ * several poolers share one name. */
+static bool is_problem(const json_t *status, const json_t *output) {
+    char whole[LINE_MAX_LENGTH];
+    snprintf(whole, sizeof whole, "%s: %s", text_of(output, "output"), text_of(output, "error"));
     size_t i, j;
     const json_t *member, *problem;
     json_array_foreach(json_object_get(status, "members"), i, member) {
         if (strcmp(text_of(member, "name"), text_of(status, "self")) != 0)
             continue;
         json_array_foreach(json_object_get(member, "problems"), j, problem) {
-            if (strncmp(text_of(problem, "text"), output, strlen(output)) == 0)
+            const char *text = text_of(problem, "text"); /* it may be cut off */
+            if (strncmp(text, whole, strlen(text)) == 0)
                 return true;
         }
     }
@@ -312,7 +316,7 @@ static void print_publishing(FILE *out, const json_t *status, bool colours) {
     size_t i;
     const json_t *row;
     json_array_foreach(json_object_get(status, "publishing"), i, row) {
-        if (*text_of(row, "error") == '\0' || is_problem(status, text_of(row, "output")))
+        if (*text_of(row, "error") == '\0' || is_problem(status, row))
             continue;
         snprintf(line, sizeof line, "%s: %s (%s): %s", text_of(status, "self"), text_of(row, "output"),
                  text_of(row, "where"), text_of(row, "error"));

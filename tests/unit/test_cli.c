@@ -92,6 +92,22 @@ static void test_status_healthy(void **state) {
                  "w       witness  running           -              -  -     -\n");
 }
 
+static void test_status_names_each_pooler_that_fails(void **state) {
+    (void)state;
+    json_t *answer = json_loads(
+        "{\"self\":\"m1\",\"members\":[{\"name\":\"m1\",\"problems\":[{\"text\":\"pgbouncer.poolers: refused\"}]}],"
+        "\"publishing\":[{\"output\":\"pgbouncer.poolers\",\"where\":\"a\",\"error\":\"refused\"},"
+        "{\"output\":\"pgbouncer.poolers\",\"where\":\"b\",\"error\":\"wrong password\"}]}",
+        0, NULL);
+    char text[2000] = "";
+    FILE *out = fmemopen(text, sizeof text, "w");
+    status_table_print(out, answer, false);
+    fclose(out);
+    json_decref(answer);
+    assert_non_null(strstr(text, "m1: pgbouncer.poolers (b): wrong password"));
+    assert_null(strstr(text, "(a)"));
+}
+
 /* What to type instead stands where somebody looks who would switch the rule off. */
 static void test_status_of_commits_that_wait(void **state) {
     (void)state;
@@ -1106,6 +1122,7 @@ int main(void) {
         TEST(test_status_takeover),
         TEST(test_status_with_wrong_clocks),
         TEST(test_status_of_commits_that_wait),
+        TEST(test_status_names_each_pooler_that_fails),
         TEST(test_status_before_bootstrap),
         TEST(test_status_colours),
         TEST(test_status_in_utf8),
