@@ -162,10 +162,14 @@ struct fallback_search *fallback_search(const struct pgctl *pgctl) {
     return NULL;
 }
 
+static const char *fatal_message(const struct error *reason) {
+    const char *fatal = strstr(reason->text, "FATAL:  ");
+    return fatal != NULL ? fatal + strlen("FATAL:  ") : reason->text;
+}
+
 static void keep_reason(struct fallback *fallback, const struct error *reason) {
-    const char *words = strstr(reason->text, "FATAL:  ");
     snprintf(fallback->reason, sizeof fallback->reason, "%.*s", (int)sizeof fallback->reason - 1,
-             words != NULL ? words + strlen("FATAL:  ") : reason->text);
+             fatal_message(reason));
 }
 
 static void use_setting(struct fallback *fallback, const char *setting) {
@@ -191,9 +195,9 @@ static const struct {
     {"protocol version", "ssl_max_protocol_version="},
 };
 
+/* PostgreSQL sets up TLS before it starts its log collector, so the complaint is never CSV or JSON. */
 static bool is_complained_of(const char *setting, const struct error *reason) {
-    const char *fatal = strstr(reason->text, "FATAL"), *words = fatal != NULL ? fatal : reason->text;
-    words += strspn(words, "FATAL:, \""); /* as text, or in a table */
+    const char *words = fatal_message(reason);
     for (size_t i = 0; i < sizeof tls_complaints / sizeof *tls_complaints; i++) {
         const char *found = strstr(words, tls_complaints[i].words), *names = tls_complaints[i].names;
         if (found != NULL && found < words + strcspn(words, "\"") &&
@@ -203,7 +207,8 @@ static bool is_complained_of(const char *setting, const struct error *reason) {
     return false;
 }
 
-/* The others keep their new values: a reload may have replaced a certificate or a cipher for good reasons. */
+/* Gives the former values to those TLS settings of which PostgreSQL complains. The others keep their new values: a
+ * reload may have replaced a certificate or a cipher for good reasons. */
 static bool use_held_settings(struct fallback *fallback, const struct error *reason) {
     unsigned before = fallback->count;
     for (unsigned i = 0; i < fallback->held_count; i++)

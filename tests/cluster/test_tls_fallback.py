@@ -41,6 +41,17 @@ def test_a_new_certificate_stays_if_other_settings_are_wrong(member):
 
 
 @pytest.mark.limit(90)
+def test_each_wrong_setting_gets_its_former_value(member):
+    """PostgreSQL complains of one at each start. Its log is CSV, as on many hosts."""
+    curve = "ssl_groups" if int(member.query("SHOW server_version_num")) >= 180000 else "ssl_ecdh_curve"
+    (member.directory / "empty.pem").touch()
+    wrong = {"ssl_dh_params_file": str(member.directory / "empty.pem"), curve: "prime1", "ssl_max_protocol_version": "TLSv1"}
+    former = {name: member.query(f"SHOW {name}") for name in wrong}
+    restart_with(member, log_destination="csvlog", logging_collector="on", **wrong)
+    assert {name: member.query(f"SHOW {name}") for name in wrong} == former
+
+
+@pytest.mark.limit(90)
 def test_a_failed_passphrase_command_is_not_shown(member):
     plain, locked = make_certificate(member, "plain"), member.directory / "locked.pem"
     subprocess.run(["openssl", "pkey", "-in", plain, "-aes128", "-passout", "pass:word", "-out", locked], check=True)
