@@ -84,6 +84,7 @@ enum planted_bug {
     PLANTED_UNDERTIME,  /* less time of a pause is recorded than is left */
     PLANTED_ANSWERS,    /* an operator ends a pause for a primary whose host still answers */
     PLANTED_OLDSLOT,    /* a rewound or cloned member lets standbys stream that followed it in an earlier epoch */
+    PLANTED_SILENT,     /* what a primary was heard to write before a pause bounds the loss of a failover after it */
     PLANTED_COUNT
 };
 

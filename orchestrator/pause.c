@@ -15,7 +15,8 @@
 bool core_is_paused(const struct core *core) { return topology_is_paused(&core->topology); }
 
 bool pause_hides_primary_wal(const struct core *core) {
-    return core_is_paused(core) || core->primary_wal.pause_ended_ms != core->topology.pause_ended_ms;
+    return !planted(SILENT) &&
+           (core_is_paused(core) || core->primary_wal.pause_ended_ms != core->topology.pause_ended_ms);
 }
 
 /* The primary's clock may be 2 % slower than ours. */

@@ -280,7 +280,7 @@ static bool history_forks_with_us(const struct core *core) {
     return epoch != NULL && lineage_end(topology, topology->epoch, epoch->base.timeline) == epoch->base.lsn;
 }
 
-/* Grants and jobs are about the data directory that the cluster knows. Somebody has put another one in its place. */
+/* Whether somebody has put an older or a foreign data directory in place. A grant to discard data does not cover it. */
 static bool data_was_put_back(const struct core *core) {
     const Member *self = topology_member(&core->topology, core->self);
     return core->facts.data == DATA_COMPLETE &&

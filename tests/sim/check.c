@@ -156,6 +156,7 @@ void check_acknowledged(struct world *world, unsigned member, uint32_t content, 
     if (world->was_always_strict && !exposed && !world->members[member].postgres.commits_wait)
         violated(world, "I22: with strict, m%u acknowledged a commit without a standby", member + 1);
     check_served(world);
+    pause_acknowledged(world, member, content);
     if (!granted(world) || world->topology.epoch == 0 || !has_granted)
         return;
     unsigned primary = host_of(world, world->topology.primary.member);
@@ -541,8 +542,10 @@ void check_committed(struct world *world, const Command *command, enum applied a
         world->weakened = false;
         world->members[host_of(world, topology->primary.member)].postgres.may_be_alone = false;
     }
-    if (command->which_body == Command_assign_tag)
+    if (command->which_body == Command_assign_tag) {
         world->weakened = false;
+        check_assigned_after_pause(world);
+    }
     for (unsigned i = 0; i < topology->rules_count; i++)
         check_names(world, &topology->rules[i]);
     if (command->which_body == Command_rule_begin_tag || command->which_body == Command_assign_tag)

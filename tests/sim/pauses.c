@@ -1,4 +1,4 @@
-/* What an operator does during a pause, and what must hold of it: I18.
+/* What an operator does during a pause, and what must hold of it: I18 and I23.
  *
  * A server that was started by hand is modelled as pgctl sees it: something runs in the data directory, and keeps every
  * operation from using that. */
@@ -210,6 +210,8 @@ static void check_hand(struct world *world) {
 void check_pause(struct world *world) {
     struct pause_watch *watch = &world->pause;
     const Topology *topology = &world->topology;
+    if (world->members[watch->unheard_host].up)
+        watch->unheard_commit = 0; /* its daemon can tell the others how far it has written */
     if (world->former_length != 0)
         return; /* `ttorch recover` ends a pause, whatever its primary does */
     if (!pause_keeps_epoch(&topology->pause))
@@ -229,4 +231,28 @@ void check_pause(struct world *world) {
     }
     if (watch->term != 0)
         check_duration(world);
+}
+
+/* ---- I23: only an operator gives up commits of which no member can have heard ---- */
+
+void pause_acknowledged(struct world *world, unsigned member, uint32_t content) {
+    const Topology *topology = &world->topology;
+    if (!topology_is_paused(topology) || topology->protocol < PROTOCOL_OF_GRANTS ||
+        topology->settings.durability != DURABILITY_ASYNC || member != primary_host(world) || world->members[member].up)
+        return;
+    world->pause.unheard_commit = content;
+    world->pause.unheard_host = member;
+}
+
+void check_assigned_after_pause(struct world *world) {
+    const struct modelled_postgres *chosen = &world->members[primary_host(world)].postgres;
+    uint32_t commit = world->pause.unheard_commit;
+    world->pause.unheard_commit = 0;
+    if (commit == 0 || world->topology.intent.kind == INTENT_FAILOVER || world->former_length != 0)
+        return;
+    for (unsigned i = 0; i < chosen->length; i++)
+        if (chosen->wal[i].content == commit)
+            return;
+    violated(world, "I23: m%u is chosen without what m%u wrote in a pause, and no operator has accepted that",
+             primary_host(world) + 1, world->pause.unheard_host + 1);
 }

@@ -459,6 +459,11 @@ static const struct scene_fault scenes[PLANTED_COUNT][SCENE_FAULTS_MAX] = {
          {.kind = FAULT_CUT_PAIR, .victim = VICTIM_PRIMARY, .jitter_ms = 10, .lasts_ms = 900, .other = 4},
          {.kind = FAULT_RUN_BY_HAND, .victim = VICTIM_PRIMARY, .at_ms = 50, .jitter_ms = 10},
          {.kind = FAULT_HOST_KILL, .victim = VICTIM_PRIMARY, .at_ms = 61, .jitter_ms = 1, .lasts_ms = 3000}},
+    /* In a pause the primary writes without its daemon, and no standby receives that. Then its host is lost. */
+    [PLANTED_SILENT] =
+        {{.kind = FAULT_PAUSE, .jitter_ms = 10, .lasts_ms = 9000},
+         {.kind = FAULT_DAEMON_KILL, .victim = VICTIM_PRIMARY, .at_ms = 400, .jitter_ms = 10, .lasts_ms = 40000},
+         {.kind = FAULT_ISOLATE, .victim = VICTIM_PRIMARY, .at_ms = 420, .jitter_ms = 10, .lasts_ms = 40000}},
     /* The isolated primary and a standby that an operator runs both go on with one timeline. The standby is chosen. */
     [PLANTED_AMBIGUOUS] =
         {{.kind = FAULT_ISOLATE, .victim = VICTIM_PRIMARY, .jitter_ms = 10, .lasts_ms = 4000},
@@ -485,6 +490,7 @@ static const struct stage {
     [PLANTED_RECEIVED] = {.members = 5},
     [PLANTED_AMBIGUOUS] = {.members = 5},
     [PLANTED_OLDSLOT] = {.members = 5},
+    [PLANTED_SILENT] = {.durability = DURABILITY_ASYNC},
     [PLANTED_ASKFIRST] = {.members = 2},
     [PLANTED_LINE] = {.members = 2},
     [PLANTED_FAR] = {.members = 2},

@@ -377,6 +377,8 @@ struct pause_watch {
     bool hand_was_known; /* the primary's daemon knew of a server that runs by hand, when the end was asked for */
     uint64_t raft_term;
     nsec steady_since, looked_at, counted; /* how long it has lasted with a coordinator that could record that */
+    uint32_t unheard_commit; /* the last one that a primary acknowledged in a pause without its daemon; 0 = none */
+    unsigned unheard_host;   /* that primary's */
 };
 
 struct world {
@@ -651,6 +653,8 @@ void pause_fill_facts(struct world *world, unsigned member, struct facts *facts)
 bool pause_carries_out(struct world *world, unsigned member, struct operation_result *result);
 void check_paused_operation(struct world *world, unsigned member, enum operation_kind kind);
 void check_pause(struct world *world);
+void pause_acknowledged(struct world *world, unsigned member, uint32_t content);
+void check_assigned_after_pause(struct world *world);
 
 /* ---- directories.c: faults of data directories ---- */
 /* A member whose Raft log is older than before, or gone, may rejoin. */
