@@ -217,11 +217,16 @@ static bool subscribers_waited(const struct core *core, uint32_t chosen) {
 
 /* The history must not say more than is true of the commits that waited for no standby. */
 static void name_unwaited(const struct core *core, const Epoch *last, Command *command) {
-    const char *unwaited = core_observation(core, last->primary.member)->unwaited;
+    const Observation *seen = core_observation(core, last->primary.member);
     size_t length = strlen(command->reason);
-    if (unwaited[0] != '\0')
+    for (unsigned i = 0; i < seen->problems_count; i++)
+        if (strcmp(seen->problems[i].kind, PROBLEM_SUBSCRIPTION_AT_RISK) == 0)
+            snprintf(command->reason + length, sizeof command->reason - length,
+                     "; subscriptions can lack a commit: compare their tables with the publishers");
+    length = strlen(command->reason);
+    if (seen->unwaited[0] != '\0')
         snprintf(command->reason + length, sizeof command->reason - length, "; commits can be lost of %.100s",
-                 unwaited);
+                 seen->unwaited);
 }
 
 /* Slots that were added, and that the next primary would create. A subscriber may have used one of that name on the

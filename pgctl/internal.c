@@ -190,7 +190,7 @@ static void tell_problems(struct pgctl *pgctl) {
                     pgctl->slots.restart_for);
     problems_join(now, &pgctl->clients.problems);
     problems_join(now, &pgctl->subscribers.problems);
-    problems_join(now, &pgctl->unwaited.problems);
+    unwaited_problems(pgctl, now);
     for (unsigned i = 0; i < now->count; i++)
         if (find_problem(&before, &now->list[i]) == NULL)
             pgctl_notice(pgctl, "problem: %s: %s", now->list[i].text, now->list[i].remedy);

@@ -27,6 +27,8 @@ const char unwaited_sql[] =
     "SELECT 'subscription', format('subscription %s in %s', subname, datname), "
     REMEDY("datname", "format('ALTER SUBSCRIPTION %I SET (synchronous_commit = on)', subname)")
     " FROM pg_subscription s JOIN pg_database d ON d.oid = subdbid WHERE lower(subsynccommit) NOT IN " WAITS
+    " UNION ALL SELECT 'waits', format('subscription %s in %s', subname, datname), '' FROM pg_subscription s "
+    "JOIN pg_database d ON d.oid = subdbid WHERE subenabled AND lower(subsynccommit) IN " WAITS
     " UNION ALL SELECT 'subscription', 'pglogical', 'ttorch config set pglogical.synchronous_commit=on' "
     "FROM pg_settings WHERE name = 'pglogical.synchronous_commit' AND setting = 'off' "
     "UNION ALL SELECT 'setting', "
@@ -178,12 +180,16 @@ static void warn_of_subscription(struct pgctl *pgctl, const char *name, const ch
 
 void unwaited_judge(struct pgctl *pgctl, const PGresult *found) {
     struct unwaited *unwaited = &pgctl->unwaited;
-    unwaited->settings[0] = unwaited->remedy[0] = '\0';
+    unwaited->settings[0] = unwaited->remedy[0] = unwaited->waiting_subscriptions[0] = '\0';
     unwaited->problems.count = 0;
     for (int row = 0; row < PQntuples(found); row++) {
         const char *kind = PQgetvalue(found, row, KIND), *name = PQgetvalue(found, row, NAME);
         if (strcmp(kind, "database") == 0)
             continue;
+        if (strcmp(kind, "waits") == 0) {
+            add_to_list(unwaited->waiting_subscriptions, sizeof unwaited->waiting_subscriptions, name, 1);
+            continue;
+        }
         if (unwaited->remedy[0] == '\0')
             copy_remedy(unwaited->remedy, sizeof unwaited->remedy, PQgetvalue(found, row, DETAIL));
         add_to_list(unwaited->settings, sizeof unwaited->settings, name, 1);
@@ -195,6 +201,28 @@ void unwaited_judge(struct pgctl *pgctl, const PGresult *found) {
         search_next(pgctl);
     }
     update_facts(pgctl);
+}
+
+/* synchronous_standby_names is empty, or "ANY 1 (...)". */
+static bool lacks_standbys(const struct pgctl *pgctl) {
+    const char *number = strchr(pgctl->pgconf.synchronous_standby_names, ' ');
+    unsigned long needed = number != NULL ? strtoul(number, NULL, 10) : 0, streaming = 0;
+    for (unsigned i = 0; i < pgctl->facts.senders_count; i++) {
+        const Sender *sender = &pgctl->facts.senders[i];
+        streaming += strcmp(sender->state, "streaming") == 0 && strcmp(sender->sync_state, "quorum") == 0;
+    }
+    return streaming < needed;
+}
+
+/* A worker that starts confirms to its publisher what the primary has on disk. It does not wait for a standby then,
+ * although the worker before it may have waited in vain. */
+void unwaited_problems(const struct pgctl *pgctl, struct problems *problems) {
+    const struct unwaited *unwaited = &pgctl->unwaited;
+    problems_join(problems, &unwaited->problems);
+    if (unwaited->waiting_subscriptions[0] != '\0' && pgctl->facts.server == SERVER_PRIMARY && lacks_standbys(pgctl))
+        problem_add(problems, PROBLEM_SUBSCRIPTION_AT_RISK, PROBLEM_WARNING, "start the standbys that are down",
+                    "too few standbys stream: after a restart of its worker, a failover can lose a commit of %s",
+                    unwaited->waiting_subscriptions);
 }
 
 /* The facts stay: the history names them if the failover that follows can lose such commits. */

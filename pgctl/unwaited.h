@@ -30,6 +30,7 @@ struct unwaited {
     } * databases;
     char settings[REASON_MAX_LENGTH + 1]; /* found in the shared catalogs: "role app, subscription feed in shop" */
     char remedy[REASON_MAX_LENGTH + 1];   /* for the first of them */
+    char waiting_subscriptions[100];      /* those that are enabled, and wait for standbys */
     struct problems problems;
 };
 
@@ -37,5 +38,7 @@ struct unwaited {
 extern const char unwaited_sql[];
 /* Updates the facts, and begins to search the databases that have changed. */
 void unwaited_judge(struct pgctl *pgctl, const PGresult *found);
+/* Adds the subscriptions that can lose commits in a failover now. */
+void unwaited_problems(const struct pgctl *pgctl, struct problems *problems);
 /* The server has gone, or is another one. */
 void unwaited_forget(struct pgctl *pgctl);
