@@ -11,6 +11,7 @@
 #include "pgctl/custody.h"
 #include "pgctl/mounts.h"
 #include "pgctl/room.h"
+#include "pgctl/subscription_risk.h"
 
 #define ROOM_EVERY_MS 1000
 
@@ -190,7 +191,8 @@ static void tell_problems(struct pgctl *pgctl) {
                     pgctl->slots.restart_for);
     problems_join(now, &pgctl->clients.problems);
     problems_join(now, &pgctl->subscribers.problems);
-    unwaited_problems(pgctl, now);
+    problems_join(now, &pgctl->unwaited.problems);
+    subscription_risk_report(pgctl, now);
     for (unsigned i = 0; i < now->count; i++)
         if (find_problem(&before, &now->list[i]) == NULL)
             pgctl_notice(pgctl, "problem: %s: %s", now->list[i].text, now->list[i].remedy);

@@ -203,28 +203,6 @@ void unwaited_judge(struct pgctl *pgctl, const PGresult *found) {
     update_facts(pgctl);
 }
 
-/* synchronous_standby_names is empty, or "ANY 1 (...)". */
-static bool lacks_standbys(const struct pgctl *pgctl) {
-    const char *number = strchr(pgctl->pgconf.synchronous_standby_names, ' ');
-    unsigned long needed = number != NULL ? strtoul(number, NULL, 10) : 0, streaming = 0;
-    for (unsigned i = 0; i < pgctl->facts.senders_count; i++) {
-        const Sender *sender = &pgctl->facts.senders[i];
-        streaming += strcmp(sender->state, "streaming") == 0 && strcmp(sender->sync_state, "quorum") == 0;
-    }
-    return streaming < needed;
-}
-
-/* A worker that starts confirms to its publisher what the primary has on disk. It does not wait for a standby then,
- * although the worker before it may have waited in vain. */
-void unwaited_problems(const struct pgctl *pgctl, struct problems *problems) {
-    const struct unwaited *unwaited = &pgctl->unwaited;
-    problems_join(problems, &unwaited->problems);
-    if (unwaited->waiting_subscriptions[0] != '\0' && pgctl->facts.server == SERVER_PRIMARY && lacks_standbys(pgctl))
-        problem_add(problems, PROBLEM_SUBSCRIPTION_AT_RISK, PROBLEM_WARNING, "start the standbys that are down",
-                    "too few standbys stream: after a restart of its worker, a failover can lose a commit of %s",
-                    unwaited->waiting_subscriptions);
-}
-
 /* The facts stay: the history names them if the failover that follows can lose such commits. */
 void unwaited_forget(struct pgctl *pgctl) {
     session_free(pgctl->unwaited.session);

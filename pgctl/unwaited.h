@@ -38,7 +38,5 @@ struct unwaited {
 extern const char unwaited_sql[];
 /* Updates the facts, and begins to search the databases that have changed. */
 void unwaited_judge(struct pgctl *pgctl, const PGresult *found);
-/* Adds the subscriptions that can lose commits in a failover now. */
-void unwaited_problems(const struct pgctl *pgctl, struct problems *problems);
 /* The server has gone, or is another one. */
 void unwaited_forget(struct pgctl *pgctl);
