@@ -253,44 +253,7 @@ static bool async_waits_for_operator(const struct core *core, const struct choic
     return primary_lacks_only_proof(core);
 }
 
-/* The loss is what the primary was heard to have written, less what the chosen member has. */
-static bool async_loss_allowed(struct core *core, struct choice *choice) {
-    const Topology *topology = &core->topology;
-    struct choice uncovered;
-    if (all_rules_covered(core, 0, &uncovered))
-        return true; /* nothing is lost: the old primary itself answers, for one */
-    bool is_doubted = core_observation(core, choice->member)->doubted;
-    if (async_waits_for_operator(core, choice)) {
-        memcpy(choice->why, uncovered.why, sizeof choice->why);
-        return false;
-    }
-    uint64_t kept_lsn = is_doubted ? choice->known.lsn : choice->base.lsn;
-    if (!all_reachable_report(core) && !core_due(core, core->coordinator.sealed_at + ASYNC_WAIT)) {
-        snprintf(choice->why, sizeof choice->why, "waiting up to 1 s for every member to report its WAL position");
-        return false;
-    }
-    if (pause_hides_primary_wal(core) ||
-        (core->primary_wal.epoch != topology->epoch && rule_last_epoch_opened(topology))) {
-        snprintf(choice->why, sizeof choice->why,
-                 "waiting for %s, because the amount of lost WAL would be unknown; to fail over without it, use "
-                 "\"ttorch failover\"",
-                 core_member_name(core, topology->primary.member));
-        return false;
-    }
-    if (core->primary_wal.epoch == topology->epoch && core->primary_wal.lsn > kept_lsn)
-        choice->lost_bytes = core->primary_wal.lsn - kept_lsn;
-    if (choice->lost_bytes <= topology->settings.max_loss_bytes)
-        return true;
-    char loss[SIZE_TEXT_MAX], bound[SIZE_TEXT_MAX];
-    snprintf(choice->why, sizeof choice->why,
-             "failover to %s would lose %s of WAL, and max_loss is %s: waiting for %s; to fail over without it, use "
-             "\"ttorch failover\"",
-             core_member_name(core, choice->member), size_text(choice->lost_bytes, loss),
-             size_text(topology->settings.max_loss_bytes, bound), core_member_name(core, topology->primary.member));
-    return false;
-}
-
-/* ---- a loss that an operator accepts ---- */
+/* ---- the loss of a failover ---- */
 
 /* Bytes of the history that ends at `told` which are not in the history that ends at `base`; UINT64_MAX = nobody knows.
  */
@@ -334,6 +297,54 @@ static void measure_loss(const struct core *core, struct choice *choice) {
         if (counted_end(core, topology->members[i].id).lsn != 0)
             add_loss(choice, missing_bytes(topology, choice->known, counted_end(core, topology->members[i].id)));
 }
+
+/* The member has WAL that an earlier failover or a restore has given up. Its promotion would bring that back. */
+static bool has_abandoned_wal(const struct core *core, Position known) {
+    const Epoch *heard = topology_epoch(&core->topology, core->primary_wal.epoch);
+    return heard != NULL && known.timeline < heard->timeline &&
+           !position_is_prefix(&core->topology, known, (Position){heard->timeline, core->primary_wal.lsn});
+}
+
+static bool async_loss_allowed(struct core *core, struct choice *choice) {
+    const Topology *topology = &core->topology;
+    struct choice uncovered;
+    if (all_rules_covered(core, 0, &uncovered))
+        return true; /* nothing is lost: the old primary itself answers, for one */
+    if (async_waits_for_operator(core, choice)) {
+        memcpy(choice->why, uncovered.why, sizeof choice->why);
+        return false;
+    }
+    if (!all_reachable_report(core) && !core_due(core, core->coordinator.sealed_at + ASYNC_WAIT)) {
+        snprintf(choice->why, sizeof choice->why, "waiting up to 1 s for every member to report its WAL position");
+        return false;
+    }
+    measure_loss(core, choice);
+    if (choice->loss_unknown) {
+        snprintf(choice->why, sizeof choice->why,
+                 "waiting for %s, because the amount of lost WAL would be unknown; to fail over without it, use "
+                 "\"ttorch failover\"",
+                 core_member_name(core, topology->primary.member));
+        return false;
+    }
+    if (has_abandoned_wal(core, choice->known)) {
+        snprintf(choice->why, sizeof choice->why,
+                 "waiting for %s, because %s has WAL that a failover or a restore gave up; to fail over anyway, use "
+                 "\"ttorch failover\"",
+                 core_member_name(core, topology->primary.member), core_member_name(core, choice->member));
+        return false;
+    }
+    if (choice->lost_bytes <= topology->settings.max_loss_bytes)
+        return true;
+    char loss[SIZE_TEXT_MAX], bound[SIZE_TEXT_MAX];
+    snprintf(choice->why, sizeof choice->why,
+             "failover to %s would lose %s of WAL, and max_loss is %s: waiting for %s; to fail over without it, use "
+             "\"ttorch failover\"",
+             core_member_name(core, choice->member), size_text(choice->lost_bytes, loss),
+             size_text(topology->settings.max_loss_bytes, bound), core_member_name(core, topology->primary.member));
+    return false;
+}
+
+/* ---- a loss that an operator accepts ---- */
 
 /* "48 kB of WAL", "an unknown amount of WAL, at least 48 kB" */
 static const char *loss_text(const struct choice *choice, char *buffer, size_t size) {

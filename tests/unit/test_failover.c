@@ -343,6 +343,27 @@ static void a_loss_that_nobody_knows(void) {
     async_loss(UINT64_MAX);
     says[2].heard_epoch = 0;
 }
+static void m2_is_on_an_older_timeline(uint64_t max_loss_bytes, uint64_t lsn) { /* timeline 4 began at 5000 */
+    async_loss(max_loss_bytes);
+    answers(2, 3, lsn);
+    says[2].heard_epoch = 3;
+    says[2].heard_lsn = 6100;
+    releases(3);
+    says[3].member = 3;
+}
+static void m2_is_behind_the_last_failover(void) { m2_is_on_an_older_timeline(1200, 4900); }
+static void m2_is_too_far_behind_it(void) { m2_is_on_an_older_timeline(1199, 4900); }
+static void m2_has_abandoned_wal(void) { m2_is_on_an_older_timeline(UINT64_MAX, 9000); }
+static void the_successor_is_lost_before_it_opens(void) {
+    async_loss(UINT64_MAX);
+    epoch_is_assigned(3);
+    epoch_is_sealed();
+    answers(2, 4, 5500);
+    says[2].heard_epoch = 3;
+    says[2].heard_lsn = 6100;
+    releases(1);
+    says[3].member = 0;
+}
 static void m1_may_yet_answer(void) {
     a_loss_within_the_bound();
     says[1].member = 1;
@@ -362,6 +383,10 @@ static void test_async(void **state) {
         {"a loss within the bound", a_loss_within_the_bound, 2, 0},
         {"a loss above the bound", a_loss_above_the_bound, 0, 5000},
         {"a loss that nobody knows", a_loss_that_nobody_knows, 0, 5000},
+        {"the standby is behind the last failover", m2_is_behind_the_last_failover, 2, 1000},
+        {"it is too far behind that", m2_is_too_far_behind_it, 0, 5000},
+        {"it has WAL that the last failover gave up", m2_has_abandoned_wal, 0, 5000},
+        {"the successor is lost before it opens", the_successor_is_lost_before_it_opens, 0, 5000},
         {"the old primary may yet answer", m1_may_yet_answer, 0, 999},
         {"the old primary does not answer", m1_may_yet_answer, 2, 1000},
         {"an observer does not answer", an_observer_does_not_answer, 2, 0},
