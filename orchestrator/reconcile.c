@@ -280,7 +280,7 @@ static bool history_forks_with_us(const struct core *core) {
     return epoch != NULL && lineage_end(topology, topology->epoch, epoch->base.timeline) == epoch->base.lsn;
 }
 
-/* Whether somebody has put an older or a foreign data directory in place. A grant to discard data does not cover it. */
+/* Whether somebody has put a foreign data directory, or one with an older number, in place. No grant covers it. */
 static bool data_was_put_back(const struct core *core) {
     const Member *self = topology_member(&core->topology, core->self);
     return core->facts.data == DATA_COMPLETE &&

@@ -196,6 +196,10 @@ static void check_label(struct datadir *datadir, const char *path, const char *m
     datadir->custody = label.custody;
 }
 
+bool control_stamp_equal(struct control_stamp a, struct control_stamp b) {
+    return a.device == b.device && a.inode == b.inode && a.changed_ns == b.changed_ns;
+}
+
 void datadir_look(struct datadir *ret_datadir, const char *path, const char *member, const struct version *version) {
     struct datadir look = {.state = DATA_COMPLETE};
     struct stat at;
@@ -218,6 +222,10 @@ void datadir_look(struct datadir *ret_datadir, const char *path, const char *mem
         check_control(&look, path, version);
     if (look.state != DATA_EMPTY)
         check_label(&look, path, member);
+    snprintf(file, sizeof file, "%s/global/pg_control", path);
+    if (stat(file, &at) == 0)
+        look.stamp = (struct control_stamp){at.st_dev, at.st_ino,
+                                            (uint64_t)at.st_ctim.tv_sec * 1000000000 + (uint64_t)at.st_ctim.tv_nsec};
     snprintf(file, sizeof file, "%s/standby.signal", path);
     look.standby_signal = file_exists(file);
     *ret_datadir = look;

@@ -43,12 +43,20 @@ struct control {
     uint64_t checkpoint; /* where its record begins */
 };
 
+/* Identifies the file global/pg_control and its last change. It differs after each run of PostgreSQL, and in each copy.
+ */
+struct control_stamp {
+    uint64_t device, inode, changed_ns; /* zeros = there is no such file */
+};
+bool control_stamp_equal(struct control_stamp a, struct control_stamp b);
+
 struct datadir {
     DataState state;
     uint32_t data_id; /* 0 = unlabelled */
     uint64_t ticket, former_ticket;
     uint64_t system_identifier;
     struct custody custody;
+    struct control_stamp stamp;
     bool doubted, only_fetched; /* custody_look sets them */
     bool standby_signal;
     bool shut_down;     /* the server has ended cleanly */

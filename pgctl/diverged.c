@@ -100,10 +100,15 @@ static status make_kept_directory(struct pgctl *pgctl, struct error *error) {
     return OK;
 }
 
+bool diverged_has_copy(const struct pgctl *pgctl) {
+    return pgctl->diverged.told.bytes != 0 &&
+           (!pgctl->data.doubted || control_stamp_equal(pgctl->diverged.stamp, pgctl->data.stamp));
+}
+
 bool diverged_is_kept(const struct pgctl *pgctl, Position from) {
     const struct diverged *diverged = &pgctl->diverged;
     return from.lsn != 0 && diverged->from.lsn == from.lsn && diverged->from.timeline == from.timeline &&
-           diverged->data_id == pgctl->data.data_id && diverged->told.bytes != 0;
+           diverged->data_id == pgctl->data.data_id && diverged_has_copy(pgctl);
 }
 
 bool diverged_lacks_commits(const struct pgctl *pgctl) {
@@ -168,6 +173,7 @@ status diverged_copy(struct pgctl *pgctl, Position from, struct error *error) {
     diverged_forget(pgctl);
     pgctl->diverged.from = from;
     pgctl->diverged.data_id = pgctl->data.data_id;
+    pgctl->diverged.stamp = pgctl->data.stamp;
     pgctl->diverged.transactions = transactions_new();
     if (segments == NULL || argv == NULL || pgctl->diverged.transactions == NULL) {
         (void)error_set(error, "out of memory");

@@ -5,6 +5,7 @@
  * An operation has three steps for it: copy -> prune -> list. Each of them starts a program, or has nothing to do. */
 #pragma once
 #include "model/operation.h"
+#include "pgctl/datadir.h"
 #include "pgctl/transactions.h"
 
 struct pgctl;
@@ -15,6 +16,7 @@ struct pgctl;
 struct diverged {
     Position from; /* where the histories part; lsn 0 = nothing is kept */
     uint32_t data_id;
+    struct control_stamp stamp;
     char directory[160];
     unsigned segments, left_out;
     struct transactions_sum sum; /* once it is listed */
@@ -40,3 +42,5 @@ bool diverged_list(struct pgctl *pgctl, const char *operation);
 /* Puts what was kept into the result of the operation, and forgets it. */
 void diverged_tell(struct pgctl *pgctl);
 void diverged_forget(struct pgctl *pgctl);
+/* WAL was kept, and no operator can have run the data directory since. */
+bool diverged_has_copy(const struct pgctl *pgctl);

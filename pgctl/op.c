@@ -520,6 +520,7 @@ status op_start_server(struct pgctl *pgctl, const struct pgconf *pgconf) {
     fallback_arguments(pgctl, argv, &count);
     snprintf(main_conf, sizeof main_conf, "config_file=%s/" PGCONF_MAIN, pgctl->config->postgresql.data_directory);
     server_log_begin(pgctl);
+    pgctl->op.has_cloned_stamp = false;
     pgctl->op.guard_pid = pgctl->guard_state.guard_pid;
     pgctl->op.exits = pgctl->guard_state.exits;
     pgctl->op.started = true;

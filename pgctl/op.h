@@ -107,6 +107,8 @@ struct op {
     char tablespaces[CHILD_OUTPUT_MAX]; /* CLONE: as the upstream lists them */
     char skipped[120];                  /* CLONE: a file with data that pg_basebackup has left out; "" = none */
     struct datadir granted;             /* CLONE, REPLACE, REWIND: the data directory as the core knew it */
+    bool has_cloned_stamp;              /* a clone has begun since ttorch last started or replaced the directory, */
+    struct control_stamp cloned_stamp;  /* which had this stamp at the first attempt */
     nsec copying_since;                 /* CLONE, REWIND: 0 = not yet */
 };
 

@@ -91,8 +91,10 @@ static status label_fresh(struct pgctl *pgctl, struct error *error) {
 
 /* FAILED: the operation has ended. */
 static status swap_in(struct pgctl *pgctl) {
-    bool keeps_old =
-        (pgctl->op.operation.keeps_old || diverged_lacks_commits(pgctl)) && pgctl->data.state == DATA_COMPLETE;
+    /* During the copy, somebody has run the old directory or has put another one in its place. */
+    bool has_changed = pgctl->op.has_cloned_stamp && !control_stamp_equal(pgctl->op.cloned_stamp, pgctl->data.stamp);
+    bool keeps_old = (pgctl->op.operation.keeps_old || has_changed || diverged_lacks_commits(pgctl)) &&
+                     pgctl->data.state == DATA_COMPLETE;
     char before[PATH_MAX];
     struct error error;
     if (label_fresh(pgctl, &error) == FAILED || (keeps_old && set_aside(pgctl, before, &error) == FAILED) ||
@@ -102,6 +104,7 @@ static status swap_in(struct pgctl *pgctl) {
     }
     if (rename(pgctl->fresh_directory, pgctl->old_directory) != 0 && errno != ENOENT)
         pgctl_notice(pgctl, "%s: %s", pgctl->old_directory, strerror(errno));
+    pgctl->op.has_cloned_stamp = false;
     diverged_tell(pgctl);
     if (keeps_old)
         snprintf(pgctl->op.result.diverged.path, sizeof pgctl->op.result.diverged.path, "%.159s", before);
@@ -288,6 +291,9 @@ static void clone_begin(struct pgctl *pgctl) {
     pgctl->op.granted = pgctl->data;
     pgctl_search_data(pgctl);
     pgctl->op.skipped[0] = '\0';
+    if (!pgctl->op.has_cloned_stamp)
+        pgctl->op.cloned_stamp = pgctl->data.stamp;
+    pgctl->op.has_cloned_stamp = true;
     if (pgctl->data.state == DATA_REFUSED)
         op_refuse(pgctl, "%s", pgctl->data.refused);
     else if (!op_data_is_granted(pgctl))
@@ -314,7 +320,7 @@ static void clone_without_keeping(struct pgctl *pgctl, const struct error *error
 static void clone_keep(struct pgctl *pgctl) {
     Position from = pgctl->op.operation.base;
     struct error error;
-    if (from.lsn == 0 || pgctl->diverged.told.bytes != 0 || pgctl->data.state != DATA_COMPLETE)
+    if (from.lsn == 0 || diverged_has_copy(pgctl) || pgctl->data.state != DATA_COMPLETE)
         op_enter(pgctl, CLONE_TABLESPACES);
     else if (diverged_copy(pgctl, from, &error) == FAILED)
         clone_without_keeping(pgctl, &error);

@@ -1,6 +1,7 @@
 """A data directory is rewound or replaced only when no rule needs it."""
 import os
 import signal
+import subprocess
 
 import pytest
 
@@ -71,3 +72,23 @@ def test_a_reclone_keeps_a_directory_that_is_put_back_meanwhile(make_cluster):
     saved.rename(cloned.pgdata)
     cluster.wait(lambda: "reclone of" in cloned.log() and not primary.status()["jobs"], 60, "the job ends")
     assert list(cloned.directory.glob("data*/only_here"))
+
+
+@pytest.mark.limit(120)
+def test_a_reclone_keeps_a_copy_of_the_same_directory_that_is_put_back_meanwhile(make_cluster):
+    """Its label is the same."""
+    cluster = make_cluster(2, witness=True).bootstrap()
+    primary, cloned = cluster.primary(), cluster.standbys()[0]
+    saved = cloned.directory / "saved"
+    cloned.stop()
+    subprocess.run(["cp", "-a", cloned.pgdata, saved], check=True)
+    (saved / "only_here").touch()
+    cloned.write_config(replication={"clone_rate": "8MB"})
+    cloned.start()
+    cluster.wait_redundant(60)
+    primary.ttorch("reclone", cloned.name, "--yes", "--timeout", "1", check=False)
+    cluster.wait((cloned.directory / "data.new" / "backup_label").exists, 10, "the clone begins")
+    cloned.pgdata.rename(cloned.directory / "aside")
+    saved.rename(cloned.pgdata)
+    cluster.wait(lambda: "reclone of" in cloned.log() and not primary.status()["jobs"], 60, "the job ends")
+    assert list(cloned.directory.glob("data.before-*/only_here"))
