@@ -110,13 +110,35 @@ void redact_server_message(char *message) {
     }
 }
 
+/* Hides the rest from the first quotation that is no plain name or path. */
+static void hide_quoted_text(char *line) {
+    static const char plain[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-./$:@+*";
+    bool is_csv = strstr(line, ",FATAL,") != NULL || strstr(line, ",PANIC,") != NULL;
+    const char *quote = line[0] == '{' ? "\\\"" : is_csv ? "\"\"" : "\"";
+    for (char *at = line; (at = strstr(at, quote)) != NULL;) {
+        size_t length = strspn(at + strlen(quote), plain);
+        if (length == 0 || strncmp(at + strlen(quote) + length, quote, strlen(quote)) != 0)
+            hide(at, strlen(at));
+        else
+            at += length + 2 * strlen(quote);
+    }
+}
+
+/* A command can stand in many messages, and in each language. Translations have their own quotation marks. */
 void redact_server_log(char *line) {
     static const char *const before[] = {"command \"", "command \\\"", "command was: "};
+    static const char *const marks[] = {"«", "»", "„", "“", "”", " \xab", " \xbb"};
     for (size_t i = 0; i < COUNT(before); i++) {
         char *at = strstr(line, before[i]);
         if (at != NULL)
             hide(at + strlen("command "), strlen(at + strlen("command ")));
     }
+    for (size_t i = 0; i < COUNT(marks); i++) {
+        char *at = strstr(line, marks[i]);
+        if (at != NULL)
+            hide(at, strlen(at));
+    }
+    hide_quoted_text(line);
 }
 
 /* A password with a space or a "=" in it ends up as an option, which PostgreSQL prints in quotes or after a colon. */
@@ -141,8 +163,10 @@ void redact_hba_line(char *line) {
 /* ---- settings ---- */
 
 bool setting_can_be_secret(const char *name) {
-    static const char *const words[] = {"_command", "conninfo", "."}; /* an extension's setting can be anything */
-    return has_any(name, strlen(name), words, COUNT(words));
+    static const char *const words[] = {"conninfo", "."}; /* an extension's setting can be anything */
+    const char *last_word = strrchr(name, '_');
+    return (last_word != NULL && strcasecmp(last_word, "_command") == 0) ||
+           has_any(name, strlen(name), words, COUNT(words));
 }
 
 bool value_is_plain(const char *value) {

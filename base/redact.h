@@ -10,7 +10,8 @@
 void redact_text(char *text);
 /* Hides what an error message of PostgreSQL quotes, except for the names of objects. */
 void redact_server_message(char *message);
-/* Hides the rest of a line of PostgreSQL's log where it quotes a shell command. Paths stay, for the remedy. */
+/* Hides the rest of a line of PostgreSQL's log where it quotes what can be a shell command. Paths stay, for the remedy.
+ */
 void redact_server_log(char *line);
 /* Hides the words of pg_hba.conf in an error of pg_hba_file_rules. */
 void redact_hba_error(char *error);

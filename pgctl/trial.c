@@ -82,6 +82,29 @@ static bool count_fault(const struct pgctl *pgctl, const char *name, const char 
     return true;
 }
 
+/* From PostgreSQL 16 on, an unknown placeholder is an error when the command runs. That can end the server. */
+static bool placeholder_fault(const struct pgctl *pgctl, const char *name, const char *value, char *ret_fault,
+                              size_t size) {
+    static const struct {
+        const char *name, *letters;
+    } commands[] = {{"ssl_passphrase_command", "%p"},
+                    {"archive_command", "%fp"},
+                    {"restore_command", "%fpr"},
+                    {"archive_cleanup_command", "%r"},
+                    {"recovery_end_command", "%r"}};
+    for (size_t i = 0; i < sizeof commands / sizeof *commands && pgctl->server_version >= 160000; i++) {
+        const char *at = strcasecmp(name, commands[i].name) == 0 ? strchr(value, '%') : NULL;
+        while (at != NULL && at[1] != '\0' && strchr(commands[i].letters, at[1]) != NULL)
+            at = strchr(at + 2, '%');
+        if (at != NULL) {
+            snprintf(ret_fault, size, "%s has an unknown placeholder at character %d; write %%%% for a percent sign",
+                     commands[i].name, (int)(at - value) + 1);
+            return true;
+        }
+    }
+    return false;
+}
+
 /* ---- what PostgreSQL's program says ---- */
 
 static void ended(void *user, const struct child_result *result) {
@@ -181,6 +204,7 @@ static void collect_parameter(struct collector *collector, char sign, const stru
         return;
     if (!cluster_settings_are_overridden(pgctl->config, line->name)) {
         if (sign == '+' && (file_fault(pgctl, line->name, word, collector->fault, collector->fault_size) ||
+                            placeholder_fault(pgctl, line->name, word, collector->fault, collector->fault_size) ||
                             count_fault(pgctl, line->name, word, collector->fault, collector->fault_size)))
             return;
         fprintf(collector->names, "\n%s\n", line->name);

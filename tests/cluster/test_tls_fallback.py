@@ -60,3 +60,12 @@ def test_a_failed_passphrase_command_is_not_shown(member):
     restart_with(member, ssl_cert_file=plain, ssl_key_file=str(locked), ssl_passphrase_command="false --token S3CRET")
     member.cluster.wait(lambda: "ssl_key_file" in member.ttorch("status", check=False).stdout, 30, "the fallback is reported")
     assert "S3CRET" not in member.log() + str(member.status())
+
+
+@pytest.mark.limit(90)
+def test_settings_of_commands_are_tried(member):
+    """The first is no command, although its name has that word. PostgreSQL 16 and later can end on the second."""
+    member.ttorch("config", "set", "ssl_passphrase_command_supports_reload=on", "--yes")
+    if int(member.query("SHOW server_version_num")) >= 160000:
+        refused = member.ttorch("config", "set", "ssl_passphrase_command=echo %p 100%% S3CR%T", "--yes", check=False)
+        assert refused.returncode != 0 and "unknown placeholder at character 19" in refused.stderr
