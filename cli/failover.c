@@ -68,7 +68,8 @@ void failover_table_print(FILE *out, const json_t *cluster, bool colours) {
     table_print(table, out, colours);
     table_free(table);
     fprintf(out, "\nThe loss is measured up to the last WAL position that the old primary reported. It does not "
-                 "include what the\nold primary wrote in the last 0.2 s before its failure.\n\n");
+                 "include what the\nold primary wrote after that: for 0.2 s if it failed at once, and for up to a "
+                 "lease if it was cut off or\nits ttorchd ended.\n\n");
 }
 
 /* ---- what is accepted ---- */

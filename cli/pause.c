@@ -179,6 +179,11 @@ static int print_outcome(const json_t *cluster) {
     return EXIT_DONE;
 }
 
+/* With async, nobody knows what the primary has written in the pause. */
+static bool waits_for_failover(const json_t *cluster) {
+    return given.primary_is_off && strcmp(text_of(cluster, "durability"), "async") == 0;
+}
+
 static int wait_for_end(const struct client *client) {
     nsec deadline = time_now() + (nsec)(given.timeout * (double)NSEC_PER_SEC), writes_since = 0;
     for (;; cli_wait()) {
@@ -189,6 +194,13 @@ static int wait_for_end(const struct client *client) {
             if (is_late)
                 return cli_failed(&error);
             continue;
+        }
+        if (waits_for_failover(cluster) && json_is_true(json_object_get(cluster, "sealed")) &&
+            !json_is_object(json_object_get(cluster, "paused"))) {
+            json_decref(cluster);
+            puts("The pause has ended, and there is no primary. To see the possible loss and choose one: ttorch "
+                 "failover");
+            return EXIT_DONE;
         }
         bool writes = !json_is_object(json_object_get(cluster, "paused")) && accepts_writes(cluster);
         writes_since = writes && writes_since == 0 ? time_now() : writes_since;
@@ -229,9 +241,10 @@ static int resume_without_primary(const struct client *client, const json_t *clu
     struct error error;
     if (check_primary_is_off(primary_of(cluster), &error) != OK)
         return cli_failed(&error);
-    printf("ttorch cannot check that the host of %s is off. It ends the pause, and lets another member take over.\n"
+    printf("ttorch cannot check that the host of %s is off. It ends the pause, and %s.\n"
            "If %s still runs, clients can read old data there, and lose commits that no standby has to confirm.\n",
-           name, name);
+           name, waits_for_failover(cluster) ? "then waits for \"ttorch failover\"" : "lets another member take over",
+           name);
     if (!given.yes && !cli_confirmed())
         return EXIT_FAILED;
     if (check_primary_is_off(primary_of(cluster), &error) != OK) /* the question may have waited for long */

@@ -140,8 +140,9 @@ struct facts {
     nsec commits_waiting; /* primary: since when the oldest commit has been waiting for standbys; 0 = none does */
     char
         unwaited[REASON_MAX_LENGTH + 1]; /* primary: "role app, database shop": those with a lower synchronous_commit */
-    char unwaited_remedy[REASON_MAX_LENGTH + 1]; /* the command for the first of them */
-    char unlogged[100];                          /* primary: "public.cache in shop and 2 more" */
+    char unwaited_remedy[REASON_MAX_LENGTH + 1];  /* the command for the first of them */
+    bool has_subscriptions, has_no_subscriptions; /* primary: neither = it has not read the catalogs yet */
+    char unlogged[100];                           /* primary: "public.cache in shop and 2 more" */
     Position shutdown;   /* where the last record begins of the last clean stop as a primary; zeros = none was seen */
     uint64_t oldest_lsn; /* primary: start of the oldest WAL segment that it has; 0 = unknown */
     uint64_t kept_from;  /* standby: start of the oldest WAL segment that it has; 0 = unknown */

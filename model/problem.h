@@ -12,9 +12,6 @@ struct problems {
     Problem list[PROBLEMS_MAX];
 };
 
-/* A primary's subscription can have confirmed a commit that no standby has. The history of a failover repeats that. */
-#define PROBLEM_SUBSCRIPTION_AT_RISK "subscription_at_risk"
-
 enum problem_weight {
     PROBLEM_WARNING,     /* nothing is in danger yet */
     PROBLEM_CRITICAL,    /* commits, data or a failover are in danger now */

@@ -214,6 +214,8 @@ static void observe_primary(struct core *core, Observation *own) {
         own->oldest_lsn = facts->oldest_lsn != 0 ? facts->oldest_lsn : core->standby.detached.oldest_lsn;
     memcpy(own->unwaited, facts->unwaited, sizeof own->unwaited);
     memcpy(own->unwaited_remedy, facts->unwaited_remedy, sizeof own->unwaited_remedy);
+    own->has_subscriptions = facts->has_subscriptions;
+    own->has_no_subscriptions = facts->has_no_subscriptions;
     memcpy(own->unlogged, facts->unlogged, sizeof own->unlogged);
     own->shutdown = facts->shutdown;
     own->archived = core_is_primary(core) ? facts->archived : (Position){0};

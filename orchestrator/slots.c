@@ -215,18 +215,22 @@ static bool subscribers_waited(const struct core *core, uint32_t chosen) {
            topology_epoch(topology, topology->epoch) != NULL; /* else the cluster was recovered from one member */
 }
 
-/* The history must not say more than is true of the commits that waited for no standby. */
+/* The history must not say more than is true of the commits that waited for no standby. A subscription that waits
+ * counts too, because its worker may have restarted. Nothing is added only if the last primary has reported no cause.
+ */
 static void name_unwaited(const struct core *core, const Epoch *last, Command *command) {
     const Observation *seen = core_observation(core, last->primary.member);
-    size_t length = strlen(command->reason);
-    for (unsigned i = 0; i < seen->problems_count; i++)
-        if (strcmp(seen->problems[i].kind, PROBLEM_SUBSCRIPTION_AT_RISK) == 0)
-            snprintf(command->reason + length, sizeof command->reason - length,
-                     "; subscriptions can lack a commit: compare their tables with the publishers");
-    length = strlen(command->reason);
-    if (seen->unwaited[0] != '\0')
-        snprintf(command->reason + length, sizeof command->reason - length, "; commits can be lost of %.100s",
-                 seen->unwaited);
+    size_t length = strlen(command->reason), room = sizeof command->reason - length;
+    bool has_unwaited = seen->unwaited[0] != '\0';
+    int wanted = 0;
+    if (!seen->has_subscriptions && !seen->has_no_subscriptions)
+        wanted = snprintf(command->reason + length, room, "; commits that did not wait for a standby can be lost");
+    else if (seen->has_subscriptions || has_unwaited)
+        wanted = snprintf(command->reason + length, room, "; commits can be lost of %s%s%s",
+                          seen->has_subscriptions ? "subscriptions" : "",
+                          seen->has_subscriptions && has_unwaited ? ", " : "", seen->unwaited);
+    if ((size_t)wanted >= room)
+        strcpy(command->reason + sizeof command->reason - sizeof "...", "...");
 }
 
 /* Slots that were added, and that the next primary would create. A subscriber may have used one of that name on the

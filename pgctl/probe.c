@@ -315,6 +315,7 @@ static void take_primary(struct pgctl *pgctl, const PGresult *result) {
     if (pgctl->probe.was_primary)
         return;
     pgctl->probe.was_primary = true;
+    facts->has_subscriptions = facts->has_no_subscriptions = false;
     pgctl_look_at_data(pgctl); /* standby.signal is back */
     begin_durable_write(pgctl);
     slots_look_soon(pgctl);

@@ -19,7 +19,7 @@ static bool lacks_standbys(const struct pgctl *pgctl) {
 void subscription_risk_report(const struct pgctl *pgctl, struct problems *problems) {
     const struct unwaited *unwaited = &pgctl->unwaited;
     if (unwaited->waiting_subscriptions[0] != '\0' && pgctl->facts.server == SERVER_PRIMARY && lacks_standbys(pgctl))
-        problem_add(problems, PROBLEM_SUBSCRIPTION_AT_RISK, PROBLEM_WARNING, "start the standbys that are down",
+        problem_add(problems, "subscription_at_risk", PROBLEM_WARNING, "start the standbys that are down",
                     "too few standbys stream: after a restart of its worker, a failover can lose a commit of %s",
                     unwaited->waiting_subscriptions);
 }

@@ -28,9 +28,11 @@ const char unwaited_sql[] =
     REMEDY("datname", "format('ALTER SUBSCRIPTION %I SET (synchronous_commit = on)', subname)")
     " FROM pg_subscription s JOIN pg_database d ON d.oid = subdbid WHERE lower(subsynccommit) NOT IN " WAITS
     " UNION ALL SELECT 'waits', format('subscription %s in %s', subname, datname), '' FROM pg_subscription s "
-    "JOIN pg_database d ON d.oid = subdbid WHERE subenabled AND lower(subsynccommit) IN " WAITS
+    "JOIN pg_database d ON d.oid = subdbid WHERE lower(subsynccommit) IN " WAITS
     " UNION ALL SELECT 'subscription', 'pglogical', 'ttorch config set pglogical.synchronous_commit=on' "
     "FROM pg_settings WHERE name = 'pglogical.synchronous_commit' AND setting = 'off' "
+    "UNION ALL SELECT 'waits', 'pglogical', '' FROM pg_settings WHERE name = 'pglogical.synchronous_commit' "
+    "AND setting = 'on' "
     "UNION ALL SELECT 'setting', "
     "coalesce(nullif(concat_ws(' in ', 'role ' || rolname, 'database ' || datname), ''), 'all roles'), "
     REMEDY("NULL::name", "'ALTER ROLE ' || coalesce(quote_ident(rolname), 'ALL') || "
@@ -85,6 +87,8 @@ static void update_facts(struct pgctl *pgctl) {
     struct facts *facts = &pgctl->facts;
     memcpy(facts->unwaited, unwaited->settings, sizeof facts->unwaited);
     memcpy(facts->unwaited_remedy, unwaited->remedy, sizeof facts->unwaited_remedy);
+    facts->has_subscriptions = unwaited->waiting_subscriptions[0] != '\0';
+    facts->has_no_subscriptions = !facts->has_subscriptions;
     facts->unlogged[0] = '\0';
     for (unsigned i = 0; i < unwaited->count; i++) {
         const struct searched_database *database = &unwaited->databases[i];

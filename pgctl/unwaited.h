@@ -30,7 +30,7 @@ struct unwaited {
     } * databases;
     char settings[REASON_MAX_LENGTH + 1]; /* found in the shared catalogs: "role app, subscription feed in shop" */
     char remedy[REASON_MAX_LENGTH + 1];   /* for the first of them */
-    char waiting_subscriptions[100];      /* those that are enabled, and wait for standbys */
+    char waiting_subscriptions[100];      /* those that wait for standbys */
     struct problems problems;
 };
 

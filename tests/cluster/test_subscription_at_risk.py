@@ -43,7 +43,7 @@ def test_the_status_and_the_history_name_the_risk(strict):
         for pid in receivers:
             os.kill(pid, signal.SIGCONT)
     strict.wait_new_primary(primary, 40)
-    assert "subscriptions can lack a commit" in standbys[0].ttorch("history")
+    assert "commits can be lost of subscriptions, role importer" in standbys[0].ttorch("history")
     primary.start()
     strict.wait_redundant(60)
     strict.wait(lambda: not is_reported(strict, strict.primary()), 10, "the report ends when the standbys stream")

@@ -754,6 +754,7 @@ void pgctl_tell(struct world *world, unsigned member) {
     struct facts *facts = &self->facts;
     look_for_override(world, member);
     facts->data = postgres->data;
+    facts->has_no_subscriptions = true;
     pause_fill_facts(world, member, facts);
     facts->data_id = postgres->data_id;
     facts->ticket = postgres->ticket;
