@@ -89,7 +89,7 @@ static bool placeholder_fault(const struct pgctl *pgctl, const char *name, const
         const char *name, *letters;
     } commands[] = {{"ssl_passphrase_command", "%p"},
                     {"archive_command", "%fp"},
-                    {"restore_command", "%fpr"},
+                    {"restore_command", "%rpf"},
                     {"archive_cleanup_command", "%r"},
                     {"recovery_end_command", "%r"}};
     for (size_t i = 0; i < sizeof commands / sizeof *commands && pgctl->server_version >= 160000; i++) {
