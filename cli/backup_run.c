@@ -60,6 +60,10 @@ static status run_backup(const struct backups *backups, const char *const option
     return result;
 }
 
+/* pgBackRest takes a file's time from the primary, and its content from the standby, which may not have written all
+ * pages yet. A later or resumed backup would reuse that copy by its time, and lack the WAL that completes it. */
+#define BY_CONTENT "--delta"
+
 /* Only the first backup creates the stanza. A later one would begin a second repository below an empty mount point. */
 static bool is_first(const json_t *own) {
     return !json_is_object(json_object_get(json_object_get(own, "backup"), "last")) ||
@@ -70,7 +74,8 @@ static status make_backup_here(const struct backups *backups, const json_t *own,
                                struct error *error) {
     if (is_first(own) && backups_run(backups, "stanza-create", nothing, error) != OK)
         return FAILED;
-    return run_backup(backups, (const char *const[]){type, FIRST_REPOSITORY, "--process-max=1", expiry, NULL}, error);
+    return run_backup(
+        backups, (const char *const[]){type, BY_CONTENT, FIRST_REPOSITORY, "--process-max=1", expiry, NULL}, error);
 }
 
 /* This host's PostgreSQL is a standby: pgBackRest reads its files, and asks the primary's for the rest. */
@@ -78,7 +83,7 @@ static status make_backup_of_standby(const struct backups *backups, const json_t
                                      const char *expiry, struct error *error) {
     const char *primary = text_of(own, "primary");
     char place[BACKUP_REMOTE_PLACE_MAX], self[PATH_MAX], program[PATH_MAX + 16], host[NAME_MAX_LENGTH + 16];
-    const char *options[14] = {program, host};
+    const char *options[15] = {program, host};
     unsigned count = 2;
     if (backup_remote_ask_place(backups->config, primary, place, error) != OK ||
         companion_find_ttorch(self, sizeof self, error) != OK)
@@ -93,6 +98,7 @@ static status make_backup_of_standby(const struct backups *backups, const json_t
     status result = is_first(own) ? backups_run(backups, "stanza-create", options, error) : OK;
     options[count++] = "--backup-standby";
     options[count++] = type;
+    options[count++] = BY_CONTENT;
     options[count++] = FIRST_REPOSITORY;
     options[count++] = "--process-max=2";
     options[count++] = expiry;

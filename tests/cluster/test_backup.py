@@ -194,6 +194,28 @@ def test_backup_and_restore(backed_up):
     assert "CREATE TABLE public.later" in dump.read_text(encoding="utf-8")
 
 
+@pytest.mark.limit(300)
+def test_an_incremental_backup_compares_contents(backed_up):
+    """A standby's file can lack pages that are still in its buffers, while the primary's file has its final time already.
+    The zeros here stand for that: the first backup copies them, and the second one must not reuse that copy."""
+    cluster, _ = backed_up
+    primary, standby, dump = cluster.primary(), cluster.standbys()[0], cluster.directory / "stock.sql"
+    primary.query("CREATE TABLE stock AS SELECT generate_series(1, 1000) AS number")
+    primary.query("VACUUM (FREEZE, ANALYZE) stock")
+    primary.query("CHECKPOINT")
+    end = primary.query("SELECT pg_current_wal_lsn()")
+    cluster.wait(lambda: standby.query("SELECT pg_last_wal_replay_lsn() >= %s", end), 30, "the standby has the table")
+    standby.query("CHECKPOINT")
+    file = standby.pgdata / primary.query("SELECT pg_relation_filepath('stock')")
+    pages = file.read_bytes()
+    file.write_bytes(bytes(len(pages)))
+    assert f"backup: done on {standby}" in primary.ttorch("backup", "now", timeout=120)
+    file.write_bytes(pages)
+    primary.ttorch("backup", "now", timeout=120)
+    standby.ttorch("backup", "restore", "--latest", "--table", "stock", "--into", str(dump), timeout=120)
+    assert len([line for line in dump.read_text(encoding="utf-8").splitlines() if line.isdigit()]) == 1000
+
+
 @pytest.mark.limit(200)
 def test_backup_before_the_first_checkpoint_of_a_new_primary(backed_up):
     """Until that checkpoint ends, pg_control has the old timeline, and pgBackRest refuses to go on."""
