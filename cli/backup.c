@@ -460,7 +460,8 @@ static int list(void) {
     struct table *table = table_new(columns);
     for (unsigned i = 0; result == OK && i < count; i++) {
         table_cell(table, BOLD, sets[i].label);
-        table_cell(table, PLAIN, sets[i].type);
+        snprintf(text, sizeof text, "%s%s", sets[i].type, sets[i].is_damaged ? ", damaged" : "");
+        table_cell(table, sets[i].is_damaged ? RED : PLAIN, text);
         table_cell(table, PLAIN, text_second(sets[i].ended_ms, text));
         table_cell(table, PLAIN, text_duration(sets[i].ended_ms - sets[i].began_ms, text));
         table_cell(table, PLAIN, text_bytes(sets[i].bytes, text));

@@ -72,12 +72,12 @@ static status choose_set(const struct backups *backups, const struct timelines *
         return error_set(error, "out of memory");
     status result = backups_list(backups, sets, &count, error);
     for (unsigned i = 0; result == OK && i < count; i++)
-        if (line->newest == 0 || timelines_have(line, sets[i].timeline, sets[i].stop_lsn)) {
+        if (!sets[i].is_damaged && (line->newest == 0 || timelines_have(line, sets[i].timeline, sets[i].stop_lsn))) {
             *ret_set = sets[i];
             found = true;
         }
     free(sets);
-    return result != OK || found ? result : error_set(error, "no backup is part of timeline %u", line->newest);
+    return result != OK || found ? result : error_set(error, "no intact backup is part of timeline %u", line->newest);
 }
 
 /* ttorch gives those places of their own, which pgBackRest does not know. */

@@ -108,6 +108,20 @@ static status make_backup_of_standby(const struct backups *backups, const json_t
     return result;
 }
 
+/* pgBackRest only warns of pages with wrong checksums, and exits with 0. */
+static status check_newest(const struct backups *backups, struct error *error) {
+    unsigned count = 0;
+    struct backup_set *sets = calloc(BACKUP_SETS_MAX, sizeof *sets);
+    if (sets == NULL)
+        return error_set(error, "out of memory");
+    status result = backups_list(backups, sets, &count, error);
+    if (result == OK && count > 0 && sets[count - 1].is_damaged)
+        result = error_set(error, "the data of %s has pages with wrong checksums, so the backup %s is damaged",
+                           backups->config->member, sets[count - 1].label);
+    free(sets);
+    return result;
+}
+
 static status make_backup(const struct client *client, const struct backups *backups, const char *kind,
                           struct error *error) {
     const char *type = strcmp(kind, "full") == 0 ? "--type=full" : "--type=incr";
@@ -119,14 +133,21 @@ static status make_backup(const struct client *client, const struct backups *bac
         json_decref(own);
         return error_set(error, "the repository belongs to another cluster");
     }
-    const char *expiry = lineage_was_restored(backups, own, KEEP_AFTER_RESTORE_DAYS) ? "--no-expire-auto" : NULL;
-    status result = *primary == '\0'                                       ? error_set(error, "there is no primary now")
-                    : backup_try_repository(backups, primary, error) != OK ? FAILED
-                    : strcmp(primary, backups->config->member) == 0
-                        ? make_backup_here(backups, own, type, expiry, error)
-                        : make_backup_of_standby(backups, own, type, expiry, error);
+    status result =
+        *primary == '\0' ? error_set(error, "there is no primary now") : backup_try_repository(backups, primary, error);
+    if (result == OK) {
+        struct error damage;
+        bool keeps_all =
+            lineage_was_restored(backups, own, KEEP_AFTER_RESTORE_DAYS) || check_newest(backups, &damage) != OK;
+        const char *expiry = keeps_all ? "--no-expire-auto" : NULL;
+        result = strcmp(primary, backups->config->member) == 0
+                     ? make_backup_here(backups, own, type, expiry, error)
+                     : make_backup_of_standby(backups, own, type, expiry, error);
+    }
     if (result == OK)
         result = lineage_archive(backups, own, error);
+    if (result == OK)
+        result = check_newest(backups, error);
     json_decref(own);
     return result;
 }

@@ -256,6 +256,7 @@ static void read_set(const json_t *stanza, const json_t *json, struct backup_set
     ret_set->ended_ms = (uint64_t)number_of(times, "stop") * 1000;
     ret_set->bytes = (uint64_t)number_of(info, "size");
     ret_set->is_former = is_of_former_server(stanza, json_object_get(json, "database"));
+    ret_set->is_damaged = json_is_true(json_object_get(json, "error"));
     unsigned segment = 0;
     (void)sscanf(text_of(json_object_get(json, "archive"), "stop"), "%8X%*8X%8X", &ret_set->timeline, &segment);
     ret_set->stop_lsn = read_lsn(text_of(json_object_get(json, "lsn"), "stop"));

@@ -48,6 +48,7 @@ struct backup_set {
     uint32_t timeline;            /* on which it ended */
     uint64_t stop_lsn;
     bool is_former;        /* of the PostgreSQL that the stanza had before a stanza-upgrade */
+    bool is_damaged;       /* pgBackRest has found pages with wrong checksums in it */
     uint64_t segment_size; /* of the WAL; 0 = its numbers do not tell */
 };
 #define BACKUP_SETS_MAX 1024

@@ -99,6 +99,11 @@ static status take_latest(struct restore_plan *plan, const struct backup_set *se
         snprintf(plan->label, sizeof plan->label, "%s", sets[i].label);
         plan->timeline = sets[i].timeline;
         plan->bytes = sets[i].bytes;
+        if (sets[i].is_damaged)
+            fprintf(stderr,
+                    "ttorch: warning: the backup %s has pages with wrong checksums. To use an earlier backup, give "
+                    "--to-time a moment before its end: ttorch backup list\n",
+                    sets[i].label);
     }
     return OK;
 }

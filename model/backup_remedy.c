@@ -6,6 +6,9 @@
 static const struct {
     const char *words, *remedy;
 } remedies[] = {
+    {"wrong checksums",
+     "Check that member's disk. Switch over if it is the primary, and run \"ttorch reclone\" for it."},
+    {"DbConnectError", "Wait until PostgreSQL runs on that member again: ttorch status"},
     {"Permission denied", "Give the repository to the user postgres: chown -R postgres DIRECTORY"},
     {"No space left", "Free space in the repository, or keep backups for a shorter time: --keep 7d"},
     {"quota exceeded", "Free space in the repository, or keep backups for a shorter time: --keep 7d"},

@@ -195,9 +195,10 @@ def test_backup_and_restore(backed_up):
 
 
 @pytest.mark.limit(300)
-def test_an_incremental_backup_compares_contents(backed_up):
+def test_backups_judge_the_contents_of_files(backed_up):
     """A standby's file can lack pages that are still in its buffers, while the primary's file has its final time already.
-    The zeros here stand for that: the first backup copies them, and the second one must not reuse that copy."""
+    The zeros here stand for that: the first backup copies them, and the second one must not reuse that copy. Then the
+    file is damaged on disk, of which pgBackRest only warns."""
     cluster, _ = backed_up
     primary, standby, dump = cluster.primary(), cluster.standbys()[0], cluster.directory / "stock.sql"
     primary.query("CREATE TABLE stock AS SELECT generate_series(1, 1000) AS number")
@@ -214,6 +215,10 @@ def test_an_incremental_backup_compares_contents(backed_up):
     primary.ttorch("backup", "now", timeout=120)
     standby.ttorch("backup", "restore", "--latest", "--table", "stock", "--into", str(dump), timeout=120)
     assert len([line for line in dump.read_text(encoding="utf-8").splitlines() if line.isdigit()]) == 1000
+    file.write_bytes(pages[:8000] + b"damage" + pages[8006:])
+    primary.ttorch("backup", "now", timeout=120, check=False)
+    assert f"the data of {standby} has pages with wrong checksums" in primary.ttorch("history")
+    assert "incr, damaged" in primary.ttorch("backup", "list")
 
 
 @pytest.mark.limit(200)
