@@ -617,6 +617,7 @@ static void test_command_lines(void **state) {
         {"switchover --to", EXIT_USAGE, "", "--to needs a value: --to MEMBER"},
         {"switchover --to --yes", EXIT_USAGE, "", "--to needs a value: --to MEMBER"},
         {"failover --accept-loss much", EXIT_USAGE, "", "invalid value for --accept-loss: \"much\""},
+        {"backup enable --settings a --settings b", EXIT_USAGE, "", "--settings is given twice"},
         {"dsn --read --any", EXIT_USAGE, "", "--read and --any cannot be combined"},
         {"key --password --file /nowhere/key", EXIT_FAILED, "", "\"/nowhere/key\" contains no key"},
         {"key --add --drop", EXIT_USAGE, "", "--add and --drop cannot be combined"},
