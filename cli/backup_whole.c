@@ -468,7 +468,19 @@ static bool look_at_standbys(const json_t *own, char told[static MEMBERS_MAX]) {
     return complete;
 }
 
-static int watch(const struct client *client) {
+/* An operator's failover can choose the old data instead. The cluster's history then leaves out the restored timeline.
+ */
+static bool skips_timeline(const json_t *own, uint32_t restored) {
+    const json_t *records = json_object_get(json_object_get(own, "backup"), "timelines");
+    int64_t timeline = number_of(own, "timeline");
+    for (size_t i = json_array_size(records); i-- > 0 && timeline > restored;)
+        if (number_of(json_array_get(records, i), "timeline") == timeline)
+            timeline = number_of(json_array_get(records, i), "parent");
+    return timeline < restored;
+}
+
+/* `restored` is the timeline of the restored data; 0 = another command has begun this restore. */
+static int watch(const struct client *client, uint32_t restored) {
     char told[MEMBERS_MAX] = "", why[ERROR_TEXT_MAX] = "";
     bool is_primary = false, done = false;
     while (!done && !restored_is_interrupted()) {
@@ -478,8 +490,14 @@ static int watch(const struct client *client) {
             continue;
         bool opened = json_is_true(json_object_get(own, "open")) && json_is_true(json_object_get(own, "fresh")) &&
                       !json_is_true(json_object_get(own, "restoring"));
+        if (opened && skips_timeline(own, restored)) {
+            json_decref(own);
+            return cli_failed(&(struct error){"a failover has undone the restore: the primary has the old data",
+                                              "See \"ttorch history\", and restore again."});
+        }
         if (opened && !is_primary)
-            printf("%s is the primary, with the restored data\n", text_of(own, "primary"));
+            printf("%s is the primary%s\n", text_of(own, "primary"),
+                   restored != 0 ? ", with the restored data" : "; \"ttorch history\" shows with which data");
         is_primary = is_primary || opened;
         done = is_primary && look_at_standbys(own, told);
         snprintf(why, sizeof why, "%s", text_of(own, "waiting"));
@@ -501,7 +519,7 @@ static int finish(const struct client *client, const struct backups *backups, co
         (void)kept_hint(backups, kept, &error);
         return cli_failed(&error);
     }
-    int code = watch(client);
+    int code = watch(client, kept->timeline);
     if (kept->is_foreign)
         puts("This cluster makes no backups and archives no WAL. If the other cluster is gone for good, run: ttorch "
              "backup claim");
@@ -560,9 +578,13 @@ static int restore(const struct client *client, const struct restore_target *tar
     json_t *own = cli_status();
     if (own == NULL)
         return EXIT_FAILED;
-    if (json_is_true(json_object_get(own, "restoring"))) {
+    bool is_restoring = json_is_true(json_object_get(own, "restoring"));
+    if (is_restoring && target != NULL) {
+        code = cli_failed(&(struct error){"the cluster is already being restored, so this target was not used",
+                                          "Wait with \"ttorch backup restore --continue\", then run this again."});
+    } else if (is_restoring) {
         puts("The cluster is already being restored.");
-        code = watch(client);
+        code = watch(client, 0);
     } else if (backups_open(&backups, cli_settings_file(), &error) != OK) {
         code = cli_failed(&error);
     } else {
