@@ -69,7 +69,8 @@ void failover_table_print(FILE *out, const json_t *cluster, bool colours) {
     table_free(table);
     fprintf(out, "\nThe loss is measured up to the last WAL position that the old primary reported. It does not "
                  "include what the\nold primary wrote after that: for 0.2 s if it failed at once, and for up to a "
-                 "lease if it was cut off or\nits ttorchd ended.\n\n");
+                 "lease if it was cut off or\nits ttorchd ended. If the members that heard it last have restarted, the "
+                 "loss can be much larger.\n\n");
 }
 
 /* ---- what is accepted ---- */
@@ -228,10 +229,11 @@ static int run(void) {
 const struct program verb_failover = {
     .name = "ttorch failover",
     .summary = "Choose a new primary when data may be lost.",
-    .details = "Use it if \"ttorch status\" shows \"no primary yet\", because the members with all data do not answer. "
-               "Without --accept-loss it shows what you would lose with each member, and changes nothing. ttorch does "
-               "not exceed the loss that you accept: if more is missing, the cluster keeps waiting. \"ttorch history\" "
-               "records the loss.",
+    .details =
+        "Use it if \"ttorch status\" shows \"no primary yet\", because the members with all data do not answer. "
+        "Without --accept-loss it shows what you would lose with each member, and changes nothing. If more than you "
+        "accept is known to be missing, the cluster keeps waiting. \"ttorch history\" "
+        "records the loss.",
     .options = options,
     ASKS_DAEMON,
     .run = run,

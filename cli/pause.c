@@ -68,8 +68,8 @@ const struct program verb_pause = {
 /* ---- resume ---- */
 
 static const struct option resume_options[] = {
-    {"--primary-is-off", OPTION_FLAG, NULL,
-     "you have switched off the primary's host: let another member take over now", &given.primary_is_off},
+    {"--primary-is-off", OPTION_FLAG, NULL, "you have switched off the primary's host: end the pause without it",
+     &given.primary_is_off},
     {"--yes", OPTION_FLAG, NULL, "do not ask for confirmation", &given.yes, .letter = 'y'},
     {"--timeout", OPTION_SECONDS, "SECONDS", "how long to wait for the end", &given.timeout},
     {0}};
