@@ -111,6 +111,11 @@ static status check_place(const json_t *own, const struct backups *backups, stru
     }
     if (number_of(self, "priority") != 0)
         return OK;
+    if (json_is_true(json_object_get(self, "maintenance"))) {
+        error_set(error, "%s cannot become primary, because it is in maintenance", text_of(own, "self"));
+        return error_hint(error, "Run this on another member, or first: ttorch maintenance %s --end",
+                          text_of(own, "self"));
+    }
     error_set(error, "%s cannot become primary, because its priority is 0", text_of(own, "self"));
     return error_hint(error, "Run this on another member, or first: ttorch member set %s --priority 100",
                       text_of(own, "self"));

@@ -6,6 +6,7 @@
 #include "base/time.h"
 #include "cli/text.h"
 #include "cli/times.h"
+#include "model/topology.h"
 
 #define WAIT_TOLD_AFTER (3 * NSEC_PER_SEC)
 
@@ -96,13 +97,17 @@ static int follow(const struct client *client, int64_t number, double timeout) {
     nsec deadline = time_now() + (nsec)(timeout * (double)NSEC_PER_SEC);
     struct wait wait = {.told = false};
     json_t *told = json_object();
+    int64_t epoch = -1; /* at the last look */
     while (time_now() < deadline) {
         struct error error;
         json_t *cluster;
-        bool ended = false;
+        bool ended = false, was_dropped = false;
         if (client_get(client, "/v1/status", &cluster, &error) == OK) {
             const json_t *job = find_job(cluster, number);
             ended = job == NULL && number_of(cluster, "index") >= number;
+            /* A restore and `ttorch recover` drop all jobs, and make the epoch jump. */
+            was_dropped = epoch >= 0 && number_of(cluster, "epoch") >= epoch + RECOVER_JUMP;
+            epoch = number_of(cluster, "epoch");
             print_progress(job, told);
             if (!ended)
                 print_wait(cluster, &wait);
@@ -110,6 +115,9 @@ static int follow(const struct client *client, int64_t number, double timeout) {
         }
         if (ended) {
             json_decref(told);
+            if (was_dropped)
+                return cli_failed(&(struct error){"the cluster was restored or recovered, which drops all requests",
+                                                  "See \"ttorch status\", and ask again."});
             return print_outcome(client, number);
         }
         cli_wait();
