@@ -226,11 +226,6 @@ struct line {
     const struct program *program;
     char **next;                    /* the word to read */
     const struct option *taken[32]; /* for each bit of `excludes` the option that came with it */
-    struct {
-        const struct option *option;
-        const char *value;
-    } texts[64]; /* the options with a text that were given */
-    unsigned texts_count;
 };
 
 static const struct option *find_option(const struct program *program, const char *name, size_t length) {
@@ -263,21 +258,12 @@ static int check_excludes(struct line *line, const struct option *option) {
     return 0;
 }
 
-/* A second file, table or member would silently take the place of the first one. */
-static int check_repeat(struct line *line, const struct option *option, const char *value) {
-    if (option->kind != OPTION_TEXT || value == NULL)
+/* Such an option has no default, so its target tells whether it was given. */
+static int check_once(const struct line *line, const struct option *option, const char *value) {
+    const char *first = option->once ? *(const char **)option->target : NULL;
+    if (first == NULL || value == NULL || strcmp(first, value) == 0)
         return 0;
-    for (unsigned i = 0; i < line->texts_count; i++)
-        if (line->texts[i].option == option)
-            return strcmp(line->texts[i].value, value) == 0
-                       ? 0
-                       : program_complain(line->program, "%s is given twice, and takes only one %s", option->name,
-                                          option->argument);
-    if (line->texts_count == sizeof line->texts / sizeof *line->texts)
-        return program_complain(line->program, "too many options");
-    line->texts[line->texts_count].option = option;
-    line->texts[line->texts_count++].value = value;
-    return 0;
+    return program_complain(line->program, "%s is given twice, and takes only one %s", option->name, option->argument);
 }
 
 /* Whether the word behind an option is its value. */
@@ -301,7 +287,7 @@ static int parse_option(struct line *line) {
     if (equals == NULL && takes_next(option, *line->next))
         value = *line->next++;
     int code = check_excludes(line, option);
-    code = code != 0 ? code : check_repeat(line, option, value);
+    code = code != 0 ? code : check_once(line, option, value);
     return code != 0 ? code : take_value(line->program, option, value);
 }
 

@@ -26,6 +26,7 @@ struct option {
     unsigned excludes; /* bits: options that have one in common exclude each other */
     char letter;       /* 'f': "-f" is the same; 0 = none */
     bool required;     /* a word: the help shows it without brackets; the program itself complains if it is missing */
+    bool once;         /* a text: another value is refused. Otherwise the last one counts, so scripts can override it */
     bool likely;       /* what somebody probably means who types a value without its option */
 };
 

@@ -25,7 +25,7 @@ static const struct option options[] = {
      "set: NAME=VALUE; unset, adopt and revert: NAME, also several; diff and apply: a file; undo: a number",
      given.words, .maximum = CONFIG_WORDS_MAX},
     {"--member", OPTION_TEXT, "MEMBER", "set, unset: for this member only; adopt, revert: what it has", &given.member,
-     .excludes = 1},
+     .excludes = 1, .once = true},
     {"--primary", OPTION_FLAG, NULL, "set, unset: for the primary only", &given.primary, .excludes = 1},
     {"--standbys", OPTION_FLAG, NULL, "set, unset: for standbys only", &given.standbys, .excludes = 1},
     {"--why", OPTION_FLAG, NULL, "show: name the hosts that have another value, and why", &given.why},
