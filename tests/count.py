@@ -2,7 +2,7 @@
 `, N skipped` if there were any.
 
 Reads meson's test logs (one JSON object a test program; its output is TAP, so each case in it counts) and pytest's
-junit files. What left nothing behind, or ran nothing, counts as a failure. A test that was repeated after a time-out counts
+junit files. Each failure is named. What left nothing behind, or ran nothing, counts as a failure. A test that was repeated after a time-out counts
 by its second try, and is named (meson: NAME-again.json beside NAME.json). More than REPEATS_MAX of them fail the run.
 
     count.py --timed-out LOG.json    names meson's tests that may have that second try
@@ -38,6 +38,8 @@ def count_meson(name, repeated):
         text = program.get("stdout") or ""
         cases = re.findall(r"^(ok|not ok)\b(?!.*# SKIP)", text, re.MULTILINE)
         left_out = len(re.findall(r"^(?:ok|not ok)\b.*# SKIP", text, re.MULTILINE))
+        for line in re.findall(r"^not ok\b(?!.*# SKIP).*", text, re.MULTILINE):
+            print(f"failed: {program['name']}: {line}")
         good, bad = cases.count("ok"), cases.count("not ok")
         if program["result"] == "SKIP" and not left_out:
             left_out = 1
@@ -56,7 +58,11 @@ def count_junit(file, repeated):
     cases = list(xml.etree.ElementTree.parse(file).iter("testcase"))
     repeated += [f"{case.get('classname')}.{case.get('name')}: {mark.get('value')}"
                  for case in cases for mark in case.iterfind("properties/property[@name='repeated']")]
-    failed = sum(1 for case in cases if case.find("failure") is not None or case.find("error") is not None)
+    failed = 0
+    for case in cases:
+        if reports := case.findall("failure") + case.findall("error"):
+            print(f"failed: {case.get('classname')}.{case.get('name')}: {reports[0].get('message', '')[:600]!r}")
+            failed += 1
     skipped = sum(1 for case in cases if case.find("skipped") is not None)
     return len(cases) - failed - skipped, failed, skipped
 

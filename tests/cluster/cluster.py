@@ -4,6 +4,7 @@ Nothing here sleeps for an effect: `wait` polls what the members say about thems
 """
 import collections
 import contextlib
+import contextlib
 import http.client
 import os
 import pathlib
@@ -201,6 +202,19 @@ class Member:
     def has_failed(self):
         """It has ended, and nobody meant it to."""
         return self.daemon is not None and self.daemon.poll() is not None
+
+    def last_words(self):
+        return f"{self} (exit status {self.daemon.returncode}): {self.log().splitlines()[-3:]}"
+
+    @contextlib.contextmanager
+    def frozen(self):
+        """No process of it runs meanwhile, and its connections stay open."""
+        pids = processes.all_in(self.directory)
+        processes.send(pids, signal.SIGSTOP)
+        try:
+            yield
+        finally:
+            processes.send(pids, signal.SIGCONT)
 
     def postmaster(self):
         """Process id of the running postmaster, None if there is none."""
@@ -491,8 +505,8 @@ class Cluster:
         """Polls until the predicate returns something true, and returns that."""
         deadline = time.monotonic() + PATIENCE * timeout
         while not (result := predicate()):
-            if failed := [member for member in self.members if member.has_failed()]:
-                raise AssertionError(f"ttorchd of {failed} has ended by itself, while waiting for: {what}")
+            if failed := [member.last_words() for member in self.members if member.has_failed()]:
+                raise AssertionError(f"ttorchd has ended by itself, while waiting for: {what}: {failed}")
             if time.monotonic() > deadline:
                 raise WaitedTooLong(f"not within {PATIENCE * timeout} s: {what}")
             time.sleep(0.03)

@@ -97,8 +97,9 @@ def trio(clusters, limit):
     cluster.wait_redundant(60)
     yield cluster
     has_passed = "trio" not in clusters.hurt  # else it may not have come to start what it has stopped
-    ended = [member for member in cluster.members if member.has_failed() or (has_passed and not member.runs())]
-    assert not ended, f"ttorchd of {ended} has ended by itself"
+    ended = [member.last_words() if member.has_failed() else member for member in cluster.members
+             if member.has_failed() or (has_passed and not member.runs())]
+    assert not ended, f"ttorchd has ended by itself: {ended}"
 
 
 @pytest.fixture
