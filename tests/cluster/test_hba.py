@@ -118,9 +118,11 @@ def test_a_line_of_the_cluster_and_of_the_file_goes_from_both(pair):
 def test_an_import_does_not_move_the_hosts_lines_behind_the_clusters(pair):
     member = pair.members[0]
     member.ttorch("config", "set", "--yes", "hba=host all app all reject")
+    wait_admits(pair, "prefer", False)
     refused = member.ttorch("config", "import", "--yes", check=False)
     assert refused.returncode == 1 and "behind other lines" in refused.stderr
     member.ttorch("config", "undo", "--yes")
+    wait_admits(pair, "prefer", True)
 
 
 def test_every_line_is_shown(pair):
