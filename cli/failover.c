@@ -69,8 +69,8 @@ void failover_table_print(FILE *out, const json_t *cluster, bool colours) {
     table_free(table);
     fprintf(out, "\nThe loss is measured up to the last WAL position that the old primary reported. It does not "
                  "include what the\nold primary wrote after that: for 0.2 s if it failed at once, and for up to a "
-                 "lease if it was cut off or\nits ttorchd ended. If the members that heard it last have restarted, the "
-                 "loss can be much larger.\n\n");
+                 "lease if it was cut off or\nits ttorchd ended. If the members that heard it last have restarted, add "
+                 "2 s.\n\n");
 }
 
 /* ---- what is accepted ---- */

@@ -5,6 +5,7 @@
 #include "base/log.h"
 #include "daemon/events.h"
 #include "daemon/stop.h"
+#include "daemon/unreplicated.h"
 
 #define PROPOSE_DEADLINE_MS 2000
 
@@ -126,6 +127,9 @@ static void run(struct daemon *daemon, const struct action *action) {
         break;
     case ACTION_REPAIR:
         run_repair(daemon, action);
+        break;
+    case ACTION_STORE_MARK:
+        unreplicated_write(daemon->config, daemon->core.config.raft_id, action->mark);
         break;
     case ACTION_ANSWER:
         run_answer(daemon, action);

@@ -23,6 +23,7 @@
 #include "daemon/memory.h"
 #include "daemon/names.h"
 #include "daemon/stop.h"
+#include "daemon/unreplicated.h"
 #include "daemon/view.h"
 #include "net/certificate.h"
 #include "net/known_addresses.h"
@@ -316,6 +317,7 @@ static void start_core(struct daemon *daemon) {
         .probe_timeout_ms = daemon->config->probe_timeout_ms,
         .tls = daemon->config->replication.tls,
         .poolers = daemon->config->pgbouncer.poolers.count > 0,
+        .stored_mark = unreplicated_read(daemon->config, consensus.raft_id),
         .was_released = mark_is_set(daemon->config, MARK_RELEASED),
     };
     snprintf(core.name, sizeof core.name, "%s", daemon->config->member);

@@ -85,6 +85,7 @@ enum planted_bug {
     PLANTED_ANSWERS,    /* an operator ends a pause for a primary whose host still answers */
     PLANTED_OLDSLOT,    /* a rewound or cloned member lets standbys stream that followed it in an earlier epoch */
     PLANTED_SILENT,     /* what a primary was heard to write before a pause bounds the loss of a failover after it */
+    PLANTED_FORGETS,    /* only the memory of running daemons says how far the primary has written */
     PLANTED_COUNT
 };
 

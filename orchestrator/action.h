@@ -10,6 +10,7 @@ enum action_kind {
     ACTION_OPERATE,     /* let pgctl begin an operation */
     ACTION_KEEP_SLOTS,  /* tell pgctl which replication slots to keep */
     ACTION_REPAIR,      /* replace pgctl's damaged files, as an operator asked */
+    ACTION_STORE_MARK,  /* keep on disk how far the primary has written; see unreplicated.h */
     ACTION_ANSWER,      /* an operator's request was accepted or not */
     ACTION_TRANSFER,    /* hand Raft's leadership to another member */
     ACTION_CHANGE_RAFT, /* change who takes part in Raft; EVENT_RAFT tells when that is done */
@@ -28,6 +29,12 @@ enum raft_change_kind {
     RAFT_VOTE,   /* it has a vote from now on */
     RAFT_UNVOTE, /* it has none any more */
     RAFT_REMOVE
+};
+
+/* How far the primary of an epoch has written. */
+struct primary_mark {
+    uint32_t epoch;
+    uint64_t lsn;
 };
 
 struct action {
@@ -49,6 +56,7 @@ struct action {
         } arm;
         struct operation operation;
         struct slots slots;
+        struct primary_mark mark;
         struct {
             uint32_t epoch;   /* the newest that can have been pledged */
             uint32_t data_id; /* number of the data directory, if that is known; 0 = it is to be cloned anew */

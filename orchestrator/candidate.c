@@ -17,6 +17,7 @@
 #include "orchestrator/proof.h"
 #include "orchestrator/reach.h"
 #include "orchestrator/rule.h"
+#include "orchestrator/unreplicated.h"
 #include "orchestrator/votes.h"
 
 #define ASYNC_WAIT    msec(1000)             /* `async` covers no rule: every member gets this time to answer */
@@ -276,11 +277,20 @@ static void add_loss(struct choice *choice, uint64_t bytes) {
         choice->lost_bytes = bytes;
 }
 
+/* How far the last primary that a running member has heard of had written; timeline 0 = there is none. */
+static Position heard_end(const struct core *core) {
+    const Epoch *heard = topology_epoch(&core->topology, core->primary_wal.epoch);
+    if (heard == NULL)
+        return (Position){0};
+    uint64_t stored = unreplicated_end(core, heard->epoch);
+    return (Position){heard->timeline, stored > core->primary_wal.lsn ? stored : core->primary_wal.lsn};
+}
+
 /* What would be lost: WAL that the last primary was heard to have written, or that another member has. It is unknown if
  * a rule is not covered, and nobody has heard its primary write, or not since a pause. */
 static void measure_loss(const struct core *core, struct choice *choice) {
     const Topology *topology = &core->topology;
-    const Epoch *heard = topology_epoch(topology, core->primary_wal.epoch);
+    Position heard = heard_end(core);
     if (choice->known.lsn == 0) {
         choice->loss_unknown = true;
         return;
@@ -291,8 +301,8 @@ static void measure_loss(const struct core *core, struct choice *choice) {
         if (!rule_covered(core, &topology->rules[i]) &&
             (topology->rules[i].epoch > core->primary_wal.epoch || pause_hides_primary_wal(core)))
             choice->loss_unknown = true;
-    if (heard != NULL)
-        add_loss(choice, missing_bytes(topology, choice->known, (Position){heard->timeline, core->primary_wal.lsn}));
+    if (heard.timeline != 0)
+        add_loss(choice, missing_bytes(topology, choice->known, heard));
     for (unsigned i = 0; i < topology->members_count; i++)
         if (counted_end(core, topology->members[i].id).lsn != 0)
             add_loss(choice, missing_bytes(topology, choice->known, counted_end(core, topology->members[i].id)));
@@ -300,9 +310,8 @@ static void measure_loss(const struct core *core, struct choice *choice) {
 
 /* The member has WAL that an earlier failover or a restore has given up. Its promotion would bring that back. */
 static bool has_abandoned_wal(const struct core *core, Position known) {
-    const Epoch *heard = topology_epoch(&core->topology, core->primary_wal.epoch);
-    return heard != NULL && known.timeline < heard->timeline &&
-           !position_is_prefix(&core->topology, known, (Position){heard->timeline, core->primary_wal.lsn});
+    Position heard = heard_end(core);
+    return known.timeline < heard.timeline && !position_is_prefix(&core->topology, known, heard);
 }
 
 static bool async_loss_allowed(struct core *core, struct choice *choice) {

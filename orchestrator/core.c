@@ -16,6 +16,7 @@ void core_init(struct core *core, const struct core_config *config, nsec now) {
     core->config = *config;
     core->now = core->started_at = now;
     core->op.next_serial = 1;
+    core->unreplicated.stored = config->stored_mark;
 }
 
 void core_progress(struct core *core, uint64_t serial, const char *text) {

@@ -21,6 +21,7 @@ struct core_config {
     bool tls;                                /* our PostgreSQL takes members over TLS only */
     char clone_from[NAME_MAX_LENGTH + 1];    /* a member; "" = whoever is best */
     bool poolers;                            /* there are some that hold clients back during a switchover */
+    struct primary_mark stored_mark;         /* of the last ACTION_STORE_MARK of an earlier process */
     bool was_released; /* an earlier process saw the release; the others may be gone, and no majority can tell us */
 };
 
@@ -230,6 +231,14 @@ struct lag {
     } members[MEMBERS_MAX];  /* by member_place */
 };
 
+/* ---- unreplicated.c: WAL that a standby lacks ---- */
+
+struct unreplicated {
+    struct primary_mark awaited; /* what was heard at `awaited_since` */
+    nsec awaited_since;
+    struct primary_mark stored;
+};
+
 /* ---- request.c: an operator's request that is being recorded ---- */
 
 struct request {
@@ -295,6 +304,7 @@ struct core {
     struct handover handover;
     struct coordinator coordinator;
     struct lag lag;
+    struct unreplicated unreplicated;
     struct request request;
 
     struct {

@@ -296,6 +296,8 @@ static void copy_unurgent(Observation *to, const Observation *from) {
     to->heard_epoch = from->heard_epoch;
     to->heard_lsn = from->heard_lsn;
     to->heard_pause_ended_ms = from->heard_pause_ended_ms;
+    to->stored_epoch = from->stored_epoch;
+    to->stored_lsn = from->stored_lsn;
     to->room_bytes = from->room_bytes;
     to->sessions = from->sessions;
     to->transactions = from->transactions;
@@ -359,6 +361,8 @@ void observe_step(struct core *core, struct actions *actions) {
     own.heard_epoch = core->primary_wal.epoch;
     own.heard_lsn = core->primary_wal.lsn;
     own.heard_pause_ended_ms = core->primary_wal.pause_ended_ms;
+    own.stored_epoch = core->unreplicated.stored.epoch;
+    own.stored_lsn = core->unreplicated.stored.lsn;
     claim_tell(core, &own);
     observe_texts(core, &own);
     hand_observe(core, &own);

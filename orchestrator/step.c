@@ -19,6 +19,7 @@
 #include "orchestrator/room.h"
 #include "orchestrator/slots.h"
 #include "orchestrator/standby.h"
+#include "orchestrator/unreplicated.h"
 #include "orchestrator/voter.h"
 
 /* ---- the replicated state ---- */
@@ -297,6 +298,7 @@ void core_step(struct core *core, const struct event *event, struct actions *ret
     if (core->self == 0)
         return;
     lease_step(core, ret_actions);
+    unreplicated_step(core, ret_actions);
     observe_step(core, ret_actions);
     decide_step(core, ret_actions);
     lag_step(core);

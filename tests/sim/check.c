@@ -454,6 +454,7 @@ void check_step(struct world *world) {
     if (writers > 1)
         violated(world, "I2: two PostgreSQLs write");
     check_pause(world);
+    losses_watch(world);
     if (!judges_time || world->now < world->looked_at + LOOK_EVERY)
         return;
     world->looked_at = world->now;
@@ -545,6 +546,7 @@ void check_committed(struct world *world, const Command *command, enum applied a
     if (command->which_body == Command_assign_tag) {
         world->weakened = false;
         check_assigned_after_pause(world);
+        check_loss(world, &command->body.assign);
     }
     for (unsigned i = 0; i < topology->rules_count; i++)
         check_names(world, &topology->rules[i]);

@@ -14,7 +14,7 @@ static const char *const planted_names[PLANTED_COUNT] = {
     "ABLE",     "ORDER",      "ASKFIRST",  "LINE",      "FAR",        "WHO",       "ONECOPY",  "NAMED",     "HALF",
     "NEWER",    "PROVEN",     "FORMER",    "ENDLESS",   "UNPAUSED",   "ALONE",     "LONGEST",  "LINGERS",   "BYHAND",
     "RECEIVED", "UNVERIFIED", "AMBIGUOUS", "REWINDCHK", "NEEDED",     "SEALSWAP",  "LAX",      "YIELDS",    "LATEARM",
-    "ANYBODY",  "UNGUARDED",  "LEFTOVER",  "OVERTIME",  "UNDERTIME",  "ANSWERS",   "OLDSLOT",  "SILENT"};
+    "ANYBODY",  "UNGUARDED",  "LEFTOVER",  "OVERTIME",  "UNDERTIME",  "ANSWERS",   "OLDSLOT",  "SILENT",    "FORGETS"};
 const char *planted_name(unsigned bug) { return planted_names[bug]; }
 
 /* The faults in which a planted bug shows. */

@@ -464,6 +464,11 @@ static const struct scene_fault scenes[PLANTED_COUNT][SCENE_FAULTS_MAX] = {
         {{.kind = FAULT_PAUSE, .jitter_ms = 10, .lasts_ms = 9000},
          {.kind = FAULT_DAEMON_KILL, .victim = VICTIM_PRIMARY, .at_ms = 400, .jitter_ms = 10, .lasts_ms = 40000},
          {.kind = FAULT_ISOLATE, .victim = VICTIM_PRIMARY, .at_ms = 420, .jitter_ms = 10, .lasts_ms = 40000}},
+    /* The primary writes on without its standby, and is lost. The witness restarts before the standby is back. */
+    [PLANTED_FORGETS] =
+        {{.kind = FAULT_ISOLATE, .victim = VICTIM_STANDBY, .jitter_ms = 10, .lasts_ms = 7000, .pick = 1},
+         {.kind = FAULT_HOST_KILL, .victim = VICTIM_PRIMARY, .at_ms = 6000, .jitter_ms = 10, .lasts_ms = 5000},
+         {.kind = FAULT_DAEMON_KILL, .at_ms = 6200, .jitter_ms = 10, .lasts_ms = 300, .pick = 3}},
     /* The isolated primary and a standby that an operator runs both go on with one timeline. The standby is chosen. */
     [PLANTED_AMBIGUOUS] =
         {{.kind = FAULT_ISOLATE, .victim = VICTIM_PRIMARY, .jitter_ms = 10, .lasts_ms = 4000},
@@ -491,6 +496,7 @@ static const struct stage {
     [PLANTED_AMBIGUOUS] = {.members = 5},
     [PLANTED_OLDSLOT] = {.members = 5},
     [PLANTED_SILENT] = {.durability = DURABILITY_ASYNC},
+    [PLANTED_FORGETS] = {.witnesses = 1, .durability = DURABILITY_ASYNC},
     [PLANTED_ASKFIRST] = {.members = 2},
     [PLANTED_LINE] = {.members = 2},
     [PLANTED_FAR] = {.members = 2},

@@ -268,6 +268,9 @@ static void do_action(struct world *world, unsigned member, const struct action 
         break;
     case ACTION_REPAIR: /* no file is damaged here */
         break;
+    case ACTION_STORE_MARK:
+        self->config.stored_mark = action->mark;
+        break;
     case ACTION_KEEP_SLOTS:
         tell_slots(world, member, &action->slots);
         postgres_keeps_slots(world, member, &action->slots);

@@ -421,6 +421,11 @@ struct world {
     bool quiet; /* no fault is under way or to come */
     nsec quiet_since;
     struct pause_watch pause;
+    struct hearing {
+        struct primary_mark recent, long_ago; /* what its core knew at `since`, and before it ran on for seconds */
+        nsec since;
+        uint64_t run_id;
+    } hearings[WORLD_MEMBERS]; /* see losses.c */
 
     /* contents and what was promised about them */
     uint32_t next_content, next_session, next_ticket, moves;
@@ -655,6 +660,10 @@ void check_paused_operation(struct world *world, unsigned member, enum operation
 void check_pause(struct world *world);
 void pause_acknowledged(struct world *world, unsigned member, uint32_t content);
 void check_assigned_after_pause(struct world *world);
+
+/* ---- losses.c ---- */
+void losses_watch(struct world *world);
+void check_loss(struct world *world, const Assign *assign);
 
 /* ---- directories.c: faults of data directories ---- */
 /* A member whose Raft log is older than before, or gone, may rejoin. */
