@@ -423,6 +423,8 @@ static status prepare_replacing(const struct client *client, const struct backup
     if ((!kept->is_foreign && keep_rules(client, backups, error) != OK) ||
         client_get(client, "/v1/status", &now, error) != OK)
         return FAILED;
+    if (!kept->is_foreign && !is_stranded(now)) /* a later restore may be to a time just before this moment */
+        backup_archive_now(backups, answering_primary(now));
     status result = check_unchanged(planned, now, error) == OK ? check_timeline(backups, now, kept, error) : FAILED;
     if (result == OK)
         result = note_restore(backups, now, kept, error);
