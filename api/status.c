@@ -190,9 +190,12 @@ static json_t *backup(const struct view *view) {
                   backup_run(view, &backup->last), "failed", backup_run(view, &backup->failed), "drill",
                   backup_run(view, &backup->drill), "full", backup_run(view, &backup->full), "oldest_ms",
                   backup->last.oldest_ms != 0 ? json_integer((json_int_t)backup->last.oldest_ms) : json_null(), "asked",
-                  backup->asked != 0, "cipher", backup_is_encrypted(settings) ? BACKUP_CIPHER : "none", "retention",
-                  "kind", retention_kind_name(retention.kind), "number", (json_int_t)retention.number, "text",
+                  backup_is_asked(backup) || backup_drill_is_asked(backup), "cipher",
+                  backup_is_encrypted(settings) ? BACKUP_CIPHER : "none", "retention", "kind",
+                  retention_kind_name(retention.kind), "number", (json_int_t)retention.number, "text",
                   retention_text(retention, kept));
+    json_object_set_new(json, "backup_asked", json_boolean(backup_is_asked(backup)));
+    json_object_set_new(json, "drill_asked", json_boolean(backup_drill_is_asked(backup)));
     json_object_set_new(json, "read_only", json_boolean(backup_is_read_only(backup)));
     json_object_set_new(json, "own_archive", json_boolean(backup->own_archive));
     json_object_set_new(json, "last_stop_lsn", json_integer((json_int_t)backup->last.stop_lsn));

@@ -41,7 +41,7 @@ static const struct option options[] = {
      &given.repository},
     {"--keep", OPTION_TEXT, "TIME",
      "enable: how long backups are kept (default: 14d in an empty repository, or as before)", &given.keep},
-    {"--every", OPTION_TEXT, "TIME", "enable: time between two backups (24h)", &given.every},
+    {"--every", OPTION_TEXT, "TIME", "enable: time between two backups (default: 24h, or as before)", &given.every},
     {"--settings", OPTION_TEXT, "FILE", "enable: file with more settings of pgBackRest, such as repo1-s3-key=KEY",
      &given.settings, .once = true},
     {"--stanza", OPTION_TEXT, "NAME", "enable: name of the backups in the repository (default: the cluster's name)",
@@ -110,22 +110,40 @@ static bool is_repeated(const json_t *own, const json_t *failed) {
     return true;
 }
 
+struct awaited {
+    bool is_drill;
+    int64_t good_ms, failed_ms; /* the ends of the last runs that do not answer the request */
+};
+
+/* The exit code; -1 while the request stands. A run that ends meanwhile had begun before it. */
+static int judge_end(const json_t *own, struct awaited *awaited, const char *what) {
+    const char *good = awaited->is_drill ? "drill" : "last";
+    bool stands = json_is_true(last_of(own, awaited->is_drill ? "drill_asked" : "backup_asked"));
+    int64_t good_ms = ended_ms(own, good), failed_ms = ended_ms(own, "failed");
+    bool has_ended = good_ms > 0 && good_ms != awaited->good_ms; /* a new repository has none yet */
+    bool has_failed = !awaited->is_drill && failed_ms > 0 && failed_ms != awaited->failed_ms;
+    awaited->good_ms = good_ms;
+    awaited->failed_ms = failed_ms;
+    if (json_is_true(json_object_get(own, "fresh")) && !json_is_object(json_object_get(own, "backup"))) {
+        fprintf(stderr, "ttorch: there is no %s, because backups were disabled meanwhile\n", what);
+        return EXIT_FAILED;
+    }
+    if (has_ended && !stands)
+        return tell_end(last_of(own, good), what);
+    if (has_failed && !is_repeated(own, last_of(own, "failed")) && !stands)
+        return tell_end(last_of(own, "failed"), what);
+    return -1;
+}
+
 /* `before` is what the status said before it was asked for. */
 static int wait_end(const struct client *client, const json_t *before, bool drill) {
     nsec deadline = time_now() + (nsec)(given.timeout * (double)NSEC_PER_SEC);
-    const char *what = drill ? "restore test" : "backup", *good = drill ? "drill" : "last";
-    int64_t good_ms = ended_ms(before, good), failed_ms = ended_ms(before, "failed");
+    const char *what = drill ? "restore test" : "backup";
+    struct awaited awaited = {drill, ended_ms(before, drill ? "drill" : "last"), ended_ms(before, "failed")};
     while (time_now() < deadline) {
         json_t *own;
         if (client_get(client, "/v1/status", &own, NULL) == OK) {
-            int64_t now_failed_ms = ended_ms(own, "failed");
-            int code = -1;
-            if (ended_ms(own, good) != good_ms && ended_ms(own, good) > 0) /* a new repository has none yet */
-                code = tell_end(last_of(own, good), what);
-            else if (!drill && now_failed_ms > 0 && now_failed_ms != failed_ms &&
-                     !is_repeated(own, last_of(own, "failed")))
-                code = tell_end(last_of(own, "failed"), what);
-            failed_ms = now_failed_ms;
+            int code = judge_end(own, &awaited, what);
             json_decref(own);
             if (code >= 0)
                 return code;
@@ -152,9 +170,9 @@ static int ask(const struct client *client, const char *kind) {
 
 /* ---- enable ---- */
 
-static status read_times(unsigned *ret_keep_days, uint64_t *ret_every_s, struct error *error) {
+static status read_times(const json_t *current, unsigned *ret_keep_days, uint64_t *ret_every_s, struct error *error) {
     uint64_t keep_s = 0;
-    *ret_every_s = 86400;
+    *ret_every_s = number_of(current, "every_s") > 0 ? (uint64_t)number_of(current, "every_s") : 86400;
     if (given.keep != NULL && (!read_time(given.keep, &keep_s) || keep_s < 86400 || keep_s > KEEP_DAYS_MAX * 86400ull))
         return error_set(error, "--keep: expected 1 to %d days, such as 14d", KEEP_DAYS_MAX);
     if (given.every != NULL && !read_time(given.every, ret_every_s))
@@ -167,9 +185,9 @@ static status read_times(unsigned *ret_keep_days, uint64_t *ret_every_s, struct 
 static status hint_at_present_repository(const struct backup_plan *plan, struct error *error) {
     if (!json_is_object(plan->current) || !plan->settings.is_taken_over || plan->settings.stanza[0] != '\0')
         return FAILED;
-    return error_hint(
-        error, "To change the present backups, add --repository %s --stanza %s, and your --settings and --every again.",
-        text_of(plan->current, "repository"), text_of(plan->current, "stanza"));
+    return error_hint(error,
+                      "To change the present backups, add --repository %s --stanza %s, and your --settings again.",
+                      text_of(plan->current, "repository"), text_of(plan->current, "stanza"));
 }
 
 struct judging {
@@ -239,7 +257,7 @@ static status make_body(const json_t *own, json_t **ret_body, bool *ret_asks, st
     char other[NAME_MAX_LENGTH + 1];
     uint64_t every_s;
     json_t *info = NULL;
-    if (read_times(&plan.keep_days, &every_s, error) != OK)
+    if (read_times(plan.current, &plan.keep_days, &every_s, error) != OK)
         return FAILED;
     if (backup_settings_make(&plan.settings, given.repository, given.stanza, given.settings, error) != OK)
         return hint_at_present_repository(&plan, error);

@@ -216,6 +216,7 @@ static status spawn(struct daemon *daemon, struct child **ret_child, const char 
 
 static void start(struct daemon *daemon, BackupKind kind, const char *name) {
     daemon->backup.kind = kind;
+    daemon->backup.began_index = daemon->core.topology.index;
     if (spawn(daemon, &daemon->backup.child, name, on_ended) != OK)
         *again_at(daemon, kind) = time_now() + AGAIN;
 }
@@ -245,9 +246,7 @@ static void check_archive(struct daemon *daemon, bool has_changed) {
         check->anew_at = time_now() + CHECK_ALL_EVERY;
         check->from = 0;
     }
-    const Backup *backup = &daemon->core.history.backup;
-    if (backup->asked != 0 &&
-        backup->asked_kind != BACKUP_DRILL) /* as after a restore; that backup checks the archive */
+    if (backup_is_asked(&daemon->core.history.backup)) /* as after a restore; that backup checks the archive */
         return;
     if (check->child != NULL || time_now() < check->again_at || daemon->core.facts.archived.lsn <= check->from)
         return;
@@ -294,12 +293,14 @@ static bool clean_is_due(struct daemon *daemon) {
 bool backup_tick(struct daemon *daemon) {
     static const char *const names[] = {"full", "incremental", "drill"};
     BackupKind kind;
-    uint64_t asked = daemon->core.history.backup.asked;
+    const Backup *backup = &daemon->core.history.backup;
+    uint64_t asked = backup->asked > backup->drill_asked ? backup->asked : backup->drill_asked;
     uint32_t epoch = daemon->core.topology.epoch;
     if (!daemon->core.synced || daemon->pgctl == NULL || daemon->ending)
         return false;
     bool changed = take_settings(daemon);
-    if (changed) /* what runs uses the old repository */
+    /* What runs uses the old repository, or a primary that is gone and may never answer. */
+    if (changed || (epoch != daemon->backup.epoch && daemon->backup.kind != BACKUP_DRILL))
         child_cancel(&daemon->backup.child);
     check_archive(daemon, changed);
     /* An operator does not wait until it is tried again. Nor does a backup that the loss of the primary has ended. */

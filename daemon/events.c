@@ -364,6 +364,7 @@ static void pass_on(struct daemon *daemon, enum request_kind kind, const struct 
         item->event.request.has_max_loss = request->has_max_loss;
         item->event.request.backup = request->backup;
         item->event.request.run = request->run;
+        item->event.request.run.began_index = daemon->backup.child != NULL ? daemon->backup.began_index : 0;
         memcpy(item->event.request.by, request->by, sizeof item->event.request.by);
         return;
     }

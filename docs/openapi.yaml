@@ -954,7 +954,9 @@ components:
                   parent: {type: integer}
                   lsn: {type: string}
                 additionalProperties: false
-            asked: {type: boolean, description: "an operator requested a backup"}
+            asked: {type: boolean, description: "backup_asked or drill_asked"}
+            backup_asked: {type: boolean, description: "a backup was requested, and none that began since has ended"}
+            drill_asked: {type: boolean, description: "the same for a restore test"}
             cipher: {type: string, enum: [none, aes-256-cbc]}
             retention:
               type: object

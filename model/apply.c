@@ -570,7 +570,7 @@ enum applied topology_apply(Topology *topology, History *history, uint64_t index
     case Command_backup_done_tag:
         return apply_backup_done(topology, history, index, command, why);
     case Command_ask_backup_tag:
-        return apply_ask_backup(history, index, command, why);
+        return apply_ask_backup(topology, history, index, command, why);
     case Command_restore_tag:
         return apply_restore(topology, history, index, command, why);
 #ifdef NEXT_PROTOCOL

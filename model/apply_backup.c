@@ -49,6 +49,11 @@ enum applied apply_set_backup(Topology *topology, History *history, uint64_t ind
         wanted.full = backup->full;
         wanted.drill = backup->drill;
         wanted.complete_ms = backup->complete_ms;
+        if (topology->protocol >= PROTOCOL_OF_GRANTS) {
+            wanted.asked = backup->asked;
+            wanted.asked_kind = backup->asked_kind;
+            wanted.drill_asked = backup->drill_asked;
+        }
     }
     if (wanted.settings.size > 0 && wanted.last.ended_ms == 0 &&
         !backup_is_read_only(&wanted)) { /* also if the first one has just failed */
@@ -60,9 +65,15 @@ enum applied apply_set_backup(Topology *topology, History *history, uint64_t ind
     return APPLIED;
 }
 
+/* A backup that was under way already may lack what the operator has written before the request. */
+static bool began_before(const Topology *topology, const BackupRun *run, uint64_t asked) {
+    return topology->protocol >= PROTOCOL_OF_GRANTS && run->began_index != 0 && run->began_index < asked;
+}
+
 /* What a standby could not do, the primary does next. */
 static bool ends_request(const Topology *topology, const Backup *backup, const BackupRun *run) {
-    if ((backup->asked_kind == BACKUP_DRILL) != (run->kind == BACKUP_DRILL))
+    if ((backup->asked_kind == BACKUP_DRILL) != (run->kind == BACKUP_DRILL) ||
+        began_before(topology, run, backup->asked))
         return false;
     if (run->failure[0] != '\0')
         return run->kind == BACKUP_DRILL || run->member == topology->primary.member;
@@ -83,6 +94,7 @@ enum applied apply_backup_done(Topology *topology, History *history, uint64_t in
         backup->asked = 0;
     if (run->kind == BACKUP_DRILL) {
         backup->drill = *run;
+        backup->drill_asked = began_before(topology, run, backup->drill_asked) ? backup->drill_asked : 0;
         return APPLIED;
     }
     /* That a standby could not make it stays known when the primary could. */
@@ -128,7 +140,20 @@ enum applied apply_restore(Topology *topology, History *history, uint64_t index,
     return APPLIED;
 }
 
-enum applied apply_ask_backup(History *history, uint64_t index, const Command *command, struct error *why) {
+/* No request replaces an earlier one. Release 0.3 keeps only the last, and all members must have the same state. */
+static void add_request(const Topology *topology, Backup *backup, uint64_t index, BackupKind kind) {
+    bool keeps_earlier = topology->protocol >= PROTOCOL_OF_GRANTS;
+    if (keeps_earlier && kind == BACKUP_DRILL) {
+        backup->drill_asked = index;
+        return;
+    }
+    bool stays_full = keeps_earlier && backup->asked != 0 && backup->asked_kind == BACKUP_FULL;
+    backup->asked = index;
+    backup->asked_kind = stays_full ? BACKUP_FULL : kind;
+}
+
+enum applied apply_ask_backup(const Topology *topology, History *history, uint64_t index, const Command *command,
+                              struct error *why) {
     Backup *backup = &history->backup;
     if (backup->settings.size == 0)
         return void_because(why, "backups are not enabled; run \"ttorch backup enable\"");
@@ -136,8 +161,7 @@ enum applied apply_ask_backup(History *history, uint64_t index, const Command *c
         return void_because(why,
                             "the repository belongs to another cluster; if that one is gone for good, run \"ttorch "
                             "backup claim\"");
-    backup->asked = index;
-    backup->asked_kind = command->body.ask_backup.kind;
+    add_request(topology, backup, index, command->body.ask_backup.kind);
     if (command->body.ask_backup.archive_has_gap) {
         backup->complete_ms = 0;
         backup->own_has_gap = backup->own_archive;

@@ -37,7 +37,8 @@ enum applied apply_backup_done(Topology *topology, History *history, uint64_t in
                                struct error *why);
 enum applied apply_restore(Topology *topology, History *history, uint64_t index, const Command *command,
                            struct error *why);
-enum applied apply_ask_backup(History *history, uint64_t index, const Command *command, struct error *why);
+enum applied apply_ask_backup(const Topology *topology, History *history, uint64_t index, const Command *command,
+                              struct error *why);
 
 /* apply_slots.c */
 void apply_slot_gaps(History *history, const Command *command); /* of an Assign */

@@ -27,3 +27,9 @@ void backup_set_read_only(Backup *backup) { backup->foreign_place = hash_place(b
 bool backup_has_gap(const Backup *backup) {
     return backup->last.ended_ms != 0 && (backup->own_archive ? backup->own_has_gap : backup->complete_ms == 0);
 }
+
+bool backup_is_asked(const Backup *backup) { return backup->asked != 0 && backup->asked_kind != BACKUP_DRILL; }
+
+bool backup_drill_is_asked(const Backup *backup) {
+    return backup->drill_asked != 0 || (backup->asked != 0 && backup->asked_kind == BACKUP_DRILL);
+}

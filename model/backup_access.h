@@ -25,6 +25,9 @@
 
 /* WAL is missing behind the last backup. */
 bool backup_has_gap(const Backup *backup);
+/* A request stands until a run that began after it has ended. */
+bool backup_is_asked(const Backup *backup);
+bool backup_drill_is_asked(const Backup *backup);
 
 /* The cluster was restored from another one's backup, and nobody has claimed its archive_command. The user's own
  * archive_command may then be the other cluster's, whatever the repository is now. */

@@ -2,6 +2,8 @@
 
 #include <errno.h>
 #include <netdb.h>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -121,9 +123,12 @@ void conversation_wait_up_to(struct conversation *conversation, unsigned seconds
 }
 
 void conversation_be_patient(struct conversation *conversation) {
-    int yes = 1;
+    int yes = 1, seconds = 1, probes = 30; /* a lost host is noticed as fast as by connection_be_patient */
     set_patience(conversation->socket, 0);
     setsockopt(conversation->socket, SOL_SOCKET, SO_KEEPALIVE, &yes, sizeof yes);
+    setsockopt(conversation->socket, IPPROTO_TCP, TCP_KEEPIDLE, &seconds, sizeof seconds);
+    setsockopt(conversation->socket, IPPROTO_TCP, TCP_KEEPINTVL, &seconds, sizeof seconds);
+    setsockopt(conversation->socket, IPPROTO_TCP, TCP_KEEPCNT, &probes, sizeof probes);
 }
 
 static int dial(const char *host, uint16_t port, struct error *error) {

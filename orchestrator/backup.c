@@ -85,7 +85,7 @@ static uint32_t who_backs_up(const struct core *core) {
 
 static bool drill_is_due(const struct core *core) {
     const Backup *backup = &core->history.backup;
-    bool is_asked = backup->asked != 0 && backup->asked_kind == BACKUP_DRILL;
+    bool is_asked = backup_drill_is_asked(backup);
     return backup->last.ended_ms != 0 && (is_asked || has_passed(core, backup->drill.ended_ms, BACKUP_DRILL_EVERY_S)) &&
            who_drills(core) == core->self;
 }
@@ -95,7 +95,7 @@ bool backup_is_due(const struct core *core, BackupKind *ret_kind) {
     if (!may_work(core) || backup_is_read_only(backup) || !has_archive(core) || another_backs_up(core) ||
         job_is_under_way(core))
         return false;
-    bool is_asked = backup->asked != 0 && backup->asked_kind != BACKUP_DRILL;
+    bool is_asked = backup_is_asked(backup);
     bool is_full =
         has_passed(core, backup->full.ended_ms, BACKUP_FULL_EVERY_S) || (is_asked && backup->asked_kind == BACKUP_FULL);
     if (who_backs_up(core) == core->self &&

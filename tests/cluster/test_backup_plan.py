@@ -71,6 +71,8 @@ def test_existing_backups_stay(member, monkeypatch):
     before = full_backups(repository)
     assert "are not encrypted" in refusal(member, repository, "repo1-cipher-pass=hush\n")
     assert "kept for 30 days" in enable(member, repository, "", "--every", "12h"), "no default replaces the retention"
+    enable(member, repository, "")
+    assert member.status()["backup"]["every_s"] == 12 * 3600, "nor the time between two backups"
 
     monkeypatch.setenv("PGBACKREST_CONFIG", str(theirs))
     second = member.cluster.directory / "second"

@@ -1017,6 +1017,36 @@ static void test_a_request_for_a_backup_lasts(void **state) {
     }
 }
 
+static void ask_for(BackupKind kind) {
+    assert_int_equal(apply((Command){.which_body = Command_ask_backup_tag, .body.ask_backup.kind = kind}), APPLIED);
+}
+
+static void end_run(BackupKind kind, uint64_t began_index) {
+    BackupRun run = {.member = 1, .kind = kind, .ended_ms = 5, .began_index = began_index};
+    assert_int_equal(apply((Command){.which_body = Command_backup_done_tag, .body.backup_done = run}), APPLIED);
+}
+
+static void test_requests_for_backups_add_up(void **state) {
+    (void)state;
+    to_epoch_one();
+    topology.protocol = PROTOCOL_OF_GRANTS;
+    history.backup.settings.size = 1;
+    uint64_t before = topology.index;
+    ask_for(BACKUP_FULL);
+    ask_for(BACKUP_DRILL);
+    ask_for(BACKUP_INCREMENTAL);
+    end_run(BACKUP_FULL, before);
+    end_run(BACKUP_DRILL, before);
+    assert_int_equal(apply((Command){.which_body = Command_set_backup_tag, .body.set_backup.settings.size = 1}),
+                     APPLIED);
+    end_run(BACKUP_INCREMENTAL, topology.index);
+    assert_true(backup_is_asked(&history.backup) && backup_drill_is_asked(&history.backup));
+    end_run(BACKUP_FULL, topology.index);
+    assert_true(!backup_is_asked(&history.backup) && backup_drill_is_asked(&history.backup));
+    end_run(BACKUP_DRILL, topology.index);
+    assert_false(backup_drill_is_asked(&history.backup));
+}
+
 /* The repository of another cluster stays read-only until it is claimed, whatever else the operator does. */
 static void test_repository_of_another_cluster(void **state) {
     (void)state;
@@ -1360,6 +1390,7 @@ int main(void) {
         cmocka_unit_test(test_restore_above_foreign_timelines),
         cmocka_unit_test(test_a_backup_is_asked_for_once),
         cmocka_unit_test(test_a_request_for_a_backup_lasts),
+        cmocka_unit_test(test_requests_for_backups_add_up),
         cmocka_unit_test(test_restores_reach_back_to_the_first_backup),
         cmocka_unit_test(test_a_full_list_keeps_important_problems),
     };
