@@ -75,6 +75,20 @@ status gaps_find_oldest(const struct lineage *lineage, const struct backup_set *
     return OK;
 }
 
+status gaps_are_none(const struct lineage *lineage, const struct backup_set *earlier, const struct backup_set *later,
+                     bool *ret_none, struct error *error) {
+    uint64_t gap = 0, size = later->segment_size != 0
+                                 ? later->segment_size
+                                 : archive_find_segment_size(lineage->backups->config->postgresql.data_directory);
+    *ret_none = false;
+    if (size == 0 || was_restored_between(lineage, earlier->timeline, later->timeline))
+        return OK;
+    if (gaps_find(lineage, size, earlier->stop_lsn, later->stop_lsn, &gap, error) != OK)
+        return FAILED;
+    *ret_none = gap == 0;
+    return OK;
+}
+
 status gaps_find_recent(const struct lineage *lineage, const struct backup_set *sets, unsigned count, uint64_t from,
                         uint64_t to, uint64_t *ret_lsn, struct error *error) {
     uint64_t size = archive_find_segment_size(lineage->backups->config->postgresql.data_directory);

@@ -9,6 +9,9 @@ status gaps_find(const struct lineage *lineage, uint64_t segment_size, uint64_t 
 /* `ret_oldest`: the first of these backups from which the archive leads to the latest one. */
 status gaps_find_oldest(const struct lineage *lineage, const struct backup_set *sets, unsigned count,
                         unsigned *ret_oldest, struct error *error) must_check;
+/* Whether the archive has all WAL between two backups of this history. False also if that cannot be told. */
+status gaps_are_none(const struct lineage *lineage, const struct backup_set *earlier, const struct backup_set *later,
+                     bool *ret_none, struct error *error) must_check;
 /* Like gaps_find, but only behind the latest backup. */
 status gaps_find_recent(const struct lineage *lineage, const struct backup_set *sets, unsigned count, uint64_t from,
                         uint64_t to, uint64_t *ret_lsn, struct error *error) must_check;

@@ -6,6 +6,7 @@
 #include <sys/statvfs.h>
 #include <time.h>
 
+#include "cli/archive_gaps.h"
 #include "cli/cli.h"
 #include "cli/hint.h"
 #include "cli/moment.h"
@@ -84,26 +85,58 @@ static status tell_first(const struct restore_target *target, const struct backu
     return error_hint(error, "The earliest time to which you can restore is \"%s\".", text);
 }
 
-/* Takes the latest of these backups that ended before `at_s`, on this history. */
-static status take_latest(struct restore_plan *plan, const struct backup_set *sets, unsigned count, int64_t at_s,
-                          bool *ret_found, struct error *error) {
-    *ret_found = false;
-    for (unsigned i = count; !*ret_found && i-- > 0;) {
+/* The latest of these backups that ended before `at_s`, on this history. NULL if there is none. */
+static status find_latest(const struct restore_plan *plan, const struct backup_set *sets, unsigned count, int64_t at_s,
+                          const struct backup_set **ret_set, struct error *error) {
+    *ret_set = NULL;
+    for (unsigned i = count; *ret_set == NULL && i-- > 0;) {
+        bool is_ours;
         if ((int64_t)(sets[i].ended_ms / 1000) >= at_s || sets[i].is_former ||
             !timelines_have(&plan->lineage->line, sets[i].timeline, sets[i].stop_lsn))
             continue;
-        if (lineage_compare(plan->lineage, sets[i].timeline, ret_found, error) != OK)
+        if (lineage_compare(plan->lineage, sets[i].timeline, &is_ours, error) != OK)
             return FAILED;
-        if (!*ret_found)
-            continue;
-        snprintf(plan->label, sizeof plan->label, "%s", sets[i].label);
-        plan->timeline = sets[i].timeline;
-        plan->bytes = sets[i].bytes;
-        if (sets[i].is_damaged)
-            fprintf(stderr,
-                    "ttorch: warning: the backup %s has pages with wrong checksums. To use an earlier backup, give "
-                    "--to-time a moment before its end: ttorch backup list\n",
-                    sets[i].label);
+        *ret_set = is_ours ? &sets[i] : NULL;
+    }
+    return OK;
+}
+
+/* An earlier backup and its WAL give the same rows without the damage, if the archive has all of that WAL. */
+static status avoid_damage(const struct restore_plan *plan, const struct backup_set *sets,
+                           const struct backup_set **chosen, struct error *error) {
+    const struct backup_set *damaged = *chosen, *earlier = damaged;
+    bool leads_there = false;
+    while (earlier != NULL && earlier->is_damaged)
+        if (find_latest(plan, sets, (unsigned)(earlier - sets), INT64_MAX, &earlier, error) != OK)
+            return FAILED;
+    if (earlier != NULL && gaps_are_none(plan->lineage, earlier, damaged, &leads_there, error) != OK)
+        return FAILED;
+    if (leads_there) {
+        fprintf(stderr, "ttorch: the backup %s has pages with wrong checksums; using the earlier backup %s\n",
+                damaged->label, earlier->label);
+        *chosen = earlier;
+    } else {
+        fprintf(stderr,
+                "ttorch: warning: the backup %s has pages with wrong checksums, and no intact backup reaches the "
+                "target\n"
+                "hint: To use an earlier backup, give --to-time a moment before the end of this one: ttorch backup "
+                "list\n",
+                damaged->label);
+    }
+    return OK;
+}
+
+static status take_latest(struct restore_plan *plan, const struct backup_set *sets, unsigned count, int64_t at_s,
+                          bool *ret_found, struct error *error) {
+    const struct backup_set *set;
+    if (find_latest(plan, sets, count, at_s, &set, error) != OK ||
+        (set != NULL && set->is_damaged && avoid_damage(plan, sets, &set, error) != OK))
+        return FAILED;
+    *ret_found = set != NULL;
+    if (set != NULL) {
+        snprintf(plan->label, sizeof plan->label, "%s", set->label);
+        plan->timeline = set->timeline;
+        plan->bytes = set->bytes;
     }
     return OK;
 }

@@ -219,6 +219,14 @@ def test_backups_judge_the_contents_of_files(backed_up):
     primary.ttorch("backup", "now", timeout=120, check=False)
     assert f"the data of {standby} has pages with wrong checksums" in primary.ttorch("history")
     assert "incr, damaged" in primary.ttorch("backup", "list")
+    dump.unlink()
+    ended_s = primary.status()["backup"]["failed"]["ended_ms"] // 1000  # the primary's backup has ended in a later second
+    after_damage = datetime.datetime.fromtimestamp(ended_s + 1, datetime.timezone.utc).isoformat(" ")
+    archive_all(cluster)
+    restored = standby.ttorch("backup", "restore", "--to-time", after_damage, "--table", "stock", "--into", str(dump), timeout=120,
+                              check=False)
+    assert restored.returncode == 0 and "using the earlier backup" in restored.stderr, restored
+    assert len([line for line in dump.read_text(encoding="utf-8").splitlines() if line.isdigit()]) == 1000
 
 
 @pytest.mark.limit(200)
