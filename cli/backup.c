@@ -5,6 +5,7 @@
 
 #include "base/names.h"
 #include "base/time.h"
+#include "cli/backup_host.h"
 #include "cli/backup_plan.h"
 #include "cli/backup_restore.h"
 #include "cli/backup_run.h"
@@ -226,31 +227,6 @@ static void judge_repository(const struct backups *tried, const json_t *info, vo
         judging->author = rival_find_author(tried, judging->own, info);
 }
 
-/* A clone or a restore replaces the data directory, with all that is in it. */
-static status check_outside(const char *settings, struct error *error) {
-    char place[PATH_MAX], repository[PATH_MAX], data[PATH_MAX];
-    const char *path = backup_option(settings, "repo1-path");
-    snprintf(place, sizeof place, "%.*s", path != NULL ? (int)strcspn(path, "\n") : 0, path != NULL ? path : "");
-    struct config *config = calloc(1, sizeof *config);
-    bool is_inside = config != NULL && realpath(place, repository) != NULL &&
-                     config_load_for_client(config, cli_settings_file(), cli_print_complaint, NULL) == OK &&
-                     realpath(config->postgresql.data_directory, data) != NULL &&
-                     strncmp(repository, data, strlen(data)) == 0 && strchr("/", repository[strlen(data)]) != NULL;
-    free(config);
-    if (!is_inside)
-        return OK;
-    error_set(error, "the repository is inside PostgreSQL's data directory, which a clone or a restore replaces");
-    return error_hint(error, "Name a directory outside of %.300s.", data);
-}
-
-static status check_passphrase(const char *settings, struct error *error) {
-    if (getenv("PGBACKREST_REPO1_CIPHER_PASS") == NULL || backup_is_encrypted(settings))
-        return OK;
-    error_set(error,
-              "PGBACKREST_REPO1_CIPHER_PASS is set, but ttorchd does not get that variable, and would not encrypt");
-    return error_hint(error, "Add --settings FILE, with repo1-cipher-pass=PASSPHRASE in it.");
-}
-
 /* Looks into the repository, and prints the plan. `ret_asks`: it removes backups, or may be another cluster's. */
 static status make_body(const json_t *own, json_t **ret_body, bool *ret_asks, struct error *error) {
     struct backup_plan plan = {.current = json_object_get(own, "backup"), .now_s = time_wall_ms() / 1000};
@@ -266,7 +242,7 @@ static status make_body(const json_t *own, json_t **ret_body, bool *ret_asks, st
                                                         : text_of(own, "cluster");
     if (!name_is_valid(plan.stanza))
         return error_set(error, "--stanza: invalid name \"%s\"", plan.stanza);
-    if (check_outside(plan.settings.lines, error) != OK || check_passphrase(plan.settings.lines, error) != OK)
+    if (backup_host_check(plan.settings.lines, error) != OK)
         return FAILED;
     struct judging judging = {own, &plan, .author = WAL_AUTHOR_US};
     status result = backups_try(cli_settings_file(), plan.stanza, plan.settings.lines, other, &info, judge_repository,

@@ -63,6 +63,15 @@ def test_a_passphrase_encrypts(member):
     assert "have no passphrase" in refusal(member, other, "")
 
 
+def test_a_placeholder_for_the_archive_is_refused(member):
+    """It outranks ttorch's command, so the first backup would never begin."""
+    member.write_config(postgresql={"parameters": {"archive_command": "/bin/true"}})
+    try:
+        assert "sets archive_command to /bin/true" in refusal(member, new_repository(member, "unused"), "")
+    finally:
+        member.write_config()
+
+
 @pytest.mark.limit(200)
 def test_existing_backups_stay(member, monkeypatch):
     repository, theirs = new_repository(member, "plain"), member.cluster.directory / "pgbackrest.conf"
