@@ -2,8 +2,9 @@
 `, N skipped` if there were any.
 
 Reads meson's test logs (one JSON object a test program; its output is TAP, so each case in it counts) and pytest's
-junit files. Each failure is named. What left nothing behind, or ran nothing, counts as a failure. A test that was repeated after a time-out counts
-by its second try, and is named (meson: NAME-again.json beside NAME.json). More than REPEATS_MAX of them fail the run.
+junit files. Each failure is named. What left nothing behind, or ran nothing, counts as a failure. A test that was repeated
+after a time-out counts by its second try, and is named (meson: NAME-again.json beside NAME.json). More than REPEATS_MAX of
+them fail the run.
 
     count.py --timed-out LOG.json    names meson's tests that may have that second try
 """

@@ -5,6 +5,9 @@ import subprocess
 
 import pytest
 
+from cluster import as_user, postgres_programs
+from test_histories import pg_ctl, write_alone
+
 
 @pytest.mark.limit(120)
 def test_the_primary_is_lost_during_a_reclone(make_cluster):
@@ -52,11 +55,20 @@ def test_a_promoted_standby_is_replaced_only_after_it_has_left_the_rule(trio, le
     trio.check_ledger(ledger)
 
 
+def put_back_during_a_reclone(cloned, saved):
+    cluster, primary = cloned.cluster, cloned.cluster.primary()
+    primary.ttorch("reclone", cloned.name, "--yes", "--timeout", "1", check=False)
+    cluster.wait((cloned.directory / "data.new" / "backup_label").exists, 10, "the clone begins")
+    cloned.pgdata.rename(cloned.directory / "aside")
+    saved.rename(cloned.pgdata)
+    cluster.wait(lambda: "reclone of" in cloned.log() and not primary.status()["jobs"], 60, "the job ends")
+
+
 @pytest.mark.limit(120)
 def test_a_reclone_keeps_a_directory_that_is_put_back_meanwhile(make_cluster):
     """The operator has confirmed the removal of another one."""
     cluster = make_cluster(2, witness=True).bootstrap()
-    primary, cloned = cluster.primary(), cluster.standbys()[0]
+    cloned = cluster.standbys()[0]
     saved = cloned.directory / "saved"
     cloned.stop()
     cloned.pgdata.rename(saved)
@@ -66,11 +78,7 @@ def test_a_reclone_keeps_a_directory_that_is_put_back_meanwhile(make_cluster):
     cloned.write_config(replication={"clone_rate": "8MB"})
     cloned.signal(signal.SIGHUP)
     cluster.wait(lambda: not (cloned.directory / "data.new").exists(), 10, "the first clone is in its place")
-    primary.ttorch("reclone", cloned.name, "--yes", "--timeout", "1", check=False)
-    cluster.wait((cloned.directory / "data.new" / "backup_label").exists, 10, "the clone begins")
-    cloned.pgdata.rename(cloned.directory / "aside")
-    saved.rename(cloned.pgdata)
-    cluster.wait(lambda: "reclone of" in cloned.log() and not primary.status()["jobs"], 60, "the job ends")
+    put_back_during_a_reclone(cloned, saved)
     assert list(cloned.directory.glob("data*/only_here"))
 
 
@@ -78,7 +86,7 @@ def test_a_reclone_keeps_a_directory_that_is_put_back_meanwhile(make_cluster):
 def test_a_reclone_keeps_a_copy_of_the_same_directory_that_is_put_back_meanwhile(make_cluster):
     """Its label is the same."""
     cluster = make_cluster(2, witness=True).bootstrap()
-    primary, cloned = cluster.primary(), cluster.standbys()[0]
+    cloned = cluster.standbys()[0]
     saved = cloned.directory / "saved"
     cloned.stop()
     subprocess.run(["cp", "-a", cloned.pgdata, saved], check=True)
@@ -86,9 +94,26 @@ def test_a_reclone_keeps_a_copy_of_the_same_directory_that_is_put_back_meanwhile
     cloned.write_config(replication={"clone_rate": "8MB"})
     cloned.start()
     cluster.wait_redundant(60)
-    primary.ttorch("reclone", cloned.name, "--yes", "--timeout", "1", check=False)
-    cluster.wait((cloned.directory / "data.new" / "backup_label").exists, 10, "the clone begins")
-    cloned.pgdata.rename(cloned.directory / "aside")
-    saved.rename(cloned.pgdata)
-    cluster.wait(lambda: "reclone of" in cloned.log() and not primary.status()["jobs"], 60, "the job ends")
+    put_back_during_a_reclone(cloned, saved)
     assert list(cloned.directory.glob("data.before-*/only_here"))
+
+
+@pytest.mark.limit(120)
+def test_a_directory_that_runs_by_hand_during_its_clone_is_kept(make_cluster):
+    """Its first commits were set aside before the clone began. The later ones are only in the directory."""
+    cluster = make_cluster(3).bootstrap()
+    cloned = cluster.standbys()[0]
+    cloned.stop()
+    pg_ctl(cloned, "start")
+    pg_ctl(cloned, "promote")
+    write_alone(cloned, "first_run")
+    pg_ctl(cloned, "stop")
+    cloned.write_config(replication={"clone_rate": "3MB"})
+    cloned.start()
+    cluster.wait((cloned.directory / "data.new" / "base").exists, 30, "the clone begins")
+    (cloned.pgdata / "standby.signal").unlink(missing_ok=True)
+    subprocess.run(as_user([postgres_programs() / "postgres", "--single", "-D", cloned.pgdata, "-c", "synchronous_commit=local"]),
+                   input="CREATE TABLE second_run ()\n", text=True, capture_output=True, check=True, cwd="/")
+    assert (cloned.directory / "data.new").exists(), "the clone has ended too early for this test"
+    cluster.wait_redundant(60)
+    assert any(b"second_run" in file.read_bytes() for file in cloned.directory.glob("data.before-*/pg_wal/0*"))

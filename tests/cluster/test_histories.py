@@ -251,8 +251,9 @@ def test_a_former_primary_makes_no_slot_for_a_standby_that_still_points_to_it(tr
     with daemon_away(absent):
         old.ttorch("switchover", "--to", heir.name, "--yes")
         trio.wait(lambda: trio.row(old)["state"] == "streaming", 20, "the former primary follows")
-        old.query("DO $$BEGIN WHILE count(pg_terminate_backend(active_pid)) > 0 FROM pg_replication_slots LOOP END LOOP; "
-                  "PERFORM pg_drop_replication_slot(slot_name) FROM pg_replication_slots; END$$")
+        old.query("DO $$BEGIN LOOP BEGIN PERFORM pg_drop_replication_slot(slot_name) FROM pg_replication_slots; EXIT; "
+                  "EXCEPTION WHEN object_in_use THEN PERFORM pg_terminate_backend(active_pid) FROM pg_replication_slots; "
+                  "END; END LOOP; END$$")  # the absent standby connects again at once
         trio.wait(lambda: old.query(slots), 20, "it has made slots again")
         assert old.query(slots) == f"ttorch_{heir.name}"
     trio.wait(lambda: f"ttorch_{absent.name}" in old.query(slots), 20, "it has a slot for the standby")
