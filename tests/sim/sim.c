@@ -351,11 +351,12 @@ static void plant(int bug) {
         planted_bugs[PLANTED_OLDSLOT] = true;
 }
 
-/* Looks for one of this bug's seeds that fails with it and holds without, for `options->seconds` of processor time. */
+/* Looks for one of this bug's seeds that fails with it and holds without. With --seeds, the result does not depend on
+ * the speed of the machine. */
 static bool find_planted(const struct options *options, int bug, struct totals *totals, char *ret_violation) {
     double began = seconds_used();
     struct plan plan;
-    while (seconds_used() - began < options->seconds) {
+    while (options->seeds != 0 ? totals->seeds < options->seeds : seconds_used() - began < options->seconds) {
         plan_draw(&plan, options->seed + totals->seeds, bug);
         plant(bug);
         if (run(&plan, false, totals))
