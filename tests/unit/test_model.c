@@ -1030,15 +1030,17 @@ static void test_requests_for_backups_add_up(void **state) {
     (void)state;
     to_epoch_one();
     topology.protocol = PROTOCOL_OF_GRANTS;
-    history.backup.settings.size = 1;
+    Command enable = {.which_body = Command_set_backup_tag, .version = PROTOCOL_OF_GRANTS};
+    enable.body.set_backup = (Backup){.settings = {1, "x"}, .repository = "/srv", .stanza = "shop", .every_s = 60};
+    assert_int_equal(apply(enable), APPLIED);
+    end_run(BACKUP_FULL, topology.index);
     uint64_t before = topology.index;
     ask_for(BACKUP_FULL);
     ask_for(BACKUP_DRILL);
     ask_for(BACKUP_INCREMENTAL);
     end_run(BACKUP_FULL, before);
     end_run(BACKUP_DRILL, before);
-    assert_int_equal(apply((Command){.which_body = Command_set_backup_tag, .body.set_backup.settings.size = 1}),
-                     APPLIED);
+    assert_int_equal(apply(enable), APPLIED);
     end_run(BACKUP_INCREMENTAL, topology.index);
     assert_true(backup_is_asked(&history.backup) && backup_drill_is_asked(&history.backup));
     end_run(BACKUP_FULL, topology.index);
