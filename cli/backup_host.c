@@ -8,7 +8,6 @@
 #include "cli/cli.h"
 #include "config/config.h"
 #include "model/backup_options.h"
-#include "pgctl/main_conf.h"
 
 /* A clone or a restore replaces the data directory, with all that is in it. */
 static status check_outside(const struct config *config, const char *settings, struct error *error) {

@@ -28,6 +28,7 @@
 #include "cli/text.h"
 #include "config/hba_removed.h"
 #include "model/backup_access.h"
+#include "model/backup_options.h"
 #include "model/document.h"
 #include "model/restore.h"
 #include "model/topology.h"
@@ -179,7 +180,7 @@ static status end_archiving(const struct restored *restored, struct error *error
     const struct file_options options = file_options_of(path);
     status result = asprintf(&changed,
                              "%s\n# ttorch restored this data from another cluster, whose archive it must not use.\n"
-                             "archive_command = '/bin/true'\n%s",
+                             "archive_command = '" ARCHIVE_NOOP "'\n%s",
                              text, restored_major(restored) >= 15 ? "archive_library = ''\n" : "") >= 0
                         ? file_replace(path, &options, changed, error)
                         : error_set(error, "out of memory");

@@ -22,7 +22,6 @@
 #include "model/backup_access.h"
 #include "model/backup_options.h"
 #include "orchestrator/backup.h"
-#include "pgctl/main_conf.h"
 
 #define FIRST_LINE      "# Written by ttorchd for the backups of "
 #define OWN_ARCHIVE     "# PostgreSQL archives by a command of its own\n"

@@ -9,7 +9,8 @@
 #define BACKUP_SETTINGS_MAX (sizeof((Backup *)0)->settings.bytes)
 #define BACKUP_CIPHER       "aes-256-cbc"
 #define KEEP_DAYS_MAX       3660
-#define RETENTION_ALL_FULLS 9999999 /* pgBackRest's way to keep everything */
+#define ARCHIVE_NOOP        "/bin/true" /* archive_command of a cluster that has no archive */
+#define RETENTION_ALL_FULLS 9999999     /* pgBackRest's way to keep everything */
 
 enum retention_kind { RETENTION_UNSET, RETENTION_FOREVER, RETENTION_DAYS, RETENTION_FULLS };
 

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "model/backup_options.h"
 #include "model/jobs.h"
 #include "model/successor.h"
 #include "orchestrator/candidate.h"
@@ -350,7 +351,7 @@ static bool backup_refused(struct core *core, struct actions *actions, const str
     else if (event->request.kind == REQUEST_KIND_SET_BACKUP && wanted->settings.size > 0 && !wanted->own_archive &&
              backup->settings.size == 0 && core->archived.lsn != 0 && !core->archives_nothing)
         why = "PostgreSQL already archives its WAL with your own archive_command; remove it from postgresql.parameters "
-              "or set it to '/bin/true' in postgresql.conf and reload, or keep your tool";
+              "or set it to '" ARCHIVE_NOOP "' in postgresql.conf and reload, or keep your tool";
     if (why != NULL)
         answer(actions, event->request.serial, 409, "%s", why);
     return why != NULL;

@@ -3,8 +3,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "model/backup_options.h"
 #include "pgctl/cluster_settings.h"
-#include "pgctl/main_conf.h"
 
 static const char *own_value(const struct config_parameters *parameters, const char *name, const char *otherwise) {
     for (unsigned i = 0; i < parameters->count; i++)

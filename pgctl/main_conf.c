@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "base/file.h"
+#include "model/backup_options.h"
 #include "pgctl/archiving.h"
 #include "pgctl/text.h"
 

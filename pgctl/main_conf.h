@@ -3,8 +3,7 @@
 #pragma once
 #include "pgctl/pgconf.h"
 
-#define PGCONF_MAIN  "ttorch_main.conf"
-#define ARCHIVE_NOOP "/bin/true" /* archive_command of a cluster that has no archive */
+#define PGCONF_MAIN "ttorch_main.conf"
 /* Writes PGCONF_MAIN. */
 status pgconf_write_main(const struct config *config, const char *pgconf_path, bool *ret_changed,
                          struct error *error) must_check;

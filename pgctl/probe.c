@@ -7,12 +7,12 @@
 #include <string.h>
 
 #include "guard/process.h"
+#include "model/backup_options.h"
 #include "pgctl/archiving.h"
 #include "pgctl/files.h"
 #include "pgctl/internal.h"
 #include "pgctl/leftovers.h"
 #include "pgctl/login.h"
-#include "pgctl/main_conf.h"
 #include "pgctl/rehearse_start.h"
 
 /* How long to wait before the next look */
