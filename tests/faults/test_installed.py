@@ -149,6 +149,13 @@ def heir_and_other(cluster):
     return heir, next(host for host in cluster.standbys() if host is not heir)
 
 
+def excuse_reads(cluster, host):
+    """A standby outside the rule may show a commit that was never acknowledged (docs/REPLICATION.md). Once it streams
+    again, it shows only rows that stay."""
+    cluster.wait_redundant(60)
+    next(reader for reader in cluster.client.readers if reader.name == host.name).forget(lambda number: True)
+
+
 def test_a_standby_behind_a_firewall_is_passed_over(three):
     """Only the primary has noticed it. From then on the other standby has every commit, and takes over at once."""
     old, epoch = three.primary(), three.epoch()
@@ -162,6 +169,7 @@ def test_a_standby_behind_a_firewall_is_passed_over(three):
         assert three.epoch() == epoch + 1
     old.start()
     rehearse(other)
+    excuse_reads(three, heir)
 
 
 def test_nobody_has_noticed_the_firewall_of_a_standby(three):
