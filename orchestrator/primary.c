@@ -171,7 +171,7 @@ static bool durable_write_gets_on(struct core *core, nsec timeout) {
     nsec flushed_at = core->primary.flushed.at;
     if (!core_due(core, flushed_at + timeout))
         return true;
-    return !core_due(core, core->facts.disk_busy_at + timeout / 2) &&
+    return !core_due(core, core->facts.disk_busy_at + timeout) &&
            (!core_due(core, flushed_at + TIMEOUTS_BUSY * timeout) || !a_standby_is_idle(core));
 }
 

@@ -679,6 +679,7 @@ static void begin_durable_write(struct pgctl *pgctl) {
     if (pgctl->facts.server != SERVER_PRIMARY || session_asking(pgctl->probe.durable))
         return;
     pgctl->facts.durable_pending = time_now();
+    disk_wrote(&pgctl->probe.disk); /* earlier writes do not show that the disk still works */
     session_ask(pgctl->probe.durable,
                 "BEGIN; SELECT " SQL_WRITE "; COMMIT; "
                 "SELECT pg_current_wal_flush_lsn() - '0/0', " SQL_OLDEST_WAL

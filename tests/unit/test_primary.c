@@ -90,14 +90,14 @@ static void more_wal_is_written(void) {
     pgctl_looks();
     time_passes(999);
 }
-static void the_disk_gets_on(unsigned ms) { /* a second after the last WAL it was busy so long ago */
-    a_write_waits(1000 - ms);
+static void the_disk_gets_on(unsigned ms) { /* it finished another write so long ago */
+    a_write_waits(500);
     facts.disk_busy_at = core.now;
     pgctl_looks();
     time_passes(ms);
 }
-static void the_disk_is_busy(void) { the_disk_gets_on(499); }
-static void the_disk_was_busy(void) { the_disk_gets_on(500); }
+static void the_disk_is_busy(void) { the_disk_gets_on(999); }
+static void the_disk_was_busy(void) { the_disk_gets_on(1000); }
 static void the_disk_is_busy_for_ten_seconds(bool of_m2) {
     member_streams(2);
     says[2].disk_busy = of_m2;
