@@ -33,6 +33,7 @@
 #include "model/restore.h"
 #include "model/topology.h"
 
+#define PREPARE_TRIES  3   /* a failover makes the preparation void */
 #define SETTINGS_TRIES 100 /* of cli_wait() */
 
 /* ---- before ---- */
@@ -417,9 +418,10 @@ static status keep_rules(const struct client *client, const struct backups *back
     return result;
 }
 
-/* Whatever can wait for the network or the repository comes before the last look at the cluster. */
-static status prepare_replacing(const struct client *client, const struct backups *backups, const json_t *planned,
-                                const struct kept *kept, struct error *error) {
+/* Whatever can wait for the network or the repository comes before the last look at the cluster. `ret_is_current`: the
+ * epoch whose WAL was archived is still the cluster's. */
+static status prepare_once(const struct client *client, const struct backups *backups, const json_t *planned,
+                           const struct kept *kept, bool *ret_is_current, struct error *error) {
     json_t *now;
     if ((!kept->is_foreign && keep_rules(client, backups, error) != OK) ||
         client_get(client, "/v1/status", &now, error) != OK)
@@ -427,14 +429,26 @@ static status prepare_replacing(const struct client *client, const struct backup
     if (!kept->is_foreign && !is_stranded(now)) /* a later restore may be to a time just before this moment */
         backup_archive_now(backups, answering_primary(now));
     status result = check_unchanged(planned, now, error) == OK ? check_timeline(backups, now, kept, error) : FAILED;
-    if (result == OK)
-        result = note_restore(backups, now, kept, error);
+    int64_t epoch = number_of(now, "epoch");
+    bool was_open = json_is_true(json_object_get(now, "open"));
     json_decref(now);
     if (result != OK || client_get(client, "/v1/status", &now, error) != OK)
         return FAILED;
     result = check_unchanged(planned, now, error);
+    *ret_is_current = number_of(now, "epoch") == epoch && (was_open || !json_is_true(json_object_get(now, "open")));
+    if (result == OK && *ret_is_current)
+        result = note_restore(backups, now, kept, error);
     json_decref(now);
     return result;
+}
+
+static status prepare_replacing(const struct client *client, const struct backups *backups, const json_t *planned,
+                                const struct kept *kept, struct error *error) {
+    bool is_current = false;
+    for (unsigned i = 0; i < PREPARE_TRIES && !is_current; i++)
+        if (prepare_once(client, backups, planned, kept, &is_current, error) != OK)
+            return FAILED;
+    return is_current ? OK : error_set(error, "the primary keeps changing, so its latest WAL is not archived");
 }
 
 /* The requests are sent with the operator's own rights, so that the history has that name. */

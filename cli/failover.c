@@ -61,10 +61,11 @@ void failover_table_print(FILE *out, const json_t *cluster, bool colours) {
     struct table *table = table_new(columns);
     size_t i;
     json_array_foreach(members, i, member) member_row(table, cluster, member);
-    fprintf(out,
-            "Epoch %" PRId64 " has ended, and there is no primary. If you can start a member that does not answer, "
-            "start it:\nthen nothing is lost.\n\n",
-            number_of(cluster, "epoch"));
+    fprintf(out, "Epoch %" PRId64 " has ended, and there is no primary. %s\n\n", number_of(cluster, "epoch"),
+            json_is_true(json_object_get(cluster, "restoring"))
+                ? "The cluster is being restored. To finish that, start the member\nthat has the restored backup. A "
+                  "failover gives the restore up, and continues with the old data."
+                : "If you can start a member that does not answer, start it:\nthen nothing is lost.");
     table_print(table, out, colours);
     table_free(table);
     fprintf(out, "\nThe loss is measured up to the last WAL position that the old primary reported. It does not "

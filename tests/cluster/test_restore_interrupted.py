@@ -7,6 +7,7 @@ import subprocess
 
 import pytest
 
+import processes
 from cluster import Cluster
 from test_backup import archive_all
 from test_backup_requests import enable_backups
@@ -62,6 +63,7 @@ def test_a_failover_undoes_the_restore(cluster):
         with member.frozen():
             advice = cluster.wait(lambda: re.search(r"failover --to.*", old.ttorch("failover", check=False).stdout), 60,
                                   "ttorch failover names a member")
+            assert "gives the restore up" in advice.string and "nothing is lost" not in advice.string
             old.ttorch(*advice[0].split(), "--yes", timeout=60)
         said = restore.communicate(timeout=120)[0]
     assert restore.returncode == 1 and "a failover has undone the restore" in said, said
@@ -84,3 +86,24 @@ def test_a_restore_drops_a_reclone(cluster):
             cloned.write_config()
             cloned.signal(signal.SIGHUP)
             restore.communicate(timeout=180)
+
+
+@pytest.mark.limit(300)
+def test_a_failover_during_the_last_archiving(cluster):
+    """The next primary takes commits until the data is replaced. A second restore must reach them."""
+    old, member, dump = cluster.primary(), cluster.standbys()[0], cluster.directory / "late.sql"
+    moment = write(cluster, "CREATE TABLE late AS SELECT 1 AS id")
+    archive_all(cluster)
+    archiver = old.query("SELECT pid FROM pg_stat_activity WHERE backend_type = 'archiver'")
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        restore = pool.submit(member.ttorch, "backup", "restore", "--to-time", moment, "--yes", timeout=180)
+        cluster.wait(lambda: list(member.directory.glob("*restored-*")), 60, "the backup is being restored")
+        processes.send([archiver], signal.SIGSTOP)
+        cluster.wait(lambda: list(old.pgdata.glob("pg_wal/archive_status/*.ready")), 60, "the restore waits for the archive")
+        with old.frozen():
+            cluster.wait_new_primary(old, 30)
+            later = write(cluster, "INSERT INTO late VALUES (2)")
+        restore.result()
+    cluster.wait_redundant(120)
+    member.ttorch("backup", "restore", "--to-time", later, "--table", "late", "--into", str(dump), timeout=120)
+    assert [line for line in dump.read_text(encoding="utf-8").splitlines() if line.isdigit()] == ["1", "2"]
