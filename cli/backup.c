@@ -22,7 +22,7 @@
 
 static struct {
     const char *action, *kind;
-    const char *repository, *keep, *every, *settings, *stanza;
+    const char *repository, *keep, *every, *settings, *stanza, *backup;
     struct restore_words restore;
     bool latest, serve, full, yes, continues, claims;
     unsigned timeline;
@@ -30,6 +30,7 @@ static struct {
 } given = {.timeout = 86400, .timeline = NO_TIMELINE};
 
 #define ARCHIVING_ENDS_WITHIN msec(4000)
+#define OBSTACLE_LASTS        msec(5000)
 #define PENDING_WITHIN        msec(30000)
 
 static const char *const actions[] = {"enable", "now", "list", "restore", "drill", "claim", "disable", "run", NULL};
@@ -57,6 +58,8 @@ static const struct option options[] = {
     {"--latest", OPTION_FLAG, NULL, "restore: to the end of the archive", &given.latest, .excludes = 1},
     {"--continue", OPTION_FLAG, NULL, "restore: finish a restore of the whole cluster that has stopped",
      &given.continues, .excludes = 1},
+    {"--backup", OPTION_TEXT, "NAME", "restore: begin with this backup of \"list\" instead of the latest intact one",
+     &given.backup},
     {"--timeline", OPTION_NUMBER, "N", "restore: follow this timeline of the archive instead of the cluster's",
      &given.timeline, .minimum = 1, .maximum = INT32_MAX},
     {"--table", OPTION_TEXT, "TABLE", "restore: only this table", &given.restore.table, .once = true},
@@ -114,6 +117,8 @@ static bool is_repeated(const json_t *own, const json_t *failed) {
 struct awaited {
     bool is_drill;
     int64_t good_ms, failed_ms; /* the ends of the last runs that do not answer the request */
+    nsec clear_at;              /* when nothing was last in its way */
+    bool has_told;
 };
 
 /* The exit code; -1 while the request stands. A run that ends meanwhile had begun before it. */
@@ -136,6 +141,32 @@ static int judge_end(const json_t *own, struct awaited *awaited, const char *wha
     return -1;
 }
 
+/* The primary's problem that can keep a backup from beginning; NULL if there is none. */
+static const json_t *find_obstacle(const json_t *own) {
+    const json_t *primary, *problem;
+    size_t i;
+    if (cli_find_member(own, text_of(own, "primary"), &primary, NULL) != OK)
+        return NULL;
+    json_array_foreach(json_object_get(primary, "problems"), i, problem) {
+        if (strcmp(text_of(problem, "kind"), "archive_bypassed") == 0 ||
+            strcmp(text_of(problem, "kind"), "archive_off") == 0)
+            return problem;
+    }
+    return NULL;
+}
+
+/* Tells it once. Such a problem also lasts for a moment while the primary loads new settings. */
+static void tell_obstacle(const json_t *own, struct awaited *awaited) {
+    const json_t *problem = find_obstacle(own);
+    if (problem == NULL || awaited->clear_at == 0)
+        awaited->clear_at = time_now();
+    if (awaited->has_told || time_now() < awaited->clear_at + OBSTACLE_LASTS)
+        return;
+    awaited->has_told = true;
+    fprintf(stderr, "ttorch: still waiting; %s reports: %s\nhint: %s\n", text_of(own, "primary"),
+            text_of(problem, "text"), text_of(problem, "remedy"));
+}
+
 /* `before` is what the status said before it was asked for. */
 static int wait_end(const struct client *client, const json_t *before, bool drill) {
     nsec deadline = time_now() + (nsec)(given.timeout * (double)NSEC_PER_SEC);
@@ -145,6 +176,7 @@ static int wait_end(const struct client *client, const json_t *before, bool dril
         json_t *own;
         if (client_get(client, "/v1/status", &own, NULL) == OK) {
             int code = judge_end(own, &awaited, what);
+            tell_obstacle(own, &awaited);
             json_decref(own);
             if (code >= 0)
                 return code;
@@ -531,7 +563,7 @@ static int restore(void) {
     bool is_whole = !given.serve && words->into == NULL && words->table == NULL && words->database == NULL;
     struct client client;
     struct error error;
-    if (given.continues && (!is_whole || given.timeline != NO_TIMELINE))
+    if (given.continues && (!is_whole || given.timeline != NO_TIMELINE || given.backup != NULL))
         return complain("--continue takes the data that is already restored, and no option but --yes");
     if (given.continues)
         return cli_connect(&client) == OK ? backup_restore_continue(&client, given.yes) : EXIT_FAILED;
@@ -539,7 +571,8 @@ static int restore(void) {
         return complain("a target is required: --to-time \"2026-12-20 09:12\", --to-xid N or --latest");
     if (check_target(&given.restore, &error) != OK)
         return cli_failed(&error);
-    struct restore_target target = {.type = "latest", .follow = given.timeline != NO_TIMELINE ? given.timeline : 0};
+    struct restore_target target = {
+        .type = "latest", .backup = given.backup, .follow = given.timeline != NO_TIMELINE ? given.timeline : 0};
     if (words->to_time != NULL || words->to_xid != NULL) {
         target.type = words->to_time != NULL ? "time" : "xid";
         target.value = words->to_time != NULL ? words->to_time : words->to_xid;
@@ -559,21 +592,15 @@ static const char *find_stray_option(const char *action) {
     const struct {
         const char *name, *action;
         bool is_given;
-    } rows[] = {{"--repository", "enable", given.repository != NULL},
-                {"--stanza", "enable", given.stanza != NULL},
-                {"--settings", "enable", given.settings != NULL},
-                {"--keep", "enable", given.keep != NULL},
-                {"--every", "enable", given.every != NULL},
-                {"--claim", "enable", given.claims},
-                {"--to-time", "restore", words->to_time != NULL},
-                {"--to-xid", "restore", words->to_xid != NULL},
-                {"--table", "restore", words->table != NULL},
-                {"--database", "restore", words->database != NULL},
-                {"--into", "restore", words->into != NULL},
-                {"--latest", "restore", given.latest},
-                {"--continue", "restore", given.continues},
-                {"--serve", "restore", given.serve},
-                {"--timeline", "restore", given.timeline != NO_TIMELINE}};
+    } rows[] = {
+        {"--repository", "enable", given.repository != NULL}, {"--stanza", "enable", given.stanza != NULL},
+        {"--settings", "enable", given.settings != NULL},     {"--keep", "enable", given.keep != NULL},
+        {"--every", "enable", given.every != NULL},           {"--claim", "enable", given.claims},
+        {"--to-time", "restore", words->to_time != NULL},     {"--to-xid", "restore", words->to_xid != NULL},
+        {"--table", "restore", words->table != NULL},         {"--database", "restore", words->database != NULL},
+        {"--into", "restore", words->into != NULL},           {"--latest", "restore", given.latest},
+        {"--continue", "restore", given.continues},           {"--serve", "restore", given.serve},
+        {"--backup", "restore", given.backup != NULL},        {"--timeline", "restore", given.timeline != NO_TIMELINE}};
     for (unsigned i = 0; i < sizeof rows / sizeof *rows; i++)
         if (rows[i].is_given && strcmp(rows[i].action, action) != 0)
             return rows[i].name;

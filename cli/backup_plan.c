@@ -117,10 +117,9 @@ static bool is_in_first_repository(const json_t *backup) {
     return number_of(json_object_get(backup, "database"), "repo-key") <= 1;
 }
 
-/* Returns the place of the oldest backup that stays, once one more full backup is made. A retention in days keeps the
- * newest full backup that is older than that, too. */
-static size_t find_first_kept(const struct backup_plan *plan, const json_t *backups) {
-    unsigned fulls = 1;
+/* Returns the place of the oldest backup that stays, once `fulls` more full backups are made. A retention in days keeps
+ * the newest full backup that is older than that, too. */
+static size_t find_first_kept(const struct backup_plan *plan, const json_t *backups, unsigned fulls) {
     size_t first = json_array_size(backups);
     for (size_t i = first; i-- > 0;) {
         const json_t *backup = json_array_get(backups, i);
@@ -165,7 +164,7 @@ unsigned backup_plan_print(const struct backup_plan *plan, FILE *out) {
             plan->retention.kind == RETENTION_FOREVER ? " To remove old ones, run this again with --keep 14d." : "");
     print_other_retention(plan->settings.lines, out);
     print_other_repositories(plan->settings.lines, out);
-    for (size_t i = 0, kept = find_first_kept(plan, backups); i < kept; i++) {
+    for (size_t i = 0, kept = find_first_kept(plan, backups, 1); i < kept; i++) {
         if (!is_in_first_repository(json_array_get(backups, i)))
             continue;
         if (count++ == 0)
@@ -173,6 +172,13 @@ unsigned backup_plan_print(const struct backup_plan *plan, FILE *out) {
         fprintf(out, "  %s\n", text_of(json_array_get(backups, i), "label"));
     }
     return count;
+}
+
+bool backup_plan_first_is_damaged(const char *settings, const json_t *info, uint64_t now_s) {
+    const json_t *backups = json_object_get(info, "backup");
+    const struct backup_plan plan = {.retention = retention_of_settings(settings), .now_s = now_s};
+    size_t first = find_first_kept(&plan, backups, 0);
+    return first > 0 && json_is_true(json_object_get(json_array_get(backups, first), "error"));
 }
 
 /* With the type "diff", pgBackRest takes repo1-retention-diff for a missing repo1-retention-archive. */

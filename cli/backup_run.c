@@ -12,6 +12,7 @@
 #include "base/time.h"
 #include "cli/archive_gaps.h"
 #include "cli/backup_clone.h"
+#include "cli/backup_expiry.h"
 #include "cli/backup_plan.h"
 #include "cli/backup_primary.h"
 #include "cli/backup_remote.h"
@@ -20,12 +21,6 @@
 #include "cli/run.h"
 #include "cli/text.h"
 #include "model/backup_access.h"
-
-/* Backups go there anyway. Without this option, pgBackRest would afterwards expire those of every repository. */
-#define FIRST_REPOSITORY "--repo=1"
-
-/* An operator who has restored to the wrong time needs the earlier backups again. */
-#define KEEP_AFTER_RESTORE_DAYS 7
 
 static const char *const nothing[] = {NULL};
 
@@ -63,6 +58,7 @@ static status run_backup(const struct backups *backups, const char *const option
 /* pgBackRest takes a file's time from the primary, and its content from the standby, which may not have written all
  * pages yet. A later or resumed backup would reuse that copy by its time, and lack the WAL that completes it. */
 #define BY_CONTENT "--delta"
+#define NO_EXPIRY  "--no-expire-auto" /* see cli/backup_expiry.h */
 
 /* Only the first backup creates the stanza. A later one would begin a second repository below an empty mount point. */
 static bool is_first(const json_t *own) {
@@ -70,17 +66,17 @@ static bool is_first(const json_t *own) {
            number_of(own, "protocol") < PROTOCOL_OF_GRANTS; /* which cannot forget the last one */
 }
 
-static status make_backup_here(const struct backups *backups, const json_t *own, const char *type, const char *expiry,
+static status make_backup_here(const struct backups *backups, const json_t *own, const char *type,
                                struct error *error) {
     if (is_first(own) && backups_run(backups, "stanza-create", nothing, error) != OK)
         return FAILED;
     return run_backup(
-        backups, (const char *const[]){type, BY_CONTENT, FIRST_REPOSITORY, "--process-max=1", expiry, NULL}, error);
+        backups, (const char *const[]){type, BY_CONTENT, FIRST_REPOSITORY, "--process-max=1", NO_EXPIRY, NULL}, error);
 }
 
 /* This host's PostgreSQL is a standby: pgBackRest reads its files, and asks the primary's for the rest. */
 static status make_backup_of_standby(const struct backups *backups, const json_t *own, const char *type,
-                                     const char *expiry, struct error *error) {
+                                     struct error *error) {
     const char *primary = text_of(own, "primary");
     char place[BACKUP_REMOTE_PLACE_MAX], self[PATH_MAX], program[PATH_MAX + 16], host[NAME_MAX_LENGTH + 16];
     const char *options[15] = {program, host};
@@ -101,24 +97,10 @@ static status make_backup_of_standby(const struct backups *backups, const json_t
     options[count++] = BY_CONTENT;
     options[count++] = FIRST_REPOSITORY;
     options[count++] = "--process-max=2";
-    options[count++] = expiry;
+    options[count++] = NO_EXPIRY;
     if (result == OK)
         result = run_backup(backups, options, error);
     unsetenv(BACKUP_REMOTE_VARIABLE);
-    return result;
-}
-
-/* pgBackRest only warns of pages with wrong checksums, and exits with 0. */
-static status check_newest(const struct backups *backups, struct error *error) {
-    unsigned count = 0;
-    struct backup_set *sets = calloc(BACKUP_SETS_MAX, sizeof *sets);
-    if (sets == NULL)
-        return error_set(error, "out of memory");
-    status result = backups_list(backups, sets, &count, error);
-    if (result == OK && count > 0 && sets[count - 1].is_damaged)
-        result = error_set(error, "the data of %s has pages with wrong checksums, so the backup %s is damaged",
-                           backups->config->member, sets[count - 1].label);
-    free(sets);
     return result;
 }
 
@@ -135,19 +117,13 @@ static status make_backup(const struct client *client, const struct backups *bac
     }
     status result =
         *primary == '\0' ? error_set(error, "there is no primary now") : backup_try_repository(backups, primary, error);
-    if (result == OK) {
-        struct error damage;
-        bool keeps_all =
-            lineage_was_restored(backups, own, KEEP_AFTER_RESTORE_DAYS) || check_newest(backups, &damage) != OK;
-        const char *expiry = keeps_all ? "--no-expire-auto" : NULL;
-        result = strcmp(primary, backups->config->member) == 0
-                     ? make_backup_here(backups, own, type, expiry, error)
-                     : make_backup_of_standby(backups, own, type, expiry, error);
-    }
+    if (result == OK)
+        result = strcmp(primary, backups->config->member) == 0 ? make_backup_here(backups, own, type, error)
+                                                               : make_backup_of_standby(backups, own, type, error);
     if (result == OK)
         result = lineage_archive(backups, own, error);
     if (result == OK)
-        result = check_newest(backups, error);
+        result = backup_expire(backups, own, error);
     json_decref(own);
     return result;
 }
@@ -196,6 +172,9 @@ static status drill(const struct client *client, const struct backups *backups, 
         result = restored_stop(&restored, error);
     if (result == OK)
         result = check_checksums(&restored, error);
+    if (result == OK && plan.avoided[0] != '\0')
+        result = error_set(error, "the latest backup %s has pages with wrong checksums; the earlier backup %s passed",
+                           plan.avoided, plan.label);
     restored_remove(&restored);
     restored_keep();
     return result;

@@ -160,7 +160,7 @@ static status check_names(const char *settings, struct error *error) {
     return OK;
 }
 
-static status read_info(const struct backups *backups, json_t **ret_info, struct error *error) {
+status backups_info(const struct backups *backups, json_t **ret_info, struct error *error) {
     char *output = malloc(INFO_MAX);
     if (output == NULL)
         return error_set(error, "out of memory");
@@ -203,7 +203,7 @@ status backups_try(const char *settings_file, const char *stanza, const char *se
     if (result == OK)
         result = check_names(settings, error);
     if (result == OK)
-        result = read_info(&tried, ret_info, error);
+        result = backups_info(&tried, ret_info, error);
     if (result == OK) {
         find_other(&tried, ret_other);
         look(&tried, *ret_info, user);

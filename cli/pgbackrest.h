@@ -28,6 +28,9 @@ status backups_run(const struct backups *backups, const char *command, const cha
 status backups_read(const struct backups *backups, const char *command, const char *const options[], char *ret_output,
                     size_t size, struct error *error) must_check;
 
+/* What `pgbackrest info` says of the stanza. The caller frees it. */
+status backups_info(const struct backups *backups, json_t **ret_info, struct error *error) must_check;
+
 /* Whether pgBackRest can look into a repository, before the cluster uses it. OK also if this host has no member.
  * `ret_other`: a stanza that is there while `stanza` is not; "" = there is none. `ret_info`: what `pgbackrest info`
  * says of the stanza, which the caller frees; NULL if this host has no member. `look` can read the repository. */

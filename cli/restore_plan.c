@@ -102,8 +102,8 @@ static status find_latest(const struct restore_plan *plan, const struct backup_s
 }
 
 /* An earlier backup and its WAL give the same rows without the damage, if the archive has all of that WAL. */
-static status avoid_damage(const struct restore_plan *plan, const struct backup_set *sets,
-                           const struct backup_set **chosen, struct error *error) {
+static status avoid_damage(struct restore_plan *plan, const struct backup_set *sets, const struct backup_set **chosen,
+                           struct error *error) {
     const struct backup_set *damaged = *chosen, *earlier = damaged;
     bool leads_there = false;
     while (earlier != NULL && earlier->is_damaged)
@@ -112,8 +112,11 @@ static status avoid_damage(const struct restore_plan *plan, const struct backup_
     if (earlier != NULL && gaps_are_none(plan->lineage, earlier, damaged, &leads_there, error) != OK)
         return FAILED;
     if (leads_there) {
-        fprintf(stderr, "ttorch: the backup %s has pages with wrong checksums; using the earlier backup %s\n",
-                damaged->label, earlier->label);
+        fprintf(stderr,
+                "ttorch: the backup %s has pages with wrong checksums; using the earlier backup %s\n"
+                "hint: If that fails, add --backup %s to use the damaged one.\n",
+                damaged->label, earlier->label, damaged->label);
+        snprintf(plan->avoided, sizeof plan->avoided, "%s", damaged->label);
         *chosen = earlier;
     } else {
         fprintf(stderr,
@@ -126,6 +129,34 @@ static status avoid_damage(const struct restore_plan *plan, const struct backup_
     return OK;
 }
 
+static void take(struct restore_plan *plan, const struct backup_set *set) {
+    snprintf(plan->label, sizeof plan->label, "%s", set->label);
+    plan->timeline = set->timeline;
+    plan->bytes = set->bytes;
+}
+
+static status take_named(struct restore_plan *plan, const struct backup_set *sets, unsigned count, int64_t at_s,
+                         struct error *error) {
+    const char *label = plan->target.backup;
+    const struct backup_set *set;
+    unsigned i = 0;
+    while (i < count && strcmp(sets[i].label, label) != 0)
+        i++;
+    if (i == count)
+        return error_set_hint(error, "Take a name from: ttorch backup list", "the repository has no backup \"%.60s\"",
+                              label);
+    if (find_latest(plan, &sets[i], 1, at_s, &set, error) != OK)
+        return FAILED;
+    if (set == NULL)
+        return error_set_hint(error, "Name another backup, or leave out --backup.",
+                              "the backup %s ended after the target, or is not part of the history of timeline %u",
+                              label, plan->lineage->line.newest);
+    if (set->is_damaged)
+        fprintf(stderr, "ttorch: warning: the backup %s has pages with wrong checksums\n", label);
+    take(plan, set);
+    return OK;
+}
+
 static status take_latest(struct restore_plan *plan, const struct backup_set *sets, unsigned count, int64_t at_s,
                           bool *ret_found, struct error *error) {
     const struct backup_set *set;
@@ -133,11 +164,8 @@ static status take_latest(struct restore_plan *plan, const struct backup_set *se
         (set != NULL && set->is_damaged && avoid_damage(plan, sets, &set, error) != OK))
         return FAILED;
     *ret_found = set != NULL;
-    if (set != NULL) {
-        snprintf(plan->label, sizeof plan->label, "%s", set->label);
-        plan->timeline = set->timeline;
-        plan->bytes = set->bytes;
-    }
+    if (set != NULL)
+        take(plan, set);
     return OK;
 }
 
@@ -162,6 +190,8 @@ static status choose(struct restore_plan *plan, const struct backup_set *sets, u
     bool found;
     if ((int64_t)(sets[0].ended_ms / 1000) >= at_s)
         return tell_first(target, &sets[0], error);
+    if (target->backup != NULL)
+        return take_named(plan, sets, count, at_s, error);
     if (take_latest(plan, sets, count, at_s, &found, error) != OK)
         return FAILED;
     if (found)

@@ -7,13 +7,15 @@
 /* Up to where the archive is replayed: "time", "xid", or "latest" without a value. */
 struct restore_target {
     const char *type, *value;
-    uint32_t follow; /* the timeline that the operator has named; 0 = none */
+    const char *backup; /* the label of the backup that the operator has named; NULL = none */
+    uint32_t follow;    /* the timeline that the operator has named; 0 = none */
 };
 
 struct restore_plan {
     struct restore_target target;
     struct lineage *lineage;
     char label[40];    /* the backup to begin with */
+    char avoided[40];  /* a later one that is damaged; "" = there is none */
     uint32_t timeline; /* on which it ended */
     uint64_t bytes;    /* of its databases */
     /* 0 = the copy is for a look only. Else it becomes the cluster's: its new timeline is this one or a later one, and

@@ -22,6 +22,7 @@
 #include "model/backup_access.h"
 #include "model/backup_options.h"
 #include "orchestrator/backup.h"
+#include "orchestrator/checksums.h"
 
 #define FIRST_LINE      "# Written by ttorchd for the backups of "
 #define OWN_ARCHIVE     "# PostgreSQL archives by a command of its own\n"
@@ -216,6 +217,7 @@ static status spawn(struct daemon *daemon, struct child **ret_child, const char 
 static void start(struct daemon *daemon, BackupKind kind, const char *name) {
     daemon->backup.kind = kind;
     daemon->backup.began_index = daemon->core.topology.index;
+    daemon->backup.checksums = checksums_of_primary(&daemon->core);
     if (spawn(daemon, &daemon->backup.child, name, on_ended) != OK)
         *again_at(daemon, kind) = time_now() + AGAIN;
 }

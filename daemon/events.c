@@ -365,6 +365,7 @@ static void pass_on(struct daemon *daemon, enum request_kind kind, const struct 
         item->event.request.backup = request->backup;
         item->event.request.run = request->run;
         item->event.request.run.began_index = daemon->backup.child != NULL ? daemon->backup.began_index : 0;
+        item->event.request.run.checksums = daemon->backup.child != NULL ? daemon->backup.checksums : CHECKSUMS_UNKNOWN;
         memcpy(item->event.request.by, request->by, sizeof item->event.request.by);
         return;
     }

@@ -83,6 +83,7 @@ struct daemon {
         struct child *child;  /* that makes a backup; NULL = none does */
         BackupKind kind;      /* of that one */
         uint64_t began_index; /* see BackupRun */
+        Checksums checksums;  /* likewise */
         nsec again_at;        /* no other backup before */
         nsec drill_again_at;  /* no other restore test before */
         nsec cleaned_at;      /* when it was last looked for what an interrupted restore has left */

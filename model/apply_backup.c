@@ -6,6 +6,12 @@
 #include "model/backup_access.h"
 #include "model/restore.h"
 
+static void ask_for_full(Backup *backup, uint64_t index) {
+    backup->asked = index;
+    backup->asked_kind = BACKUP_FULL;
+    backup->full_asked = 0;
+}
+
 /* WAL was not archived while the repository was read-only, so a claim needs a full backup. */
 static enum applied set_access(Backup *backup, BackupAccess access, uint64_t index, struct error *why) {
     if (access == ACCESS_READ_ONLY) {
@@ -20,8 +26,7 @@ static enum applied set_access(Backup *backup, BackupAccess access, uint64_t ind
     }
     backup_claim_place(backup);
     backup->own_archive = false; /* a copy archives by ttorch's command */
-    backup->asked = index;
-    backup->asked_kind = BACKUP_FULL;
+    ask_for_full(backup, index);
     return APPLIED;
 }
 
@@ -52,14 +57,13 @@ enum applied apply_set_backup(Topology *topology, History *history, uint64_t ind
         if (topology->protocol >= PROTOCOL_OF_GRANTS) {
             wanted.asked = backup->asked;
             wanted.asked_kind = backup->asked_kind;
+            wanted.full_asked = backup->full_asked;
             wanted.drill_asked = backup->drill_asked;
         }
     }
     if (wanted.settings.size > 0 && wanted.last.ended_ms == 0 &&
-        !backup_is_read_only(&wanted)) { /* also if the first one has just failed */
-        wanted.asked = index;
-        wanted.asked_kind = BACKUP_FULL;
-    }
+        !backup_is_read_only(&wanted)) /* also if the first one has just failed */
+        ask_for_full(&wanted, index);
     *backup = wanted;
     remember(history, index, command, HISTORY_NOTE, topology->epoch, 0);
     return APPLIED;
@@ -80,6 +84,15 @@ static bool ends_request(const Topology *topology, const Backup *backup, const B
     return run->kind == backup->asked_kind || run->kind == BACKUP_FULL;
 }
 
+/* A second full backup that nobody has asked for would make an old one expire too early. */
+static void answer_full_request(const Topology *topology, Backup *backup, const BackupRun *run) {
+    if (run->kind != BACKUP_FULL || run->failure[0] != '\0' || backup->full_asked == 0 ||
+        began_before(topology, run, backup->full_asked))
+        return;
+    backup->asked_kind = BACKUP_INCREMENTAL;
+    backup->full_asked = 0;
+}
+
 enum applied apply_backup_done(Topology *topology, History *history, uint64_t index, const Command *command,
                                struct error *why) {
     const BackupRun *run = &command->body.backup_done;
@@ -91,7 +104,8 @@ enum applied apply_backup_done(Topology *topology, History *history, uint64_t in
     if (run->failure[0] != '\0' || run->kind == BACKUP_DRILL)
         remember(history, index, command, HISTORY_NOTE, topology->epoch, run->member);
     if (ends_request(topology, backup, run))
-        backup->asked = 0;
+        backup->asked = backup->full_asked = 0;
+    answer_full_request(topology, backup, run);
     if (run->kind == BACKUP_DRILL) {
         backup->drill = *run;
         backup->drill_asked = began_before(topology, run, backup->drill_asked) ? backup->drill_asked : 0;
@@ -130,8 +144,7 @@ enum applied apply_restore(Topology *topology, History *history, uint64_t index,
         backup_set_read_only(&history->backup);
     if (history->backup.settings.size > 0 && !backup_is_read_only(&history->backup)) {
         memset(&history->backup.failed, 0, sizeof history->backup.failed); /* of the data that is replaced */
-        history->backup.asked = index;
-        history->backup.asked_kind = BACKUP_FULL;
+        ask_for_full(&history->backup, index);
     }
     HistoryEntry *entry =
         remember(history, index, command, HISTORY_MEMBER, topology->epoch, command->body.restore.member);
@@ -147,7 +160,9 @@ static void add_request(const Topology *topology, Backup *backup, uint64_t index
         backup->drill_asked = index;
         return;
     }
-    bool stays_full = keeps_earlier && backup->asked != 0 && backup->asked_kind == BACKUP_FULL;
+    bool stays_full = keeps_earlier && kind != BACKUP_FULL && backup->asked != 0 && backup->asked_kind == BACKUP_FULL;
+    if (!stays_full || backup->full_asked == 0)
+        backup->full_asked = stays_full ? backup->asked : 0;
     backup->asked = index;
     backup->asked_kind = stays_full ? BACKUP_FULL : kind;
 }

@@ -96,8 +96,8 @@ bool backup_is_due(const struct core *core, BackupKind *ret_kind) {
         job_is_under_way(core))
         return false;
     bool is_asked = backup_is_asked(backup);
-    bool is_full =
-        has_passed(core, backup->full.ended_ms, BACKUP_FULL_EVERY_S) || (is_asked && backup->asked_kind == BACKUP_FULL);
+    bool is_full = has_passed(core, backup->full.ended_ms, BACKUP_FULL_EVERY_S) ||
+                   (is_asked && backup->asked_kind == BACKUP_FULL) || checksums_need_full_backup(core);
     if (who_backs_up(core) == core->self &&
         (is_asked || is_full || backup_has_gap(backup) || has_passed(core, backup->last.ended_ms, backup->every_s))) {
         *ret_kind = is_full ? BACKUP_FULL : BACKUP_INCREMENTAL;
@@ -111,8 +111,8 @@ bool backup_is_due(const struct core *core, BackupKind *ret_kind) {
 static bool bypasses_repository(const struct core *core) {
     const struct facts *facts = &core->facts;
     return may_work(core) && !backup_is_read_only(&core->history.backup) && !core->history.backup.own_archive &&
-           core->history.backup.last.ended_ms != 0 && facts->archives_elsewhere && !facts->archive_off &&
-           (facts->server == SERVER_PRIMARY || facts->server == SERVER_STANDBY);
+           (core->history.backup.last.ended_ms != 0 || core_is_primary(core)) && facts->archives_elsewhere &&
+           !facts->archive_off && (facts->server == SERVER_PRIMARY || facts->server == SERVER_STANDBY);
 }
 
 bool backup_promises_wal(const struct core *core) {

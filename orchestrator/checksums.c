@@ -9,11 +9,21 @@ static Checksums checksums_of(const struct core *core, uint32_t member) {
                                                           : CHECKSUMS_UNKNOWN;
 }
 
+Checksums checksums_of_primary(const struct core *core) {
+    return core->topology.primary.member != 0 ? checksums_of(core, core->topology.primary.member) : CHECKSUMS_UNKNOWN;
+}
+
+static bool differs_from_primary(const struct core *core, Checksums other) {
+    Checksums primary = checksums_of_primary(core);
+    return other != CHECKSUMS_UNKNOWN && primary != CHECKSUMS_UNKNOWN && other != primary;
+}
+
 bool checksums_differ(const struct core *core, uint32_t member) {
-    if (core->topology.primary.member == 0)
-        return false;
-    Checksums own = checksums_of(core, member), primary = checksums_of(core, core->topology.primary.member);
-    return own != CHECKSUMS_UNKNOWN && primary != CHECKSUMS_UNKNOWN && own != primary;
+    return differs_from_primary(core, checksums_of(core, member));
+}
+
+bool checksums_need_full_backup(const struct core *core) {
+    return differs_from_primary(core, core->history.backup.full.checksums);
 }
 
 void checksums_problems(const struct core *core, struct problems *problems) {

@@ -1047,6 +1047,18 @@ static void test_requests_for_backups_add_up(void **state) {
     assert_true(!backup_is_asked(&history.backup) && backup_drill_is_asked(&history.backup));
     end_run(BACKUP_DRILL, topology.index);
     assert_false(backup_drill_is_asked(&history.backup));
+    ask_for(BACKUP_FULL);
+    before = topology.index;
+    ask_for(BACKUP_INCREMENTAL);
+    ask_for(BACKUP_INCREMENTAL);
+    end_run(BACKUP_FULL, before);
+    assert_true(backup_is_asked(&history.backup) && history.backup.asked_kind == BACKUP_INCREMENTAL);
+    ask_for(BACKUP_FULL);
+    before = topology.index;
+    ask_for(BACKUP_INCREMENTAL);
+    ask_for(BACKUP_FULL);
+    end_run(BACKUP_FULL, before);
+    assert_true(backup_is_asked(&history.backup) && history.backup.asked_kind == BACKUP_FULL);
 }
 
 /* The repository of another cluster stays read-only until it is claimed, whatever else the operator does. */

@@ -1,0 +1,12 @@
+/* The only place where ttorch lets pgBackRest remove backups and WAL. pgBackRest counts a backup with damaged pages
+ * like any other, so each backup runs without its automatic expiry, and this module decides afterwards. */
+#pragma once
+#include "cli/pgbackrest.h"
+
+/* Without this option, pgBackRest would expire the backups of every repository. */
+#define FIRST_REPOSITORY "--repo=1"
+
+/* Call it after a backup has ended. FAILED, and nothing is removed, if that backup is damaged. Otherwise it applies the
+ * retention, unless restores would then have to begin with a damaged backup, or the cluster was restored lately. `own`
+ * is the cluster's status. */
+status backup_expire(const struct backups *backups, const json_t *own, struct error *error) must_check;
