@@ -25,6 +25,7 @@ ALLOWED = {
     "pgctl/op.c": "against pg_conf_load_time(), beside the value itself: after a jump it asks again",
     "cli/job.c": "when an operator wants something to begin",
     "cli/backup.c": "whether a time to restore lies in the future",
+    "cli/backup_expiry.c": "which backups pgBackRest will remove by their age",
     "cli/backup_run.c": "when a backup was made",
     "cli/backup_whole.c": "a name that no other directory has",
     "cli/lineage.c": "when a restore gave up a timeline, to compare with a later restore's target",
