@@ -1,37 +1,61 @@
 #include "cli/backup_expiry.h"
 
+#include <libpq-fe.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "base/file.h"
 #include "base/time.h"
 #include "cli/backup_plan.h"
+#include "cli/backup_primary.h"
 #include "cli/lineage.h"
+#include "cli/text.h"
 
 /* An operator who has restored to the wrong time needs the earlier backups again. */
 #define KEEP_AFTER_RESTORE_DAYS 7
+#define DAY_MS                  INT64_C(86400000)
 
-/* pgBackRest only warns of pages with wrong checksums, and exits with 0. */
-static status check_newest(const struct backups *backups, const struct backup_set *sets, unsigned count,
-                           struct error *error) {
-    if (count == 0 || !sets[count - 1].is_damaged)
+/* The history file knows only restores that were completed, but it outlasts the loss of all hosts. */
+static bool was_restored_lately(const struct backups *backups, const json_t *own) {
+    int64_t restored_ms = number_of(json_object_get(own, "backup"), "restored_ms");
+    return llabs((int64_t)time_wall_ms() - restored_ms) < KEEP_AFTER_RESTORE_DAYS * DAY_MS ||
+           lineage_was_restored(backups, own, KEEP_AFTER_RESTORE_DAYS);
+}
+
+/* A member backs up only if it has the primary's setting. */
+static bool checks_pages(const struct backups *backups) {
+    PGconn *connection = backup_connect_here(backups->config);
+    PGresult *result = PQexec(connection, "SHOW data_checksums");
+    bool is_on = PQntuples(result) == 1 && strcmp(PQgetvalue(result, 0, 0), "on") == 0;
+    PQclear(result);
+    PQfinish(connection);
+    return is_on;
+}
+
+/* Without checksums, the damage that an earlier backup has found can be in the new one, unseen. */
+static status check_damage_has_ended(const struct backups *backups, const struct backup_set *sets, unsigned count,
+                                     struct error *error) {
+    while (count > 0 && !sets[count - 1].is_damaged)
+        count--;
+    if (count == 0 || checks_pages(backups))
         return OK;
-    return error_set(error, "the data of %s has pages with wrong checksums, so the backup %s is damaged",
-                     backups->config->member, sets[count - 1].label);
+    return error_set(error, "the backup %s is damaged, and without data_checksums the later ones may be, too",
+                     sets[count - 1].label);
 }
 
 static status expire_if_intact(const struct backups *backups, const char *settings, const struct backup_set *sets,
                                unsigned count, struct error *error) {
     json_t *info;
-    if (backups_info(backups, &info, error) != OK)
+    if (check_damage_has_ended(backups, sets, count, error) != OK || backups_info(backups, &info, error) != OK)
         return FAILED;
     unsigned first_with_wal = backup_plan_find_oldest(settings, sets, count);
     bool leaves_damage = backup_plan_first_is_damaged(settings, info, time_wall_ms() / 1000) ||
                          (first_with_wal > 0 && sets[first_with_wal].is_damaged);
     bool is_known = count > 0 && json_array_size(json_object_get(info, "backup")) > 0;
     json_decref(info);
-    if (leaves_damage || !is_known)
-        return OK;
-    return backups_run(backups, "expire", (const char *const[]){FIRST_REPOSITORY, NULL}, error);
+    if (!is_known)
+        return error_set(error, "pgBackRest could not list the backups");
+    return leaves_damage ? OK : backups_run(backups, "expire", (const char *const[]){FIRST_REPOSITORY, NULL}, error);
 }
 
 status backup_expire(const struct backups *backups, const json_t *own, struct error *error) {
@@ -40,11 +64,9 @@ status backup_expire(const struct backups *backups, const json_t *own, struct er
     if (sets == NULL)
         return error_set(error, "out of memory");
     char *settings = file_read(backups->settings);
-    status result = backups_list(backups, sets, &count, error);
-    if (result == OK)
-        result = check_newest(backups, sets, count, error);
-    if (result == OK && settings != NULL && !backup_option_is(settings, "expire-auto", "n") &&
-        !lineage_was_restored(backups, own, KEEP_AFTER_RESTORE_DAYS))
+    status result = settings != NULL ? backups_list(backups, sets, &count, error)
+                                     : error_set(error, "could not read %s", backups->settings);
+    if (result == OK && !backup_option_is(settings, "expire-auto", "n") && !was_restored_lately(backups, own))
         result = expire_if_intact(backups, settings, sets, count, error);
     free(settings);
     free(sets);

@@ -190,7 +190,8 @@ unsigned backup_plan_find_oldest(const char *settings, const struct backup_set *
         number = backup_option(settings, "repo1-retention-diff");
     unsigned long left = number != NULL ? strtoul(number, NULL, 10) : 0;
     for (unsigned i = count; left > 0 && i-- > 0;)
-        if ((counts_all || strcmp(sets[i].type, "full") == 0 || (counts_diff && strcmp(sets[i].type, "diff") == 0)) &&
+        if (!sets[i].is_elsewhere &&
+            (counts_all || strcmp(sets[i].type, "full") == 0 || (counts_diff && strcmp(sets[i].type, "diff") == 0)) &&
             --left == 0)
             return i;
     return 0;

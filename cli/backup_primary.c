@@ -65,6 +65,16 @@ static status try_as_primary(const struct backups *backups, const char *standby,
 
 /* ---- the archive ---- */
 
+PGconn *backup_connect_here(const struct config *config) {
+    char port[16];
+    snprintf(port, sizeof port, "%u", config->postgresql.port);
+    return sql_connect(&(struct sql_login){.role = SQL_SUPERUSER,
+                                           .host = config->postgresql.socket_directory,
+                                           .port = port,
+                                           .user = config->postgresql.superuser,
+                                           .database = "postgres"});
+}
+
 static PGresult *ask(PGconn *connection, const char *sql) {
     PGresult *result = PQexec(connection, sql);
     if (PQntuples(result) == 1)
@@ -87,14 +97,8 @@ static status check_archived(const struct backups *backups, const char *segment,
 
 /* A restore to a time ends at the first commit after it. So there must be one. */
 static status archive_as_primary(const struct backups *backups, struct error *error) {
-    const struct config *config = backups->config;
-    char port[16], name[25] = "", sql[200] = "";
-    snprintf(port, sizeof port, "%u", config->postgresql.port);
-    PGconn *connection = sql_connect(&(struct sql_login){.role = SQL_SUPERUSER,
-                                                         .host = config->postgresql.socket_directory,
-                                                         .port = port,
-                                                         .user = config->postgresql.superuser,
-                                                         .database = "postgres"});
+    char name[25] = "", sql[200] = "";
+    PGconn *connection = backup_connect_here(backups->config);
     PQclear(PQexec(connection, "SELECT pg_current_xact_id()"));
     PGresult *segment = ask(connection, "SELECT pg_walfile_name(pg_switch_wal())");
     if (segment != NULL)

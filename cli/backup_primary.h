@@ -2,7 +2,12 @@
  * WAL that is not archived yet. ttorchd there runs `ttorch backup run try` or `archive`, which print "done" or what is
  * wrong. */
 #pragma once
+#include <libpq-fe.h>
+
 #include "cli/pgbackrest.h"
+
+/* To this host's PostgreSQL, as its superuser. End it with PQfinish, also if it has failed. */
+PGconn *backup_connect_here(const struct config *config);
 
 /* Writes a small file into the repository, and removes it. It takes seconds, where a backup would wait for minutes.
  * `primary` ("" = this host's) must find that file, and write one, too. */

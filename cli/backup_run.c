@@ -104,8 +104,39 @@ static status make_backup_of_standby(const struct backups *backups, const json_t
     return result;
 }
 
+/* What a backup leaves beside its result. */
+struct aftermath {
+    bool is_damaged;
+    struct error unexpired; /* why old backups have stayed */
+};
+
+/* pgBackRest only warns of pages with wrong checksums, and exits with 0. */
+static status check_newest(const struct backups *backups, bool *ret_is_damaged, struct error *error) {
+    unsigned count = 0;
+    struct backup_set *sets = calloc(BACKUP_SETS_MAX, sizeof *sets);
+    if (sets == NULL)
+        return error_set(error, "out of memory");
+    status result = backups_list(backups, sets, &count, error);
+    *ret_is_damaged = result == OK && count > 0 && sets[count - 1].is_damaged;
+    if (*ret_is_damaged)
+        result = error_set(error, "the data of %s has pages with wrong checksums, so the backup %s is damaged",
+                           backups->config->member, sets[count - 1].label);
+    free(sets);
+    return result;
+}
+
+/* A failed expiry fails no backup: each repetition of it would make another old backup expire. */
+static void expire(const struct backups *backups, const json_t *own, struct aftermath *aftermath) {
+    struct error error;
+    if (backup_expire(backups, own, &error) == OK)
+        return;
+    fprintf(stderr, "ttorch: warning: old backups were not removed: %s\n", error.text);
+    if (number_of(own, "protocol") >= PROTOCOL_OF_GRANTS) /* a ttorchd of release 0.3 would reject that field */
+        aftermath->unexpired = error;
+}
+
 static status make_backup(const struct client *client, const struct backups *backups, const char *kind,
-                          struct error *error) {
+                          struct aftermath *aftermath, struct error *error) {
     const char *type = strcmp(kind, "full") == 0 ? "--type=full" : "--type=incr";
     json_t *own;
     if (client_get(client, "/v1/status", &own, error) != OK)
@@ -123,7 +154,9 @@ static status make_backup(const struct client *client, const struct backups *bac
     if (result == OK)
         result = lineage_archive(backups, own, error);
     if (result == OK)
-        result = backup_expire(backups, own, error);
+        result = check_newest(backups, &aftermath->is_damaged, error);
+    if (result == OK)
+        expire(backups, own, aftermath);
     json_decref(own);
     return result;
 }
@@ -299,13 +332,14 @@ int backup_run(const struct client *client, const char *kind) {
     if (strcmp(kind, "archive") == 0 || strncmp(kind, "try:", 4) == 0 || strcmp(kind, "clean") == 0 ||
         strncmp(kind, ARCHIVE_CHECK, strlen(ARCHIVE_CHECK)) == 0)
         return help(client, kind);
+    struct aftermath aftermath = {0};
     be_modest();
     uint64_t began_ms = time_wall_ms();
     json_t *report = json_pack("{s:s, s:I}", "kind", kind, "began_ms", (json_int_t)began_ms);
     status result = backups_open(&backups, cli_settings_file(), &error);
     if (result == OK) {
-        result =
-            strcmp(kind, "drill") == 0 ? drill(client, &backups, &error) : make_backup(client, &backups, kind, &error);
+        result = strcmp(kind, "drill") == 0 ? drill(client, &backups, &error)
+                                            : make_backup(client, &backups, kind, &aftermath, &error);
         add_survey(client, &backups, report);
         backups_close(&backups);
     }
@@ -316,6 +350,8 @@ int backup_run(const struct client *client, const char *kind) {
         json_object_set_new(report, "failure", json_string(failure));
         cli_failed(&error);
     }
+    if (aftermath.unexpired.text[0] != '\0')
+        json_object_set_new(report, "unexpired", json_sprintf("%.150s", aftermath.unexpired.text));
     int code = cli_post(client, "/v1/backup/done", report);
-    return result == OK ? code : EXIT_FAILED;
+    return result == OK ? code : aftermath.is_damaged ? EXIT_DAMAGED : EXIT_FAILED;
 }

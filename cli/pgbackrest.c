@@ -10,13 +10,14 @@
 #include "base/file.h"
 #include "base/names.h"
 #include "cli/cli.h"
+#include "cli/hint.h"
 #include "cli/run.h"
 #include "cli/text.h"
 #include "model/backup_access.h"
 #include "model/backup_remedy.h"
 #include "net/sql.h"
 
-#define INFO_MAX    (4 << 20)
+#define INFO_MAX    (256 << 20) /* each backup lists those that it refers to; unused memory costs nothing */
 #define OPTIONS_MAX 24
 #define FIRST_LINE  "# Written by ttorchd for the backups of "
 
@@ -110,6 +111,9 @@ static status run(const struct backups *backups, const char *command, const char
         argv[count++] = options[i];
     if (run_and_read_all(argv, output, size, error) == OK)
         return OK;
+    if (size == INFO_MAX && strlen(output) + 1 == size)
+        return error_set_hint(error, "Remove some with \"pgbackrest expire --set=NAME\", and use a longer --every.",
+                              "the list of backups is larger than %d MB", INFO_MAX >> 20);
     char version[64];
     if (output[0] == '\0' &&
         run_and_read((const char *const[]){"pgbackrest", "version", NULL}, version, sizeof version, error) != OK) {
@@ -256,6 +260,7 @@ static void read_set(const json_t *stanza, const json_t *json, struct backup_set
     ret_set->ended_ms = (uint64_t)number_of(times, "stop") * 1000;
     ret_set->bytes = (uint64_t)number_of(info, "size");
     ret_set->is_former = is_of_former_server(stanza, json_object_get(json, "database"));
+    ret_set->is_elsewhere = number_of(json_object_get(json, "database"), "repo-key") > 1;
     ret_set->is_damaged = json_is_true(json_object_get(json, "error"));
     unsigned segment = 0;
     (void)sscanf(text_of(json_object_get(json, "archive"), "stop"), "%8X%*8X%8X", &ret_set->timeline, &segment);

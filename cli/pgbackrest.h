@@ -51,10 +51,11 @@ struct backup_set {
     uint32_t timeline;            /* on which it ended */
     uint64_t stop_lsn;
     bool is_former;        /* of the PostgreSQL that the stanza had before a stanza-upgrade */
+    bool is_elsewhere;     /* in another repository than the first */
     bool is_damaged;       /* pgBackRest has found pages with wrong checksums in it */
     uint64_t segment_size; /* of the WAL; 0 = its numbers do not tell */
 };
-#define BACKUP_SETS_MAX 1024
+#define BACKUP_SETS_MAX 65536
 status backups_list(const struct backups *backups, struct backup_set ret_sets[BACKUP_SETS_MAX], unsigned *ret_count,
                     struct error *error) must_check;
 status backups_look_for_tablespaces(const struct backups *backups, const char *label, bool *ret_found,

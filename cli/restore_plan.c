@@ -135,6 +135,21 @@ static void take(struct restore_plan *plan, const struct backup_set *set) {
     plan->bytes = set->bytes;
 }
 
+static status warn_of_gap(const struct restore_plan *plan, const struct backup_set *named,
+                          const struct backup_set *sets, unsigned count, int64_t at_s, struct error *error) {
+    const struct backup_set *latest;
+    bool leads_there = true;
+    if (find_latest(plan, sets, count, at_s, &latest, error) != OK ||
+        (latest != named && latest != NULL && gaps_are_none(plan->lineage, named, latest, &leads_there, error) != OK))
+        return FAILED;
+    if (!leads_there)
+        fprintf(stderr,
+                "ttorch: warning: the archive may lack WAL between the backups %s and %s\n"
+                "hint: If the restore ends at a gap, leave out --backup.\n",
+                named->label, latest->label);
+    return OK;
+}
+
 static status take_named(struct restore_plan *plan, const struct backup_set *sets, unsigned count, int64_t at_s,
                          struct error *error) {
     const char *label = plan->target.backup;
@@ -154,7 +169,7 @@ static status take_named(struct restore_plan *plan, const struct backup_set *set
     if (set->is_damaged)
         fprintf(stderr, "ttorch: warning: the backup %s has pages with wrong checksums\n", label);
     take(plan, set);
-    return OK;
+    return warn_of_gap(plan, set, sets, count, at_s, error);
 }
 
 static status take_latest(struct restore_plan *plan, const struct backup_set *sets, unsigned count, int64_t at_s,

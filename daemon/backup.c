@@ -190,10 +190,13 @@ static nsec *again_at(struct daemon *daemon, BackupKind kind) {
 static void on_ended(void *user, const struct child_result *result) {
     struct daemon *daemon = user;
     struct error error;
-    if (child_succeeded(result, &error) != OK) {
-        log_warning("backup: %s", error.text);
-        *again_at(daemon, daemon->backup.kind) = time_now() + AGAIN;
-    }
+    if (child_succeeded(result, &error) == OK)
+        return;
+    /* Damaged pages give the same result again, and each try would leave another backup in the repository. */
+    nsec interval = (nsec)daemon->core.history.backup.every_s * NSEC_PER_SEC;
+    nsec pause = result->exit_status == EXIT_DAMAGED && interval > AGAIN ? interval : AGAIN;
+    log_warning("backup: %s; the next try here is in %u min", error.text, (unsigned)(pause / NSEC_PER_SEC / 60));
+    *again_at(daemon, daemon->backup.kind) = time_now() + pause;
 }
 
 static void on_line(void *user, const char *line) {

@@ -443,6 +443,7 @@ paths:
                 stop_lsn: {type: integer, description: "the WAL position at which the backup ended"}
                 archive_timeline: {type: integer, description: "the highest timeline in the archive; the next primary skips it"}
                 failure: {type: string}
+                unexpired: {type: string, description: "why old backups were not removed"}
               additionalProperties: false
       responses: *change
   /v1/backup/restore:
@@ -957,6 +958,7 @@ components:
             asked: {type: boolean, description: "backup_asked or drill_asked"}
             backup_asked: {type: boolean, description: "a backup was requested, and none that began since has ended"}
             drill_asked: {type: boolean, description: "the same for a restore test"}
+            restored_ms: {type: integer, description: "when the cluster was last restored, even if that was given up; 0 = never"}
             cipher: {type: string, enum: [none, aes-256-cbc]}
             retention:
               type: object

@@ -43,6 +43,7 @@ enum applied apply_set_backup(Topology *topology, History *history, uint64_t ind
         return APPLIED;
     }
     wanted.foreign_place = backup->foreign_place;
+    wanted.restored_ms = backup->restored_ms;
     if (wanted.access == ACCESS_READ_ONLY)
         backup_set_read_only(&wanted);
     wanted.access = ACCESS_UNCHANGED;
@@ -148,6 +149,8 @@ enum applied apply_restore(Topology *topology, History *history, uint64_t index,
     }
     HistoryEntry *entry =
         remember(history, index, command, HISTORY_MEMBER, topology->epoch, command->body.restore.member);
+    if (!is_foreign && topology->protocol >= PROTOCOL_OF_GRANTS)
+        history->backup.restored_ms = command->wall_ms;
     if (!is_foreign) /* the timeline that is given up, for a later restore to a time before this one */
         entry->position.timeline = topology->epochs[topology->epochs_count - 1].timeline;
     return APPLIED;

@@ -22,6 +22,8 @@
 /* `ttorch backup run "check:FROM TO"` exits with this if the archive lacks WAL between those positions. */
 #define ARCHIVE_CHECK    "check:"
 #define EXIT_ARCHIVE_GAP 3
+/* `ttorch backup run full` or `incremental` has stored a backup with damaged pages. */
+#define EXIT_DAMAGED 4
 
 /* WAL is missing behind the last backup. */
 bool backup_has_gap(const Backup *backup);

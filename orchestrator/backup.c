@@ -178,6 +178,9 @@ void backup_problems(const struct core *core, struct problems *problems) {
     if (backup_has_gap(backup))
         problem_add(problems, "archive_gap", PROBLEM_CRITICAL, "ttorch backup now",
                     "WAL is missing from the archive: no restore to a later time before the next backup has ended");
+    if (backup->last.unexpired[0] != '\0')
+        problem_add(problems, "backup_expiry", PROBLEM_WARNING, "remove the cause, then: ttorch backup now",
+                    "old backups were not removed: %s", backup->last.unexpired);
     char settings[BACKUP_SETTINGS_MAX + 1];
     backup_settings_text(backup, settings);
     if (backup_misses_encryption(settings))

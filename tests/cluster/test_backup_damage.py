@@ -1,5 +1,9 @@
 """A backup with damaged pages costs no intact backup, and passes for none."""
+import configparser
 import contextlib
+import hashlib
+import json
+import os
 import re
 import subprocess
 
@@ -7,23 +11,26 @@ import pytest
 
 from cluster import give, postgres_programs
 from test_backup import archive_all
+from test_restore_interrupted import restore_that_has_stopped_the_cluster, write
+
+
+def enable(cluster, retention):
+    """Returns the primary. Its table `stock` is in one intact backup."""
+    repository, settings = cluster.directory / "repository", cluster.directory / "retention.conf"
+    repository.mkdir()
+    give(repository)
+    settings.write_text(retention + "\n", encoding="ascii")
+    member = cluster.bootstrap().primary()
+    member.query("CREATE TABLE stock AS SELECT generate_series(1, 1000) AS number")
+    member.query("VACUUM (FREEZE, ANALYZE) stock")
+    member.ttorch("backup", "enable", "--yes", "--repository", str(repository), "--settings", str(settings), timeout=120)
+    cluster.wait(lambda: cluster.status()["backup"]["drill"], 90, "the first restore test has ended")
+    return cluster.primary()
 
 
 @pytest.fixture
 def alone(make_cluster):
-    """Makes one member, whose table `stock` is in one intact backup."""
-    def make(retention):
-        cluster = make_cluster(1)
-        repository, settings = cluster.directory / "repository", cluster.directory / "retention.conf"
-        repository.mkdir()
-        give(repository)
-        settings.write_text(retention + "\n", encoding="ascii")
-        member = cluster.bootstrap().primary()
-        member.query("CREATE TABLE stock AS SELECT generate_series(1, 1000) AS number")
-        member.query("VACUUM (FREEZE, ANALYZE) stock")
-        member.ttorch("backup", "enable", "--yes", "--repository", str(repository), "--settings", str(settings), timeout=120)
-        return member
-    return make
+    return lambda retention: enable(make_cluster(1), retention)
 
 
 @contextlib.contextmanager
@@ -43,6 +50,20 @@ def make_full(member):
     return member.ttorch("backup", "now", "--full", timeout=120, check=False).returncode
 
 
+def change_checksums(member, change):
+    before = member.status()["backup"]["full"]
+    member.ttorch("pause")
+    member.ttorch("stop", member.name, "--yes", timeout=60)
+    subprocess.run(member.command(postgres_programs() / "pg_checksums", change, "-D", member.pgdata), check=True, cwd="/")
+    member.ttorch("resume", "--yes", timeout=60)
+    member.cluster.wait(lambda: member.status()["backup"]["full"] != before, 90, "there is another full backup")
+
+
+def wait_for_unexpired(member):
+    return member.cluster.wait(lambda: [problem["text"] for problem in member.cluster.row(member)["problems"]
+                                        if problem["kind"] == "backup_expiry"], 10, "the status shows it")[0]
+
+
 def restore(member, *words):
     dump = member.cluster.directory / "stock.sql"
     return member.ttorch("backup", "restore", *words, "--table", "stock", "--into", str(dump), "--yes", timeout=120, check=False)
@@ -56,6 +77,7 @@ def test_the_last_intact_backup_stays(alone):
         assert make_full(member) == 1
         kept, damaged = labels(member)
         assert kept == intact
+        member.cluster.wait(lambda: "the next try here is in 1440 min" in member.log(), 10, "it is not repeated before tomorrow")
         test = member.ttorch("backup", "drill", timeout=120, check=False)
         assert test.returncode == 1 and f"{damaged} has pages with wrong checksums" in test.stderr, test
         assert f"{intact} passed" in test.stderr
@@ -79,21 +101,90 @@ def test_a_damaged_backup_does_not_become_the_oldest(alone, retention):
     assert restore(member, "--to-time", moment).returncode == 0
     assert make_full(member) == 0
     assert restore(member, "--to-time", moment).returncode == 1, "the retention applies again"
+    if len(labels(member)) > 2:
+        assert "leave out --backup" in restore(member, "--latest", "--backup", labels(member)[0]).stderr
 
 
 @pytest.mark.limit(200)
 def test_a_change_of_checksums_needs_a_full_backup(alone):
     """An incremental backup checks pages only if its full backup did."""
     member = alone("repo1-retention-full=9")
-    for count, change in enumerate(["--disable", "--enable"], 2):
-        member.cluster.wait(lambda: member.status()["backup"]["drill"], 90, "the restore test has ended")
-        member.ttorch("pause")
-        member.ttorch("stop", member.name, "--yes", timeout=60)
-        subprocess.run(member.command(postgres_programs() / "pg_checksums", change, "-D", member.pgdata), check=True, cwd="/")
-        member.ttorch("resume", "--yes", timeout=60)
-        member.cluster.wait(lambda fulls=count: len(labels(member)) == fulls, 90, "there is another full backup")
+    change_checksums(member, "--disable")
+    change_checksums(member, "--enable")
+    assert len(labels(member)) == 3
     with damaged_page(member):
         assert "wrong checksums" in member.ttorch("backup", "now", timeout=120, check=False).stderr
+
+
+@pytest.mark.limit(200)
+def test_an_unchecked_backup_does_not_replace_the_intact_one(alone):
+    member = alone("repo1-retention-full=1")
+    intact, = labels(member)
+    with damaged_page(member):
+        assert make_full(member) == 1
+        change_checksums(member, "--disable")
+    assert labels(member)[0] == intact
+    assert "without data_checksums" in wait_for_unexpired(member)
+
+
+@pytest.mark.limit(200)
+def test_a_failed_expiry_fails_no_backup(alone):
+    member = alone("repo1-retention-full=1")
+    first = next(member.cluster.directory.glob(f"repository/backup/*/{labels(member)[0]}"))
+    (first / "kept").mkdir()
+    (first / "kept" / "file").touch()
+    (first / "kept").chmod(0o555)
+    assert make_full(member) == 0
+    assert "unable to remove file" in wait_for_unexpired(member)
+    (first / "kept").chmod(0o777)
+    member.ttorch("backup", "now", timeout=120)
+    member.cluster.wait(lambda: "not removed" not in member.ttorch("status", check=False).stdout, 10, "the problem ends")
+
+
+def add_incremental_backups(directory, count):
+    """Lists copies of the last one in pgBackRest's catalogue. Like real ones, each refers to all before it."""
+    catalogue = configparser.ConfigParser(delimiters="=", interpolation=None, strict=False)
+    catalogue.optionxform = str
+    catalogue.read(directory / "backup.info")
+    catalogue.remove_section("backrest")
+    last, text = list(catalogue["backup:current"].items())[-1]
+    entry = json.loads(text)
+    for number in range(count):
+        label = f"{last[:17]}20991231-{number:06}I"
+        catalogue["backup:current"][label] = json.dumps(entry, separators=(",", ":"))
+        entry["backup-reference"].append(label)
+        (directory / label).mkdir()
+        os.link(directory / last / "backup.manifest", directory / label / "backup.manifest")
+    sections = ['"%s":{%s}' % (name, ",".join('"%s":%s' % item for item in catalogue.items(name))) for name in catalogue.sections()]
+    catalogue["backrest"] = {"backrest-checksum": '"%s"' % hashlib.sha1(("{%s}" % ",".join(sections)).encode()).hexdigest()}
+    with (directory / "backup.info").open("w", encoding="ascii") as file:
+        catalogue.write(file, space_around_delimiters=False)
+
+
+@pytest.mark.limit(200)
+def test_many_backups(alone):
+    """`--every 15m` makes 672 in a week."""
+    member = alone("repo1-retention-full=9")
+    full, = labels(member)
+    member.ttorch("backup", "now", timeout=120)
+    add_incremental_backups(next(member.cluster.directory.glob("repository/backup/*")), 1100)
+    assert restore(member, "--latest", "--backup", full).returncode == 0
+
+
+@pytest.mark.limit(300)
+def test_a_restore_that_is_given_up_costs_no_backup(make_cluster):
+    cluster = make_cluster(3)
+    old = enable(cluster, "repo1-retention-full=1")
+    member, (needed,) = cluster.standbys()[0], labels(old)
+    moment = write(cluster, "DELETE FROM stock")
+    archive_all(cluster)
+    with restore_that_has_stopped_the_cluster(member, moment), member.frozen():
+        advice = cluster.wait(lambda: re.search(r"failover --to.*", old.ttorch("failover", check=False).stdout), 60,
+                              "ttorch failover names a member")
+        old.ttorch(*advice[0].split(), "--yes", timeout=60)
+    cluster.wait_redundant(120)
+    cluster.wait(lambda: not cluster.status()["backup"]["backup_asked"], 120, "the backup after the restore has ended")
+    assert len(labels(old)) > 1 and labels(old)[0] == needed
 
 
 @pytest.mark.limit(200)

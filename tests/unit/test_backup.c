@@ -25,6 +25,7 @@ static void test_backups_are_due(void **state) {
         bool restarts, another, gap;
         bool lost;    /* m3 */
         bool differs; /* m2 has no data checksums, and the others have */
+        Checksums of_full;
     } rows[] = {
         {"there is none yet", 2, 0, 0, 0, true, .due = true, .kind = BACKUP_FULL},
         {"the primary is spared", 1, 0, 0, 0, true, .due = false},
@@ -43,6 +44,10 @@ static void test_backups_are_due(void **state) {
         {"no restore was ever tested", 2, 1, 1, 0, true, .due = true, .kind = BACKUP_DRILL, .rare = true},
         {"another standby tests it", 3, 1, 1, 0, true, .due = false},
         {"the archive has a gap", 2, 1, 1, 1, true, .due = true, .kind = BACKUP_INCREMENTAL, .rare = true, .gap = true},
+        {"checksums were turned on", 2, 1, 1, 1, true, .due = true, .kind = BACKUP_FULL, .rare = true,
+         .of_full = CHECKSUMS_OFF},
+        {"but not on all members", 3, 1, 1, 1, true, .due = false, .rare = true, .differs = true,
+         .of_full = CHECKSUMS_OFF},
         {"the last test is fresh", 2, 1, 1, 1, true, .due = false, .rare = true},
         {"a test was asked for", 2, 1, 1, 1, true, true, BACKUP_DRILL, true, BACKUP_DRILL, .rare = true},
         {"the primary does not archive yet", 2, 0, 0, 0, true, .due = false, .no_archive = true},
@@ -58,6 +63,7 @@ static void test_backups_are_due(void **state) {
                          .every_s = rows[i].rare ? 2 * 86400 : 86400,
                          .asked = rows[i].asked,
                          .asked_kind = rows[i].asked_kind};
+        backup.full.checksums = rows[i].of_full;
         backup.settings.size = rows[i].enabled;
         backup.full.ended_ms = rows[i].full_days != 0 ? NOW_MS - (uint64_t)rows[i].full_days * DAY_MS : 0;
         backup.last.ended_ms = rows[i].last_days != 0 ? NOW_MS - (uint64_t)rows[i].last_days * DAY_MS : 0;
