@@ -116,7 +116,8 @@ static void only_what_the_operator_has_set_expires(void **state) {
 }
 
 static void the_earliest_time_follows_the_retention_of_wal(void **state) {
-    static const struct backup_set sets[] = {{.type = "full"}, {.type = "diff"}, {.type = "full"}, {.type = "incr"}};
+    static const struct backup_set sets[] = {
+        {.type = "full"}, {.type = "diff"}, {.type = "full"}, {.type = "incr"}, {.type = "full", .is_elsewhere = true}};
     static const struct {
         const char *settings;
         unsigned oldest;
@@ -128,7 +129,7 @@ static void the_earliest_time_follows_the_retention_of_wal(void **state) {
     };
     (void)state;
     for (unsigned i = 0; i < sizeof rows / sizeof *rows; i++)
-        assert_int_equal(backup_plan_find_oldest(rows[i].settings, sets, 4), rows[i].oldest);
+        assert_int_equal(backup_plan_find_oldest(rows[i].settings, sets, 5), rows[i].oldest);
 }
 
 static void the_given_file_outranks_those_of_pgbackrest(void **state) {
