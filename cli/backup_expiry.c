@@ -32,21 +32,23 @@ static bool checks_pages(const struct backups *backups) {
     return is_on;
 }
 
-/* Without checksums, the damage that an earlier backup has found can be in the new one, unseen. */
-static status check_damage_has_ended(const struct backups *backups, const struct backup_set *sets, unsigned count,
-                                     struct error *error) {
-    while (count > 0 && !sets[count - 1].is_damaged)
-        count--;
-    if (count == 0 || checks_pages(backups))
+/* The status does not know of the backup that has just ended. */
+static status check_damage_has_ended(const struct backups *backups, const json_t *own, const struct backup_set *sets,
+                                     unsigned count, struct error *error) {
+    const struct backup_set *damaged = backups_find_hidden_damage(sets, count, UINT64_MAX);
+    if (damaged != NULL && checks_pages(backups))
+        damaged = backups_find_hidden_damage(sets, count,
+                                             (uint64_t)number_of(json_object_get(own, "backup"), "unchecked_ms"));
+    if (damaged == NULL)
         return OK;
-    return error_set(error, "the backup %s is damaged, and without data_checksums the later ones may be, too",
-                     sets[count - 1].label);
+    return error_set(error, "the backup %s is damaged; later ones may be too, as one was made without data_checksums",
+                     damaged->label);
 }
 
 static status expire_if_intact(const struct backups *backups, const char *settings, const struct backup_set *sets,
                                unsigned count, struct error *error) {
     json_t *info;
-    if (check_damage_has_ended(backups, sets, count, error) != OK || backups_info(backups, &info, error) != OK)
+    if (backups_info(backups, &info, error) != OK)
         return FAILED;
     unsigned first_with_wal = backup_plan_find_oldest(settings, sets, count);
     bool leaves_damage = backup_plan_first_is_damaged(settings, info, time_wall_ms() / 1000) ||
@@ -66,7 +68,10 @@ status backup_expire(const struct backups *backups, const json_t *own, struct er
     char *settings = file_read(backups->settings);
     status result = settings != NULL ? backups_list(backups, sets, &count, error)
                                      : error_set(error, "could not read %s", backups->settings);
-    if (result == OK && !backup_option_is(settings, "expire-auto", "n") && !was_restored_lately(backups, own))
+    bool is_wanted = result == OK && !backup_option_is(settings, "expire-auto", "n");
+    if (is_wanted)
+        result = check_damage_has_ended(backups, own, sets, count, error);
+    if (is_wanted && result == OK && !was_restored_lately(backups, own))
         result = expire_if_intact(backups, settings, sets, count, error);
     free(settings);
     free(sets);

@@ -324,6 +324,18 @@ static int help(const struct client *client, const char *kind) {
     return code;
 }
 
+/* A cut, or a file's name, can make the text invalid UTF-8. The report must have it all the same. */
+static void add_text(json_t *report, const char *name, const char *text, int most) {
+    char cut[ERROR_TEXT_MAX];
+    snprintf(cut, sizeof cut, "%.*s", most, text);
+    if (json_object_set_new(report, name, json_string(cut)) == 0)
+        return;
+    for (char *at = cut; *at != '\0'; at++)
+        if ((unsigned char)*at > '~')
+            *at = '?';
+    json_object_set_new(report, name, json_string(cut));
+}
+
 int backup_run(const struct client *client, const char *kind) {
     if (strcmp(kind, "clone") == 0)
         return backup_clone(client);
@@ -344,14 +356,12 @@ int backup_run(const struct client *client, const char *kind) {
         backups_close(&backups);
     }
     json_object_set_new(report, "ended_ms", json_integer((json_int_t)time_wall_ms()));
-    char failure[REASON_MAX_LENGTH + 1];
-    snprintf(failure, sizeof failure, "%.180s", error.text);
     if (result != OK) {
-        json_object_set_new(report, "failure", json_string(failure));
+        add_text(report, "failure", error.text, 180);
         cli_failed(&error);
     }
     if (aftermath.unexpired.text[0] != '\0')
-        json_object_set_new(report, "unexpired", json_sprintf("%.150s", aftermath.unexpired.text));
+        add_text(report, "unexpired", aftermath.unexpired.text, 150);
     int code = cli_post(client, "/v1/backup/done", report);
     return result == OK ? code : aftermath.is_damaged ? EXIT_DAMAGED : EXIT_FAILED;
 }

@@ -294,6 +294,14 @@ status backups_list(const struct backups *backups, struct backup_set ret_sets[BA
     return result;
 }
 
+const struct backup_set *backups_find_hidden_damage(const struct backup_set *sets, unsigned count,
+                                                    uint64_t unchecked_ms) {
+    for (unsigned i = count; i-- > 0;)
+        if (sets[i].is_damaged && sets[i].ended_ms < unchecked_ms)
+            return &sets[i];
+    return NULL;
+}
+
 status backups_look_for_tablespaces(const struct backups *backups, const char *label, bool *ret_found,
                                     struct error *error) {
     char set[64], *output = malloc(INFO_MAX);

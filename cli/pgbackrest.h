@@ -58,6 +58,10 @@ struct backup_set {
 #define BACKUP_SETS_MAX 65536
 status backups_list(const struct backups *backups, struct backup_set ret_sets[BACKUP_SETS_MAX], unsigned *ret_count,
                     struct error *error) must_check;
+/* The latest damaged one of these backups, if a backup without data_checksums has followed it by `unchecked_ms`; else
+ * NULL. All later backups may have its damage unseen, because "pg_checksums --enable" gives every page a valid sum. */
+const struct backup_set *backups_find_hidden_damage(const struct backup_set *sets, unsigned count,
+                                                    uint64_t unchecked_ms);
 status backups_look_for_tablespaces(const struct backups *backups, const char *label, bool *ret_found,
                                     struct error *error) must_check;
 

@@ -216,6 +216,24 @@ static status choose(struct restore_plan *plan, const struct backup_set *sets, u
                       sets[count - 1].timeline, sets[count - 1].timeline);
 }
 
+static void warn_of_hidden_damage(const struct restore_plan *plan, const struct client *client,
+                                  const struct backup_set *sets, unsigned count) {
+    json_t *own;
+    while (count > 0 && strcmp(sets[--count].label, plan->label) != 0)
+        continue;
+    if (backups_find_hidden_damage(sets, count, UINT64_MAX) == NULL || client == NULL ||
+        client_get(client, "/v1/status", &own, NULL) != OK)
+        return;
+    const struct backup_set *damaged =
+        backups_find_hidden_damage(sets, count, (uint64_t)number_of(json_object_get(own, "backup"), "unchecked_ms"));
+    json_decref(own);
+    if (damaged != NULL)
+        fprintf(stderr,
+                "ttorch: warning: the backup %s may have the damage of %s, because data_checksums was turned off\n"
+                "hint: To begin with a backup from before the damage, add --backup NAME: ttorch backup list\n",
+                plan->label, damaged->label);
+}
+
 static status check_room(const struct backups *backups, uint64_t bytes, struct error *error) {
     char directory[PATH_MAX], needed[TEXT_MAX], left[TEXT_MAX];
     struct statvfs disk;
@@ -244,6 +262,8 @@ status restore_plan_make(struct restore_plan *ret_plan, const struct backups *ba
         result = find_lineage(&plan, backups, client, sets, count, error);
     if (result == OK)
         result = choose(&plan, sets, count, error);
+    if (result == OK)
+        warn_of_hidden_damage(&plan, client, sets, count);
     if (result == OK && strcmp(target->type, "time") == 0)
         lineage_warn_of_restores(plan.lineage, plan.timeline, stderr);
     uint32_t replaced = result == OK && strcmp(target->type, "xid") == 0 && target->follow == 0

@@ -192,9 +192,16 @@ static void on_ended(void *user, const struct child_result *result) {
     struct error error;
     if (child_succeeded(result, &error) == OK)
         return;
-    /* Damaged pages give the same result again, and each try would leave another backup in the repository. */
-    nsec interval = (nsec)daemon->core.history.backup.every_s * NSEC_PER_SEC;
-    nsec pause = result->exit_status == EXIT_DAMAGED && interval > AGAIN ? interval : AGAIN;
+    const Backup *backup = &daemon->core.history.backup;
+    if ((daemon->backup.kind == BACKUP_DRILL ? backup->drill_asked : backup->asked) > daemon->backup.began_index) {
+        log_warning("backup: %s; an operator has asked for another one", error.text);
+        return;
+    }
+    /* Damaged pages give the same result again, and each try would leave another backup in the repository. A standby
+     * needs no such pause: after its failure, the next try is the primary's. */
+    nsec interval = (nsec)backup->every_s * NSEC_PER_SEC;
+    nsec pause =
+        result->exit_status == EXIT_DAMAGED && core_is_primary(&daemon->core) && interval > AGAIN ? interval : AGAIN;
     log_warning("backup: %s; the next try here is in %u min", error.text, (unsigned)(pause / NSEC_PER_SEC / 60));
     *again_at(daemon, daemon->backup.kind) = time_now() + pause;
 }
@@ -312,7 +319,8 @@ bool backup_tick(struct daemon *daemon) {
         daemon->backup.again_at = daemon->backup.drill_again_at = 0;
     daemon->backup.asked = asked;
     daemon->backup.epoch = daemon->backup.child == NULL ? epoch : daemon->backup.epoch;
-    if (!changed && daemon->backup.child == NULL && backup_is_due(&daemon->core, &kind) &&
+    if (!changed && daemon->backup.child == NULL &&
+        backup_is_due(&daemon->core, time_now() < daemon->backup.again_at, &kind) &&
         time_now() >= *again_at(daemon, kind))
         start(daemon, kind, names[kind]);
     else if (daemon->backup.child == NULL && clean_is_due(daemon))

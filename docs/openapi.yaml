@@ -959,6 +959,7 @@ components:
             backup_asked: {type: boolean, description: "a backup was requested, and none that began since has ended"}
             drill_asked: {type: boolean, description: "the same for a restore test"}
             restored_ms: {type: integer, description: "when the cluster was last restored, even if that was given up; 0 = never"}
+            unchecked_ms: {type: integer, description: "when the last backup without data_checksums ended; 0 = never"}
             cipher: {type: string, enum: [none, aes-256-cbc]}
             retention:
               type: object

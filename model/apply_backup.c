@@ -51,6 +51,7 @@ enum applied apply_set_backup(Topology *topology, History *history, uint64_t ind
     wanted.is_new = false;
     if (!is_new && strcmp(wanted.repository, backup->repository) == 0 && strcmp(wanted.stanza, backup->stanza) == 0) {
         wanted.own_has_gap = backup->own_has_gap;
+        wanted.unchecked_ms = backup->unchecked_ms;
         wanted.last = backup->last;
         wanted.full = backup->full;
         wanted.drill = backup->drill;
@@ -121,6 +122,8 @@ enum applied apply_backup_done(Topology *topology, History *history, uint64_t in
     }
     uint64_t promised_ms = backup->last.oldest_ms; /* a gap can lie in WAL that a restore has given up since */
     backup->last = *run;
+    if (run->checksums == CHECKSUMS_OFF && topology->protocol >= PROTOCOL_OF_GRANTS)
+        backup->unchecked_ms = run->ended_ms;
     if (run->oldest_ms < promised_ms && promised_ms <= run->ended_ms)
         backup->last.oldest_ms = promised_ms;
     if (backup->last.oldest_ms == 0)

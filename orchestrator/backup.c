@@ -90,17 +90,19 @@ static bool drill_is_due(const struct core *core) {
            who_drills(core) == core->self;
 }
 
-bool backup_is_due(const struct core *core, BackupKind *ret_kind) {
+bool backup_is_due(const struct core *core, bool only_drill, BackupKind *ret_kind) {
     const Backup *backup = &core->history.backup;
     if (!may_work(core) || backup_is_read_only(backup) || !has_archive(core) || another_backs_up(core) ||
         job_is_under_way(core))
         return false;
     bool is_asked = backup_is_asked(backup);
+    /* While the members' checksums differ, each change of primary would cause a full backup, and an expiry. */
     bool is_full = has_passed(core, backup->full.ended_ms, BACKUP_FULL_EVERY_S) ||
-                   (is_asked && backup->asked_kind == BACKUP_FULL) || checksums_need_full_backup(core);
-    if (who_backs_up(core) == core->self &&
+                   (is_asked && backup->asked_kind == BACKUP_FULL) ||
+                   (checksums_need_full_backup(core) && checksums_agree(core));
+    if (!only_drill && who_backs_up(core) == core->self &&
         (is_asked || is_full || backup_has_gap(backup) || has_passed(core, backup->last.ended_ms, backup->every_s))) {
-        *ret_kind = is_full ? BACKUP_FULL : BACKUP_INCREMENTAL;
+        *ret_kind = is_full || checksums_need_full_backup(core) ? BACKUP_FULL : BACKUP_INCREMENTAL;
         return true;
     }
     *ret_kind = BACKUP_DRILL;

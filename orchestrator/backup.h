@@ -7,8 +7,8 @@
 #define BACKUP_DRILL_EVERY_S (7 * 86400)
 
 /* True if this member's host is to do something for the backups now: the primary's makes them, and a standby's tries
- * the latest one out. */
-bool backup_is_due(const struct core *core, BackupKind *ret_kind);
+ * the latest one out. `only_drill`: this host waits after a backup that failed. */
+bool backup_is_due(const struct core *core, bool only_drill, BackupKind *ret_kind);
 /* On the primary: so much WAL waits that pgBackRest, which keeps `most_bytes` at most, gives the oldest up. True once
  * for each such gap in the archive. */
 bool backup_loses_wal(const struct core *core, uint64_t most_bytes);

@@ -22,14 +22,17 @@ bool checksums_differ(const struct core *core, uint32_t member) {
     return differs_from_primary(core, checksums_of(core, member));
 }
 
-/* While members differ, each change of primary would cause a full backup, and the expiry of an old one. */
 bool checksums_need_full_backup(const struct core *core) {
+    return differs_from_primary(core, core->history.backup.full.checksums);
+}
+
+bool checksums_agree(const struct core *core) {
     for (unsigned i = 0; i < core->topology.members_count; i++) {
         const Member *member = &core->topology.members[i];
         if (!member->witness && checksums_of(core, member->id) != checksums_of_primary(core))
             return false;
     }
-    return differs_from_primary(core, core->history.backup.full.checksums);
+    return true;
 }
 
 void checksums_problems(const struct core *core, struct problems *problems) {

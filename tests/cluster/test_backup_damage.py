@@ -1,16 +1,20 @@
 """A backup with damaged pages costs no intact backup, and passes for none."""
+import concurrent.futures
 import configparser
 import contextlib
 import hashlib
 import json
 import os
 import re
+import signal
 import subprocess
 
 import pytest
 
+import processes
 from cluster import give, postgres_programs
 from test_backup import archive_all
+from test_backup_requests import AT_CHECKPOINT
 from test_restore_interrupted import restore_that_has_stopped_the_cluster, write
 
 
@@ -123,6 +127,8 @@ def test_an_unchecked_backup_does_not_replace_the_intact_one(alone):
     with damaged_page(member):
         assert make_full(member) == 1
         change_checksums(member, "--disable")
+        assert "may have the damage of" in restore(member, "--latest").stderr
+        change_checksums(member, "--enable")
     assert labels(member)[0] == intact
     assert "without data_checksums" in wait_for_unexpired(member)
 
@@ -131,14 +137,30 @@ def test_an_unchecked_backup_does_not_replace_the_intact_one(alone):
 def test_a_failed_expiry_fails_no_backup(alone):
     member = alone("repo1-retention-full=1")
     first = next(member.cluster.directory.glob(f"repository/backup/*/{labels(member)[0]}"))
-    (first / "kept").mkdir()
-    (first / "kept" / "file").touch()
-    (first / "kept").chmod(0o555)
+    kept = first / os.fsdecode(b"k\xe4pt")  # the message has this name, which is no UTF-8
+    kept.mkdir()
+    (kept / "file").touch()
+    kept.chmod(0o555)
     assert make_full(member) == 0
     assert "unable to remove file" in wait_for_unexpired(member)
-    (first / "kept").chmod(0o777)
+    kept.chmod(0o777)
     member.ttorch("backup", "now", timeout=120)
     member.cluster.wait(lambda: "not removed" not in member.ttorch("status", check=False).stdout, 10, "the problem ends")
+
+
+@pytest.mark.limit(200)
+def test_a_request_during_a_damaged_backup_does_not_wait_a_day(alone):
+    member = alone("repo1-retention-full=9")
+    checkpointer = member.query("SELECT pid FROM pg_stat_activity WHERE backend_type = 'checkpointer'")
+    with damaged_page(member), concurrent.futures.ThreadPoolExecutor() as pool:
+        processes.send([checkpointer], signal.SIGSTOP)
+        try:
+            pool.submit(member.ttorch, "backup", "now", "--timeout", "60", timeout=120, check=False)
+            member.cluster.wait(lambda: member.query(AT_CHECKPOINT), 60, "the backup waits for its checkpoint")
+            member.ttorch("backup", "now", "--full", "--timeout", "2", check=False)
+        finally:
+            processes.send([checkpointer], signal.SIGCONT)
+        member.cluster.wait(lambda: "full, damaged" in member.ttorch("backup", "list"), 60, "the second request is answered")
 
 
 def add_incremental_backups(directory, count):

@@ -26,6 +26,7 @@ static void test_backups_are_due(void **state) {
         bool lost;    /* m3 */
         bool differs; /* m2 has no data checksums, and the others have */
         Checksums of_full;
+        bool waits; /* after a backup that failed */
     } rows[] = {
         {"there is none yet", 2, 0, 0, 0, true, .due = true, .kind = BACKUP_FULL},
         {"the primary is spared", 1, 0, 0, 0, true, .due = false},
@@ -48,6 +49,9 @@ static void test_backups_are_due(void **state) {
          .of_full = CHECKSUMS_OFF},
         {"but not on all members", 3, 1, 1, 1, true, .due = false, .rare = true, .differs = true,
          .of_full = CHECKSUMS_OFF},
+        {"then the next one is full", 3, 1, 1, 1, true, .due = true, .kind = BACKUP_FULL, .differs = true,
+         .of_full = CHECKSUMS_OFF},
+        {"a failed backup delays no test", 2, 7, 1, 0, true, .due = true, .kind = BACKUP_DRILL, .waits = true},
         {"the last test is fresh", 2, 1, 1, 1, true, .due = false, .rare = true},
         {"a test was asked for", 2, 1, 1, 1, true, true, BACKUP_DRILL, true, BACKUP_DRILL, .rare = true},
         {"the primary does not archive yet", 2, 0, 0, 0, true, .due = false, .no_archive = true},
@@ -92,7 +96,7 @@ static void test_backups_are_due(void **state) {
         core.seen[0].checksums = CHECKSUMS_ON;
         core.facts.checksums = core.seen[rows[i].self - 1].checksums;
         BackupKind kind = BACKUP_FULL;
-        bool due = backup_is_due(&core, &kind);
+        bool due = backup_is_due(&core, rows[i].waits, &kind);
         if (due != rows[i].due || (due && kind != rows[i].kind))
             fail_msg("%s: due %d, kind %d", rows[i].what, due, kind);
     }
@@ -170,7 +174,7 @@ static void test_a_standby_that_cannot_make_them_is_told(void **state) {
     member_streams(2);
     core.archived.lsn = 1;
     core.wall_ms = NOW_MS + DAY_MS;
-    assert_false(backup_is_due(&core, &kind)); /* m2 tries again */
+    assert_false(backup_is_due(&core, false, &kind)); /* m2 tries again */
     made.body.backup_done.member = 2;
     assert_int_equal(command_is_applied(&made), APPLIED);
     assert_int_equal(core.history.backup.failed.ended_ms, 0);
