@@ -155,7 +155,7 @@ static const json_t *find_obstacle(const json_t *own) {
     return NULL;
 }
 
-/* Tells it once. Such a problem also lasts for a moment while the primary loads new settings. */
+/* Prints that problem once, after it has lasted a while: it also appears briefly when the primary loads settings. */
 static void tell_obstacle(const json_t *own, struct awaited *awaited) {
     const json_t *problem = find_obstacle(own);
     if (problem == NULL || awaited->clear_at == 0)

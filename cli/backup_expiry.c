@@ -22,7 +22,7 @@ static bool was_restored_lately(const struct backups *backups, const json_t *own
            lineage_was_restored(backups, own, KEEP_AFTER_RESTORE_DAYS);
 }
 
-/* A member backs up only if it has the primary's setting. */
+/* Asks this host's PostgreSQL: a standby makes backups only if its data_checksums equals the primary's. */
 static bool checks_pages(const struct backups *backups) {
     PGconn *connection = backup_connect_here(backups->config);
     PGresult *result = PQexec(connection, "SHOW data_checksums");
@@ -32,7 +32,8 @@ static bool checks_pages(const struct backups *backups) {
     return is_on;
 }
 
-/* The status does not know of the backup that has just ended. */
+/* FAILED if a backup without checksums has followed a damaged one. The status does not include the backup that has just
+ * ended, so this also asks PostgreSQL. */
 static status check_damage_has_ended(const struct backups *backups, const json_t *own, const struct backup_set *sets,
                                      unsigned count, struct error *error) {
     const struct backup_set *damaged = backups_find_hidden_damage(sets, count, UINT64_MAX);

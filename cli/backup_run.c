@@ -104,7 +104,7 @@ static status make_backup_of_standby(const struct backups *backups, const json_t
     return result;
 }
 
-/* What a backup leaves beside its result. */
+/* What ttorchd must learn of a backup, besides whether it succeeded. */
 struct aftermath {
     bool is_damaged;
     struct error unexpired; /* why old backups have stayed */
@@ -324,7 +324,8 @@ static int help(const struct client *client, const char *kind) {
     return code;
 }
 
-/* A cut, or a file's name, can make the text invalid UTF-8. The report must have it all the same. */
+/* JSON takes only valid UTF-8, and ttorchd reads a report without "failure" as a success. So if the text is invalid,
+ * this replaces its bytes outside ASCII. */
 static void add_text(json_t *report, const char *name, const char *text, int most) {
     char cut[ERROR_TEXT_MAX];
     snprintf(cut, sizeof cut, "%.*s", most, text);

@@ -33,7 +33,7 @@
 #include "model/restore.h"
 #include "model/topology.h"
 
-#define PREPARE_TRIES  3   /* a failover makes the preparation void */
+#define PREPARE_TRIES  3   /* after a failover, the new primary has to archive its WAL, too */
 #define SETTINGS_TRIES 100 /* of cli_wait() */
 
 /* ---- before ---- */

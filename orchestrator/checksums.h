@@ -7,7 +7,7 @@
 Checksums checksums_of_primary(const struct core *core);
 /* pgBackRest checks the pages of an incremental backup only if it has checked those of the full one, and vice versa. */
 bool checksums_need_full_backup(const struct core *core);
-/* Every member is known to have the primary's setting. */
+/* True if every member with data is known to have the same data_checksums as the primary. */
 bool checksums_agree(const struct core *core);
 /* This member's data_checksums is known to differ from the primary's. */
 bool checksums_differ(const struct core *core, uint32_t member);
