@@ -34,7 +34,7 @@ LIBRARIES = {  # header: the folders that may know it
     r"systemd/.*": {"base", "systemd"},
     r"uv\.h|sys/socket\.h|pthread\.h|unistd\.h|time\.h": set(ARROWS) - {"model", "orchestrator"},
 }
-GENERATED = {"ttorch.pb.h": "model", "peer.pb.h": "net", "consensus.pb.h": "raft"}
+GENERATED = {"ttorch.pb.h": "model", "peer.pb.h": "net", "router.pb.h": "net", "consensus.pb.h": "raft"}
 INCLUDE = re.compile(r'^\s*#\s*include\s+(?:"([^"]+)"|<([^>]+)>)', re.MULTILINE)
 
 
