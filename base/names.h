@@ -18,3 +18,7 @@ void host_place(char *place, size_t size, const char *host, unsigned port);
 #define HOST_PLACE_MAX (HOST_MAX_LENGTH + 16)
 /* For any other text: control characters become spaces, so that a line in the log or on a terminal stays one. */
 void text_clean(char *text);
+
+/* What readers are told to call themselves while no replica may serve them: the primary ends their idle sessions once
+ * one may. Nothing else tells them from writers. */
+#define READER_NAME "ttorch_reader"

@@ -174,6 +174,8 @@ struct config {
         struct config_accesses file_access; /* instead of these two */
         char database[64], user[64], options[256];
         unsigned libpq; /* oldest major version among the clients */
+        char router_host[HOST_MAX_LENGTH + 1];
+        unsigned router_port, router_read_port; /* of a router on this host, which the URLs name; the first 0 = none */
         char hook[PATH_MAX_LENGTH + 1];
         unsigned hook_timeout_ms;
         struct {

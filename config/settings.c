@@ -5,6 +5,7 @@
 
 #include "base/nearest.h"
 #include "base/str.h"
+#include "config/client_url.h"
 
 #define FIELD(name)        offsetof(struct config, name), sizeof(((struct config *)0)->name)
 #define MEMBER_FIELD(name) offsetof(struct config_member, name), sizeof(((struct config_member *)0)->name)
@@ -145,13 +146,13 @@ const struct setting settings[] = {
      .help = "Small file, written every second, that shows whether the other files are up to date. Empty: no file; this applies to all files."},
     {"publish.env_file", &value_path, FIELD(publish.env_file), 0, 0, PATH_MAX_LENGTH, "", .of_cluster = true,
      .help = "File with variables for `systemd`, a shell or a container: URLs of the primary and of the replicas."},
-    {"publish.env_primary", &value_variable, FIELD(publish.env_primary), 0, 0, 63, "PRODUCTION_DATABASE_URL",
+    {"publish.env_primary", &value_variable, FIELD(publish.env_primary), 0, 0, 63, ENV_PRIMARY,
      .of_cluster = true,
      .help = "Variable in `publish.env_file` with the URL of the primary."},
-    {"publish.env_replica", &value_variable, FIELD(publish.env_replica), 0, 1, 63, "READ_REPLICA_#_URL",
+    {"publish.env_replica", &value_variable, FIELD(publish.env_replica), 0, 1, 63, ENV_REPLICA,
      .of_cluster = true,
      .help = "Variables in `publish.env_file` with the URL of each streaming standby; `#` is a number from 1."},
-    {"publish.env_pool", &value_variable, FIELD(publish.env_pool), 0, 0, 63, "READ_REPLICA_POOL_URL", .of_cluster = true,
+    {"publish.env_pool", &value_variable, FIELD(publish.env_pool), 0, 0, 63, ENV_POOL, .of_cluster = true,
      .help = "Variable in `publish.env_file` with a URL that names all streaming standbys, and the primary in case none answers."},
     {"publish.service_file", &value_path, FIELD(publish.service_file), 0, 0, PATH_MAX_LENGTH, "", .of_cluster = true,
      .help = "libpq's service file, with the services `rw`, `ro` and `any`."},
@@ -173,6 +174,12 @@ const struct setting settings[] = {
      .help = "Additional libpq parameters in the URLs and services, such as `connect_timeout=3 sslmode=require`. Those for TLS also apply to `ttorch dsn`, `psql` and `pgbouncer-config`."},
     {"publish.libpq", &value_integer, FIELD(publish.libpq), 0, 10, 99, "14", .of_cluster = true,
      .help = "Oldest version of libpq among the clients. From 14 on, URLs use `prefer-standby`; from 16 on, `load_balance_hosts`. pgx counts as 14."},
+    {"publish.router_host", &value_domain, FIELD(publish.router_host), 0, 0, HOST_MAX_LENGTH, "", .of_cluster = true,
+     .help = "Host name in the URLs of routers, such as `localhost`. With `sslmode=verify-full`, each member checks that its certificate has this name. Empty: the router's address, or `localhost` with `verify-full`."},
+    {"publish.router_port", &value_integer, FIELD(publish.router_port), 0, 0, 65535, "0",
+     .help = "Port for writes of a router on this host, at 127.0.0.1. If it is not 0, this member's URLs and services name that router instead of the members."},
+    {"publish.router_read_port", &value_integer, FIELD(publish.router_read_port), 0, 1, 65535, "5433",
+     .help = "Port for reads of that router."},
     {"publish.hook", &value_path, FIELD(publish.hook), 0, 0, PATH_MAX_LENGTH, "", .of_cluster = true,
      .help = "Program that ttorchd runs after each change, with the topology on stdin and in the environment."},
     {"publish.hook_timeout", &value_duration, FIELD(publish.hook_timeout_ms), 0, 100, 600000, "10s", .of_cluster = true,

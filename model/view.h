@@ -4,6 +4,7 @@
  * `daemon/view.c` fills it, with pointers into the daemon's own data. So a view is good until the loop goes on, and is
  * never written to a file or sent. */
 #pragma once
+#include "base/names.h"
 #include "base/time.h"
 #include "model/document.h"
 #include "model/facts.h"
@@ -120,10 +121,6 @@ const char *view_address(const struct view *view, const Member *member);
 int64_t view_lag_bytes(const struct view *view, const Member *member);
 int64_t view_replay_lag_bytes(const struct view *view, const Member *member);
 int64_t view_lag_ms(const struct view *view, const Member *member);
-
-/* What readers are told to call themselves while no replica may serve them: the primary ends their idle sessions once
- * one may. Nothing else tells them from writers. */
-#define READER_NAME "ttorch_reader"
 
 /* A standby whose indexes can miss rows, by what it said last: its PostgreSQL may run without its ttorchd. */
 bool view_sorts_otherwise(const struct view *view, const Member *member);

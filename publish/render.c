@@ -8,6 +8,8 @@
 #include "base/silence.h"
 #include "base/str.h"
 #include "config/client_tls.h"
+#include "config/client_url.h"
+#include "config/router_forms.h"
 #include "model/takeover.h"
 #include "publish/json.h"
 
@@ -101,16 +103,6 @@ unsigned hosts_first_turn(const struct view *view) {
 
 /* ---- libpq's parameters ---- */
 
-typedef void parameter_printer(FILE *out, const char *key, const char *value);
-
-/* "key=value key=value" */
-static void each_pair(const char *pairs, FILE *out, parameter_printer *print) {
-    char options[256], *rest = options;
-    snprintf(options, sizeof options, "%s", pairs);
-    for (const char *key, *value; (key = client_option_next(&rest, &value)) != NULL;)
-        print(out, key, value);
-}
-
 /* The parameters with which libpq finds the right one of the hosts. */
 static void each_parameter(const struct render_input *input, const struct hosts *hosts, enum target_session session,
                            FILE *out, parameter_printer *print) {
@@ -125,29 +117,32 @@ static void each_parameter(const struct render_input *input, const struct hosts 
         print(out, "target_session_attrs", sessions[session]);
     if (session != SESSION_WRITE && hosts->count > 1 && libpq >= 16)
         print(out, "load_balance_hosts", "random");
-    each_pair(input->config->publish.options, out, print);
+    url_print_pairs(out, input->config->publish.options, print);
 }
 
 /* ---- URLs ---- */
 
-/* `plain` has the characters that mean nothing in that part of a URL, beside letters and digits. */
-static void print_encoded(FILE *out, const char *text, const char *plain) {
-    for (; *text != '\0'; text++)
-        fprintf(out, isalnum((unsigned char)*text) || strchr(plain, *text) != NULL ? "%c" : "%%%02X",
-                (unsigned char)*text);
+/* Returns false unless the operator wants this member's forms to name a router on this host. */
+static bool find_router(const struct render_input *input, struct router_forms *ret_forms) {
+    const struct config *config = input->config;
+    if (config->publish.router_port == 0)
+        return false;
+    *ret_forms = (struct router_forms){.address = "127.0.0.1",
+                                       .port = config->publish.router_port,
+                                       .read_port = config->publish.router_read_port,
+                                       .read_primary = !input->view->reading.waits,
+                                       .router_host = config->publish.router_host,
+                                       .database = config->publish.database,
+                                       .user = config->publish.user,
+                                       .options = config->publish.options,
+                                       .env_primary = config->publish.env_primary,
+                                       .env_replica = config->publish.env_replica,
+                                       .env_pool = config->publish.env_pool};
+    return true;
 }
-
-#define OF_NAMES  "-_.~"
-#define OF_PATHS  "-_.~:@" /* SQLAlchemy 1.4 and 2.0 take the name of a database as it stands there */
-#define OF_VALUES "-_.~:,/"
 
 static void print_host(FILE *out, const Member *member) {
     fprintf(out, strchr(member->postgres_host, ':') != NULL ? "[%s]" : "%s", member->postgres_host);
-}
-
-static void print_url_parameter(FILE *out, const char *key, const char *value) {
-    fprintf(out, "&%s=", key);
-    print_encoded(out, value, OF_VALUES);
 }
 
 /* host:port,host:port/database */
@@ -157,8 +152,7 @@ static void print_place(FILE *out, const struct render_input *input, const struc
         print_host(out, hosts->list[i]);
         fprintf(out, ":%" PRIu32, hosts->list[i]->postgres_port);
     }
-    fputc('/', out);
-    print_encoded(out, input->config->publish.database, OF_PATHS);
+    url_print_database(out, input->config->publish.database);
 }
 
 static void print_names(FILE *out, const struct hosts *hosts) {
@@ -175,57 +169,41 @@ static void print_ports(FILE *out, const struct hosts *hosts) {
 static void print_url_head(FILE *out, const struct render_input *input, const struct hosts *hosts) {
     const char *user = input->config->publish.user;
     fputs("postgresql://", out);
-    if (user[0] != '\0' && hosts->count == 1) {
-        print_encoded(out, user, OF_NAMES);
-        fputc('@', out);
-    }
     if (hosts->count == 1) {
+        url_print_user(out, user);
         print_place(out, input, hosts);
         return;
     }
-    fputc('/', out);
-    print_encoded(out, input->config->publish.database, OF_PATHS);
+    url_print_database(out, input->config->publish.database);
     fputs("?host=", out);
     print_names(out, hosts);
     fputs("&port=", out);
     print_ports(out, hosts);
     if (user[0] != '\0')
-        print_url_parameter(out, "user", user);
+        url_print_parameter(out, "user", user);
 }
 
 void print_url(FILE *out, const struct render_input *input, const struct hosts *hosts, enum target_session session) {
+    struct router_forms router;
+    if (session != SESSION_ANY && find_router(input, &router)) {
+        router_print_url(out, &router, session == SESSION_READ ? ROUTER_READ : ROUTER_WRITE);
+        return;
+    }
     print_url_head(out, input, hosts);
     char *parameters = NULL;
     size_t length = 0;
     FILE *list = open_memstream(&parameters, &length);
     if (list == NULL)
         return;
-    each_parameter(input, hosts, session, list, print_url_parameter);
+    each_parameter(input, hosts, session, list, url_print_parameter);
     /* This name would hide the one that a program has from PGAPPNAME: so only those get it that need it. */
     if (session == SESSION_READ && hosts->count > 1 && hosts_standbys(input->view).count == 0 &&
         strstr(input->config->publish.options, "application_name=") == NULL)
-        print_url_parameter(list, "application_name", READER_NAME);
+        url_print_parameter(list, "application_name", READER_NAME);
     fclose(list);
     if (length > 0)
         fprintf(out, "%c%s", hosts->count == 1 ? '?' : '&', parameters + 1);
     free(parameters);
-}
-
-/* pgjdbc ignores parameters that it does not know. */
-static void print_jdbc_parameter(FILE *out, const char *key, const char *value) {
-    static const struct {
-        const char *libpq, *jdbc;
-    } names[] = {{"connect_timeout", "connectTimeout"},
-                 {"application_name", "ApplicationName"},
-                 {"channel_binding", "channelBinding"},
-                 {"gssencmode", "gssEncMode"}};
-    for (unsigned i = 0; i < sizeof names / sizeof *names; i++)
-        if (strcmp(key, names[i].libpq) == 0)
-            key = names[i].jdbc;
-    if (strcmp(key, "sslrootcert") == 0 && strcmp(value, "system") == 0) /* pgjdbc would look for such a file */
-        fputs("&sslmode=verify-full&sslfactory=org.postgresql.ssl.DefaultJavaSSLFactory", out);
-    else
-        print_url_parameter(out, key, value);
 }
 
 void print_jdbc_url(FILE *out, const struct render_input *input, const struct hosts *hosts,
@@ -235,14 +213,19 @@ void print_jdbc_url(FILE *out, const struct render_input *input, const struct ho
                                     input->view->reading.waits
                                         ? "targetServerType=secondary&loadBalanceHosts=true"
                                         : "targetServerType=preferSecondary&loadBalanceHosts=true"};
+    struct router_forms router;
+    if (session != SESSION_ANY && find_router(input, &router)) {
+        router_print_jdbc_url(out, &router, session == SESSION_READ ? ROUTER_READ : ROUTER_WRITE);
+        return;
+    }
     if (hosts->count == 0)
         return;
     fputs("jdbc:postgresql://", out);
     print_place(out, input, hosts);
     fprintf(out, "?%s", sessions[session]);
     if (input->config->publish.user[0] != '\0')
-        print_url_parameter(out, "user", input->config->publish.user);
-    each_pair(input->config->publish.options, out, print_jdbc_parameter);
+        url_print_parameter(out, "user", input->config->publish.user);
+    url_print_pairs(out, input->config->publish.options, url_print_jdbc_parameter);
 }
 
 /* ---- files ---- */
@@ -280,14 +263,6 @@ static void print_env(FILE *out, const char *name, url_printer *print, const str
     fputs("\"\n", out);
 }
 
-/* "READ_REPLICA_#_URL" -> "READ_REPLICA_2_URL" */
-static const char *numbered(const char *name, unsigned number, char *buffer, size_t size) {
-    const char *sign = strchr(name, '#');
-    int before = sign != NULL ? (int)(sign - name) : (int)strlen(name);
-    snprintf(buffer, size, "%.*s%u%s", before, name, number, sign != NULL ? sign + 1 : "");
-    return buffer;
-}
-
 bool shows_old_data(const struct view *view, const Member *member) {
     const Observation *seen = view_observation(view, member->id);
     int64_t behind_ms = view->members[member_place(member->id)].behind_ms;
@@ -317,19 +292,9 @@ struct hosts hosts_of_read_url(const struct render_input *input) {
 /* One host, and only those parameters of TLS that node-postgres and asyncpg know too. */
 static void print_plain_url(FILE *out, const struct render_input *input, const struct hosts *hosts,
                             enum target_session session) {
-    struct client_tls tls = client_tls_read(input->config->publish.options);
-    char *rest = tls.options, separator = '?';
     (void)session;
     print_url_head(out, input, hosts);
-    if (tls.mode[0] != '\0') {
-        fprintf(out, "?sslmode=%s", tls.mode);
-        separator = '&';
-    }
-    for (const char *key, *value; (key = client_option_next(&rest, &value)) != NULL;)
-        if (STR_IS_ONE_OF(key, "sslrootcert", "sslcert", "sslkey", "sslcrl")) {
-            fprintf(out, "%c%s=%s", separator, key, strcmp(key, "sslrootcert") == 0 ? tls.ca_file : value);
-            separator = '&';
-        }
+    url_print_plain_options(out, input->config->publish.options);
 }
 
 void render_env(FILE *out, const struct render_input *input) {
@@ -338,25 +303,26 @@ void render_env(FILE *out, const struct render_input *input) {
     struct hosts replicas = hosts_replicas(input->view, input->first_turn), all = hosts_all(input->view),
                  read = hosts_of_read_url(input), one_primary = hosts_one(primary),
                  one_reader = hosts_one(hosts_readers(input).list[0]);
+    struct router_forms router;
     char name[80];
     print_head(out, "#", input);
     fprintf(out, "TTORCH_EPOCH=\"%" PRIu32 "\"\nTTORCH_INDEX=\"%" PRIu64 "\"\nTTORCH_PRIMARY=\"%s\"\n", topology->epoch,
             topology->index, primary != NULL ? primary->name : "");
+    if (find_router(input, &router)) {
+        router_print_variables(out, &router);
+        return;
+    }
     print_env(out, input->config->publish.env_primary, print_url, input, &all, SESSION_WRITE);
     for (unsigned i = 0; i < replicas.count; i++) { /* each keeps its number */
         struct hosts one = hosts_one(replicas.list[i]);
-        print_env(out, numbered(input->config->publish.env_replica, i + 1, name, sizeof name), print_url, input, &one,
-                  SESSION_ANY);
+        print_env(out, variable_numbered(input->config->publish.env_replica, i + 1, name, sizeof name), print_url,
+                  input, &one, SESSION_ANY);
     }
     print_env(out, input->config->publish.env_pool, print_url, input, &read, SESSION_READ);
     print_env(out, "TTORCH_JDBC_WRITE_URL", print_jdbc_url, input, &all, SESSION_WRITE);
     print_env(out, "TTORCH_JDBC_READ_URL", print_jdbc_url, input, &read, SESSION_READ);
     print_env(out, "TTORCH_PLAIN_WRITE_URL", print_plain_url, input, &one_primary, SESSION_WRITE);
     print_env(out, "TTORCH_PLAIN_READ_URL", print_plain_url, input, &one_reader, SESSION_READ);
-}
-
-static void print_service_parameter(FILE *out, const char *key, const char *value) {
-    fprintf(out, "%s=%s\n", key, value);
 }
 
 /* No name server answers: libpq then needs addresses. Where one is left out it takes the host. */
@@ -381,20 +347,25 @@ static void print_service(FILE *out, const char *name, const struct render_input
     fprintf(out, "\ndbname=%s\n", input->config->publish.database);
     if (input->config->publish.user[0] != '\0')
         fprintf(out, "user=%s\n", input->config->publish.user);
-    each_parameter(input, hosts, session, out, print_service_parameter);
+    each_parameter(input, hosts, session, out, service_print_parameter);
     if (session == SESSION_READ)
-        print_service_parameter(out, "fallback_application_name", READER_NAME);
+        service_print_parameter(out, "fallback_application_name", READER_NAME);
     /* Of two lines for one parameter libpq takes the first, so the operator's options win. URLs do not have these
      * parameters: pgx would pass them on to the server, which refuses them. */
     if (input->config->publish.libpq >= 12)
-        each_pair(SILENT_SERVER_PARAMETERS, out, print_service_parameter);
+        url_print_pairs(out, SILENT_SERVER_PARAMETERS, service_print_parameter);
 }
 
 void render_service(FILE *out, const struct render_input *input) {
     struct hosts all = hosts_all(input->view), any = hosts_all_for_readers(input->view), read = hosts_readers(input);
+    struct router_forms router;
     if (read.count == 0 && !input->view->reading.waits)
         read = any;
     print_head(out, "#", input);
+    if (find_router(input, &router)) {
+        router_print_services(out, &router);
+        return;
+    }
     if (all.count == 0)
         return;
     print_service(out, "rw", input, &all, SESSION_WRITE);

@@ -110,6 +110,9 @@ static status check_dns_names(const struct config *config, const char *chain, st
     const char *const labels[] = {"primary", "standbys", "read", "any", config->member};
     const char *zone = config->dns.zone;
     int length = (int)strlen(zone);
+    const char *of_routers = config->publish.router_host;
+    if (of_routers[0] != '\0' && !pem_covers(chain, of_routers))
+        return error_set(error, "is not valid for the DNS name %.70s (publish.router_host)", of_routers);
     length -= length > 0 && zone[length - 1] == '.';
     for (unsigned i = 0; i < sizeof labels / sizeof *labels && length > 0; i++)
         if (!pem_covers(chain, STR_FORMAT("%s.%.*s", labels[i], length, zone)))

@@ -60,6 +60,20 @@ static void other_names(struct world *w) {
     SET(w->config.publish.env_pool, "READ");
 }
 static void odd_name(struct world *w) { SET(w->config.publish.database, "o'b c"); }
+static void with_router(struct world *w) {
+    w->config.publish.router_port = 6432;
+    w->config.publish.router_read_port = 6433;
+}
+static void with_verified_router(struct world *w) {
+    with_router(w);
+    SET(w->config.publish.user, "a@b");
+    SET(w->config.publish.options, "connect_timeout=3 sslmode=verify-full application_name=x");
+}
+static void with_named_router_and_waiting(struct world *w) {
+    with_router(w);
+    SET(w->config.publish.router_host, "db.example.org");
+    w->view.reading.waits = true;
+}
 static void one_port(struct world *w) {
     for (unsigned i = 0; i < 3; i++)
         w->topology.members[i].postgres_port = 5432;
@@ -123,6 +137,27 @@ static const struct {
      "R1=\"postgresql://10.0.0.2:5432/app?connect_timeout=3\"\n"
      "R2=\"postgresql://10.0.0.3:5433/app?connect_timeout=3\"\n"
      "READ=\"postgresql://" READERS_URL READ JDBC_WRITE(ALL) JDBC_READ(READERS) PLAIN_ALL},
+    {render_env, with_router,
+     HEAD("#") ENV("m1") "PRODUCTION_DATABASE_URL=\"postgresql://127.0.0.1:6432/app\"\n"
+     "READ_REPLICA_1_URL=\"postgresql://127.0.0.1:6433/app\"\n"
+     "READ_REPLICA_POOL_URL=\"postgresql://127.0.0.1:6433/app\"\n"
+     "TTORCH_JDBC_WRITE_URL=\"jdbc:postgresql://127.0.0.1:6432/app\"\n"
+     "TTORCH_JDBC_READ_URL=\"jdbc:postgresql://127.0.0.1:6433/app\"\n"
+     PLAIN("postgresql://127.0.0.1:6432/app", "postgresql://127.0.0.1:6433/app")},
+    {render_env, with_verified_router,
+     HEAD("#") ENV("m1")
+     "PRODUCTION_DATABASE_URL=\"postgresql://a%40b@localhost:6432/app?sslmode=verify-full&application_name=x\"\n"
+     "READ_REPLICA_1_URL=\"postgresql://a%40b@localhost:6433/app?sslmode=verify-full&application_name=x\"\n"
+     "READ_REPLICA_POOL_URL=\"postgresql://a%40b@localhost:6433/app?sslmode=verify-full&application_name=x\"\n"
+     "TTORCH_JDBC_WRITE_URL=\"jdbc:postgresql://localhost:6432/app?user=a%40b&sslmode=verify-full&ApplicationName=x\"\n"
+     "TTORCH_JDBC_READ_URL=\"jdbc:postgresql://localhost:6433/app?user=a%40b&sslmode=verify-full&ApplicationName=x\"\n"
+     PLAIN("postgresql://a%40b@localhost:6432/app?sslmode=verify-full",
+           "postgresql://a%40b@localhost:6433/app?sslmode=verify-full")},
+    {render_service, with_named_router_and_waiting,
+     HEAD("#")
+     "\n[rw]\nhost=db.example.org\nhostaddr=127.0.0.1\nport=6432\ndbname=app\n"
+     "\n[ro]\nhost=db.example.org\nhostaddr=127.0.0.1\nport=6433\ndbname=app\nfallback_application_name=ttorch_reader\n"
+     "\n[any]\nhost=db.example.org\nhostaddr=127.0.0.1\nport=6432\ndbname=app\n"},
     {render_service, no_change,
      HEAD("#")
      "\n[rw]\nhost=10.0.0.1,10.0.0.2,10.0.0.3\nport=5431,5432,5433\ndbname=app\ntarget_session_attrs=read-write\n"

@@ -1,0 +1,12 @@
+/* The files that a router publishes in its directory for the applications on its host. They contain no secret. */
+#pragma once
+#include "config/router_forms.h"
+#include "config/router_state.h"
+
+#define ROUTER_ENV_FILE     "database.env"
+#define ROUTER_SERVICE_FILE "pg_service.conf"
+
+/* The result points into `state`. */
+struct router_forms router_files_forms(const struct router_state *state);
+/* Writes those files whose text has changed, and waits for the disk. Without routes it leaves them as they are. */
+status router_files_write(const char *directory, const struct router_state *state, struct error *error) must_check;
