@@ -416,7 +416,7 @@ static void on_signal(uv_signal_t *handle, int number) {
     } else if (number == SIGHUP) {
         reload(daemon);
     } else if (number == SIGUSR1) {
-        daemon_end(daemon, true, 0, "received SIGUSR1; leaving PostgreSQL to ttorch-guard");
+        inbox_add(&daemon->inbox, EVENT_RESTART);
     } else if (daemon->stopping_since == 0) {
         log_notice("received a request to stop");
         daemon->stopping_since = time_now();
@@ -483,6 +483,8 @@ static void start_handles(struct daemon *daemon) {
 static void close_signals(struct daemon *daemon) {
     if (daemon->stopping_since != 0)
         postpone_signal(SIGTERM);
+    if (daemon->core.restart.since != 0)
+        postpone_signal(SIGUSR1);
     for (unsigned i = 0; i < sizeof signal_numbers / sizeof *signal_numbers; i++) {
         uv_close((uv_handle_t *)&daemon->signals[i], NULL);
         if (daemon->afterwards != AFTERWARDS_EXIT || signal_numbers[i] == SIGHUP)

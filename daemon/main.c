@@ -85,9 +85,9 @@ static int run(void) {
 static const struct program ttorchd = {
     .name = "ttorchd",
     .summary = "Manage the PostgreSQL of one cluster member, and choose the primary together with the other members.",
-    .details = "Signals: SIGTERM hands over to another member, stops PostgreSQL and exits. SIGUSR1 exits immediately, "
-               "and leaves PostgreSQL to ttorch-guard. SIGHUP reloads the settings file.\n\nExit codes of --check: 0 "
-               "valid, 1 mistakes found, 2 invalid command line",
+    .details = "Signals: SIGTERM hands over to another member, stops PostgreSQL and exits. SIGUSR1 exits, and leaves "
+               "PostgreSQL to ttorch-guard; on the primary's host, the next ttorchd has 10 s to start. SIGHUP reloads "
+               "the settings file.\n\nExit codes of --check: 0 valid, 1 mistakes found, 2 invalid command line",
     .options = options,
     .run = run,
 };

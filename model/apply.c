@@ -158,6 +158,7 @@ static enum applied apply_assign(Topology *topology, const struct applying *appl
     topology->primary = assign->primary;
     topology->sealed = false; /* and it is not open yet: the seal has closed it */
     topology->assign_index = applying->index;
+    topology->restart_grant = 0;
     unsigned older = topology->rules_count;
     rules_append(topology, &assign->rule);
     topology->rule_may_go = older > 0 && topology->rules_count == older + 1;
@@ -464,6 +465,7 @@ static enum applied apply_recover(Topology *topology, const struct applying *app
     topology->rules_count = 1;
     memset(&topology->intent, 0, sizeof topology->intent);
     memset(&topology->pause, 0, sizeof topology->pause);
+    topology->restart_grant = 0;
     memset(topology->jobs, 0, sizeof topology->jobs);
     topology->jobs_count = 0;
     remember(applying, HISTORY_MEMBER, topology->epoch, survivor->id);
@@ -483,6 +485,19 @@ static enum applied apply_use_protocol(Topology *topology, const struct applying
     }
     topology->protocol = protocol;
     remember(applying, HISTORY_NOTE, topology->epoch, 0);
+    return APPLIED;
+}
+
+/* Voters may have released a sealed epoch already, so its primary gets no more time. */
+static enum applied apply_restart_grant(Topology *topology, const struct applying *applying, struct error *why) {
+    uint64_t ends = applying->command->body.restart_grant.ends;
+    if (applying->command->version < PROTOCOL_OF_GRANTS)
+        return void_because(why, "a member may run an older ttorchd");
+    if (ends != 0 && ends != topology->restart_grant)
+        return void_because(why, "that restart is not the last one");
+    if (ends == 0 && (topology->epoch == 0 || topology->sealed))
+        return void_because(why, "there is no primary");
+    topology->restart_grant = ends != 0 ? 0 : applying->index;
     return APPLIED;
 }
 
@@ -519,6 +534,7 @@ static const struct command_type {
     [Command_recover_tag] = {apply_recover, .in_any_epoch = true},
     [Command_address_tag] = {apply_address, .in_any_epoch = true},
     [Command_use_protocol_tag] = {apply_use_protocol},
+    [Command_restart_grant_tag] = {apply_restart_grant},
     [Command_set_backup_tag] = {apply_set_backup, .in_any_epoch = true},
     [Command_backup_done_tag] = {apply_backup_done, .in_any_epoch = true},
     [Command_ask_backup_tag] = {apply_ask_backup, .in_any_epoch = true},

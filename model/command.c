@@ -162,6 +162,7 @@ status command_check(const Command *command, struct error *error) {
     case Command_change_pause_tag:
     case Command_change_settings_tag:
     case Command_use_protocol_tag:
+    case Command_restart_grant_tag:
     case Command_revoke_token_tag:
     case Command_seal_tag:
     case Command_open_tag:

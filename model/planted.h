@@ -86,6 +86,9 @@ enum planted_bug {
     PLANTED_OLDSLOT,    /* a rewound or cloned member lets standbys stream that followed it in an earlier epoch */
     PLANTED_SILENT,     /* what a primary was heard to write before a pause bounds the loss of a failover after it */
     PLANTED_FORGETS,    /* only the memory of running daemons says how far the primary has written */
+    PLANTED_UNPROMISED, /* voters release an epoch without waiting for its restart grant */
+    PLANTED_UNLOWERED,  /* a restart grant ends while the guard still has its deadline */
+    PLANTED_STRANDED,   /* a new epoch waits until its deadline for standbys that are lost */
     PLANTED_COUNT
 };
 

@@ -19,6 +19,7 @@
 #include "orchestrator/slots.h"
 #include "orchestrator/standby.h"
 #include "orchestrator/state/lease.h"
+#include "orchestrator/state/restart.h"
 #include "orchestrator/state/voter.h"
 #include "orchestrator/unreplicated.h"
 
@@ -111,8 +112,12 @@ static void absorb_applied(struct core *core, struct actions *actions, const str
         primary_was_weakened(core);
     if (command->which_body == Command_change_pause_tag && applied == APPLIED)
         pause_changed(core, actions, &command->body.change_pause);
+    if (command->which_body == Command_restart_grant_tag && applied == APPLIED)
+        restart_granted(core, actions, &command->body.restart_grant);
     if (core->topology.settings.lease_ms < lease_ms_before)
         voter_keeps_longer_lease(core, lease_ms_before);
+    if (command->which_body == Command_change_settings_tag && !core->synced && !planted(AMNESIA))
+        voter_keeps_longer_lease(core, core->topology.longest_lease_ms); /* the last daemon may have granted that */
     if (command->which_body == Command_new_data_id_tag && applied == APPLIED)
         standby_gets_data_id(core, &command->body.new_data_id);
     if (command->which_body == Command_note_tag && strcmp(command->reason, core->note) == 0)
@@ -257,8 +262,12 @@ static void absorb(struct core *core, const struct event *event, struct actions 
     case EVENT_REQUEST:
         request_step(core, actions, event);
         break;
+    case EVENT_RESTART:
+        restart_begin(core);
+        break;
     case EVENT_STOP:
-        handover_begin(core);
+        if (core->restart.since == 0) /* the first order counts */
+            handover_begin(core);
         break;
     }
 }
@@ -290,6 +299,8 @@ void core_step(struct core *core, const struct event *event, struct actions *ret
     ret_actions->count = 0;
     absorb(core, event, ret_actions);
     pause_learn(core);
+    voter_learn_restart_grant(core);
+    restart_step(core, ret_actions);
     propose_started(core, ret_actions);
     claim_judge(core);
     reconcile_step(core, ret_actions);

@@ -43,6 +43,17 @@ struct lease {
     nsec lowered_to;                 /* the first deadline that the guard got after a pause was to end; 0 = none did */
 };
 
+/* ---- restart.c: a planned restart of the primary's daemon ---- */
+
+struct restart {
+    nsec since;           /* this daemon was told to restart; 0 = it was not */
+    bool is_granted;      /* it has applied its own grant */
+    uint64_t lowered_for; /* the grant of an earlier daemon, whose deadline the guard was told to give up */
+    nsec lowered_to;      /* the deadline that the guard got instead */
+    uint64_t known;       /* voter.c: the newest grant that this member has learned of */
+    nsec kept_until;      /* voter.c: by then its deadline has certainly passed */
+};
+
 /* ---- pause.c: while nothing fails over ---- */
 
 struct pause {
@@ -213,6 +224,10 @@ struct coordinator {
     nsec not_streaming_since[MEMBERS_MAX]; /* a standby answers, and does not stream; 0 = it does */
     nsec absent_since[MEMBERS_MAX];        /* a member of the rule does not respond; 0 = it does */
     struct {
+        uint64_t lsn;
+        nsec at;
+    } confirmed[MEMBERS_MAX]; /* what a standby has confirmed to the new primary, and since when */
+    struct {
         uint32_t generation;
         uint64_t index;
     } voters; /* the newest rule, and the index of the replicated state when this coordinator first saw it */
@@ -295,6 +310,7 @@ struct core {
 
     struct voter voter;
     struct lease lease;
+    struct restart restart;
     struct pause pause;
     struct hand hand;
     struct claim claim;

@@ -17,6 +17,7 @@ enum event_kind {
     EVENT_RESULT,   /* an operation ended */
     EVENT_PROPOSED, /* a proposal was committed, or lost */
     EVENT_REQUEST,  /* an operator asks */
+    EVENT_RESTART,  /* the daemon was told to end, and to leave PostgreSQL to the next one */
     EVENT_STOP      /* the daemon was told to hand over and end */
 };
 

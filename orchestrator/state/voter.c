@@ -55,6 +55,15 @@ void voter_relinquished(struct core *core, uint32_t from, uint32_t epoch) {
         core->voter.given_back = true;
 }
 
+void voter_learn_restart_grant(struct core *core) {
+    if (core->restart.known == core->topology.restart_grant)
+        return;
+    core->restart.known = core->topology.restart_grant;
+    core->restart.kept_until =
+        core->restart.known != 0 && !planted(UNPROMISED) ? core->now + msec(RESTART_GRANT_MS) : 0;
+}
+
 bool voter_expired(struct core *core) {
-    return core->topology.epoch != 0 && (core->voter.given_back || core_due(core, core->voter.until));
+    return core->topology.epoch != 0 &&
+           (core->voter.given_back || (core_due(core, core->voter.until) && core_due(core, core->restart.kept_until)));
 }

@@ -2,9 +2,16 @@
 #pragma once
 #include "orchestrator/state/core.h"
 
+/* The length of a restart grant (orchestrator/state/restart.h). All members must agree on it, so it belongs to the
+ * protocol. */
+#define RESTART_GRANT_MS 10000
+
+/* Notes when this member learns of a restart grant, by a command or by a snapshot. */
+void voter_learn_restart_grant(struct core *core);
 /* A new epoch was assigned, or this daemon has just started (`restarted`) and cannot know what it had granted. */
 void voter_reset(struct core *core, bool restarted);
-/* The lease has become shorter. A member that has not heard of that names the primary for as long as the old one. */
+/* Releases no epoch for this time, for example as the lease has become shorter. A member that has not heard of that
+ * names the primary for as long as the old one. */
 void voter_keeps_longer_lease(struct core *core, uint32_t lease_ms);
 /* Grants what `renew` asks for; false if that is not allowed. */
 bool voter_grants(struct core *core, uint32_t from, const Renew *renew);
