@@ -30,6 +30,7 @@ struct api_request {
         REQUEST_BACKUP_DONE,
         REQUEST_ASK_BACKUP,
         REQUEST_RESTORE,
+        REQUEST_ROUTER,
         REQUEST_DOCUMENT
     } kind;
     char by[CALLER_MAX_LENGTH + 1]; /* who asks */
@@ -51,6 +52,7 @@ struct api_request {
     bool has_durability, has_max_loss;
     Backup backup;           /* REQUEST_SET_BACKUP */
     BackupRun run;           /* REQUEST_BACKUP_DONE; REQUEST_ASK_BACKUP: its kind */
+    ChangeRouter router;     /* REQUEST_ROUTER: without `was` */
     ChangeDocument document; /* REQUEST_DOCUMENT */
     char reason[128];        /* what changes, for the history */
 };

@@ -17,6 +17,8 @@
 #define MAINTAINED_MAX     4     /* members in maintenance at a time */
 #define HISTORY_MAX        64    /* remembered events for `ttorch history` */
 #define TOKENS_MAX         32    /* people and programs that ask over TCP */
+#define ROUTERS_MAX        1024  /* names of routers; many processes can share one */
+#define ROUTER_LINKS_MAX   4096  /* processes of routers that one member serves */
 #define TOKEN_HASH_BYTES   32    /* SHA-256 */
 #define CALLER_MAX_LENGTH  63    /* who asked, as the history says it */
 #define SUBSCRIBERS_MAX    16    /* replication slots that are kept across failovers */

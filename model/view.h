@@ -42,6 +42,9 @@ struct view_failover {
     bool is_stuck; /* ttorch chooses nobody before another member answers, or an operator decides */
 };
 
+struct router_list;   /* model/routers.h */
+struct router_census; /* net/router_service.h */
+
 struct view {
     const Topology *topology;
     const History *history;
@@ -75,8 +78,10 @@ struct view {
         *certificate_trouble; /* of the certificate for the other members: "" = it is good for long, or there is none */
     uint64_t certificate_ends_s; /* when that certificate expires, in seconds since 1970; 0 = there is none */
     const char *superuser;
-    const char *client_options;      /* publish.options; may be NULL */
-    const struct document *document; /* the settings that all members have in common */
+    const char *client_options;         /* publish.options; may be NULL */
+    const struct document *document;    /* the settings that all members have in common */
+    const struct router_list *routers;  /* NULL = there are none */
+    const struct router_census *census; /* of the routers that follow this member; NULL = none does */
     struct view_reading reading;
     const struct view_failover *failover;    /* NULL unless the epoch is sealed */
     struct view_member members[MEMBERS_MAX]; /* by member id - 1 */

@@ -31,9 +31,14 @@ enum frame_type {
     /* Between an invited host and a member, see join.h. */
     FRAME_JOIN,
     FRAME_WELCOME,
-    FRAME_PROGRAM /* between a program of another member and one of this host, see conversation.h */
+    FRAME_PROGRAM, /* between a program of another member and one of this host, see conversation.h */
+    /* Between a router and a member, see router_link.h. */
+    FRAME_ROUTER_HELLO,
+    FRAME_ROUTER_VERDICT,
+    FRAME_ROUTES,
+    FRAME_ROUTER_REPORT
 };
-#define FRAME_LAST FRAME_PROGRAM
+#define FRAME_LAST FRAME_ROUTER_REPORT
 
 struct frame {
     enum frame_type type;

@@ -388,6 +388,7 @@ void observe_step(struct core *core, struct actions *actions) {
     own.synced = core->synced;
     own.start_count = core->config.start_count;
     own.leaving = core->handover.stopping;
+    own.serves_routers = core->config.serves_routers;
     own.wall_ms = core->wall_ms;
     own.pause_over = core_is_observer(core) ? 0 : pause_over(core);
     own.restart_unchecked = !core_is_witness(core);

@@ -192,3 +192,12 @@ const char *core_member_name(const struct core *core, uint32_t member) {
     const Member *found = topology_member(&core->topology, member);
     return found != NULL ? found->name : "?";
 }
+
+bool core_has_routers(const struct core *core) {
+    for (unsigned i = 0; i < core->topology.members_count; i++) {
+        uint32_t id = core->topology.members[i].id;
+        if (core_has_heard(core, id, HEARD_AGE_SELDOM) && core_observation(core, id)->serves_routers)
+            return true;
+    }
+    return core->config.serves_routers;
+}

@@ -21,6 +21,7 @@ struct core_config {
     bool tls;                                /* our PostgreSQL takes members over TLS only */
     char clone_from[NAME_MAX_LENGTH + 1];    /* a member; "" = whoever is best */
     bool poolers;                            /* there are some that hold clients back during a switchover */
+    bool serves_routers;                     /* a router follows this member; the daemon keeps this up to date */
     struct primary_mark stored_mark;         /* of the last ACTION_STORE_MARK of an earlier process */
     bool was_released; /* an earlier process saw the release; the others may be gone, and no majority can tell us */
 };
@@ -426,4 +427,6 @@ bool core_has_heard(const struct core *core, uint32_t member, nsec age);
 bool core_has_caught_up(const struct core *core, const Member *member);
 /* What the member said of itself last; all zeros if it was never heard. */
 const Observation *core_observation(const struct core *core, uint32_t member);
+/* A router follows this member, or another one that is heard. */
+bool core_has_routers(const struct core *core);
 const char *core_member_name(const struct core *core, uint32_t member); /* "?" if there is none */

@@ -116,6 +116,10 @@ static void frame_look(const struct frame *frame) {
     case FRAME_PING:
     case FRAME_MESSAGE:
     case FRAME_PROGRAM:
+    case FRAME_ROUTER_HELLO:
+    case FRAME_ROUTER_VERDICT:
+    case FRAME_ROUTES:
+    case FRAME_ROUTER_REPORT:
         break;
     }
 }
@@ -146,7 +150,7 @@ static void payload(const uint8_t *bytes, size_t length) {
     size_t size;
     uint8_t *whole = malloc(FRAME_HEADER_BYTES + length);
     require(whole != NULL);
-    enum frame_type type = FRAME_HELLO + bytes[0] % FRAME_LAST;
+    enum frame_type type = FRAME_HELLO + bytes[0] % FRAME_PROGRAM; /* members get no later type */
     frame_write(whole, type, bytes + 1, length - 1);
     require(frame_parse(whole, FRAME_HEADER_BYTES + length - 1, length, &frame, &size, &error) == OK);
     require(size == FRAME_HEADER_BYTES + length - 1 && frame.type == type && frame.length == length - 1);

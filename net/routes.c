@@ -1,0 +1,107 @@
+#include "net/routes.h"
+
+#include <pb_decode.h>
+#include <stdlib.h>
+
+#include "base/names.h"
+#include "base/str.h"
+
+#define SEPARATORS ", \t\r\n"
+
+_Static_assert(sizeof((Routes *)0)->sources / sizeof(RouteSource) == ROUTE_SOURCES_MAX, "sources");
+_Static_assert(sizeof((Routes *)0)->servers / sizeof(RouteServer) == DATA_MEMBERS_MAX, "servers");
+
+static bool is_place(const char *host, unsigned long port) {
+    return (host_is_numeric(host) || host_is_name(host)) && port >= 1 && port <= UINT16_MAX;
+}
+
+/* ---- Routes ---- */
+
+static bool has_server(const Routes *routes, unsigned count, const char *name) {
+    for (unsigned i = 0; i < count; i++)
+        if (strcmp(routes->servers[i].name, name) == 0)
+            return true;
+    return false;
+}
+
+static bool has_source(const Routes *routes, unsigned count, const char *name) {
+    for (unsigned i = 0; i < count; i++)
+        if (strcmp(routes->sources[i].name, name) == 0)
+            return true;
+    return false;
+}
+
+status routes_decode(Routes *ret_routes, const uint8_t *bytes, size_t length, struct error *error) {
+    Routes *routes = ret_routes;
+    pb_istream_t stream = pb_istream_from_buffer(bytes, length);
+    memset(routes, 0, sizeof *routes);
+    if (!pb_decode(&stream, Routes_fields, routes))
+        return error_set(error, "malformed routes of %zu bytes: %s", length, PB_GET_ERROR(&stream));
+    if (!name_is_valid(routes->cluster_name) || !name_is_valid(routes->member))
+        return error_set(error, "the routes have no valid name of their cluster or member");
+    for (unsigned i = 0; i < routes->servers_count; i++) {
+        const RouteServer *server = &routes->servers[i];
+        if (!name_is_valid(server->name) || has_server(routes, i, server->name) ||
+            !is_place(server->host, server->port) || (server->address[0] != '\0' && !host_is_numeric(server->address)))
+            return error_set(error, "server %u of the routes has no valid name or address", i + 1);
+    }
+    for (unsigned i = 0; i < routes->sources_count; i++) {
+        const RouteSource *source = &routes->sources[i];
+        if (!name_is_valid(source->name) || has_source(routes, i, source->name) ||
+            !is_place(source->host, source->port))
+            return error_set(error, "member %u of the routes has no valid name or address", i + 1);
+    }
+    if (routes->primary[0] != '\0' && !has_server(routes, routes->servers_count, routes->primary))
+        return error_set(error, "the primary of the routes is none of their servers");
+    text_clean(routes->database);
+    text_clean(routes->user);
+    text_clean(routes->options);
+    return OK;
+}
+
+/* ---- a list of members ---- */
+
+/* Cuts `item` into host and port. An IPv6 address needs brackets only before a port. */
+static bool read_source(char *item, RouteSource *ret_source) {
+    char *host = item, *rest = host_is_numeric(item) ? strchr(item, '\0') : strchrnul(item, ':');
+    if (item[0] == '[') {
+        rest = strchr(++host, ']');
+        if (rest == NULL)
+            return false;
+        *rest++ = '\0';
+    }
+    unsigned long port = ROUTE_DEFAULT_PORT;
+    if (*rest != '\0') {
+        if (*rest != ':' || rest[1 + strspn(rest + 1, "0123456789")] != '\0')
+            return false;
+        *rest = '\0';
+        port = strtoul(rest + 1, NULL, 10);
+    }
+    if (!is_place(host, port))
+        return false;
+    *ret_source = (RouteSource){.port = (uint32_t)port};
+    strcpy(ret_source->host, host);
+    return true;
+}
+
+status route_sources_parse(RouteSource ret_sources[static ROUTE_SOURCES_MAX], unsigned *ret_count, const char *text,
+                           struct error *error) {
+    static const char hint[] = "List the members' hosts, as in \"10.0.0.1,db2.example.com:7432,[fd00::3]:7432\".";
+    unsigned count = 0;
+    for (const char *at = text + strspn(text, SEPARATORS); *at != '\0'; at += strspn(at, SEPARATORS)) {
+        char item[HOST_PLACE_MAX];
+        size_t length = strcspn(at, SEPARATORS);
+        if (count == ROUTE_SOURCES_MAX)
+            return error_set_hint(error, "List fewer; a router learns the others from them.",
+                                  "the list has more than %d members", ROUTE_SOURCES_MAX);
+        snprintf(item, sizeof item, "%.*s", (int)(length < sizeof item ? length : 0), at);
+        /* The message does not quote the item, which can be a token or a URL with a password. */
+        if (!read_source(item, &ret_sources[count++]))
+            return error_set_hint(error, hint, "item %u of the list is not HOST or HOST:PORT", count);
+        at += length;
+    }
+    if (count == 0)
+        return error_set_hint(error, hint, "the list of members is empty");
+    *ret_count = count;
+    return OK;
+}

@@ -1,0 +1,16 @@
+/* Reads what a router gets from outside: Routes from a member or from its own file, and the list of members in its
+ * settings. Pure. */
+#pragma once
+#include "base/error.h"
+#include "router.pb.h"
+
+#define ROUTE_SOURCES_MAX  VOTERS_MAX
+#define ROUTE_DEFAULT_PORT 7432 /* of a member's ttorchd */
+
+/* OK: every name, host and port is valid, no text has a control character, no server or source is there twice, and
+ * `primary` is "" or one of the servers. FAILED leaves `ret_routes` undefined. */
+status routes_decode(Routes *ret_routes, const uint8_t *bytes, size_t length, struct error *error) must_check;
+
+/* Reads a list such as "10.0.0.1, m2:7432, [::1]:7432", with commas or blanks between its items. The names stay "". */
+status route_sources_parse(RouteSource ret_sources[static ROUTE_SOURCES_MAX], unsigned *ret_count, const char *text,
+                           struct error *error) must_check;
