@@ -4,6 +4,7 @@
 soak_packages=(user-mode-linux)
 fuzz_packages=(clang libclang-rt-dev) # libFuzzer is a part of the second
 mutate_packages=(ccache) # it builds the same source several times; meson uses ccache by itself
+application_packages=(libhikaricp-java libslf4j-java) # for ./dev bench apps, beside those of the tests
 
 # ---- real faults and the simulator, for as long as wanted ----
 
@@ -88,10 +89,18 @@ setup_peers() {
     mv "$new" "$TTORCH_PEERS"
 }
 
+setup_applications() {
+    local packages
+    setup_clients
+    mapfile -t packages < <(missing "${application_packages[@]}")
+    [ ${#packages[@]} = 0 ] || install "${packages[@]}"
+}
+
 bench() {
     build
     if can_isolate; then
-        case ${1:-} in peers | all) setup_peers ;; esac
+        case ${1:-} in apps | peers | all) setup_peers ;; esac
+        case ${1:-} in apps | all) setup_applications ;; esac
         exec "${isolated[@]}" "$python" tests/bench/bench.py "$@"
     fi
     exec "$python" tests/bench/bench.py "$@" # what wants hosts says so

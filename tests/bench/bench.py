@@ -13,6 +13,7 @@ sys.dont_write_bytecode = True
 HERE = pathlib.Path(__file__).resolve()
 sys.path[:0] = [str(HERE.parent), str(HERE.parents[1] / "faults"), str(HERE.parents[1] / "cluster")]
 
+import apps  # noqa: E402
 import backup  # noqa: E402
 import commit  # noqa: E402
 import cost  # noqa: E402
@@ -20,6 +21,7 @@ import failover  # noqa: E402
 import idle  # noqa: E402
 import lease  # noqa: E402
 import peers  # noqa: E402
+import proxy  # noqa: E402
 import publishing  # noqa: E402
 import read  # noqa: E402
 import report  # noqa: E402
@@ -27,7 +29,7 @@ import rolling  # noqa: E402
 import serve  # noqa: E402
 import simulate  # noqa: E402
 
-PAGES = [HERE.parents[2] / "docs/PERFORMANCE.md", HERE.parents[2] / "README.md"]
+PAGES = [HERE.parents[2] / name for name in ("docs/PERFORMANCE.md", "docs/CLIENTS.md", "README.md")]
 
 
 class Verb:
@@ -51,6 +53,18 @@ def seconds_of(default, what):
 
 
 VERBS = [
+    Verb("apps", "how long ordinary applications are not served, for each way into the cluster", apps.run_apps,
+         ("--way", {"type": apps.parse_way, "nargs": "+", "metavar": "WAY[=ROUNDS]",
+                    "help": f"of {', '.join(apps.WAYS)} ({' '.join(f'{way}={count}' for way, count in apps.ROUNDS.items())})"}),
+         only(apps.EVENTS, "EVENT"),
+         ("--turns", {"type": int, "default": 2, "choices": range(1, 11), "metavar": "N",
+                      "help": "the ways take turns so often, each time with a new cluster (2)"}),
+         ("--wait", {"type": float, "default": 30, "metavar": "SECONDS", "help": "for the applications to recover, at most (30)"}),
+         ("--record", {"type": pathlib.Path, "default": apps.RECORD, "metavar": "FILE",
+                       "help": "gets each round at once, and keeps the ways and events that this run omits (build/bench-apps.json)"})),
+    Verb("proxy", "what the router and HAProxy add to queries and to COPY; the router's memory", proxy.run_proxy,
+         seconds_of(120, "after which no new round begins"),
+         ("--connections", {"type": int, "default": 10000, "metavar": "N", "help": "idle ones, for the router's memory (10000)"})),
     Verb("failover", "how long writes stop, event by event", failover.run_failover, ROUNDS, LEASE,
          ("--browsers", {"type": int, "default": 0, "metavar": "N", "help": "that have the dashboard open meanwhile (0)"}),
          only(failover.ROWS, "ROW")),
@@ -111,7 +125,7 @@ def list_verbs():
     for verb in VERBS:
         print(f"  {verb.name:<11} {verb.help}")
     print("  all         every verb, with its defaults\n"
-          "  page FILE   the tables of docs/PERFORMANCE.md and README.md from what `all --json` or `VERB --json` printed\n\n"
+          "  page FILE   the tables of README.md and docs/ from what `all --json` or `VERB --json` printed\n\n"
           "Each takes --json, and says more with --help. docs/PERFORMANCE.md tells how to read what they print.")
 
 
@@ -150,7 +164,7 @@ def run_all(arguments):
 
 def make_page(arguments):
     parser = argparse.ArgumentParser(prog="./dev bench page",
-                                     description="fills in the tables of docs/PERFORMANCE.md and README.md")
+                                     description="fills in the tables of docs/PERFORMANCE.md, docs/CLIENTS.md and README.md")
     parser.add_argument("file", type=pathlib.Path, nargs="+", help="what --json printed")
     parser.add_argument("--into", type=pathlib.Path, nargs="+", default=PAGES, help="other pages")
     options = parser.parse_args(arguments)

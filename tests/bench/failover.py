@@ -55,13 +55,15 @@ class Round:
 class Ground:
     """A cluster on hosts, with the writers."""
 
+    writer_count = WRITERS
+
     def __init__(self, shape, hosts_type=SwiftHosts):
         parameters = {"checkpoint_completion_target": "0"}  # a rewind waits for the first checkpoint
         self.hosts = hosts_type(postgresql={"parameters": parameters}, **shape).start()
         try:
             self.hosts.wait_redundant(60)
             self.hosts.primary().query("CREATE TABLE IF NOT EXISTS ledger (number bigint)")
-            self.writers = self.hosts.clients = Writers(self.hosts.data_members, WRITERS, RATE).start()
+            self.writers = self.hosts.clients = Writers(self.hosts.data_members, self.writer_count, RATE).start()
         except BaseException:
             self.hosts.close()
             raise

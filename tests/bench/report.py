@@ -90,7 +90,8 @@ def as_table(run):
     numeric = [all(isinstance(row.get(key), (int, float, type(None))) for row in run["rows"]) for key, _ in columns]
     lines = ["  ".join(text.rjust(width) if right else text.ljust(width)
                        for text, width, right in zip(row, widths, numeric)).rstrip() for row in cells]
-    return "\n".join([run["title"], "", *lines, *([""] if run["notes"] else []), *run["notes"]])
+    more = [f"\n{as_table({**table, 'notes': []})}" for table in run.get("tables", {}).values() if table["rows"]]
+    return "\n".join([run["title"], "", *lines, *more, *([""] if run["notes"] else []), *run["notes"]])
 
 
 def markdown_table(run):
@@ -111,10 +112,13 @@ def as_markdown(run):
 
 def fill_page(page, runs):
     """Puts what was measured between the page's marks `<!-- run VERB -->` and `<!-- end -->`; behind `<!-- table VERB -->`
-    without the notes."""
+    without the notes. The further tables of a run go behind `<!-- table NAME -->`."""
     text = page.read_text(encoding="utf-8")
     for run in runs:
-        for mark, write in (("run", as_markdown), ("table", markdown_table)):
-            text = re.sub(rf"(<!-- {mark} {run['verb']} -->\n).*?(<!-- end -->)",
-                          lambda match, run=run, write=write: match[1] + write(run) + "\n" + match[2], text, flags=re.DOTALL)
+        tables = {run["verb"]: run, **run.get("tables", {})}
+        parts = {f"run {run['verb']}": as_markdown(run),
+                 **{f"table {name}": markdown_table(table) for name, table in tables.items() if table["rows"]}}
+        for mark, part in parts.items():
+            text = re.sub(rf"(<!-- {mark} -->\n).*?(<!-- end -->)",
+                          lambda match, part=part: match[1] + part + "\n" + match[2], text, flags=re.DOTALL)
     page.write_text(text, encoding="utf-8")

@@ -1,0 +1,167 @@
+"""The ways from the applications' host into a cluster, and the clusters behind them."""
+import re
+import shutil
+import subprocess
+
+import psycopg2.extensions
+import yaml
+
+from app_host import HBA, SECRET
+from cluster import BUILD, as_user, give, merge, neighbour
+from patroni_hosts import API, PatroniHost, PatroniHosts
+from peers import Ttorch
+from swift import SwiftHost
+
+HTTP = 8008
+PARAMETERS = {"max_connections": "100"}  # PostgreSQL's default
+
+
+# ---- the clusters ----
+
+class TtorchHost(SwiftHost):
+    def settings(self):
+        base = super().settings()
+        return merge(base, {"postgresql": {"hba": [*HBA, *base["postgresql"]["hba"]], "parameters": PARAMETERS},
+                            "http": {"listen": self.address, "port": HTTP}})
+
+
+class TtorchHosts(Ttorch):
+    member_type = TtorchHost
+
+    def __init__(self, **options):
+        super().__init__(**options)
+        self.watched = False  # Those questions would add load.
+
+    def restart_all(self):
+        self.primary().ttorch("restart", "--yes", timeout=120)
+
+    def wait_ready(self):
+        """Waits for the state in which a cluster spends nearly all of its life."""
+        self.wait_redundant(30)
+        self.wait_coordinator()
+
+
+class PatroniTlsHost(PatroniHost):
+    def write_config(self, **_):
+        """Adds a certificate with the same kind of key as ttorch's, and the lines for the applications."""
+        super().write_config()
+        key, certificate = self.cluster.directory / f"{self.name}-tls.key", self.cluster.directory / f"{self.name}-tls.crt"
+        subprocess.run(as_user(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-subj",
+                                f"/CN={self.name}", "-keyout", key, "-out", certificate]), capture_output=True, check=True)
+        settings = yaml.safe_load(self.config.read_text(encoding="utf-8"))
+        tls = {"ssl": "on", "ssl_key_file": str(key), "ssl_cert_file": str(certificate), "password_encryption": "scram-sha-256"}
+        merge(settings, {"postgresql": {"parameters": tls, "pg_hba": [*HBA, *settings["postgresql"]["pg_hba"]]},
+                         "bootstrap": {"dcs": {"postgresql": {"parameters": PARAMETERS}}}})
+        self.config.write_text(yaml.safe_dump(settings, sort_keys=False), encoding="utf-8")
+
+
+class PatroniTlsHosts(PatroniHosts):
+    member_type = PatroniTlsHost
+
+    def __init__(self, **options):
+        super().__init__(strict=True, **options)
+
+    def restart_all(self):
+        """Does what an operator does with patronictl. The switchover restarts the primary's PostgreSQL."""
+        for standby in self.standbys():
+            started = standby.query("SELECT pg_postmaster_start_time()")
+            standby.ask("POST", "/restart")
+            self.wait(lambda: standby.query("SELECT pg_postmaster_start_time()") != started, 30, f"{standby} restarts")
+            self.wait_ready()
+        self.switchover()
+
+    def wait_ready(self):
+        self.wait_redundant(30)
+
+
+# ---- the ways ----
+
+class Way:
+    """`ports` are those for writers and readers on the applications' host."""
+
+    hosts_type, shape = TtorchHosts, {}
+    ports = {}
+    period = 0.2  # seconds between two checks or renewals of the lease: an event comes at a random moment between them
+    spreads = True  # A new reader soon reaches a replica that has none.
+    one_address = True  # node-pg accepts no list of hosts.
+
+    def __init__(self, hosts, host):
+        self.hosts, self.host = hosts, host
+
+    def locate(self, role):
+        return {"host": "127.0.0.1", "port": self.ports[role], "dbname": "postgres"}
+
+    def keywords(self, role):
+        """Returns libpq's keywords for a connection in this role."""
+        return {**self.locate(role), "user": role, "password": SECRET}
+
+    def write(self, name, text):
+        path = self.hosts.directory / name
+        path.write_text(text, encoding="utf-8")
+        path.chmod(0o600)
+        give(path)
+        return path
+
+    def wait_open(self):
+        hosts = self.hosts
+        hosts.wait(lambda: self.host.find_server(self.keywords("writer")) == hosts.primary().address, 20, "writers reach the primary")
+        hosts.wait(lambda: self.host.find_server(self.keywords("reader")) in [each.address for each in hosts.standbys()], 20,
+                   "readers reach a replica")
+
+
+class Router(Way):
+    ports = {"writer": 5432, "reader": 5433}
+
+    def __init__(self, hosts, host, **variables):
+        super().__init__(hosts, host)
+        program = shutil.copy2(BUILD / "router/ttorch-router", hosts.directory / "bin")
+        token = re.search(r"ttorch join \S+ (\S+)", hosts.primary().ttorch("router", "add", host.name))[1]
+        members = ",".join(f"{member.address}:{member.peer_port}" for member in hosts.members)
+        self.process = host.start("router", as_user([program]), TTORCH_ROUTER_MEMBERS=members, TTORCH_ROUTER_TOKEN=token, **variables)
+
+
+class QuickRouter(Router):
+    shape = {"failover": "quick"}
+
+
+class HAProxy(Way):
+    ports = {"writer": 5000, "reader": 5001}
+    period = 0.5
+
+    def __init__(self, hosts, host):
+        super().__init__(hosts, host)
+        self.process = host.start("haproxy", as_user([neighbour("haproxy"), "-db", "-f", self.write("haproxy.cfg", self.configure())]))
+
+    def configure(self):
+        return self.hosts.primary().ttorch("haproxy-config", "--bind", "127.0.0.1")
+
+
+class PatroniHAProxy(HAProxy):
+    hosts_type = PatroniTlsHosts
+    period = 3
+
+    def configure(self):
+        """Has the values of extras/confd/templates/haproxy.tmpl in Patroni's source."""
+        timeouts = {"client": "30m", "server": "30m", "connect": "4s", "check": "5s"}
+        lines = ["global", "maxconn 100", "defaults", "mode tcp", "retries 2",
+                 *(f"timeout {name} {value}" for name, value in timeouts.items())]
+        for role, path in (("writer", "/primary"), ("reader", "/replica")):
+            lines += [f"listen {role}", f"bind 127.0.0.1:{self.ports[role]}", f"option httpchk HEAD {path}",
+                      "http-check expect status 200", "default-server inter 3s fall 3 rise 2 on-marked-down shutdown-sessions",
+                      *(f"server {each} {each.address}:{each.port} maxconn 100 check port {API}" for each in self.hosts.members)]
+        return "\n".join(lines) + "\n"
+
+
+class Dsn(Way):
+    spreads = one_address = False
+
+    def __init__(self, hosts, host):
+        super().__init__(hosts, host)
+        self.printed = {role: hosts.primary().ttorch("dsn", "--database", "postgres", *words)
+                        for role, words in (("writer", []), ("reader", ["--read"]))}
+
+    def locate(self, role):
+        return psycopg2.extensions.parse_dsn(self.printed[role].strip())
+
+
+WAYS = {"router": Router, "quick": QuickRouter, "haproxy": HAProxy, "patroni": PatroniHAProxy, "dsn": Dsn}
