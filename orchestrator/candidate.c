@@ -802,11 +802,26 @@ static bool pass_over(struct core *core, uint32_t member, const char *why, struc
     return true;
 }
 
+/* The old primary starts at once if its successor has no other standby. It must not overtake that successor, so its
+ * answer does not count for the choice at first. False: it counts. */
+static bool choose_successor(struct core *core, struct choice *ret_choice) {
+    const Topology *topology = &core->topology;
+    if (!rule_hands_over_to_last_standby(topology) || !may_pass_over(core, topology->primary.member) ||
+        !core_has_heard(core, rule_newest(topology)->standbys[0].member, HEARD_AGE) ||
+        core_due(core, core->coordinator.sealed_at + OTHERS_WAIT))
+        return false;
+    core->coordinator.passed_over = topology->primary.member;
+    choose(core, ret_choice);
+    core->coordinator.passed_over = 0;
+    return true;
+}
+
 /* No member could follow one that it cannot connect to. And whatever kept a member from opening its epoch may keep it
  * from the next one, too. So others are tried first, even if they have less WAL. */
 void candidate_choose(struct core *core, struct choice *ret_choice) {
     if (!pass_over(core, failed_member(core), "has just failed as primary", ret_choice) &&
-        !pass_over(core, cut_off_member(core), "accepts no connections of other members", ret_choice))
+        !pass_over(core, cut_off_member(core), "accepts no connections of other members", ret_choice) &&
+        !choose_successor(core, ret_choice))
         choose(core, ret_choice);
 }
 

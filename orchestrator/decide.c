@@ -6,6 +6,8 @@
 #include <string.h>
 
 #include "model/planted.h"
+#include "model/view.h"
+#include "orchestrator/answer.h"
 #include "orchestrator/candidate.h"
 #include "orchestrator/claim.h"
 #include "orchestrator/configuration.h"
@@ -16,6 +18,7 @@
 #include "orchestrator/reach.h"
 #include "orchestrator/slots.h"
 #include "orchestrator/state/rule.h"
+#include "orchestrator/state/voter.h"
 #include "orchestrator/state/votes.h"
 #include "orchestrator/trace.h"
 
@@ -202,6 +205,63 @@ static nsec open_deadline(const struct core *core) {
     return deadline < OPEN_DEADLINE_MAX ? deadline : OPEN_DEADLINE_MAX;
 }
 
+/* Notes when each standby of an epoch that is not open last confirmed WAL. That is a sign of life, too. */
+static void watch_confirmations(struct core *core) {
+    const Topology *topology = &core->topology;
+    if (topology->epoch == 0 || topology->open || topology->sealed)
+        return;
+    const Observation *primary = core_observation(core, topology->primary.member);
+    for (unsigned i = 0; i < topology->members_count; i++) {
+        const Sender *sender = sender_named(primary, topology->members[i].name, topology->epoch);
+        unsigned place = member_place(topology->members[i].id);
+        if (sender == NULL || sender->flush_lsn == core->coordinator.confirmed[place].lsn)
+            continue;
+        core->coordinator.confirmed[place].lsn = sender->flush_lsn;
+        core->coordinator.confirmed[place].at = core->now;
+    }
+}
+
+/* The member has given no sign of life for a lease. The primary must have been heard after that time, or else the
+ * silence may be the coordinator's own. */
+static bool standby_is_lost(const struct core *core, uint32_t member) {
+    nsec heard_at = core->heard_at[member_place(member)], lease = msec(core->topology.settings.lease_ms);
+    nsec sign_at = core->coordinator.confirmed[member_place(member)].at;
+    if (sign_at < heard_at)
+        sign_at = heard_at;
+    return heard_at != 0 && core->heard_at[member_place(core->topology.primary.member)] >=
+                                sign_at + (lease > HEARD_AGE ? lease : HEARD_AGE);
+}
+
+/* With `strict`, a next epoch would wait as well, unless a member outside of this rule can confirm its commits. */
+static bool may_open_without_rule(const struct core *core, const Rule *rule) {
+    if (core->topology.settings.durability != DURABILITY_STRICT)
+        return true;
+    for (unsigned i = 0; i < core->topology.members_count; i++) {
+        const Member *member = &core->topology.members[i];
+        const Observation *seen = core_observation(core, member->id);
+        if (member->id != rule->primary.member && member_is_full(member) && seen->data == DATA_COMPLETE &&
+            core_has_heard(core, member->id, HEARD_AGE) && !rule_names_data(rule, (DataId){member->id, seen->data_id}))
+            return true;
+    }
+    return false;
+}
+
+/* The rule of an epoch cannot change before it opens. So it never opens if too many standbys of that rule are lost.
+ * Returns one of them; 0 if the others are enough. */
+static uint32_t find_lost_standby(const struct core *core) {
+    const Rule *rule = rule_newest(&core->topology);
+    if (core->topology.open || rule == NULL || rule->epoch != core->topology.epoch || planted(STRANDED))
+        return 0;
+    uint32_t lost = 0;
+    unsigned left = 0;
+    for (unsigned i = 0; i < rule->standbys_count; i++)
+        if (standby_is_lost(core, rule->standbys[i].member))
+            lost = rule->standbys[i].member;
+        else
+            left++;
+    return left < rule->needed && may_open_without_rule(core, rule) ? lost : 0;
+}
+
 /* The newest rule asks for standbys that do not stream, so commits wait; and so many changes are under way that no
  * other rule can begin in this epoch. The next epoch begins with a single rule, of the standbys that answer. */
 static bool rules_are_stuck(struct core *core) {
@@ -234,6 +294,12 @@ static Cause find_cause_to_seal(struct core *core, char *buffer, size_t size) {
         snprintf(buffer, size, "%u of %u voters have lost contact with %s for the length of the lease", expired, voters,
                  primary);
         return CAUSE_HOST;
+    }
+    uint32_t lost = find_lost_standby(core);
+    if (lost != 0) {
+        snprintf(buffer, size, "%s needs %s to confirm its first commit, and that member does not answer", primary,
+                 core_member_name(core, lost));
+        return CAUSE_OTHER;
     }
     if (!topology->open && core_due(core, core->coordinator.assigned_at + open_deadline(core)) &&
         !waits_for_a_clone(core)) {
@@ -355,9 +421,22 @@ static void rule_of_everyone(const struct core *core, Assign *assign) {
     }
 }
 
+/* An epoch that ended because a host was lost has waited for a lease already. */
 static nsec retry_pause(const struct core *core) {
+    if (!core_has_heard(core, core->topology.primary.member, SILENT_AGE) || find_lost_standby(core) != 0)
+        return 0;
     nsec pause = RETRY_PAUSE * core->coordinator.unopened;
     return pause < RETRY_PAUSE_MAX ? pause : RETRY_PAUSE_MAX;
+}
+
+/* The old primary of a switchover starts again as a standby, and has yet to answer the seal. */
+static bool old_primary_returns(const struct core *core) {
+    uint32_t old = core->topology.primary.member;
+    const Observation *seen = core_observation(core, old);
+    return rule_hands_over_to_last_standby(&core->topology) &&
+           core->topology.settings.durability == DURABILITY_QUORUM && handover_stays(core, old) && !seen->leaving &&
+           seen->relinquished_epoch == core->topology.epoch && seen->data == DATA_COMPLETE && seen->room != ROOM_NONE &&
+           !answer_is_given(core, old);
 }
 
 /* The new rule would ask for fewer acknowledgements without a standby that still replays: so that standby is waited
@@ -371,6 +450,16 @@ static bool followers_are_awaited(struct core *core, const struct choice *choice
     bool weaker = rule_needed(topology, ready) < rule_needed(topology, ready + replaying);
     return weaker && (topology->settings.durability == DURABILITY_STRICT ||
                       !core_due(core, core->coordinator.chosen_at + FOLLOWERS_WAIT));
+}
+
+/* If the first rule named no standby, no member could take over from the chosen one. So the old primary gets a moment
+ * to become its standby. */
+static bool old_primary_is_awaited(struct core *core, const struct choice *choice) {
+    Assign trial = {.primary = {.member = choice->member, .data_id = choice->data_id}, .base = choice->base};
+    if (!old_primary_returns(core))
+        return false;
+    (void)rule_of_reporters(core, choice, &trial);
+    return trial.rule.standbys_count == 0 && !core_due(core, core->coordinator.chosen_at + FOLLOWERS_WAIT);
 }
 
 static bool decide_assign(struct core *core, struct actions *actions) {
@@ -388,6 +477,11 @@ static bool decide_assign(struct core *core, struct actions *actions) {
     if (followers_are_awaited(core, &choice)) {
         core_wait_for(core, "%s can take over, and waits for a standby that is still replaying WAL",
                       core_member_name(core, choice.member));
+        return true;
+    }
+    if (old_primary_is_awaited(core, &choice)) {
+        core_wait_for(core, "%s can take over, and waits up to 1 s for %s to start as its standby",
+                      core_member_name(core, choice.member), core_member_name(core, core->topology.primary.member));
         return true;
     }
     if (!core_due(core, core->coordinator.sealed_at + retry_pause(core))) {
@@ -729,6 +823,13 @@ static void count_unopened(struct core *core) {
     }
 }
 
+static void explain_restart(struct core *core) {
+    uint32_t primary = core->topology.primary.member;
+    if (core->topology.restart_grant != 0 && !core_has_heard(core, primary, HEARD_AGE))
+        core_wait_for(core, "ttorchd on %s is restarting; a failover waits up to %u s for it",
+                      core_member_name(core, primary), RESTART_GRANT_MS / 1000);
+}
+
 void decide_step(struct core *core, struct actions *actions) {
     if (!core->leader || !core->synced)
         return;
@@ -741,6 +842,8 @@ void decide_step(struct core *core, struct actions *actions) {
     trace_step(core);
     jobs_watch_standbys(core);
     count_unopened(core);
+    watch_confirmations(core);
+    explain_restart(core);
     configuration_step(core, actions);
     if (core_is_paused(core)) {
         pause_decide(core, actions);

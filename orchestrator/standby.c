@@ -10,6 +10,7 @@
 #include "orchestrator/discard.h"
 #include "orchestrator/jobs.h"
 #include "orchestrator/proof.h"
+#include "orchestrator/state/rule.h"
 #include "orchestrator/state/votes.h"
 
 #define NOT_STREAMING     msec(300000) /* a standby that is to stream and does not is cloned after this */
@@ -368,7 +369,8 @@ static bool clients_are_back(struct core *core, uint32_t relinquished) {
 }
 
 /* A primary that has just fallen waits for a moment before it starts again, so that its successor's promotion has the
- * machine for itself. It does not wait if commits that it acknowledged may be nowhere else. */
+ * machine for itself. It does not wait if commits that it acknowledged may be nowhere else, or if the successor has
+ * no other standby. */
 static bool leaves_machine_to_successor(struct core *core) {
     const Topology *topology = &core->topology;
     uint32_t relinquished = core->primary.relinquished_epoch;
@@ -377,7 +379,8 @@ static bool leaves_machine_to_successor(struct core *core) {
     if (intent->kind == INTENT_SWITCHOVER && intent->from == core->self && intent->to == core->self &&
         intent->epoch == topology->epoch)
         return !topology->sealed && !core_due(core, core->server.down_since + IN_PLACE_WAIT);
-    bool is_needed = !others_cover_all(core) || topology_is_weakened(topology);
+    bool is_needed =
+        !others_cover_all(core) || topology_is_weakened(topology) || rule_hands_over_to_last_standby(topology);
     bool just_fell = core->server.came_up && !is_needed && relinquished != 0 && relinquished + 1 >= topology->epoch;
     return just_fell && !clients_are_back(core, relinquished) &&
            !core_due(core, core->server.down_since + OWN_RESTART_WAIT);

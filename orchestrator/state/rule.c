@@ -12,6 +12,12 @@ bool rule_last_epoch_opened(const Topology *topology) {
     return true;
 }
 
+bool rule_hands_over_to_last_standby(const Topology *topology) {
+    const Intent *intent = &topology->intent;
+    return intent->kind == INTENT_SWITCHOVER && intent->epoch == topology->epoch && intent->to != intent->from &&
+           rule_newest(topology)->standbys_count == 1;
+}
+
 unsigned rule_needed(const Topology *topology, unsigned standbys) {
     if (topology->settings.durability == DURABILITY_ASYNC)
         return 0;

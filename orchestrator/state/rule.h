@@ -6,6 +6,8 @@
 
 /* An epoch that opened keeps only its own rules: while older ones are left, the newest epoch never opened. */
 bool rule_last_epoch_opened(const Topology *topology);
+/* A switchover goes to the only standby of the rule, so the next rule can name none but the old primary. */
+bool rule_hands_over_to_last_standby(const Topology *topology);
 /* How many acknowledgements a rule with so many standbys asks for: half of the data members that
  * it names, the primary included, rounded down. */
 unsigned rule_needed(const Topology *topology, unsigned standbys);

@@ -5,6 +5,7 @@
 
 #include "model/jobs.h"
 #include "model/judge.h"
+#include "orchestrator/state/voter.h"
 #include "tests/sim/world.h"
 
 #define COMMIT_BIT 0x80000000u
@@ -176,6 +177,7 @@ void check_acknowledged(struct world *world, unsigned member, uint32_t content, 
 #define RETRIED_AFTER  msec(500)   /* times the number of epochs that did not open */
 #define IN_PLACE       msec(10000) /* more: for a primary that restarts with fewer connections, as an operator wants */
 #define GIVEN_UP_AFTER msec(12000) /* a primary that is well, and whose standbys do not acknowledge */
+#define MISSED_AFTER   msec(1000)  /* and a lease: that a new primary has lost the standbys of its first rule */
 #define OPENS_LATER    msec(10000) /* more: after two epochs in a row that did not open, and again after three */
 
 /* Nothing disturbs everybody. What else may take its time: a last checkpoint; a busy disk; and somebody may be primary
@@ -251,11 +253,17 @@ static bool is_getting_votes(const struct world *world) {
     return false;
 }
 
+/* The most time that a voter may have promised. */
+static nsec longest_promise(const struct world *world) {
+    uint32_t lease_ms = world->topology.longest_lease_ms;
+    return msec(world->topology.restart_grant != 0 && lease_ms < RESTART_GRANT_MS ? RESTART_GRANT_MS : lease_ms);
+}
+
 /* A voter that has just started releases no epoch: it may have granted a lease before. And before PostgreSQL recovers
  * alone, a daemon asks everybody for 5 s how much WAL it had. */
 static bool has_just_started(const struct world *world, unsigned member) {
     const struct core *core = &world->members[member].core;
-    nsec lease = msec(world->topology.longest_lease_ms), asks = core->standby.must_recover ? msec(5000) : 0;
+    nsec lease = longest_promise(world), asks = core->standby.must_recover ? msec(5000) : 0;
     return local_time(world, member) < core->started_at + (asks > lease ? asks : lease);
 }
 
@@ -283,11 +291,24 @@ void check_served(struct world *world) {
         world->idle_since[set] = world->now;
 }
 
+/* So many hosts of the newest rule are off that no commit can be confirmed. A coordinator that has just started cannot
+ * miss a member that it has never heard. */
+static bool standbys_are_off(const struct world *world) {
+    const Rule *rule = rule_newest(&world->topology);
+    unsigned left = 0;
+    for (unsigned i = 0; i < rule->standbys_count; i++) {
+        const struct modelled_member *standby = &world->members[host_of(world, rule->standbys[i].member)];
+        left += standby->up || standby->postgres.server != SERVER_DOWN || world->leader < 0 ||
+                world->members[world->leader].core.heard_at[member_place(rule->standbys[i].member)] == 0;
+    }
+    return left < rule->needed;
+}
+
 /* What clients wait for, and how long they may. */
 static const char *awaited(const struct world *world, nsec *ret_most) {
     const Topology *topology = &world->topology;
     unsigned primary = host_of(world, topology->primary.member);
-    nsec lease = msec(world->topology.longest_lease_ms);
+    nsec lease = longest_promise(world);
     if (topology->sealed) {
         *ret_most = lease + CHOSEN_AFTER + RETRIED_AFTER * world->failed_epochs;
         if (topology->intent.kind == INTENT_SWITCHOVER && topology->intent.to == topology->intent.from)
@@ -296,11 +317,15 @@ static const char *awaited(const struct world *world, nsec *ret_most) {
     }
     if (!is_sound(world, primary) || world->members[primary].postgres.server != SERVER_PRIMARY) {
         *ret_most = lease + NOTICED_AFTER;
-        return "that the loss of the primary is noticed";
+        return topology->restart_grant != 0 ? "for a daemon that restarts" : "that the loss of the primary is noticed";
     }
     *ret_most = GIVEN_UP_AFTER;
     if (topology->open)
         return "for standbys";
+    if (standbys_are_off(world)) {
+        *ret_most = lease + MISSED_AFTER;
+        return "that the loss of the first standbys is noticed";
+    }
     *ret_most += OPENS_LATER * ((world->failed_epochs >= 2) + (world->failed_epochs >= 3));
     return "that the primary opens";
 }

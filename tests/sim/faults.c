@@ -57,6 +57,7 @@ const struct fault_usual fault_usual[FAULT_KINDS] = {
     [FAULT_PROMOTED] = {"pg_promote() by hand", 3, 0},
     [FAULT_RUN_BY_HAND] = {"PostgreSQL is run by hand", 4, 0},
     [FAULT_RECLONE] = {"an operator asks for a clone", 2, 0},
+    [FAULT_DAEMON_RESTART] = {"daemon is restarted", 6, 12000},
     [FAULT_REPAIRED] = {"ends early", 0, 0},
 };
 
@@ -153,6 +154,10 @@ void fault_begin(struct world *world, const struct fault *fault) {
     case FAULT_DAEMON_STOP:
         if (daemon_runs(world, member))
             give(world, member, &(struct event){.kind = EVENT_STOP});
+        break;
+    case FAULT_DAEMON_RESTART:
+        if (daemon_runs(world, member))
+            give(world, member, &(struct event){.kind = EVENT_RESTART});
         break;
     case FAULT_HOST_KILL:
     case FAULT_POWER_CUT:
@@ -326,6 +331,7 @@ void fault_end(struct world *world, enum fault_kind kind, unsigned member, unsig
         postgres_freeze(world, member, false);
         break;
     case FAULT_DAEMON_STOP:
+    case FAULT_DAEMON_RESTART:
         daemon_kill(world, member);
         daemon_start(world, member);
         break;

@@ -6,6 +6,7 @@
 
 #include "model/jobs.h"
 #include "model/pause.h"
+#include "orchestrator/state/voter.h"
 #include "tests/sim/world.h"
 
 #define WORKS_EVERY  msec(1500)  /* at most */
@@ -161,14 +162,17 @@ void check_paused_operation(struct world *world, unsigned member, enum operation
         violated(world, "I18: m%u begins %s, and the cluster is paused", member + 1, operation_kind_name(kind));
 }
 
-/* While an epoch can end, a primary may write for one lease at most. */
+/* While an epoch can end, a primary may write for one lease at most, or for the restart grant that is recorded. */
 static void check_deadline(struct world *world) {
+    nsec most = msec(world->topology.longest_lease_ms);
+    if (world->topology.restart_grant != 0 && most < msec(RESTART_GRANT_MS))
+        most = msec(RESTART_GRANT_MS);
     for (unsigned i = 0; i < world->members_count; i++) {
         const struct modelled_member *self = &world->members[i];
         nsec deadline = self->postgres.guard_deadline;
         bool clock_has_stopped = self->pauses > 0 || self->clock_wrong_until != 0;
         if (self->postgres.server == SERVER_PRIMARY && deadline != NSEC_NEVER && !clock_has_stopped &&
-            deadline > local_time(world, i) + msec(world->topology.longest_lease_ms))
+            deadline > local_time(world, i) + most)
             violated(world, "I18: m%u may write for longer than a lease, and its epoch can end", i + 1);
     }
 }

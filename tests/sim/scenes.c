@@ -473,6 +473,14 @@ static const struct scene_fault scenes[PLANTED_COUNT][SCENE_FAULTS_MAX] = {
     [PLANTED_AMBIGUOUS] =
         {{.kind = FAULT_ISOLATE, .victim = VICTIM_PRIMARY, .jitter_ms = 10, .lasts_ms = 4000},
          {.kind = FAULT_RUN_BY_HAND, .victim = VICTIM_NEXT, .at_ms = 200, .jitter_ms = 100, .pick = 1}},
+    /* The only standby of the first rule is lost before the epoch opens. */
+    [PLANTED_STRANDED] = {{.kind = FAULT_POSTGRES_KILL, .victim = VICTIM_PRIMARY, .at_ms = 3000, .jitter_ms = 10},
+                          {.kind = FAULT_POWER_CUT,
+                           .victim = VICTIM_STANDBY,
+                           .jitter_ms = 1,
+                           .lasts_ms = 12000,
+                           .cue = CUE_RECORDED,
+                           .what = Command_assign_tag}},
     /* The primary is lost while a standby is cloned from the other one. */
     [PLANTED_SEALSWAP] = {{.kind = FAULT_RECLONE, .victim = VICTIM_NEXT, .jitter_ms = 10, .pick = 1},
                           {.kind = FAULT_HOST_KILL,

@@ -60,33 +60,34 @@ enum fault_kind {
     FAULT_PROMOTIONS_FAIL,
     FAULT_SLOW_RELOAD,
     FAULT_SWITCHOVER,
-    FAULT_POWER_CUT,   /* the host is killed, and what it had not flushed is gone */
-    FAULT_DISK_HANGS,  /* no flush returns, nor does a process end that waits for one */
-    FAULT_HOST_PAUSE,  /* a virtual machine, and its clock with it */
-    FAULT_UNHEARD,     /* what its daemon tells `other` is lost; Raft and WAL get through */
-    FAULT_HELD,        /* commands of the kind `what` land only when this ends */
-    FAULT_BUSY,        /* clients write much more */
-    FAULT_LACKS,       /* the primary has more of a parameter: replay pauses on all standbys until they restart */
-    FAULT_SLOW_REPLAY, /* a standby replays much slower than it receives */
-    FAULT_DISK_BUSY,   /* flushes take seconds, while the disk gets on with other writes */
-    FAULT_DISK_FULL,   /* no row can be added, while everything else goes on */
-    FAULT_FIXED,       /* libraft refuses to change who takes part in it */
-    FAULT_REMOVED,     /* an operator removes the member, and later the host comes again */
-    FAULT_ADDRESS,     /* the host comes back at another address */
-    FAULT_MISTYPED,    /* its file names an address at which it is not, until somebody corrects that */
-    FAULT_OVERRIDDEN,  /* somebody empties synchronous_standby_names, and commits wait for nobody */
-    FAULT_JOB,         /* an operator restarts, maintains or clones a member, or all */
-    FAULT_PAUSE,       /* an operator pauses the cluster, and later resumes */
-    FAULT_SETTINGS,    /* an operator changes durability and lease */
-    FAULT_FIREWALL,    /* its PostgreSQL accepts no new connections of other hosts, which may notice that */
-    FAULT_BEGUN_ANEW,  /* `ttorch recover` on the one that is left of two; in scenes only */
-    FAULT_FORGOTTEN,   /* the host loses ttorchd's own directory, and begins as one that was never a member */
-    FAULT_PROMOTED,    /* an operator promotes the running standby */
-    FAULT_RUN_BY_HAND, /* an operator runs PostgreSQL as a primary for a while, maybe from a backup */
-    FAULT_RECLONE,     /* an operator has the member cloned again */
-    FAULT_UNFIT,       /* its host lacks something that clients need */
-    FAULT_BARRED,      /* its host sorts text in another order */
-    FAULT_REPAIRED,    /* all faults of the member, or of everybody, end now; in scenes only */
+    FAULT_POWER_CUT,      /* the host is killed, and what it had not flushed is gone */
+    FAULT_DISK_HANGS,     /* no flush returns, nor does a process end that waits for one */
+    FAULT_HOST_PAUSE,     /* a virtual machine, and its clock with it */
+    FAULT_UNHEARD,        /* what its daemon tells `other` is lost; Raft and WAL get through */
+    FAULT_HELD,           /* commands of the kind `what` land only when this ends */
+    FAULT_BUSY,           /* clients write much more */
+    FAULT_LACKS,          /* the primary has more of a parameter: replay pauses on all standbys until they restart */
+    FAULT_SLOW_REPLAY,    /* a standby replays much slower than it receives */
+    FAULT_DISK_BUSY,      /* flushes take seconds, while the disk gets on with other writes */
+    FAULT_DISK_FULL,      /* no row can be added, while everything else goes on */
+    FAULT_FIXED,          /* libraft refuses to change who takes part in it */
+    FAULT_REMOVED,        /* an operator removes the member, and later the host comes again */
+    FAULT_ADDRESS,        /* the host comes back at another address */
+    FAULT_MISTYPED,       /* its file names an address at which it is not, until somebody corrects that */
+    FAULT_OVERRIDDEN,     /* somebody empties synchronous_standby_names, and commits wait for nobody */
+    FAULT_JOB,            /* an operator restarts, maintains or clones a member, or all */
+    FAULT_PAUSE,          /* an operator pauses the cluster, and later resumes */
+    FAULT_SETTINGS,       /* an operator changes durability and lease */
+    FAULT_FIREWALL,       /* its PostgreSQL accepts no new connections of other hosts, which may notice that */
+    FAULT_BEGUN_ANEW,     /* `ttorch recover` on the one that is left of two; in scenes only */
+    FAULT_FORGOTTEN,      /* the host loses ttorchd's own directory, and begins as one that was never a member */
+    FAULT_PROMOTED,       /* an operator promotes the running standby */
+    FAULT_RUN_BY_HAND,    /* an operator runs PostgreSQL as a primary for a while, maybe from a backup */
+    FAULT_RECLONE,        /* an operator has the member cloned again */
+    FAULT_UNFIT,          /* its host lacks something that clients need */
+    FAULT_BARRED,         /* its host sorts text in another order */
+    FAULT_DAEMON_RESTART, /* asked to leave PostgreSQL to the next daemon, which starts when this fault ends */
+    FAULT_REPAIRED,       /* all faults of the member, or of everybody, end now; in scenes only */
     FAULT_KINDS
 };
 

@@ -273,6 +273,8 @@ void member_becomes_coordinator(void) {
 
 void daemon_is_told_to_stop(void) { happens((struct event){.kind = EVENT_STOP}); }
 
+void daemon_is_told_to_restart(void) { happens((struct event){.kind = EVENT_RESTART}); }
+
 void operator_asks(const struct event *request) {
     struct event event = *request;
     event.kind = EVENT_REQUEST;

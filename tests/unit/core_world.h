@@ -55,6 +55,7 @@ void member_becomes_coordinator(void);
 void raft_tells(const struct raft_members *raft); /* its leader: who takes part in it */
 void members_vote_in_raft(unsigned count);        /* the first ones, and nobody else takes part */
 void daemon_is_told_to_stop(void);
+void daemon_is_told_to_restart(void);
 void operator_asks(const struct event *request);
 
 /* ---- sentences that many stories need ---- */

@@ -59,6 +59,8 @@ unit_tests = {
   'pgctl/test_hints': [pgctl_dep],
   'orchestrator/test_handover': [core_world_dep],
   'orchestrator/test_flows': [world_dep],
+  'orchestrator/test_waits': [world_dep],
+  'orchestrator/test_restart': [core_world_dep],
   'api/test_publish': [publish_world_dep],
   'api/test_measurements': [api_dep],
   'api/test_alerts': [api_dep],
