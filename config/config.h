@@ -158,6 +158,7 @@ struct config {
     uint64_t max_loss_bytes; /* async only */
     unsigned probe_interval_ms;
     unsigned probe_timeout_ms;
+    unsigned drain_timeout_ms; /* 0 = a planned stop waits for no transaction */
     enum config_watchdog watchdog;
     char watchdog_device[PATH_MAX_LENGTH + 1];
 

@@ -134,6 +134,8 @@ const struct setting settings[] = {
     {"probe.timeout", &value_duration, FIELD(probe_timeout_ms), 0, 200, 600000, "3s", .at_run_time = true,
      .of_cluster = true,
      .help = "A primary has failed if it does not answer, finishes no write or accepts no new session for this long. A [busy disk](#a-busy-disk) does not count. Must be longer than `probe.interval`."},
+    {"drain_timeout", &value_duration, FIELD(drain_timeout_ms), 0, 0, 10000, "3s", .at_run_time = true, .of_cluster = true,
+     .help = "While routers are connected: how long a transaction can run before a switchover or a restart [aborts it](OPERATIONS.md#open-transactions-at-a-planned-stop). `0`: stop at once."},
     {"watchdog", &value_watchdog, FIELD(watchdog), .standard = "off", .at_run_time = true, .of_cluster = true,
      .help = "Kernel watchdog, which resets the host if it hangs while it is the primary: `off`; `automatic`: if there is one; `required`: without one, this member cannot become primary. Changes need a restart of PostgreSQL."},
     {"watchdog_device", &value_path, FIELD(watchdog_device), 0, 1, PATH_MAX_LENGTH, "/dev/watchdog", .at_run_time = true,

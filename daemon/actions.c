@@ -121,6 +121,10 @@ static void run(struct daemon *daemon, const struct action *action) {
     case ACTION_OPERATE:
         run_operation(daemon, action);
         break;
+    case ACTION_DRAIN:
+        if (daemon->pgctl != NULL)
+            pgctl_thread_drain(daemon->pgctl, &action->drain);
+        break;
     case ACTION_KEEP_SLOTS:
         if (daemon->pgctl != NULL)
             pgctl_thread_keep_slots(daemon->pgctl, &action->slots);

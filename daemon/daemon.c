@@ -286,6 +286,13 @@ static status open_consensus(struct daemon *daemon, struct error *error) {
     return protocol_check(daemon->replica.topology.protocol, error);
 }
 
+/* Transactions of PgBouncer's clients keep the time that pgbouncer.pause gives them. */
+static uint32_t find_drain_ms(const struct config *config) {
+    unsigned poolers_ms = config->pgbouncer.poolers.count > 0 ? config->pgbouncer.pause_ms : 0;
+    return config->drain_timeout_ms != 0 && poolers_ms > config->drain_timeout_ms ? poolers_ms
+                                                                                  : config->drain_timeout_ms;
+}
+
 static void start_core(struct daemon *daemon) {
     struct consensus_status consensus;
     consensus_status(daemon->consensus, &consensus);
@@ -296,6 +303,7 @@ static void start_core(struct daemon *daemon) {
         .run_id = consensus.run_id,
         .protocol = PROTOCOL_VERSION,
         .probe_timeout_ms = daemon->config->probe_timeout_ms,
+        .drain_ms = find_drain_ms(daemon->config),
         .tls = daemon->config->replication.tls,
         .poolers = daemon->config->pgbouncer.poolers.count > 0,
         .stored_mark = unreplicated_read(daemon->config, consensus.raft_id),
@@ -348,6 +356,7 @@ static void take_published(void *user) {
     struct daemon *daemon = user;
     config_take_over_published(daemon->config, daemon->published);
     daemon->core.config.poolers = daemon->config->pgbouncer.poolers.count > 0;
+    daemon->core.config.drain_ms = find_drain_ms(daemon->config);
     free(daemon->published);
     daemon->published = NULL;
     if (!daemon->ending)
@@ -381,6 +390,7 @@ static void reload(struct daemon *daemon) {
         tell_left_out(loaded);
         reload_published(daemon, loaded);
         daemon->core.config.probe_timeout_ms = daemon->config->probe_timeout_ms;
+        daemon->core.config.drain_ms = find_drain_ms(daemon->config);
         daemon->core.config.tls = daemon->config->replication.tls;
         snprintf(daemon->core.config.clone_from, sizeof daemon->core.config.clone_from, "%s",
                  daemon->config->replication.clone_from);

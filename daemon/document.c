@@ -125,6 +125,7 @@ static void recorded(void *user, enum consensus_outcome outcome, uint64_t index,
 /* Returns what release 0.3.0 would silently leave undone of this change; NULL = nothing. */
 static const char *find_unknown_to_older(const ChangeDocument *change) {
     static const char *const names[][2] = {{" " HBA_REMOVED_LIST " ", "remove this line of pg_hba.conf"},
+                                           {" drain_timeout ", "use drain_timeout"},
                                            {" http.listen ", "take http.listen from the cluster"},
                                            {" publish.router_host ", "use publish.router_host"}};
     for (size_t i = 0; i < sizeof names / sizeof *names; i++)

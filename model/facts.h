@@ -66,6 +66,7 @@ struct facts {
 
     struct room room;
     struct client_facts clients;
+    uint64_t drained; /* serial of the last drain_order that has nothing left to wait for */
     uint32_t
         slots_ready; /* a bit for each slot of a subscriber: it can go on here; of a dropped one: it is still there */
     uint32_t slots_syncing; /* primary: of those, a subscription copies a table through a slot that no standby has */

@@ -36,6 +36,13 @@ static void say_long_work(const struct planning *planning, const Member *member,
         say(planning, "%sThis ends what runs on %s for more than a minute: %s\n", indent, member->name, work);
 }
 
+static void say_drain(const struct planning *planning, const char *indent) {
+    uint32_t ms = planning->view->drain_ms;
+    if (ms != 0)
+        say(planning, "%sOpen transactions get up to %g s to finish before a server stops. Longer ones are aborted.\n",
+            indent, ms / 1000.0);
+}
+
 static const char *slot_not_ready(const struct planning *planning, const Member *member) {
     uint32_t slots = view_slots_at_risk(planning->view, member);
     return slots != 0 ? slots_first_name(planning->view->history, slots) : NULL;
@@ -135,6 +142,8 @@ static status plan_restart(const struct planning *planning, struct error *error)
         say_long_work(planning, primary, INDENT);
     if (has_primary && planning->wish->pending && *find_doubt(planning, primary) != '\0')
         say(planning, "  If %s needs no restart, it stays the primary.\n", primary->name);
+    if (planning->plan->restarts > 0)
+        say_drain(planning, "  ");
     return OK;
 }
 
@@ -230,6 +239,7 @@ static status plan_switchover(const struct planning *planning, struct error *err
         seen != NULL ? successor_drawback(seen, view_observation(planning->view, primary->id)) : NULL;
     if (drawback != NULL)
         say(planning, "This needs --accept-problems, because of a problem on %s: %s.\n", next->name, drawback->text);
+    say_drain(planning, "");
     say_long_work(planning, primary, "");
     planning->plan->next = next;
     planning->plan->asks = true;
@@ -255,6 +265,7 @@ static status plan_maintenance(const struct planning *planning, struct error *er
         say_left_behind(planning, next, true, "");
         say(planning, "%s is the primary, so %s takes over first: writes pause for less than a second.\n", member->name,
             next->name);
+        say_drain(planning, "");
     }
     describe_absence(planning->view, member, next, absence);
     if (*absence != '\0')
@@ -296,6 +307,7 @@ static status plan_reclone(const struct planning *planning, struct error *error)
     }
     say(planning, "The data directory of %s is replaced by a copy of %s.\n", planning->member->name,
         planning->source != NULL ? planning->source->name : "another member's");
+    say_drain(planning, "");
     say_long_work(planning, planning->member, "");
     planning->plan->asks = true;
     return OK;

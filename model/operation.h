@@ -122,6 +122,15 @@ struct operation_result {
 
 const char *operation_kind_name(enum operation_kind kind); /* "clone" */
 
+/* orchestrator/state/drain.h describes these phases. */
+enum drain_phase { DRAIN_NONE, DRAIN_WAITS, DRAIN_ENDS, DRAIN_OVER };
+
+struct drain_order {
+    enum drain_phase phase;
+    uint64_t serial;     /* echoed in facts.drained */
+    uint32_t timeout_ms; /* an older transaction is not waited for */
+};
+
 /* The replication slots that pgctl keeps by itself: one for each other data member, `ttorch_<name>`, and those of
  * subscribers. */
 struct slots {

@@ -83,6 +83,7 @@ struct view {
     const struct router_list *routers;  /* NULL = there are none */
     const struct router_census *census; /* of the routers that follow this member; NULL = none does */
     struct view_reading reading;
+    uint32_t drain_ms;                       /* how long a planned stop would wait for transactions; 0 = not at all */
     const struct view_failover *failover;    /* NULL unless the epoch is sealed */
     struct view_member members[MEMBERS_MAX]; /* by member id - 1 */
     const Observation *seen;                 /* what each told last, in the same order */

@@ -22,21 +22,20 @@
 #include "orchestrator/state/votes.h"
 #include "orchestrator/trace.h"
 
-#define OPEN_DEADLINE       msec(10000) /* an epoch that has not opened by then is sealed */
-#define OPEN_DEADLINE_MAX   msec(30000)
-#define STUCK_DEADLINE      msec(10000) /* an epoch whose rule can neither be met nor changed is sealed after this */
-#define FOLLOWERS_WAIT      msec(1000) /* for a standby that still replays, if the next rule would be weaker without it */
-#define RETRY_PAUSE         msec(500) /* after each epoch that did not open, times their number, up to RETRY_PAUSE_MAX */
-#define RETRY_PAUSE_MAX     msec(10000)
-#define ABSENT_BLOCKING     msec(300)  /* a standby whose absence blocks commits leaves the rule after this */
-#define ABSENT_HARMLESS     msec(5000) /* a standby whose absence blocks nothing */
-#define CHANGE_LASTS        msec(1000) /* by then a standby that streams has acknowledged what a new rule asks for */
-#define SWITCHOVER_DEADLINE msec(30000)
-#define FULL_PATIENCE       msec(3000) /* a primary whose disk is full hands over after this */
-#define SLOW_LINE_BYTES     (1u << 20) /* even a slow line carries so much before OPEN_DEADLINE */
-#define TRANSFER_AFTER      msec(1000)
-#define TRANSFER_AGAIN      msec(10000)
-#define OBSERVER_GONE       (24 * 3600 * NSEC_PER_SEC)
+#define OPEN_DEADLINE     msec(10000) /* an epoch that has not opened by then is sealed */
+#define OPEN_DEADLINE_MAX msec(30000)
+#define STUCK_DEADLINE    msec(10000) /* an epoch whose rule can neither be met nor changed is sealed after this */
+#define FOLLOWERS_WAIT    msec(1000) /* for a standby that still replays, if the next rule would be weaker without it */
+#define RETRY_PAUSE       msec(500)  /* after each epoch that did not open, times their number, up to RETRY_PAUSE_MAX */
+#define RETRY_PAUSE_MAX   msec(10000)
+#define ABSENT_BLOCKING   msec(300)  /* a standby whose absence blocks commits leaves the rule after this */
+#define ABSENT_HARMLESS   msec(5000) /* a standby whose absence blocks nothing */
+#define CHANGE_LASTS      msec(1000) /* by then a standby that streams has acknowledged what a new rule asks for */
+#define FULL_PATIENCE     msec(3000) /* a primary whose disk is full hands over after this */
+#define SLOW_LINE_BYTES   (1u << 20) /* even a slow line carries so much before OPEN_DEADLINE */
+#define TRANSFER_AFTER    msec(1000)
+#define TRANSFER_AGAIN    msec(10000)
+#define OBSERVER_GONE     (24 * 3600 * NSEC_PER_SEC)
 
 static Command *decide(struct core *core, struct actions *actions, pb_size_t body) {
     return core_propose(core, actions, PROPOSER_COORDINATOR, body);

@@ -6,6 +6,7 @@
 #include "model/pause.h"
 #include "model/planted.h"
 #include "orchestrator/pause.h"
+#include "orchestrator/state/drain.h"
 
 static const PauseOrder *own_order(const struct core *core) {
     return core->self != 0 ? pause_order(&core->topology.pause, core->self) : NULL;
@@ -119,12 +120,13 @@ struct next_op hand_next_op(struct core *core, struct next_op usual) {
         if (must_take_back(core))
             return next_op(OP_TAKE_BACK, "stopping the PostgreSQL that was started by hand");
         if (hand_stops(core))
-            return server == SERVER_DOWN || server == SERVER_STOPPING ? no_op()
-                                                                      : next_op(OP_STOP, "an operator asked for it");
+            return server == SERVER_DOWN || server == SERVER_STOPPING
+                       ? no_op()
+                       : drain_then_stop(core, NSEC_NEVER, "an operator asked for it");
     }
     if (core_is_paused(core) && core->facts.hand != HAND_NONE)
         return no_op();
-    return hand_allows(core, usual.kind) ? usual : no_op();
+    return hand_allows(core, usual.drain != DRAIN_NONE ? OP_STOP : usual.kind) ? usual : no_op();
 }
 
 /* ---- proposals ---- */

@@ -3,6 +3,7 @@
 #include "orchestrator/state/core.h"
 
 #define HANDOVER_DEADLINE msec(15000) /* after this a primary stops without a successor */
+#define HANDOVER_DRAIN    msec(10000) /* after this no member waits for transactions any more */
 
 void handover_begin(struct core *core); /* the daemon was told to stop */
 /* Asks for a switchover away from this member. */

@@ -1,4 +1,4 @@
-orchestrator_sources = files('alone.c', 'state/core.c', 'state/voter.c', 'state/lease.c', 'state/rule.c', 'claim.c', 'backup.c', 'candidate.c', 'trace.c', 'room.c',
+orchestrator_sources = files('alone.c', 'state/core.c', 'state/drain.c', 'state/voter.c', 'state/lease.c', 'state/rule.c', 'claim.c', 'backup.c', 'candidate.c', 'trace.c', 'room.c',
                              'state/votes.c', 'configuration.c', 'membership.c', 'handover.c', 'slots.c', 'standby.c',
                              'primary.c', 'reach.c', 'reconcile.c', 'observe.c', 'show.c', 'lag.c', 'decide.c', 'request.c', 'jobs.c', 'pause.c',
                              'hand.c', 'operator.c', 'step.c',

@@ -15,6 +15,7 @@
 #include "orchestrator/primary.h"
 #include "orchestrator/proof.h"
 #include "orchestrator/room.h"
+#include "orchestrator/state/drain.h"
 #include "orchestrator/state/lease.h"
 #include "orchestrator/state/voter.h"
 
@@ -178,6 +179,7 @@ static void observe_server(struct core *core, Observation *own) {
     own->write_us = facts->write_us;
     own->standby_signal = facts->standby_signal;
     own->hidden = facts->hidden;
+    own->draining = drain_is_announced(core);
     own->no_more_sessions = facts->clients.sessions_max != 0 && facts->clients.sessions >= facts->clients.sessions_max;
     memcpy(own->long_work, facts->clients.long_work, sizeof own->long_work);
     own->guard_epoch = facts->guard_epoch;

@@ -5,12 +5,16 @@
 
 #include "model/planted.h"
 #include "orchestrator/handover.h"
+#include "orchestrator/room.h"
 #include "orchestrator/standby.h"
+#include "orchestrator/state/drain.h"
 #include "orchestrator/state/lease.h"
 #include "orchestrator/state/rule.h"
 
-#define LEASE_FOR_PROMOTION msec(200) /* so much of the lease must be left when a promotion begins */
-#define TIMEOUTS_BUSY       10        /* for so many timeouts of the probe a busy disk may let WAL wait */
+#define LEASE_FOR_PROMOTION msec(200)   /* so much of the lease must be left when a promotion begins */
+#define TIME_FOR_STOP       msec(12000) /* of the time that a switchover has */
+#define CHECKPOINT_AGE      msec(300)   /* a longer wait for transactions is followed by another checkpoint */
+#define TIMEOUTS_BUSY       10          /* for so many timeouts of the probe a busy disk may let WAL wait */
 
 uint32_t primary_timeline(const struct core *core) {
     if (planted(UNIQTL))
@@ -193,19 +197,46 @@ const char *primary_trouble(struct core *core) {
 
 /* ---- the next operation ---- */
 
-static struct next_op op_for_switchover(const struct core *core) {
+static struct next_op op_for_rule(const struct core *core) {
+    const Topology *topology = &core->topology;
+    bool is_due = core->primary.forced_generation != rule_newest(topology)->generation &&
+                  (topology->rules_count > 1 || !topology->open);
+    return is_due ? next_op(OP_RULE, "the required standbys have changed") : no_op();
+}
+
+/* The drain leaves the stop its time. With a full disk there is none, because PostgreSQL can crash at any moment. */
+static enum drain_phase find_drain_phase(struct core *core) {
+    nsec limit = core->primary.prepared_since + SWITCHOVER_DEADLINE - TIME_FOR_STOP;
+    if (core->handover.stopping && core->handover.since + HANDOVER_DRAIN < limit)
+        limit = core->handover.since + HANDOVER_DRAIN;
+    return room_told(core) == ROOM_NONE ? DRAIN_NONE : drain_find_phase(core, limit);
+}
+
+/* Clients would wait while the last checkpoint writes what has changed during the wait for transactions. */
+static bool checkpoint_is_outdated(const struct core *core) {
+    return core->drain.order.phase == DRAIN_WAITS && core->primary.checkpointed_at <= core->drain.since &&
+           core->now > core->drain.since + CHECKPOINT_AGE;
+}
+
+/* Poolers and routers hold their clients at the same time, so that one wait does not follow the other. */
+static struct next_op op_for_switchover(struct core *core) {
     uint64_t intent = core->topology.intent.number;
     if (core->op.failed_kind == OP_STOP && core->op.failures > 0)
         return next_op(OP_KILL, "it did not stop in time for the switchover");
     if (core->primary.checkpointed_intent != intent)
         return next_op(OP_CHECKPOINT, "before the planned stop");
-    if (core->config.poolers && core->primary.paused_intent != intent)
-        return next_op(OP_PAUSE, "clients of the poolers wait for the next primary");
-    return next_op(OP_STOP, "switchover");
+    enum drain_phase phase = find_drain_phase(core);
+    if (phase == DRAIN_ENDS && checkpoint_is_outdated(core))
+        return (struct next_op){OP_CHECKPOINT, "after the wait for transactions", DRAIN_WAITS};
+    if (phase != DRAIN_WAITS && core->config.poolers && core->primary.paused_intent != intent)
+        return (struct next_op){OP_PAUSE, "clients of the poolers wait for the next primary", phase};
+    struct next_op next =
+        phase == DRAIN_WAITS || phase == DRAIN_ENDS ? op_for_rule(core) : next_op(OP_STOP, "switchover");
+    next.drain = phase;
+    return next;
 }
 
 static struct next_op op_while_serving(struct core *core) {
-    const Topology *topology = &core->topology;
     const struct handover *handover = &core->handover;
     const char *trouble = primary_trouble(core);
     if (trouble != NULL)
@@ -218,10 +249,8 @@ static struct next_op op_while_serving(struct core *core) {
         return op_for_switchover(core);
     if (handover->stopping && core_due(core, handover->since + HANDOVER_DEADLINE))
         return next_op(OP_STOP, "ttorchd is stopping, and no member can take over");
-    if (core->primary.forced_generation != rule_newest(topology)->generation &&
-        (topology->rules_count > 1 || !topology->open))
-        return next_op(OP_RULE, "the required standbys have changed");
-    return core_may_admit(core) ? next_op(OP_ADMIT, "the new primary accepts clients") : no_op();
+    struct next_op rule = op_for_rule(core);
+    return rule.kind == OP_NONE && core_may_admit(core) ? next_op(OP_ADMIT, "the new primary accepts clients") : rule;
 }
 
 /* It ran before this cluster did, and an operator gave it to ttorch: so it goes on, and the first epoch begins on the
@@ -321,6 +350,9 @@ void primary_done(struct core *core, const struct operation_result *result) {
         primary->forced_lsn = result->lsn;
         primary->forced_since = core->op.began_at;
     } else if (operation->kind == OP_CHECKPOINT) {
+        if (primary->checkpointed_intent != core->topology.intent.number)
+            primary->prepared_since = core->op.began_at;
+        primary->checkpointed_at = core->now;
         primary->checkpointed_intent = core->topology.intent.number;
     } else if (operation->kind == OP_PAUSE) {
         primary->paused_intent = core->topology.intent.number;

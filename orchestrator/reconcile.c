@@ -35,6 +35,7 @@
 #include "orchestrator/proof.h"
 #include "orchestrator/room.h"
 #include "orchestrator/standby.h"
+#include "orchestrator/state/drain.h"
 #include "orchestrator/state/lease.h"
 #include "orchestrator/state/rule.h"
 
@@ -76,7 +77,7 @@ static const uint32_t operation_deadline_ms[] = {
 static struct next_op op_as_standby(struct core *core) {
     const Topology *topology = &core->topology;
     if (core->handover.stopping)
-        return next_op(OP_STOP, "ttorchd is stopping");
+        return drain_then_stop(core, core->handover.since + HANDOVER_DRAIN, "ttorchd is stopping");
     if (core->facts.taken_over && (topology->epoch == 0 || core->facts.data_id == 0))
         return topology->epoch == 0 || core_data_is_foreign(core)
                    ? no_op()
@@ -420,6 +421,7 @@ void reconcile_step(struct core *core, struct actions *actions) {
         return;
     if (core_is_released(core)) {
         lease_lift_deadline(core, actions);
+        drain_follow(core, actions, no_op());
         return;
     }
     room_step(core, actions);
@@ -438,6 +440,7 @@ void reconcile_step(struct core *core, struct actions *actions) {
     if (core_facts_are_old(core))
         return;
     struct next_op next = hand_next_op(core, next_op_now(core));
+    drain_follow(core, actions, next);
     bool is_urgent = next.kind == OP_KILL || next.kind == OP_STOP;
     if (!is_urgent && claim_needs_label(core) && may_try(core, OP_LABEL))
         next = next_op(OP_LABEL, "this ttorchd now owns the data directory");

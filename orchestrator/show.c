@@ -54,5 +54,6 @@ void core_show(struct core *core, nsec now, struct view *ret_view) {
     ret_view->lease_until = leased ? core->lease.until : 0;
     ret_view->why = core->leader ? core->coordinator.why : "";
     ret_view->failover = failover(core);
+    ret_view->drain_ms = core_has_routers(core) ? core->config.drain_ms : 0;
     show_members(core, ret_view);
 }

@@ -10,6 +10,7 @@
 #include "orchestrator/discard.h"
 #include "orchestrator/jobs.h"
 #include "orchestrator/proof.h"
+#include "orchestrator/state/drain.h"
 #include "orchestrator/state/rule.h"
 #include "orchestrator/state/votes.h"
 
@@ -45,10 +46,12 @@ static bool opening_needs_a_clone(const struct core *core) {
            (has_nothing || (core->standby.must_clone && discard_is_named(core))) && primary_writes(core);
 }
 
-/* An operator's job asks for a clone, or has stopped asking. */
+/* An operator's job asks for a clone, or has stopped asking. During the drain, commits can come to need this standby.
+ */
 static void follow_reclone_job(struct core *core) {
     struct standby *standby = &core->standby;
-    if (standby_reclone_is_cancelled(core)) {
+    bool is_put_off = standby->is_recloned && drain_is_under_way(core) && !jobs_clone_us(core);
+    if (is_put_off || standby_reclone_is_cancelled(core)) {
         standby->must_clone = standby->is_recloned = false;
         standby->clone = (struct ready_clone){0};
     }
@@ -127,11 +130,11 @@ static struct next_op op_while_attached(struct core *core) {
     if (core_may_admit(core))
         return next_op(OP_ADMIT, "its WAL belongs to the cluster's history");
     if (jobs_restart_us(core))
-        return next_op(OP_STOP, "an operator asked for a restart");
+        return drain_then_stop(core, NSEC_NEVER, "an operator asked for a restart");
     if (core->facts.lacks[0] != '\0' && may_restart_to_replay(core))
-        return next_op(OP_STOP, "restarting it, because it has all WAL of the primary");
+        return drain_then_stop(core, NSEC_NEVER, "restarting it, because it has all WAL of the primary");
     if (core->facts.slot_waits[0] != '\0' && may_restart_to_replay(core))
-        return next_op(OP_STOP, "restarting it, to copy a subscriber's slot");
+        return drain_then_stop(core, NSEC_NEVER, "restarting it, to copy a subscriber's slot");
     if (upstream_has_moved(core) && core->facts.pledged_epoch < core->topology.epoch)
         return next_op(OP_FOLLOW, "the primary has another address");
     if (upstream_tls_differs(core) && core->facts.pledged_epoch < core->topology.epoch)
@@ -184,7 +187,8 @@ struct next_op standby_op_as_follower(struct core *core) {
     if (wal_is_gone(core) && (topology->open || (standby->detached.valid && discard_is_named(core))))
         standby->must_clone = true;
     if (standby->must_clone && (topology->open || opening_needs_a_clone(core)))
-        return next_op(OP_STOP, "it must be cloned again");
+        return standby->is_recloned ? drain_then_stop(core, NSEC_NEVER, "it must be cloned again")
+                                    : next_op(OP_STOP, "it must be cloned again");
     if (standby->attached_epoch == topology->epoch && !proof_is_doubted(core))
         return op_while_attached(core);
     if (standby->attached_epoch == topology->epoch && topology_is_paused(topology) && !core->facts.doubted)

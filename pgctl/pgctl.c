@@ -44,6 +44,7 @@ static const struct part {
 } parts[] = {
     {probe_open, NULL, probe_close},
     {pause_open, NULL, pause_close},
+    {drain_open, NULL, drain_close},
     {slots_open, slots_server_changed, slots_close},
     {overrides_open, NULL, overrides_close},
     {rehearse_open, rehearse_server_changed, rehearse_close},

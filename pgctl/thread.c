@@ -20,6 +20,7 @@
 enum item_kind {
     /* orders */
     ITEM_OPERATE,
+    ITEM_DRAIN,
     ITEM_SLOTS,
     ITEM_RELOAD,
     ITEM_REPAIR,
@@ -43,6 +44,7 @@ struct item {
     char *draft; /* belongs to the item; may be NULL */
     union {
         struct operation operation;
+        struct drain_order drain;
         struct slots slots;
         struct config *config; /* belongs to the thread */
         struct {
@@ -171,6 +173,9 @@ static void obey(struct pgctl_thread *thread, struct item *item) {
     switch (item->kind) {
     case ITEM_OPERATE:
         pgctl_operate(thread->pgctl, &item->operation);
+        break;
+    case ITEM_DRAIN:
+        drain_obey(thread->pgctl, &item->drain);
         break;
     case ITEM_SLOTS:
         pgctl_keep_slots(thread->pgctl, &item->slots);
@@ -366,6 +371,12 @@ void pgctl_thread_operate(struct pgctl_thread *thread, const struct operation *o
     mailbox_put(&thread->orders, item);
     if (operation->kind == OP_KILL)
         (void)!guard_kill(thread->guard, &error); /* if this fails, the thread tries again */
+}
+
+void pgctl_thread_drain(struct pgctl_thread *thread, const struct drain_order *order) {
+    struct item *item = item_new(ITEM_DRAIN);
+    item->drain = *order;
+    mailbox_put(&thread->orders, item);
 }
 
 void pgctl_thread_keep_slots(struct pgctl_thread *thread, const struct slots *slots) {

@@ -20,6 +20,7 @@ status pgctl_thread_open(struct pgctl_thread **ret_thread, uv_loop_t *loop, cons
 
 /* As the functions of pgctl.h. A notice says what could not be done. */
 void pgctl_thread_operate(struct pgctl_thread *thread, const struct operation *operation);
+void pgctl_thread_drain(struct pgctl_thread *thread, const struct drain_order *order); /* see watch/drain.h */
 void pgctl_thread_keep_slots(struct pgctl_thread *thread, const struct slots *slots);
 void pgctl_thread_reload(struct pgctl_thread *thread, const struct config *config);
 void pgctl_thread_repair(struct pgctl_thread *thread, uint32_t epoch, uint32_t data_id, uint64_t ticket);

@@ -8,6 +8,7 @@ enum action_kind {
     ACTION_SEND,        /* a message to one member, or to all others */
     ACTION_ARM,         /* tell the guard the deadline of the lease */
     ACTION_OPERATE,     /* let pgctl begin an operation */
+    ACTION_DRAIN,       /* tell pgctl how to treat the sessions of clients before a planned stop */
     ACTION_KEEP_SLOTS,  /* tell pgctl which replication slots to keep */
     ACTION_REPAIR,      /* replace pgctl's damaged files, as an operator asked */
     ACTION_STORE_MARK,  /* keep on disk how far the primary has written; see unreplicated.h */
@@ -55,6 +56,7 @@ struct action {
             bool lowers; /* also if the guard has a later one for this epoch */
         } arm;
         struct operation operation;
+        struct drain_order drain;
         struct slots slots;
         struct primary_mark mark;
         struct {

@@ -14,6 +14,7 @@ struct core_config {
     uint64_t run_id;           /* random, of this process; the ticket in the label of our data directory */
     uint32_t protocol;         /* the newest that we know: PROTOCOL_VERSION */
     uint32_t probe_timeout_ms; /* a durable write that takes longer means a hung PostgreSQL or disk */
+    uint32_t drain_ms;         /* see drain.h; 0 = there is no drain */
     char postgres_host[HOST_MAX_LENGTH + 1]; /* of our PostgreSQL, as our file says */
     uint32_t postgres_port;                  /* 0 with a witness */
     char peer_host[HOST_MAX_LENGTH + 1];     /* where this ttorchd listens, as our file says */
@@ -104,6 +105,13 @@ struct op {
     char trouble[REASON_MAX_LENGTH + 1];
 };
 
+/* ---- drain.c: before a planned stop ---- */
+
+struct drain {
+    struct drain_order order; /* the last one for pgctl */
+    nsec since;               /* its phase began */
+};
+
 /* ---- standby.c: as a standby, or down ---- */
 
 struct standby {
@@ -182,8 +190,12 @@ struct primary {
     } overridden;                 /* commits were last found to go by other settings than the rule's */
     nsec taken_back_at;           /* the last setting of somebody else's that was taken back, and told */
     uint64_t checkpointed_intent; /* number of the intent for which we made a checkpoint */
-    uint64_t paused_intent;       /* the same for pausing the poolers */
+    nsec prepared_since;          /* the first checkpoint for that intent began */
+    nsec checkpointed_at;         /* the last one ended */
+    uint64_t paused_intent;       /* number of the intent for which we paused the poolers */
 };
+
+#define SWITCHOVER_DEADLINE msec(30000) /* then the coordinator gives a switchover up */
 
 /* ---- handover.c: the daemon was told to stop ---- */
 
@@ -317,6 +329,7 @@ struct core {
     struct claim claim;
     struct server server;
     struct op op;
+    struct drain drain;
     struct standby standby;
     struct primary primary;
     struct handover handover;
@@ -389,9 +402,12 @@ bool core_wait_for(struct core *core, const char *format, ...) __attribute__((fo
 struct next_op {
     enum operation_kind kind;
     const char *why;
+    enum drain_phase drain; /* the phase of drain.h that is due with it */
 };
-static inline struct next_op next_op(enum operation_kind kind, const char *why) { return (struct next_op){kind, why}; }
-static inline struct next_op no_op(void) { return (struct next_op){OP_NONE, ""}; }
+static inline struct next_op next_op(enum operation_kind kind, const char *why) {
+    return (struct next_op){kind, why, DRAIN_NONE};
+}
+static inline struct next_op no_op(void) { return next_op(OP_NONE, ""); }
 
 /* ---- this member ---- */
 

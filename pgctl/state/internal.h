@@ -31,6 +31,7 @@
 #include "pgctl/subscribers/subscribers.h"
 #include "pgctl/watch/certificate.h"
 #include "pgctl/watch/clients.h"
+#include "pgctl/watch/drain.h"
 #include "pgctl/watch/override.h"
 #include "pgctl/watch/own_files.h"
 #include "pgctl/watch/pause.h"
@@ -86,6 +87,7 @@ struct pgctl {
     struct slots_keeper slots;
     struct pause pause;
     struct clients clients;
+    struct drain_watch drain;
     struct certificate_watch certificate;
     struct subscribers subscribers;
     struct unwaited unwaited;

@@ -224,6 +224,7 @@ void plan_draw(struct plan *plan, uint64_t seed, int bug) {
     plan->snapshot_every = 2 + (unsigned)roll(&dice, 40);
     plan->wall_jumps = true;
     plan->poolers = roll(&dice, 2) == 0;
+    plan->drain_ms = bug < 0 && seed % 3 == 0 ? 3000 : 0;
     if (bug == PLANTED_DRIFT || bug == PLANTED_PRESEAL || bug == PLANTED_MIXED || bug == PLANTED_REPLYTIME ||
         bug == PLANTED_AMNESIA || bug == PLANTED_STALETOPO) {
         plan->hurry = 20;

@@ -755,6 +755,7 @@ void pgctl_tell(struct world *world, unsigned member) {
     look_for_override(world, member);
     facts->data = postgres->data;
     facts->has_no_subscriptions = true;
+    facts->drained = drains_find_done(world, member);
     pause_fill_facts(world, member, facts);
     facts->data_id = postgres->data_id;
     facts->ticket = postgres->ticket;

@@ -50,7 +50,7 @@ static const struct story {
     unsigned members, witnesses, observers; /* 0 members: three */
     Durability durability;
     bool poolers, no_rewinds, spare, modern;
-    unsigned checkpoint_ms, cloning_ms, never_primary; /* a member, from 1 */
+    unsigned drain_ms, checkpoint_ms, cloning_ms, never_primary; /* a member, from 1 */
 } stories[] = {
     {"begins", "Three hosts become a cluster."},
     {"primary-killed", "The primary's PostgreSQL is killed.", {{FAULT_POSTGRES_KILL, 1, 0, VICTIM_PRIMARY}}},
@@ -88,6 +88,11 @@ static const struct story {
       {FAULT_POWER_CUT, 2, 5000, VICTIM_NEXT, 1},
       {FAULT_POWER_CUT, 3, 5000, VICTIM_PRIMARY}}},
     {"switchover", "An operator switches over.", {{FAULT_SWITCHOVER, 1}}, .poolers = true},
+    {"drained",
+     "An operator switches over, and open transactions finish first.",
+     {{FAULT_SWITCHOVER, 1}},
+     .poolers = true,
+     .drain_ms = 3000},
     {"slow-checkpoint",
      "An operator switches over, and the primary's last checkpoint takes 25 s.",
      {{FAULT_SWITCHOVER, 1}},
@@ -318,6 +323,7 @@ static void story_tell(struct world *world, const struct story *story, FILE *out
     plan.witnesses = story->witnesses;
     plan.observers = story->observers;
     plan.poolers = story->poolers;
+    plan.drain_ms = story->drain_ms;
     plan.no_rewinds = story->no_rewinds;
     plan.spare = story->spare;
     plan.cloning_ms = story->cloning_ms;

@@ -271,6 +271,9 @@ static void do_action(struct world *world, unsigned member, const struct action 
     case ACTION_STORE_MARK:
         self->config.stored_mark = action->mark;
         break;
+    case ACTION_DRAIN:
+        drains_obey(world, member, &action->drain);
+        break;
     case ACTION_KEEP_SLOTS:
         tell_slots(world, member, &action->slots);
         postgres_keeps_slots(world, member, &action->slots);
@@ -289,6 +292,7 @@ void give(struct world *world, unsigned member, struct event *event) {
         event->wall_ms = (world->now + member) * 0x9E3779B97F4A7C15ull >> 20;
     world->core_steps++;
     core_step(&self->core, event, &world->actions);
+    check_drain(world, member);
     self->start_noted = self->core.synced;
     world->timers[member][TIMER_TICK] = true_time(world, member, self->core.wake_at);
     for (unsigned i = 0; i < world->actions.count && self->up; i++)
@@ -587,6 +591,8 @@ void world_init(struct world *world, const struct plan *plan) {
         host_move(world, i);
         self->config.probe_timeout_ms = 1000;
         self->config.poolers = plan->poolers;
+        self->config.serves_routers = plan->drain_ms > 0;
+        self->config.drain_ms = plan->drain_ms;
         self->drift_ppm = plan->drift_ppm[i];
         self->clock_offset = draw(world, 1000) * NSEC_PER_SEC;
         self->postgres.data = DATA_EMPTY;

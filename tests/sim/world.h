@@ -137,6 +137,7 @@ struct plan {
     unsigned snapshot_every; /* log entries */
     bool wall_jumps;         /* wall clocks show anything at all */
     bool poolers;
+    unsigned drain_ms;      /* routers are connected, and planned stops wait so long; 0 = there are none */
     unsigned hurry;         /* operations take 1 / hurry of their usual time */
     unsigned cloning_ms;    /* a big database: clones and rewinds take up to so much longer */
     unsigned recovery_ms;   /* that a server takes to start; 0 = little */
@@ -309,6 +310,10 @@ struct modelled_member {
     unsigned firewalls;
     unsigned unfit, barred;
     uint8_t unreached_by; /* bits of the members that have noticed its firewall */
+    struct modelled_drain {
+        uint64_t run_id, serial; /* of the last order */
+        nsec done_at;            /* true time */
+    } drain;
     bool operating;
     struct operation operation;
     nsec operation_began;
@@ -668,6 +673,11 @@ void check_assigned_after_pause(struct world *world);
 /* ---- losses.c ---- */
 void losses_watch(struct world *world);
 void check_loss(struct world *world, const Assign *assign);
+
+/* ---- drains.c ---- */
+void drains_obey(struct world *world, unsigned member, const struct drain_order *order);
+uint64_t drains_find_done(const struct world *world, unsigned member); /* for facts.drained */
+void check_drain(struct world *world, unsigned member);                /* after each step of its core */
 
 /* ---- directories.c: faults of data directories ---- */
 /* A member whose Raft log is older than before, or gone, may rejoin. */

@@ -52,6 +52,7 @@ unit_tests = {
   'orchestrator/test_job_results': [core_world_dep],
   'model/test_document': [model_dep],
   'orchestrator/test_data_directory': [core_world_dep],
+  'orchestrator/test_drain': [core_world_dep],
   'orchestrator/test_discard': [core_world_dep],
   'orchestrator/test_proof': [core_world_dep],
   'pgctl/test_kept_data': [pgctl_dep],

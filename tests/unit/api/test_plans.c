@@ -9,6 +9,7 @@ static void healthy(struct world *w) { (void)w; }
 static void stale(struct world *w) { w->view.fresh = false; }
 static void not_open(struct world *w) { w->topology.open = false; }
 static void paused(struct world *w) { w->topology.pause.number = 9; }
+static void with_routers(struct world *w) { w->view.drain_ms = 2500; }
 static void m3_waits(struct world *w) { w->seen[2].pending_restart = true; }
 static void m3_is_unchecked(struct world *w) { w->seen[2].restart_unchecked = true; }
 static void m1_works_long(struct world *w) { SET(w->seen[0].long_work, "VACUUM FULL"); }
@@ -53,6 +54,9 @@ static const struct {
 } rows[] = {
     {healthy, "restart", "text", "\"  1. restart m2\\n  2. restart m3\\n  3. switch over to m2 (writes"},
     {healthy, "restart", "restarts", "3"},
+    {with_routers, "restart", "text", "restart m1\\n  Open transactions get up to 2.5 s to finish"},
+    {with_routers, "switchover", "text", "Open transactions get up to 2.5 s to finish"},
+    {with_routers, "maintenance&member=m1", "text", "Open transactions get up to 2.5 s to finish"},
     {healthy, "restart&pending=true", "restarts", "0"},
     {m3_is_unchecked, "restart&pending=true", "text", "restart m3, which has not checked its settings yet"},
     {m3_waits, "restart&pending=true", "text", "\"  1. restart m3\\n\""},

@@ -1,0 +1,177 @@
+/* A pool that checks a connection before it uses it sees no error, if that connection is closed after a transaction and
+ * before the next check. While a server drains, routers keep each client's next message back for 10 ms after an answer.
+ * This file looks at the sessions often enough to close them in that pause. */
+#include "pgctl/watch/drain.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "guard/process.h"
+#include "net/row.h"
+#include "pgctl/state/internal.h"
+
+#define QUESTION_MS     1000
+#define WAIT_LOOK_MS    10
+#define END_LOOK_MS     2
+#define LONG_MS         500  /* a transaction that is so old would keep held clients waiting noticeably */
+#define ROUTERS_KNOW_MS 10   /* near routers have heard the announcement by then */
+#define SESSIONS_MS     100  /* so have all others: a later session has come past the routers */
+#define TRANSACTIONS_MS 150  /* a transaction that begins later is of a client that was never idle */
+#define LOGIN_MS        1000 /* a process that is older does not log in any more */
+
+#define OF_CLIENTS "backend_type = 'client backend' AND application_name NOT LIKE '" SESSION_NAME "%%'"
+
+/* Matches what pools send to check a connection, and drivers after a login. The client's real work follows that. */
+#define CHECK "'^(\\s|;|--[^\\n]*|/\\*[^*]*\\*/|select\\s+1|(set|show)\\s.*)*$'"
+
+/* The last column makes the session compile the pattern before time matters. */
+#define WAIT_SQL                                                                                         \
+    "SELECT count(*) AS open, '' ~* " CHECK " FROM pg_stat_get_activity(NULL) WHERE " OF_CLIENTS " AND " \
+    "xact_start < now() - interval '%d ms'"
+
+/* In the first 2 ms a client still reads its answer. Around 10 ms the router passes its check on, which could succeed
+ * between this look and the signal. */
+#define IS_BETWEEN_REQUESTS                                                                                       \
+    "state = 'idle' AND (idle > interval '50 ms' OR idle > interval '2 ms' AND idle NOT BETWEEN interval '8 ms' " \
+    "AND interval '13 ms' AND query !~* " CHECK ")"
+
+/* A transaction is late if it has had its time. It is aborted if the drain lasts, because other transactions can wait
+ * for its locks, and PgBouncer's PAUSE for its end. By then its client cannot come back with a session that counts. A
+ * commit that waits for standbys is left alone, because other sessions would see it at once. */
+#define END_SQL                                                                                                     \
+    "SELECT count(*) FILTER (WHERE counts AND NOT closed AND NOT late) AS sessions, "                               \
+    "count(*) FILTER (WHERE counts AND NOT late AND xact_start < now() - interval '%d ms') AS open, "               \
+    "bool_or(counts AND late) AS has_late, string_agg(pid::text, ' ') AS pids "                                     \
+    "FROM (SELECT pid, xact_start, counts, late, CASE WHEN counts AND (" IS_BETWEEN_REQUESTS " OR late AND %s AND " \
+    "wait_event IS DISTINCT FROM 'SyncRep') THEN pg_terminate_backend(pid) IS NOT NULL ELSE false END AS closed "   \
+    "FROM (SELECT *, clock_timestamp() - state_change AS idle, " OF_CLIENTS " AND backend_start < now() - "         \
+    "interval '%d ms' AS counts, coalesce(xact_start < now() - interval '%u ms', false) AS late "                   \
+    "FROM pg_stat_get_activity(NULL)) seen) judged"
+
+/* ---- clients that are logging in: pg_stat_activity does not show them yet ---- */
+
+struct logins {
+    pid_t postmaster;
+    const char *shown; /* the processes that pg_stat_activity has: "17 23" */
+    uint64_t since;    /* in the ticks of process_started */
+    bool found;
+};
+
+static bool is_listed(const char *pids, pid_t pid) {
+    char *end;
+    for (long listed; (listed = strtol(pids, &end, 10)) > 0; pids = end)
+        if (listed == pid)
+            return true;
+    return false;
+}
+
+static void visit_login(void *user, pid_t pid) {
+    struct logins *logins = user;
+    logins->found = logins->found || (!is_listed(logins->shown, pid) && process_parent(pid) == logins->postmaster &&
+                                      process_started(pid) >= logins->since);
+}
+
+static bool has_logins(const struct pgctl *pgctl, const PGresult *result) {
+    struct logins logins = {.postmaster = pgctl->guard_state.postmaster_pid,
+                            .shown = row_text(result, 0, "pids"),
+                            .since = msec_between(msec(LOGIN_MS), time_now()) * (uint64_t)sysconf(_SC_CLK_TCK) / 1000};
+    processes_visit(visit_login, &logins);
+    return logins.found;
+}
+
+/* ---- looking ---- */
+
+static void look(uv_timer_t *timer);
+
+static int find_elapsed_ms(const struct drain_watch *drain) { return (int)msec_between(drain->since, drain->asked_at); }
+
+static void tell_drained(struct pgctl *pgctl) {
+    if (pgctl->facts.drained == pgctl->drain.order.serial)
+        return;
+    pgctl->facts.drained = pgctl->drain.order.serial;
+    pgctl_tell_facts(pgctl);
+}
+
+static void give_up(struct pgctl *pgctl, const struct error *error) {
+    pgctl_notice(pgctl, "drain: could not look for open transactions: %s", error->text);
+    tell_drained(pgctl);
+}
+
+static void on_transactions_seen(void *user, const PGresult *result, const struct error *error) {
+    struct pgctl *pgctl = user;
+    if (result == NULL)
+        give_up(pgctl, error);
+    else if (row_number(result, 0, "open") == 0)
+        tell_drained(pgctl);
+    else
+        uv_timer_start(&pgctl->drain.tick, look, WAIT_LOOK_MS, 0);
+}
+
+static bool is_drained(const struct pgctl *pgctl, const PGresult *result) {
+    int elapsed_ms = find_elapsed_ms(&pgctl->drain);
+    if (elapsed_ms >= TRANSACTIONS_MS)
+        return row_number(result, 0, "open") == 0;
+    return row_number(result, 0, "sessions") == 0 && (elapsed_ms >= SESSIONS_MS || !has_logins(pgctl, result));
+}
+
+static void on_sessions_seen(void *user, const PGresult *result, const struct error *error) {
+    struct pgctl *pgctl = user;
+    struct drain_watch *drain = &pgctl->drain;
+    if (result == NULL) {
+        give_up(pgctl, error);
+        return;
+    }
+    if (row_bool(result, 0, "has_late") && !drain->has_told_late) {
+        drain->has_told_late = true;
+        pgctl_notice(pgctl, "drain: the stop does not wait for transactions that are older than %u ms",
+                     drain->order.timeout_ms);
+    }
+    uv_timer_start(&drain->tick, look, END_LOOK_MS, 0);
+    if (pgctl->facts.drained != drain->order.serial && is_drained(pgctl, result))
+        tell_drained(pgctl);
+}
+
+/* DRAIN_WAITS waits for the transactions that were open at its beginning, and for later ones that last long. */
+static void look(uv_timer_t *timer) {
+    struct pgctl *pgctl = timer->data;
+    struct drain_watch *drain = &pgctl->drain;
+    char sql[sizeof END_SQL + 64];
+    bool waits = drain->order.phase == DRAIN_WAITS;
+    drain->asked_at = time_now();
+    int elapsed_ms = find_elapsed_ms(drain);
+    if (waits)
+        snprintf(sql, sizeof sql, WAIT_SQL, elapsed_ms < LONG_MS ? elapsed_ms : LONG_MS);
+    else
+        snprintf(sql, sizeof sql, END_SQL, elapsed_ms - TRANSACTIONS_MS, elapsed_ms > SESSIONS_MS ? "true" : "false",
+                 elapsed_ms - SESSIONS_MS, drain->order.timeout_ms);
+    session_ask(drain->session, sql, QUESTION_MS, waits ? on_transactions_seen : on_sessions_seen, pgctl);
+}
+
+/* ---- orders ---- */
+
+/* The session of DRAIN_WAITS serves DRAIN_ENDS too, because clients would wait for a new login. */
+void drain_obey(struct pgctl *pgctl, const struct drain_order *order) {
+    struct drain_watch *drain = &pgctl->drain;
+    uv_timer_stop(&drain->tick);
+    if (order->phase != DRAIN_ENDS || session_asking(drain->session))
+        session_drop(drain->session);
+    drain->order = *order;
+    drain->since = time_now();
+    drain->has_told_late = false;
+    if (order->phase == DRAIN_WAITS || order->phase == DRAIN_ENDS)
+        uv_timer_start(&drain->tick, look, order->phase == DRAIN_ENDS ? ROUTERS_KNOW_MS : 0, 0);
+}
+
+status drain_open(struct pgctl *pgctl, struct error *error) {
+    uv_timer_init(pgctl->loop, &pgctl->drain.tick);
+    pgctl->drain.tick.data = pgctl;
+    pgctl->drain.session = pgctl_session(pgctl, false);
+    return pgctl->drain.session != NULL ? OK : error_set(error, "out of memory");
+}
+
+void drain_close(struct pgctl *pgctl) {
+    session_free(pgctl->drain.session);
+    if (pgctl->drain.tick.data != NULL)
+        uv_close((uv_handle_t *)&pgctl->drain.tick, NULL);
+}

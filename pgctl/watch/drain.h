@@ -1,0 +1,21 @@
+/* Carries out the phases of a drain (orchestrator/state/drain.h), in a session of its own and beside any operation. */
+#pragma once
+#include "model/operation.h"
+#include "net/session.h"
+
+struct pgctl;
+
+struct drain_watch {
+    struct drain_order order;
+    nsec since;         /* the order came */
+    nsec asked_at;      /* the last look began */
+    bool has_told_late; /* the log says that some transactions are not waited for */
+    struct session *session;
+    uv_timer_t tick;
+};
+
+status drain_open(struct pgctl *pgctl, struct error *error) must_check;
+void drain_close(struct pgctl *pgctl);
+/* Replaces the last order. facts.drained gets its serial when nothing is left to wait for, or when PostgreSQL cannot be
+ * asked. In DRAIN_ENDS, sessions are closed until the next order comes. */
+void drain_obey(struct pgctl *pgctl, const struct drain_order *order);

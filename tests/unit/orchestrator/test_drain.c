@@ -1,0 +1,222 @@
+/* The drain before a planned stop: its phases, its limits, and what calls it off. */
+#include "tests/unit/core_world.h"
+
+#define DRAIN_MS 3000
+
+static enum drain_phase phase(void) { return core.drain.order.phase; }
+
+static void member_with_routers_starts(uint32_t id) {
+    settings.serves_routers = true;
+    settings.drain_ms = settings.drain_ms != 0 ? settings.drain_ms : DRAIN_MS;
+    member_starts(id);
+    replicated.topology.protocol = 2;
+    snapshot_comes();
+    proposals_are_applied();
+}
+
+static void nothing_is_left(void) {
+    facts.drained = core.drain.order.serial;
+    pgctl_looks();
+}
+
+static void switchover_is_recorded(void) {
+    Command command = {.epoch = 3, .which_body = Command_set_intent_tag};
+    command.body.set_intent.intent = (Intent){.kind = INTENT_SWITCHOVER, .from = 1, .epoch = 3};
+    primary_serves();
+    assert_int_equal(command_is_applied(&command), APPLIED);
+    assert_int_equal(operation(), OP_CHECKPOINT);
+}
+
+static void primary_drains(void) {
+    member_with_routers_starts(1);
+    switchover_is_recorded();
+    operation_is_done();
+}
+
+static void standby_drains_for(JobKind kind) {
+    member_with_routers_starts(2);
+    facts.started_ms = 1;
+    primary_is_heard();
+    member_streams(3);
+    standby_streams();
+    replicated.topology.jobs[0] = (Job){.kind = kind, .number = 9, .now = 2, .mark = 1};
+    replicated.topology.jobs_count = 1;
+    snapshot_comes();
+    assert_int_equal(phase(), DRAIN_WAITS);
+}
+
+static void assert_state(enum drain_phase expected, bool announced, enum operation_kind kind) {
+    assert_int_equal(phase(), expected);
+    assert_int_equal(tells()->draining, announced);
+    assert_int_equal(operation(), kind);
+}
+
+static void test_a_switchover_waits_then_announces_then_stops(void **state) {
+    (void)state;
+    primary_drains();
+    assert_state(DRAIN_WAITS, false, OP_NONE);
+    assert_int_equal(did(ACTION_DRAIN)->drain.timeout_ms, DRAIN_MS);
+    nothing_is_left();
+    assert_state(DRAIN_ENDS, true, OP_NONE);
+    assert_non_null(sent(Message_observation_tag));
+    nothing_is_left();
+    assert_state(DRAIN_OVER, true, OP_STOP);
+}
+
+static void test_no_drain_without_routers_or_time(void **state) {
+    (void)state;
+    for (int has_routers = 0; has_routers <= 1; has_routers++) {
+        settings.serves_routers = has_routers;
+        settings.drain_ms = has_routers ? 0 : DRAIN_MS;
+        member_starts(1);
+        switchover_is_recorded();
+        operation_is_done();
+        assert_state(DRAIN_NONE, false, OP_STOP);
+    }
+}
+
+static void test_no_drain_with_a_full_disk(void **state) {
+    (void)state;
+    member_with_routers_starts(1);
+    switchover_is_recorded();
+    facts.room = (struct room){.size = 1ull << 40};
+    operation_is_done();
+    assert_state(DRAIN_NONE, false, OP_STOP);
+}
+
+static void test_each_phase_ends_without_a_report(void **state) {
+    (void)state;
+    primary_drains();
+    time_passes(DRAIN_MS - 1);
+    assert_state(DRAIN_WAITS, false, OP_NONE);
+    time_passes(1);
+    assert_state(DRAIN_WAITS, false, OP_CHECKPOINT);
+    operation_is_done();
+    time_passes(DRAIN_MS);
+    assert_state(DRAIN_ENDS, true, OP_NONE);
+    time_passes(500);
+    assert_state(DRAIN_OVER, true, OP_STOP);
+}
+
+static void test_a_slow_checkpoint_shortens_the_drain(void **state) {
+    (void)state;
+    member_with_routers_starts(1);
+    switchover_is_recorded();
+    time_passes(20000);
+    operation_is_done();
+    timer_fires();
+    time_passes(500);
+    assert_state(DRAIN_OVER, true, OP_STOP);
+}
+
+static void test_a_stopping_daemon_limits_the_drain(void **state) {
+    (void)state;
+    settings.drain_ms = 10000;
+    member_with_routers_starts(2);
+    primary_is_heard();
+    standby_streams();
+    daemon_is_told_to_stop();
+    time_passes(10499);
+    assert_state(DRAIN_ENDS, true, OP_NONE);
+    time_passes(1);
+    assert_state(DRAIN_OVER, true, OP_STOP);
+}
+
+static void test_poolers_and_routers_hold_clients_together(void **state) {
+    (void)state;
+    settings.poolers = true;
+    primary_drains();
+    assert_state(DRAIN_WAITS, false, OP_NONE);
+    nothing_is_left();
+    assert_state(DRAIN_ENDS, true, OP_PAUSE);
+    nothing_is_left();
+    assert_state(DRAIN_ENDS, true, OP_PAUSE);
+    operation_is_done();
+    assert_state(DRAIN_OVER, true, OP_STOP);
+}
+
+static void test_a_switchover_that_is_given_up_releases_clients(void **state) {
+    (void)state;
+    primary_drains();
+    nothing_is_left();
+    Command command = {.epoch = 3, .which_body = Command_end_intent_tag};
+    command.body.end_intent.number = core.topology.intent.number;
+    assert_int_equal(command_is_applied(&command), APPLIED);
+    assert_state(DRAIN_NONE, false, OP_NONE);
+    assert_int_equal(did(ACTION_DRAIN)->drain.phase, DRAIN_NONE);
+}
+
+static void test_a_seal_does_not_wait(void **state) {
+    (void)state;
+    primary_drains();
+    epoch_is_sealed();
+    assert_state(DRAIN_NONE, false, OP_KILL);
+    standby_drains_for(JOB_RESTART);
+    nothing_is_left();
+    epoch_is_sealed();
+    assert_state(DRAIN_NONE, false, OP_DETACH);
+}
+
+static void test_a_new_rule_does_not_wait(void **state) {
+    (void)state;
+    primary_drains();
+    replicated.topology.rules[1] = replicated.topology.rules[0];
+    replicated.topology.rules[1].generation = ++replicated.topology.generation;
+    replicated.topology.rules_count = 2;
+    snapshot_comes();
+    assert_state(DRAIN_WAITS, false, OP_RULE);
+}
+
+static void test_a_standby_is_announced_until_it_runs_again(void **state) {
+    (void)state;
+    standby_drains_for(JOB_RESTART);
+    nothing_is_left();
+    nothing_is_left();
+    assert_state(DRAIN_OVER, true, OP_STOP);
+    server_is_down();
+    operation_is_done();
+    assert_true(tells()->draining);
+    operation_ends((struct operation_result){.within = WITHIN_YES});
+    pgctl_looks();
+    assert_state(DRAIN_OVER, true, OP_START);
+    facts.started_ms = 2;
+    standby_streams();
+    operation_is_done();
+    assert_int_equal(phase(), DRAIN_NONE);
+    assert_false(tells()->draining);
+}
+
+static void test_a_standby_stays_if_its_reason_goes_away(void **state) {
+    (void)state;
+    static const JobKind kinds[] = {JOB_RESTART, JOB_RECLONE};
+    for (unsigned i = 0; i < 2; i++) {
+        standby_drains_for(kinds[i]);
+        nothing_is_left();
+        replicated.topology.jobs_count = 0;
+        snapshot_comes();
+        assert_state(DRAIN_NONE, false, OP_NONE);
+
+        standby_drains_for(kinds[i]);
+        member_falls_silent(3); /* commits need this standby now */
+        time_passes(3 * DRAIN_MS);
+        assert_state(DRAIN_NONE, false, OP_NONE);
+    }
+}
+
+int main(void) {
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_a_switchover_waits_then_announces_then_stops),
+        cmocka_unit_test(test_no_drain_without_routers_or_time),
+        cmocka_unit_test(test_no_drain_with_a_full_disk),
+        cmocka_unit_test(test_each_phase_ends_without_a_report),
+        cmocka_unit_test(test_a_slow_checkpoint_shortens_the_drain),
+        cmocka_unit_test(test_a_stopping_daemon_limits_the_drain),
+        cmocka_unit_test(test_poolers_and_routers_hold_clients_together),
+        cmocka_unit_test(test_a_switchover_that_is_given_up_releases_clients),
+        cmocka_unit_test(test_a_seal_does_not_wait),
+        cmocka_unit_test(test_a_new_rule_does_not_wait),
+        cmocka_unit_test(test_a_standby_is_announced_until_it_runs_again),
+        cmocka_unit_test(test_a_standby_stays_if_its_reason_goes_away),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
