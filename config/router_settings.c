@@ -33,7 +33,7 @@ static const struct row rows[] = {
     {"LISTEN", KIND_ADDRESSES, FIELD(listen), NULL, "IP addresses to listen on, or * (default: 127.0.0.1,::1)"},
     {"PORT", KIND_NUMBER, FIELD(port), "5432", "port for writes", 65535},
     {"READ_PORT", KIND_NUMBER, FIELD(read_port), "5433", "port for reads", 65535},
-    {"MAX_CONNECTIONS", KIND_NUMBER, FIELD(max_connections), "20000", "limit for both ports together", 100000},
+    {"MAX_CONNECTIONS", KIND_NUMBER, FIELD(max_connections), "20000", "limit for both ports together", 50000},
     {"HOLD", KIND_DURATION, FIELD(hold_ms), "15s", "how long a connection waits for a server", 3600},
     {"DIRECTORY", KIND_TEXT, FIELD(directory), NULL, "where to store the routes (default: $STATE_DIRECTORY)"},
 };

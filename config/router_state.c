@@ -10,6 +10,7 @@
 #include "base/file.h"
 #include "base/names.h"
 #include "base/str.h"
+#include "net/routes.h"
 
 #define COUNT_OF(array) (sizeof(array) / sizeof *(array))
 
@@ -79,19 +80,15 @@ static bool get_port(uint32_t *ret_port, const json_t *object, const char *key) 
     return port >= 1 && port <= UINT16_MAX;
 }
 
-static bool is_host(const char *host) { return host_is_numeric(host) || host_is_name(host); }
-
 static bool get_server(RouteServer *server, const json_t *object) {
     server->reads = get_flag(object, "reads");
-    return GET_TEXT(server->name, object, "name") && name_is_valid(server->name) &&
-           GET_TEXT(server->host, object, "host") && is_host(server->host) && get_port(&server->port, object, "port") &&
-           GET_TEXT(server->address, object, "address") &&
-           (server->address[0] == '\0' || host_is_numeric(server->address));
+    return GET_TEXT(server->name, object, "name") && GET_TEXT(server->host, object, "host") &&
+           get_port(&server->port, object, "port") && GET_TEXT(server->address, object, "address");
 }
 
 static bool get_source(RouteSource *source, const json_t *object) {
-    return GET_TEXT(source->name, object, "name") && name_is_valid(source->name) &&
-           GET_TEXT(source->host, object, "host") && is_host(source->host) && get_port(&source->port, object, "port");
+    return GET_TEXT(source->name, object, "name") && GET_TEXT(source->host, object, "host") &&
+           get_port(&source->port, object, "port");
 }
 
 static bool get_routes(Routes *routes, const json_t *object) {
@@ -113,11 +110,11 @@ static bool get_routes(Routes *routes, const json_t *object) {
     routes->sealed = get_flag(object, "sealed");
     routes->read_primary = get_flag(object, "read_primary");
     return GET_TEXT(routes->cluster_name, object, "cluster") && GET_TEXT(routes->primary, object, "primary") &&
-           (routes->primary[0] == '\0' || name_is_valid(routes->primary)) &&
            GET_TEXT(routes->database, object, "database") && GET_TEXT(routes->user, object, "user") &&
            GET_TEXT(routes->options, object, "options") && GET_TEXT(routes->router_host, object, "router_host") &&
            GET_TEXT(routes->env_primary, object, "env_primary") &&
-           GET_TEXT(routes->env_replica, object, "env_replica") && GET_TEXT(routes->env_pool, object, "env_pool");
+           GET_TEXT(routes->env_replica, object, "env_replica") && GET_TEXT(routes->env_pool, object, "env_pool") &&
+           routes_check(routes, NULL) == OK;
 }
 
 static bool get_state(struct router_state *state, const json_t *object) {

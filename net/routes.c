@@ -37,8 +37,14 @@ status routes_decode(Routes *ret_routes, const uint8_t *bytes, size_t length, st
     memset(routes, 0, sizeof *routes);
     if (!pb_decode(&stream, Routes_fields, routes))
         return error_set(error, "malformed routes of %zu bytes: %s", length, PB_GET_ERROR(&stream));
-    if (!name_is_valid(routes->cluster_name) || !name_is_valid(routes->member))
-        return error_set(error, "the routes have no valid name of their cluster or member");
+    if (!name_is_valid(routes->member))
+        return error_set(error, "the routes have no valid name of their member");
+    return routes_check(routes, error);
+}
+
+status routes_check(Routes *routes, struct error *error) {
+    if (!name_is_valid(routes->cluster_name))
+        return error_set(error, "the routes have no valid name of their cluster");
     for (unsigned i = 0; i < routes->servers_count; i++) {
         const RouteServer *server = &routes->servers[i];
         if (!name_is_valid(server->name) || has_server(routes, i, server->name) ||

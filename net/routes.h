@@ -10,6 +10,8 @@
 /* OK: every name, host and port is valid, no text has a control character, no server or source is there twice, and
  * `primary` is "" or one of the servers. FAILED leaves `ret_routes` undefined. */
 status routes_decode(Routes *ret_routes, const uint8_t *bytes, size_t length, struct error *error) must_check;
+/* Checks and cleans routes that were read in another way. These need not name a member. */
+status routes_check(Routes *routes, struct error *error) must_check;
 
 /* Reads a list such as "10.0.0.1, m2:7432, [::1]:7432", with commas or blanks between its items. The names stay "". */
 status route_sources_parse(RouteSource ret_sources[static ROUTE_SOURCES_MAX], unsigned *ret_count, const char *text,

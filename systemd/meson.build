@@ -1,4 +1,4 @@
-notify_lib = static_library('notify', 'notify.c', dependencies: [base_dep, systemd_dep])
+notify_lib = static_library('notify', 'fd_store.c', 'notify.c', dependencies: [base_dep, systemd_dep])
 notify_dep = declare_dependency(link_with: notify_lib, dependencies: [base_dep, systemd_dep])
 
 unit_file = configure_file(input: 'ttorchd@.service.in', output: 'ttorchd@.service',

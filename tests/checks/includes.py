@@ -21,6 +21,7 @@ ARROWS = {  # folder: what else it may include
     "publish": {"model", "config", "net", "base"},
     "api": {"publish", "model", "config", "net", "base"},
     "daemon": {"base", "model", "orchestrator", "raft", "net", "pgctl", "config", "publish", "api", "systemd"},
+    "router": {"config", "net", "systemd", "base"},
     "cli": {"model", "net", "config", "guard", "base"},
 }
 LIBRARIES = {  # header: the folders that may know it
@@ -34,7 +35,8 @@ LIBRARIES = {  # header: the folders that may know it
     r"systemd/.*": {"base", "systemd"},
     r"uv\.h|sys/socket\.h|pthread\.h|unistd\.h|time\.h": set(ARROWS) - {"model", "orchestrator"},
 }
-GENERATED = {"ttorch.pb.h": "model", "peer.pb.h": "net", "router.pb.h": "net", "consensus.pb.h": "raft"}
+GENERATED = {"ttorch.pb.h": "model", "peer.pb.h": "net", "router.pb.h": "net", "consensus.pb.h": "raft",
+             "handover.pb.h": "router"}
 INCLUDE = re.compile(r'^\s*#\s*include\s+(?:"([^"]+)"|<([^>]+)>)', re.MULTILINE)
 
 

@@ -9,6 +9,7 @@ fuzz_targets = {
                   '../../cli/common/moment_words.c', '../../config/tree_merge.c'), [cli_dep]],
   'dns': [dns_zone_sources, [model_dep, uv_dep, ldns_dep]],
   'peer': [[peer_sources, peer_pb, consensus_pb], [base_dep, raft_dep, nanopb_dep]],
+  'router': [[router_packet_sources, router_config_sources], [routes_dep, jansson_dep]],
   'state': [[model_sources, ttorch_pb], [base_dep, nanopb_dep]],
 }
 fuzz_arguments = ['-fsanitize=fuzzer,address,undefined', '-fno-sanitize-recover=all']

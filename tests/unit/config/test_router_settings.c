@@ -51,7 +51,7 @@ static void test_mistakes(void **state) {
     } cases[] = {
         {"TTORCH_ROUTER_PORT=65536", "TTORCH_ROUTER_PORT: must be a number from 1 to 65535", ""},
         {"TTORCH_ROUTER_PORT=5433", "are both 5433", "another port"},
-        {"TTORCH_ROUTER_MAX_CONNECTIONS=0", "from 1 to 100000", ""},
+        {"TTORCH_ROUTER_MAX_CONNECTIONS=0", "from 1 to 50000", ""},
         {"TTORCH_ROUTER_HOLD=soon", "must be a duration", ""},
         {"TTORCH_ROUTER_LISTEN=::1,127.0.0.1:5432", "entry 2 is not an IP address", "without a port"},
         {"TTORCH_ROUTER_LISTEN=::1,::2,::3,::4,::5,::6,::7,::8,::9", "more than 8", "*"},

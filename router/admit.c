@@ -1,0 +1,382 @@
+#include "router/admit.h"
+
+#include <errno.h>
+#include <unistd.h>
+
+#include "base/log.h"
+#include "base/str.h"
+#include "router/cancel.h"
+#include "router/relay.h"
+
+#define TICK_MS     20
+#define CALM_MS     1000  /* the tick while only silent clients are pending */
+#define GREETING_MS 60000 /* as PostgreSQL's authentication_timeout */
+#define REFUSING_MS 500   /* a client that will be refused gets so long for a packet */
+#define CANCEL_MS   3000
+#define SLOW_MS     2000 /* without the server's first byte */
+#define ATTEMPT_MS  5000 /* the end of the hold time leaves an attempt so long */
+
+static void on_tick(uv_timer_t *timer);
+static void on_server(void *owner, int events);
+
+static void tick_within(struct sessions *all, uint64_t delay_ms) {
+    if (!uv_is_active((uv_handle_t *)&all->pending_timer) || uv_timer_get_due_in(&all->pending_timer) > delay_ms)
+        uv_timer_start(&all->pending_timer, on_tick, delay_ms, 0);
+}
+
+static enum packet_kind classify_first(const struct session *session) {
+    return packet_classify(session->to_server.kept, session->to_server.kept_length);
+}
+
+/* ---- refusals ---- */
+
+static void send_error(int fd, const char *sqlstate, const char *message) {
+    uint8_t packet[PACKET_ERROR_MAX];
+    (void)send(fd, packet, packet_make_error(packet, sqlstate, message), MSG_NOSIGNAL);
+}
+
+static void send_limit_error(struct sessions *all, int fd) {
+    all->refused_at_limit++;
+    send_error(fd, "53300",
+               STR_FORMAT("too many connections: ttorch-router allows %u (TTORCH_ROUTER_MAX_CONNECTIONS)", all->limit));
+}
+
+static void close_with_refusal(struct session *session) {
+    struct sessions *all = session->all;
+    if (session->refusal == REFUSAL_LIMIT) {
+        send_limit_error(all, session->client->fd);
+    } else {
+        const char *why = !all->servers->has_routes       ? "has not heard from the cluster"
+                          : session->reads                ? "has found no server for reads"
+                          : all->servers->primary == NULL ? "has found no primary"
+                                                          : "could not connect to the primary";
+        all->refused_without_server++;
+        send_error(session->client->fd, "57P03",
+                   STR_FORMAT("ttorch-router %s within %g s", why, (double)all->hold_ms / 1000));
+    }
+    session_close(session);
+}
+
+/* libpq and pgJDBC show no error that answers their request for encryption. So the router declines that request, and
+ * answers the startup packet, which has no password. A client that insists on TLS would then say that the server does
+ * not support it. If the cluster publishes such options, the error is sent at once: that is vague, but true. */
+static void refuse(struct session *session, enum refusal refusal) {
+    session->refusal = refusal;
+    if (classify_first(session) != PACKET_NEGOTIATION || session->all->servers->requires_tls ||
+        send(session->client->fd, "N", 1, MSG_NOSIGNAL) != 1) {
+        close_with_refusal(session);
+        return;
+    }
+    flow_clear(&session->to_server);
+    if (session->state != SESSION_REFUSING) /* GSSENCRequest and SSLRequest share one deadline */
+        session_set_state(session, SESSION_REFUSING);
+    watch_want(session->client, UV_READABLE);
+}
+
+/* ---- the way to a server ---- */
+
+static void hold(struct session *session) {
+    watch_close(&session->upstream);
+    session_detach(session);
+    session_set_state(session, SESSION_HELD);
+    watch_want(session->client, UV_READABLE);
+}
+
+static void note_refusal(struct session *session, const char *why) {
+    struct server *server = session->server;
+    if (server->refusing_since_ms == 0)
+        log_warning("could not connect to PostgreSQL on %s (%s port %u): %s", server->route.name, server->route.host,
+                    server->route.port, why);
+    server_note_refusal(server, uv_now(session->all->loop));
+    server->address_turn = session->address_turn + 1; /* many that fail at once must not skip an address */
+    hold(session);
+}
+
+static void connect_to(struct session *session, struct server *server) {
+    struct servers *servers = session->all->servers;
+    struct sockaddr_storage address;
+    server_note_attempt(servers, server, uv_now(session->all->loop));
+    session_attach(session, server);
+    session->address_turn = server->address_turn;
+    if (!server_find_address(server, &address)) {
+        note_refusal(session, server->resolver.why[0] != '\0' ? server->resolver.why : "its name is not resolved yet");
+        return;
+    }
+    int fd = socket_dial(&address);
+    if (fd < 0 || (session->upstream = watch_open(session->all->loop, fd, on_server, session)) == NULL) {
+        note_refusal(session, strerror(errno));
+        return;
+    }
+    session->cluster_id = servers->cluster_id;
+    session->epoch = server == servers->primary ? servers->epoch : 0;
+    session->is_slow = false;
+    session_set_state(session, SESSION_CONNECTING);
+    session_note_request(session);
+    watch_want(session->upstream, UV_WRITABLE);
+}
+
+static bool has_waited_enough(const struct session *session) {
+    return uv_now(session->all->loop) - session->accepted_at_ms >= session->all->hold_ms;
+}
+
+/* Connects a held session if there is a server for it. A server that fails is not chosen again at once. */
+static void dispatch(struct session *session) {
+    struct sessions *all = session->all;
+    bool may_cancel = classify_first(session) != PACKET_STARTUP;
+    struct server *server;
+    while (session->state == SESSION_HELD &&
+           (server = servers_choose(all->servers, session->reads, may_cancel, uv_now(all->loop))) != NULL)
+        connect_to(session, server);
+}
+
+static void dispatch_or_refuse(struct session *session) {
+    if (has_waited_enough(session))
+        refuse(session, REFUSAL_NO_SERVER);
+    else
+        dispatch(session);
+}
+
+static void retry(struct session *session, const char *why) {
+    note_refusal(session, why);
+    dispatch_or_refuse(session);
+}
+
+/* From now on the session stays with its server, which has got `sent` of the kept bytes. */
+static void commit(struct session *session, size_t sent) {
+    struct flow *flow = &session->to_server;
+    flow->kept_length -= (uint32_t)sent;
+    memmove(flow->kept, flow->kept + sent, flow->kept_length);
+    if (flow->kept_length == 0)
+        flow_clear(flow);
+    relay_begin(session);
+}
+
+static void send_first_packet(struct session *session) {
+    ssize_t sent = send(session->upstream->fd, session->to_server.kept, session->to_server.kept_length, MSG_NOSIGNAL);
+    if (sent < 0) {
+        retry(session, strerror(errno));
+        return;
+    }
+    session->server->sign_at_ms = uv_now(session->all->loop);
+    if ((size_t)sent < session->to_server.kept_length) {
+        commit(session, (size_t)sent);
+        return;
+    }
+    session->state = SESSION_ASKING; /* `state_at_ms` stays the beginning of the attempt */
+    watch_want(session->upstream, UV_READABLE);
+    watch_want(session->client, UV_READABLE);
+}
+
+/* A server that does not know direct TLS closes such a connection without a word. That is no reason to avoid it. */
+static void handle_drop(struct session *session, const char *why) {
+    if (classify_first(session) != PACKET_TLS) {
+        retry(session, why);
+    } else if (session->was_dropped) {
+        session_close(session);
+    } else {
+        session->was_dropped = true;
+        hold(session);
+    }
+}
+
+static void read_first_answer(struct session *session) {
+    uint8_t answer[1024];
+    ssize_t got = recv(session->upstream->fd, answer, sizeof answer, 0);
+    if (got < 0 && errno == EAGAIN) {
+        watch_want(session->upstream, UV_READABLE);
+    } else if (got <= 0) {
+        handle_drop(session, got == 0 ? "it closed the connection" : strerror(errno));
+    } else if (packet_is_not_ready(answer, (size_t)got)) {
+        retry(session, "it is starting up or shutting down");
+    } else if (flow_send(&session->to_client, session->client->fd, answer, (size_t)got) != FLOW_MOVED) {
+        session_close(session);
+    } else {
+        server_note_answer(session->server);
+        session_note_answer(session);
+        commit(session, session->to_server.kept_length);
+    }
+}
+
+static void on_server(void *owner, int events) {
+    (void)events;
+    struct session *session = owner;
+    if (session->state == SESSION_CONNECTING)
+        send_first_packet(session);
+    else
+        read_first_answer(session);
+}
+
+/* ---- the client ---- */
+
+static void on_cancelled(void *user) { session_close(user); }
+
+static void begin_cancel(struct session *session) {
+    session_set_state(session, SESSION_CANCELLING);
+    watch_want(session->client, 0); /* a client that does not wait still wants its query cancelled */
+    session->cancel = cancel_begin(session->all->loop, session->all->servers, session->reads, session->to_server.kept,
+                                   session->to_server.kept_length, on_cancelled, session);
+    if (session->cancel == NULL)
+        session_close(session);
+}
+
+/* Another connection may have ended since this one came. */
+static bool find_room(struct session *session) {
+    struct sessions *all = session->all;
+    if (session->is_surplus && all->admitted < all->limit) {
+        session->is_surplus = false;
+        all->surplus--;
+        all->admitted++;
+    }
+    return !session->is_surplus;
+}
+
+static void judge_first_packet(struct session *session) {
+    struct sessions *all = session->all;
+    enum packet_kind kind = classify_first(session);
+    if (kind == PACKET_INCOMPLETE) {
+        watch_want(session->client, UV_READABLE);
+        return;
+    }
+    tick_within(all, TICK_MS);
+    if (kind == PACKET_INVALID) {
+        send_error(session->client->fd, "08P01",
+                   "invalid startup packet: this port of ttorch-router is for PostgreSQL");
+        session_close(session);
+    } else if (kind == PACKET_CANCEL) {
+        begin_cancel(session);
+    } else if (session->state == SESSION_REFUSING) {
+        refuse(session, session->refusal);
+    } else if (!find_room(session)) {
+        refuse(session, REFUSAL_LIMIT);
+    } else {
+        if (session->reads)
+            all->servers->read_at_ms = uv_now(all->loop);
+        hold(session);
+        dispatch(session);
+    }
+}
+
+static void read_first_packet(struct session *session) {
+    uint8_t bytes[PACKET_BYTES_MAX];
+    ssize_t got = recv(session->client->fd, bytes, sizeof bytes - session->to_server.kept_length, 0);
+    if (got > 0 ? flow_keep(&session->to_server, bytes, (size_t)got) : got < 0 && errno == EAGAIN) {
+        judge_first_packet(session);
+        return;
+    }
+    if (session->state == SESSION_REFUSING) /* it insists on TLS, and counts as refused */
+        close_with_refusal(session);
+    else
+        session_close(session);
+}
+
+/* The client has sent more than its first packet, or has closed its side. */
+static void on_client_ahead(struct session *session, int events) {
+    uint8_t byte;
+    if (session->state == SESSION_ASKING)
+        commit(session, session->to_server.kept_length);
+    else if (session->state == SESSION_CONNECTING)
+        watch_want(session->client, 0);
+    else if (!(events & UV_DISCONNECT) && recv(session->client->fd, &byte, 1, MSG_PEEK) == 1)
+        watch_want(session->client, UV_DISCONNECT);
+    else
+        session_close(session);
+}
+
+static void on_client(void *owner, int events) {
+    struct session *session = owner;
+    if (session->state == SESSION_GREETING || session->state == SESSION_REFUSING)
+        read_first_packet(session);
+    else
+        on_client_ahead(session, events);
+}
+
+void admit_client(struct sessions *all, int fd, bool reads) {
+    bool is_surplus = all->admitted >= all->limit;
+    if (is_surplus && all->surplus >= ADMIT_SURPLUS_MAX) {
+        uint8_t unread[1024];
+        send_limit_error(all, fd);
+        (void)recv(fd, unread, sizeof unread, 0);
+        close(fd);
+        return;
+    }
+    struct session *session = session_open(all, fd, reads, is_surplus, on_client);
+    if (session == NULL)
+        return;
+    watch_want(session->client, UV_READABLE);
+    tick_within(all, is_surplus ? TICK_MS : CALM_MS);
+}
+
+void admit_again(struct sessions *all, int fd, bool reads, const uint8_t *bytes, size_t length, uint64_t age_ms) {
+    struct session *session = session_open(all, fd, reads, false, on_client);
+    if (session == NULL)
+        return;
+    session->accepted_at_ms -= age_ms;
+    tick_within(all, CALM_MS);
+    if (flow_keep(&session->to_server, bytes, length))
+        judge_first_packet(session);
+    else
+        session_close(session);
+}
+
+/* ---- time and news ---- */
+
+static void review_attempt(struct session *session, uint64_t now_ms) {
+    struct servers *servers = session->all->servers;
+    uint64_t attempt_ms = now_ms - session->state_at_ms;
+    bool is_late = has_waited_enough(session);
+    if (attempt_ms >= SLOW_MS && !session->is_slow) {
+        session->is_slow = true;
+        server_note_slowness(session->server, now_ms);
+    }
+    /* Linux repeats an unanswered SYN ever more rarely, and the name can have another address. */
+    if (session->state == SESSION_CONNECTING && attempt_ms >= SLOW_MS) {
+        retry(session, "its host does not answer");
+    } else if ((is_late && attempt_ms >= ATTEMPT_MS) ||
+               (session->epoch != 0 && servers_epoch_has_ended(servers, session->cluster_id, session->epoch)) ||
+               servers_should_leave(servers, session->server, session->reads, !is_late, now_ms)) {
+        hold(session);
+        dispatch_or_refuse(session);
+    }
+}
+
+static void review_session(struct session *session, uint64_t now_ms) {
+    uint64_t state_ms = now_ms - session->state_at_ms;
+    switch (session->state) {
+    case SESSION_GREETING:
+        if (session->is_surplus && state_ms >= REFUSING_MS && !find_room(session))
+            refuse(session, REFUSAL_LIMIT);
+        else if (state_ms >= GREETING_MS)
+            session_close(session);
+        break;
+    case SESSION_REFUSING:
+        if (state_ms >= REFUSING_MS)
+            close_with_refusal(session);
+        break;
+    case SESSION_CANCELLING:
+        if (state_ms >= CANCEL_MS)
+            session_close(session);
+        break;
+    case SESSION_HELD:
+        dispatch_or_refuse(session);
+        break;
+    case SESSION_CONNECTING:
+    case SESSION_ASKING:
+        review_attempt(session, now_ms);
+        break;
+    case SESSION_RELAYING:
+        break;
+    }
+}
+
+void admit_review(struct sessions *all) {
+    bool is_calm = true;
+    for (struct session *session = TAILQ_FIRST(&all->pending), *next; session != NULL; session = next) {
+        next = TAILQ_NEXT(session, link);
+        is_calm &= session->state == SESSION_GREETING && !session->is_surplus;
+        review_session(session, uv_now(all->loop));
+    }
+    if (!TAILQ_EMPTY(&all->pending))
+        tick_within(all, is_calm ? CALM_MS : TICK_MS);
+}
+
+static void on_tick(uv_timer_t *timer) { admit_review(timer->data); }

@@ -1,0 +1,100 @@
+#include "router/merge.h"
+
+#include <string.h>
+
+#define EACH_NEWS(at, merge) for (const struct news *at = (merge)->news; at < (merge)->news + VOTERS_MAX; at++)
+
+void merge_restore(struct merge *merge, const Routes *stored) {
+    merge->routes = *stored;
+    merge->has_routes = merge->is_stored = true;
+}
+
+void merge_forget(struct merge *merge, const char *member) {
+    for (struct news *at = merge->news; at < merge->news + VOTERS_MAX; at++)
+        if (strcmp(at->routes.member, member) == 0)
+            at->number = 0;
+}
+
+bool merge_hear(struct merge *merge, const Routes *news) {
+    struct news *oldest = merge->news;
+    bool is_new = true;
+    EACH_NEWS(at, merge) { is_new &= at->number == 0 || strcmp(at->routes.member, news->member) != 0; }
+    merge_forget(merge, news->member);
+    for (struct news *at = merge->news; at < merge->news + VOTERS_MAX; at++)
+        if (at->number < oldest->number)
+            oldest = at;
+    oldest->number = ++merge->received;
+    oldest->routes = *news;
+    return is_new;
+}
+
+static bool is_fresh(const struct news *news) { return news->number != 0 && news->routes.fresh; }
+
+/* `ttorch recover` raises the epoch, so this also orders a cluster and the one that it was recovered from. */
+static bool is_older(const Routes *a, const Routes *b) {
+    return a->epoch != b->epoch ? a->epoch < b->epoch : a->index < b->index;
+}
+
+static const struct news *find_newest(const struct merge *merge) {
+    const struct news *newest = NULL;
+    EACH_NEWS(at, merge) {
+        if (is_fresh(at) && (newest == NULL || is_older(&newest->routes, &at->routes) ||
+                             (!is_older(&at->routes, &newest->routes) && at->number > newest->number)))
+            newest = at;
+    }
+    return newest;
+}
+
+/* One member can lag for long, for example on a slow disk. A majority cannot. */
+static bool is_majority_fresh(const struct merge *merge, const Routes *newest) {
+    unsigned fresh = 0;
+    EACH_NEWS(at, merge) { fresh += is_fresh(at) && at->routes.cluster_id == newest->cluster_id; }
+    return 2 * fresh > newest->sources_count;
+}
+
+static bool should_take(struct merge *merge, const Routes *newest, uint64_t now_ms) {
+    bool is_other_cluster = newest->cluster_id != merge->routes.cluster_id;
+    if (!merge->has_routes || !is_older(newest, &merge->routes) || (is_other_cluster && merge->is_stored))
+        return true;
+    if (!is_other_cluster && !is_majority_fresh(merge, newest)) {
+        merge->older_since_ms = 0;
+        return false;
+    }
+    if (merge->older_since_ms == 0)
+        merge->older_since_ms = now_ms;
+    return now_ms - merge->older_since_ms >= MERGE_GO_BACK_MS;
+}
+
+/* A member knows of its own server first, and also while another member does not hear it. */
+static void add_own_word(Routes *routes, const Routes *own) {
+    if (own->cluster_id != routes->cluster_id || is_older(own, routes))
+        return;
+    if (routes->primary[0] == '\0' && !is_older(routes, own) && strcmp(own->primary, own->member) == 0)
+        memcpy(routes->primary, own->primary, sizeof routes->primary);
+    for (const RouteServer *told = own->servers; told < own->servers + own->servers_count; told++)
+        for (RouteServer *server = routes->servers; server < routes->servers + routes->servers_count; server++)
+            if (told->drains && strcmp(told->name, own->member) == 0 && strcmp(server->name, own->member) == 0)
+                server->drains = true;
+}
+
+void merge_update(struct merge *merge, uint64_t now_ms) {
+    const struct news *newest = find_newest(merge);
+    Routes *routes = &merge->routes;
+    if (newest != NULL && should_take(merge, &newest->routes, now_ms)) {
+        *routes = newest->routes;
+        merge->has_routes = true;
+        merge->is_stored = false;
+        merge->older_since_ms = 0;
+    } else {
+        /* Nobody would withdraw an announcement that no member confirms. */
+        for (RouteServer *server = routes->servers; server < routes->servers + routes->servers_count; server++)
+            server->drains &= newest != NULL && merge->older_since_ms == 0;
+    }
+    routes->fresh = newest != NULL;
+    if (newest == NULL)
+        merge->older_since_ms = 0;
+    EACH_NEWS(at, merge) {
+        if (is_fresh(at))
+            add_own_word(routes, &at->routes);
+    }
+}

@@ -1,0 +1,10 @@
+/* Passes the bytes of established sessions on, without looking at them. */
+#pragma once
+#include "router/session.h"
+
+/* From now on the session relays. It has both sockets, and may have kept bytes for each. */
+void relay_begin(struct session *session);
+/* Ends the sessions of an epoch that is over. Their clients still get what the server has sent. */
+void relay_end_former_epochs(struct sessions *all);
+/* Ends the readers of a lost server in the same way, and returns how many they were. */
+unsigned relay_end_readers(struct sessions *all, const struct server *server);

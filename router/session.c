@@ -1,0 +1,99 @@
+#include "router/session.h"
+
+#include <stdlib.h>
+
+#include "router/cancel.h"
+
+#define UNREAD_BYTES_MAX (1 << 20)
+
+void sessions_init(struct sessions *all, uv_loop_t *loop, struct servers *servers, struct silence *silence) {
+    *all = (struct sessions){.loop = loop, .servers = servers, .silence = silence};
+    TAILQ_INIT(&all->pending);
+    TAILQ_INIT(&all->relaying);
+    TAILQ_INIT(&all->delayed);
+    uv_timer_init(loop, &all->pending_timer);
+    uv_timer_init(loop, &all->delay_timer);
+    all->pending_timer.data = all->delay_timer.data = all;
+}
+
+struct session *session_open(struct sessions *all, int fd, bool reads, bool is_surplus, watch_callback *ready) {
+    struct session *session = malloc(sizeof *session);
+    struct watch *client = watch_open(all->loop, fd, ready, session);
+    if (session == NULL || client == NULL) {
+        watch_close(&client);
+        free(session);
+        return NULL;
+    }
+    *session = (struct session){.all = all, .client = client, .reads = reads, .is_surplus = is_surplus};
+    session->accepted_at_ms = session->state_at_ms = uv_now(all->loop);
+    TAILQ_INSERT_TAIL(&all->pending, session, link);
+    ++*(is_surplus ? &all->surplus : &all->admitted);
+    return session;
+}
+
+void session_set_state(struct session *session, enum session_state state) {
+    session->state = state;
+    session->state_at_ms = uv_now(session->all->loop);
+    if (state != SESSION_RELAYING)
+        return;
+    TAILQ_REMOVE(&session->all->pending, session, link);
+    TAILQ_INSERT_TAIL(&session->all->relaying, session, link);
+}
+
+void session_attach(struct session *session, struct server *server) {
+    session->server = server;
+    ++*(session->reads ? &server->readers : &server->writers);
+}
+
+static void end_request(struct session *session) {
+    if (session->request.since_ms == 0)
+        return;
+    TAILQ_REMOVE(&session->server->requests, &session->request, link);
+    session->request.since_ms = 0;
+}
+
+void session_detach(struct session *session) {
+    if (session->server == NULL)
+        return;
+    end_request(session);
+    --*(session->reads ? &session->server->readers : &session->server->writers);
+    session->server = NULL;
+    session->epoch = 0;
+}
+
+void session_note_request(struct session *session) {
+    if (!session->reads || session->server == NULL || session->request.since_ms != 0)
+        return;
+    session->request.since_ms = uv_now(session->all->loop);
+    TAILQ_INSERT_TAIL(&session->server->requests, &session->request, link);
+    silence_alert(session->all->silence);
+}
+
+void session_note_answer(struct session *session) {
+    if (session->server == NULL)
+        return;
+    if (session->server->route.drains) /* the delay of 10 ms must not begin in the past */
+        uv_update_time(session->all->loop);
+    session->answered_at_ms = session->server->sign_at_ms = uv_now(session->all->loop);
+    end_request(session);
+}
+
+void session_close(struct session *session) {
+    struct sessions *all = session->all;
+    /* If bytes are unread, close() resets the connection, and the client can miss the server's last message. */
+    static uint8_t unused[UNREAD_BYTES_MAX];
+    if (!session->client_has_ended)
+        (void)recv(session->client->fd, unused, sizeof unused, MSG_TRUNC);
+    session_detach(session);
+    cancel_free(session->cancel);
+    watch_close(&session->client);
+    watch_close(&session->upstream);
+    flow_clear(&session->to_server);
+    flow_clear(&session->to_client);
+    if (session->resume_at_ms != 0)
+        TAILQ_REMOVE(&all->delayed, session, delayed_link);
+    struct session_list *list = session->state == SESSION_RELAYING ? &all->relaying : &all->pending;
+    TAILQ_REMOVE(list, session, link);
+    --*(session->is_surplus ? &all->surplus : &all->admitted);
+    free(session);
+}

@@ -1,0 +1,76 @@
+/* A client's connection, and its connection to a server. admit.c leads a session up to the server's first byte, and
+ * relay.c from there on.
+ *
+ *   GREETING -> HELD <-> CONNECTING -> ASKING -> RELAYING
+ *      |         |  ^--------------------'
+ *      |         '-> REFUSING
+ *      '-> CANCELLING, REFUSING
+ */
+#pragma once
+#include "router/flow.h"
+#include "router/silence.h"
+
+enum session_state {
+    SESSION_GREETING,   /* its first packet is incomplete */
+    SESSION_HELD,       /* there is no server for it */
+    SESSION_CONNECTING, /* to a server */
+    SESSION_ASKING,     /* the server has the first packet, and has not answered; another one can still get it */
+    SESSION_RELAYING,
+    SESSION_CANCELLING, /* it is a cancel request, which the servers have not yet closed */
+    SESSION_REFUSING,   /* it was told to go on without encryption, and gets an error for its next packet */
+};
+
+enum refusal { REFUSAL_NONE, REFUSAL_LIMIT, REFUSAL_NO_SERVER };
+
+TAILQ_HEAD(session_list, session);
+
+struct session {
+    struct sessions *all;
+    struct watch *client, *upstream;
+    struct flow to_server, to_client; /* until it relays, `to_server` keeps the first packet */
+    struct server *server;            /* NULL = it has none, or has been cut off from it */
+    struct request request;
+    uint64_t answered_at_ms; /* when the server last sent bytes */
+    uint64_t resume_at_ms;   /* 0 = its client's bytes are not delayed */
+    enum session_state state;
+    bool reads;            /* it came to the port for reads */
+    bool client_has_ended; /* the server was told so */
+
+    uint64_t cluster_id; /* it ends with this epoch; 0 = its server was no primary when it connected */
+    uint32_t epoch;
+
+    bool is_surplus;  /* it came when the limit was reached */
+    bool is_slow;     /* its server was marked as slow for this attempt */
+    bool was_dropped; /* a server has closed it without a word */
+    enum refusal refusal;
+    unsigned address_turn; /* of its server, when it connected */
+    uint64_t accepted_at_ms, state_at_ms;
+    struct cancel *cancel;
+    TAILQ_ENTRY(session) link, delayed_link;
+};
+
+struct sessions {
+    uv_loop_t *loop;
+    struct servers *servers;
+    struct silence *silence;
+    unsigned limit;
+    uint64_t hold_ms;
+
+    struct session_list pending, relaying; /* each session is in one of them */
+    struct session_list delayed;
+    uv_timer_t pending_timer, delay_timer;
+    unsigned admitted, surplus;
+    uint64_t refused_at_limit, refused_without_server;
+};
+
+void sessions_init(struct sessions *all, uv_loop_t *loop, struct servers *servers, struct silence *silence);
+/* Takes the client's socket. Returns NULL, and has closed the socket, if there is no memory. */
+struct session *session_open(struct sessions *all, int fd, bool reads, bool is_surplus, watch_callback *ready);
+void session_set_state(struct session *session, enum session_state state);
+void session_attach(struct session *session, struct server *server);
+/* The session no longer counts for its server. Its socket stays open. */
+void session_detach(struct session *session);
+/* Tells silence.c that the client has spoken last, or that the server has. */
+void session_note_request(struct session *session);
+void session_note_answer(struct session *session);
+void session_close(struct session *session);

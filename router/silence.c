@@ -1,0 +1,144 @@
+#include "router/silence.h"
+
+#include "net/knock.h"
+
+#define ALERT_TICK_MS 50
+#define CALM_TICK_MS  1000
+#define QUIET_MS      150 /* the tick adds up to 50 ms */
+#define ROUND_MS      100
+#define IN_USE_MS     60000 /* so long after the last reader, a lost replica is still found before the next one comes */
+
+static void end_rounds(struct server *server) {
+    for (unsigned i = 0; i < KNOCK_ROUNDS; i++)
+        watch_close(&server->knocks[i].watch);
+    server->rounds = server->witnessed_rounds = 0;
+}
+
+static void on_knock(void *owner, int events) {
+    (void)events;
+    struct knock *knock = owner;
+    struct server *server = knock->server;
+    uint64_t now_ms = uv_now(knock->watch->poll.loop);
+    int fd = knock->watch->fd;
+    unsigned round_trip_ms = socket_round_trip_ms(fd);
+    knock->watch->fd = -1; /* knock_end closes it */
+    watch_close(&knock->watch);
+    if (!knock_end(fd))
+        return;
+    server->sign_at_ms = now_ms;
+    if (round_trip_ms != 0)
+        server->round_trip_ms = round_trip_ms;
+    end_rounds(server);
+}
+
+/* Earlier knocks stay open, so that an answer that a congested link has delayed still counts. */
+static void begin_round(struct silence *silence, struct server *server, uint64_t now_ms) {
+    struct knock *knock = &server->knocks[server->rounds % KNOCK_ROUNDS];
+    struct sockaddr_storage address;
+    int fd = server_find_address(server, &address) ? knock_begin(&address) : -1;
+    watch_close(&knock->watch);
+    knock->server = server;
+    knock->watch = fd >= 0 ? watch_open(silence->timer.loop, fd, on_knock, knock) : NULL;
+    if (knock->watch == NULL) { /* nothing was asked, so nothing is known */
+        end_rounds(server);
+        server->sign_at_ms = server->is_lost ? now_ms : server->sign_at_ms;
+        return;
+    }
+    watch_want(knock->watch, UV_WRITABLE);
+    server->rounds++;
+    server->round_at_ms = now_ms;
+}
+
+static bool is_witnessed(const struct servers *servers, const struct server *silent) {
+    const struct server *other;
+    TAILQ_FOREACH(other, &servers->list, link) {
+        if (other != silent && other->sign_at_ms >= silent->round_at_ms)
+            return true;
+    }
+    return false;
+}
+
+static void ask_witnesses(struct silence *silence, uint64_t now_ms) {
+    struct server *other;
+    TAILQ_FOREACH(other, &silence->servers->list, link) {
+        if (other->rounds == 0 && !other->is_lost)
+            begin_round(silence, other, now_ms);
+    }
+}
+
+static void set_lost(struct silence *silence, struct server *server, bool is_lost) {
+    server->is_lost = is_lost;
+    silence->changed(silence->user, server);
+}
+
+static void end_round(struct silence *silence, struct server *server, uint64_t now_ms) {
+    server->witnessed_rounds += is_witnessed(silence->servers, server);
+    /* Nobody else is asked in the first round, because nearly all knocks are answered. */
+    if (server->rounds >= KNOCK_ROUNDS && server->witnessed_rounds >= KNOCK_ROUNDS - 1) {
+        set_lost(silence, server, true);
+        return;
+    }
+    begin_round(silence, server, now_ms);
+    ask_witnesses(silence, now_ms);
+}
+
+static bool is_in_use(const struct servers *servers, const struct server *server, uint64_t now_ms) {
+    return server->readers > 0 ||
+           (server->route.reads && servers->read_at_ms != 0 && now_ms - servers->read_at_ms < IN_USE_MS);
+}
+
+static bool is_knock_due(const struct servers *servers, const struct server *server, uint64_t now_ms) {
+    const struct request *oldest = TAILQ_FIRST(&server->requests);
+    uint64_t quiet_ms = now_ms - server->sign_at_ms;
+    if (oldest != NULL && now_ms - oldest->since_ms >= QUIET_MS && quiet_ms >= QUIET_MS)
+        return true;
+    return quiet_ms >= CALM_TICK_MS && is_in_use(servers, server, now_ms);
+}
+
+static void check_server(struct silence *silence, struct server *server, uint64_t now_ms) {
+    uint64_t round_ms = 2 * server->round_trip_ms > ROUND_MS ? 2 * server->round_trip_ms : ROUND_MS;
+    if (server->sign_at_ms >= server->round_at_ms) {
+        end_rounds(server);
+        if (server->is_lost)
+            set_lost(silence, server, false);
+    }
+    if (server->is_lost) {
+        if (now_ms - server->round_at_ms < CALM_TICK_MS)
+            return;
+        server->address_turn++; /* its name can have another address that answers */
+        begin_round(silence, server, now_ms);
+    } else if (server->rounds == 0) {
+        if (is_knock_due(silence->servers, server, now_ms))
+            begin_round(silence, server, now_ms);
+    } else if (now_ms - server->round_at_ms >= round_ms) {
+        end_round(silence, server, now_ms);
+    }
+}
+
+static void on_tick(uv_timer_t *timer) {
+    struct silence *silence = timer->data;
+    struct server *server;
+    servers_sweep(silence->servers);
+    TAILQ_FOREACH(server, &silence->servers->list, link) { check_server(silence, server, uv_now(timer->loop)); }
+    silence->is_alert = false;
+    TAILQ_FOREACH(server, &silence->servers->list, link) {
+        silence->is_alert |= !TAILQ_EMPTY(&server->requests) || (server->rounds > 0 && !server->is_lost);
+    }
+    uv_timer_start(timer, on_tick, silence->is_alert ? ALERT_TICK_MS : CALM_TICK_MS, 0);
+}
+
+void silence_alert(struct silence *silence) {
+    if (silence->is_alert)
+        return;
+    silence->is_alert = true;
+    if (uv_timer_get_due_in(&silence->timer) > ALERT_TICK_MS)
+        uv_timer_start(&silence->timer, on_tick, ALERT_TICK_MS, 0);
+}
+
+void silence_start(struct silence *silence, uv_loop_t *loop, struct servers *servers,
+                   void (*changed)(void *user, struct server *server), void *user) {
+    *silence = (struct silence){.servers = servers, .changed = changed, .user = user};
+    uv_timer_init(loop, &silence->timer);
+    silence->timer.data = silence;
+    uv_timer_start(&silence->timer, on_tick, CALM_TICK_MS, 0);
+}
