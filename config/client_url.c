@@ -77,3 +77,17 @@ const char *variable_numbered(const char *name, unsigned number, char *buffer, s
     snprintf(buffer, size, "%.*s%u%s", before, name, number, sign != NULL ? sign + 1 : "");
     return buffer;
 }
+
+void pgbouncer_name(const char *database, char *ret_name, size_t size) {
+    snprintf(ret_name, size, "%s", database);
+    for (char *c = ret_name; *c != '\0'; c++)
+        if (!isalnum((unsigned char)*c) && strchr("_.-", *c) == NULL)
+            *c = '_';
+}
+
+void pgbouncer_end_line(FILE *out, unsigned port, const char *database) {
+    fprintf(out, " port=%u dbname='", port);
+    for (; *database != '\0'; database++)
+        fprintf(out, *database == '\'' ? "\'%c" : "%c", *database);
+    fputs("'\n", out);
+}

@@ -26,3 +26,9 @@ void url_print_plain_options(FILE *out, const char *options);
 void service_print_parameter(FILE *out, const char *key, const char *value);
 /* Turns "READ_REPLICA_#_URL" into "READ_REPLICA_2_URL". Returns `buffer`. */
 const char *variable_numbered(const char *name, unsigned number, char *buffer, size_t size);
+
+#define PGBOUNCER_READ_SUFFIX "-read" /* of the database that leads to the replicas */
+/* The name of the database in PgBouncer's file, which has no quotes for names: other characters become "_". */
+void pgbouncer_name(const char *database, char *ret_name, size_t size);
+/* Prints what follows the host in a line of PgBouncer's databases. */
+void pgbouncer_end_line(FILE *out, unsigned port, const char *database);

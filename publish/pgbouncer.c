@@ -5,10 +5,11 @@
 #include <string.h>
 
 #include "base/secret.h"
+#include "base/str.h"
+#include "config/client_url.h"
 #include "net/session.h"
 #include "publish/closer.h"
 #include "publish/pgbouncer_console.h"
-#include "publish/render.h"
 
 struct pgbouncer {
     struct pgbouncer_shared shared;
@@ -25,9 +26,17 @@ struct pgbouncer {
 
 /* ---- what the consoles have to reach ---- */
 
-static struct pgbouncer_server server_of(const Member *member) {
-    struct pgbouncer_server server = {.port = member->postgres_port};
+/* A replica whose ttorchd is stopped still streams, and still serves its readers. */
+static bool is_lost(const struct view *view, const Member *member) {
+    const Observation *primary = view_observation(view, view->topology->primary.member);
+    return strcmp(view_state(view, member), "unreachable") == 0 && primary != NULL &&
+           sender_named(primary, member->name, view->topology->epoch) == NULL;
+}
+
+static struct pgbouncer_server server_of(const struct view *view, const Member *member) {
+    struct pgbouncer_server server = {.port = member->postgres_port, .is_lost = is_lost(view, member)};
     snprintf(server.host, sizeof server.host, "%s", member->postgres_host);
+    snprintf(server.address, sizeof server.address, "%s", view->members[member_place(member->id)].address);
     return server;
 }
 
@@ -36,17 +45,20 @@ static void share(struct pgbouncer_shared *shared, const struct view *view) {
     const Member *primary = view_open_primary(view);
     shared->open = primary != NULL && topology->intent.kind == INTENT_NONE;
     shared->index = topology->index;
-    shared->others_count = 0;
+    shared->others_count = shared->lost_count = 0;
     if (primary != NULL)
-        shared->primary = server_of(primary);
+        shared->primary = server_of(view, primary);
     for (unsigned i = 0; i < topology->members_count; i++)
         if (&topology->members[i] != primary && !topology->members[i].witness)
-            shared->others[shared->others_count++] = server_of(&topology->members[i]);
+            shared->others[shared->others_count++] = server_of(view, &topology->members[i]);
+    for (unsigned i = 0; i < shared->others_count; i++)
+        shared->lost_count += shared->others[i].is_lost;
 }
 
 void pgbouncer_changed(struct pgbouncer *pgbouncer, const struct view *view) {
     const Topology *topology = view->topology;
     bool was_open = pgbouncer->shared.open;
+    unsigned lost_before = pgbouncer->shared.lost_count;
     share(&pgbouncer->shared, view);
     bool open = pgbouncer->shared.open, intended = topology->intent.kind != INTENT_NONE;
     bool begins = intended && !pgbouncer->is_between;
@@ -59,7 +71,7 @@ void pgbouncer_changed(struct pgbouncer *pgbouncer, const struct view *view) {
             console_expect_pause(pgbouncer->consoles[i]);
         if (opens)
             console_follow_primary(pgbouncer->consoles[i]);
-        if (open != was_open || opens)
+        if (open != was_open || opens || pgbouncer->shared.lost_count > lost_before)
             console_wake(pgbouncer->consoles[i]);
     }
 }
@@ -123,6 +135,12 @@ static status list_databases(struct pgbouncer_shared *shared, struct error *erro
     return OK;
 }
 
+static void add_database_for_reads(struct pgbouncer_shared *shared) {
+    char *name = shared->databases[shared->databases_count];
+    pgbouncer_name(shared->config->publish.database, name, sizeof shared->databases[0]);
+    str_append(name, sizeof shared->databases[0], PGBOUNCER_READ_SUFFIX);
+}
+
 static void part_closed(void *user) {
     struct pgbouncer *pgbouncer = user;
     if (closer_count_down(&pgbouncer->closer))
@@ -137,6 +155,7 @@ static status open_consoles(struct pgbouncer *pgbouncer, uv_loop_t *loop, struct
     if (list_databases(&pgbouncer->shared, error) != OK ||
         (file[0] != '\0' && secret_read(password, sizeof password, file, error) != OK))
         return FAILED;
+    add_database_for_reads(&pgbouncer->shared);
     for (; pgbouncer->count < config->pgbouncer.poolers.count; pgbouncer->count++) {
         struct console *console = console_open(loop, &config->pgbouncer.poolers.list[pgbouncer->count], password,
                                                &pgbouncer->shared, &callbacks, pgbouncer);

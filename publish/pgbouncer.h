@@ -3,6 +3,7 @@
  *
  *   the primary's member   PAUSE, just before it stops PostgreSQL
  *   every member           once it knows of an open primary: RELOAD, until the database leads there, then RESUME
+ *   every member           ends sessions that hang at a former primary or at an unreachable replica
  *
  * Several members may do the same at once, and any of them may die in between: each looks at what PgBouncer shows, and
  * does what is left. A member that starts resumes what it finds paused. Without a primary, clients go on after

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/str.h"
 #include "net/session.h"
 #include "publish/render.h"
 
@@ -13,7 +14,6 @@
 #define STALE_MIN_MS 5    /* RELOAD again after so long if its file still names the old primary, doubled each time */
 #define STALE_MAX_MS 1000
 #define RETRY_MIN_MS 100
-#define STRAYS_MS    1000  /* sessions with the old primary that are still there then will not end by themselves */
 #define MISTAKE_MS   10000 /* RELOAD again after so long if it could not read all of its settings */
 #define SILENT_MS    300   /* a switchover waits only so long for a PgBouncer that did not answer the last time */
 #define QUESTION_MAX (PGBOUNCER_NAME_MAX + 32)
@@ -21,13 +21,24 @@
 /*          .------------------------------------------------------.
  *          v                 leads to the old primary             |
  *   IDLE --+--> RELOAD --> LOOK --+------------> IDLE --> RELOAD -'
- *    |               ^      |     |  STRAYS_MS after a change of primary
+ *    |               ^      |     |  after a change of primary, and while a member is lost
  *    |               |      v     '------> SERVERS --> KILL --> LOOK
- *    |               '-- RECONNECT, RESUME
+ *    |               '-- RECONNECT, RESUME    '------> CLIENTS --> KILL_CLIENT --> SERVERS
  *    '--> PAUSE, for each database --> IDLE
  *
  * In each state but IDLE a question is under way; its answer decides what comes next. */
-enum step { STEP_IDLE, STEP_PAUSE, STEP_RELOAD, STEP_LOOK, STEP_RECONNECT, STEP_RESUME, STEP_SERVERS, STEP_KILL };
+enum step {
+    STEP_IDLE,
+    STEP_PAUSE,
+    STEP_RELOAD,
+    STEP_LOOK,
+    STEP_RECONNECT,
+    STEP_RESUME,
+    STEP_SERVERS,
+    STEP_KILL,
+    STEP_CLIENTS,
+    STEP_KILL_CLIENT
+};
 
 struct console {
     const struct pgbouncer_shared *shared;
@@ -46,9 +57,11 @@ struct console {
     bool reload_due;
     bool resume_due; /* paused databases go on: once they lead to the primary, or when `pgbouncer.hold` is over */
     bool strays_due; /* look for sessions with an old primary */
-    unsigned reconnect_due;               /* a bit for each database */
-    uint64_t held_at, lead_at, paused_at; /* milliseconds of the loop */
-    unsigned pause_ms;                    /* how long to wait for transactions */
+    unsigned reconnect_due;           /* a bit for each database */
+    unsigned killed;                  /* a bit for each database that this member's KILL has paused */
+    char stray[32], stray_client[32]; /* PgBouncer's pointers of a session that hangs, and of its client */
+    uint64_t held_at, paused_at;      /* milliseconds of the loop */
+    unsigned pause_ms;                /* how long to wait for transactions */
     unsigned failures, stale_ms;
     bool shown;
     uint64_t index;
@@ -118,8 +131,6 @@ static void wait_for_change(struct console *console) {
     uint64_t ms = LOOK_MS;
     if (console->resume_due)
         ms = sooner(ms, left_ms(console, console->held_at, console->shared->config->pgbouncer.hold_ms));
-    if (console->strays_due && console->shared->open)
-        ms = sooner(ms, left_ms(console, console->lead_at, STRAYS_MS));
     if (console->reload_due && console->shared->open)
         ms = 0; /* the file was written while a question was under way */
     idle_for(console, console->closing ? RETRY_MIN_MS : ms);
@@ -132,7 +143,7 @@ static void on_answer(void *user, const PGresult *result, const struct error *er
 /* "RESUME "shop"" */
 static void ask(struct console *console, enum step step, const char *words, unsigned deadline_ms) {
     char question[QUESTION_MAX];
-    bool of_database = step != STEP_RELOAD && step != STEP_LOOK && step != STEP_SERVERS;
+    bool of_database = step == STEP_PAUSE || step == STEP_RECONNECT || step == STEP_RESUME || step == STEP_KILL;
     if (of_database)
         snprintf(question, sizeof question, "%s \"%s\"", words, console->shared->databases[console->at]);
     else
@@ -194,20 +205,22 @@ enum lead {
 static bool is_at(const struct pgbouncer_server *address, const char *host, const char *port) {
     char ours[8];
     snprintf(ours, sizeof ours, "%u", address->port);
-    return strcmp(address->host, host) == 0 && strcmp(ours, port) == 0;
+    return host[0] != '\0' && STR_IS_ONE_OF(host, address->host, address->address) && strcmp(ours, port) == 0;
 }
 
-static bool is_of_another(const struct pgbouncer_shared *shared, const char *host, const char *port) {
+/* Returns the member at this address; NULL for the primary, and for an address of no member. */
+static const struct pgbouncer_server *find_other(const struct pgbouncer_shared *shared, const char *host,
+                                                 const char *port) {
     for (unsigned i = 0; i < shared->others_count; i++)
         if (is_at(&shared->others[i], host, port))
-            return true;
-    return false;
+            return &shared->others[i];
+    return NULL;
 }
 
 static enum lead lead_of(const struct pgbouncer_shared *shared, const char *host, const char *port) {
     if (is_at(&shared->primary, host, port))
         return LEAD_RIGHT;
-    return strcmp(host, PGBOUNCER_NOWHERE) == 0 || is_of_another(shared, host, port) ? LEAD_STALE : LEAD_ELSEWHERE;
+    return strcmp(host, PGBOUNCER_NOWHERE) == 0 || find_other(shared, host, port) != NULL ? LEAD_STALE : LEAD_ELSEWHERE;
 }
 
 /* A field of a row. "" if there is no such column, as PgBouncer's versions differ in them. */
@@ -252,17 +265,20 @@ static void reload_later(struct console *console, const struct error *why) {
 /* Sends the first RECONNECT or RESUME that a database needs. False if none does. */
 static bool repair_next(struct console *console, const PGresult *result) {
     bool may_go_on = has_waited_too_long(console) || (console->resume_due && console->shared->open);
-    for (unsigned i = 0; i < console->shared->databases_count; i++) {
+    for (unsigned i = 0; i <= console->shared->databases_count; i++) {
         int row = row_of(result, console->shared->databases[i]);
         if (row < 0)
             continue;
         const char *host = field(result, row, "host"), *port = field(result, row, "port");
-        bool behind_a_name = console->shared->open && lead_of(console->shared, host, port) == LEAD_ELSEWHERE;
+        bool is_for_writes = i < console->shared->databases_count;
+        bool was_killed = console->shared->open && (console->killed & 1u << i) != 0;
+        bool behind_a_name =
+            is_for_writes && console->shared->open && lead_of(console->shared, host, port) == LEAD_ELSEWHERE;
         if (behind_a_name && (console->reconnect_due & 1u << i) != 0) {
             ask_of(console, STEP_RECONNECT, "RECONNECT", i);
             return true;
         }
-        if (may_go_on && strcmp(field(result, row, "paused"), "1") == 0) {
+        if ((may_go_on || was_killed) && strcmp(field(result, row, "paused"), "1") == 0) {
             ask_of(console, STEP_RESUME, "RESUME", i);
             return true;
         }
@@ -289,10 +305,10 @@ static void on_all_right(struct console *console) {
         wait_for_change(console);
         return;
     }
-    console->stale_ms = console->reconnect_due = 0;
+    console->stale_ms = console->reconnect_due = console->killed = 0;
     console->shown = true;
     console->index = console->shared->index;
-    if (console->strays_due && left_ms(console, console->lead_at, STRAYS_MS) == 0)
+    if (console->strays_due || console->shared->lost_count > 0)
         ask(console, STEP_SERVERS, "SHOW SERVERS", ASK_MS);
     else
         wait_for_change(console);
@@ -320,24 +336,63 @@ static void on_databases(struct console *console, const PGresult *result) {
         on_all_right(console);
 }
 
-/* If the old primary's host died without a word, sessions with it would hang until TCP gives up. PgBouncer cannot end a
- * single one of them, so KILL ends all sessions of the database. */
+/* ---- sessions that hang ---- */
+
+/* Returns its place in `databases`; -1 if ttorch does not know it. */
+static int find_database(const struct pgbouncer_shared *shared, const char *name) {
+    for (unsigned i = 0; i <= shared->databases_count; i++)
+        if (strcmp(shared->databases[i], name) == 0)
+            return (int)i;
+    return -1;
+}
+
+/* A host that loses power closes no connection, so the client of such a session would wait until TCP gives up. RELOAD
+ * has already retired the sessions without a client. */
+static bool is_stray(const struct pgbouncer_shared *shared, const PGresult *servers, int row) {
+    const struct pgbouncer_server *other = find_other(shared, field(servers, row, "addr"), field(servers, row, "port"));
+    int database = find_database(shared, field(servers, row, "database"));
+    if (other == NULL || database < 0 || strcmp(field(servers, row, "state"), "active") != 0)
+        return false;
+    return other->is_lost || (unsigned)database < shared->databases_count;
+}
+
+/* From version 1.24 on, sessions have ids and PgBouncer can end a single client. KILL ends all of the database. */
+static void end_stray(struct console *console, const PGresult *servers, int row) {
+    const char *database = field(servers, row, "database"), *address = field(servers, row, "addr");
+    console->strays_due = true;
+    if (field(servers, row, "id")[0] != '\0') {
+        snprintf(console->stray, sizeof console->stray, "%s", field(servers, row, "ptr"));
+        snprintf(console->stray_client, sizeof console->stray_client, "%s", field(servers, row, "link"));
+        say(console, "a session of %s hangs at %s; ending it and its client", database, address);
+        ask(console, STEP_CLIENTS, "SHOW CLIENTS", ASK_MS);
+        return;
+    }
+    unsigned place = (unsigned)find_database(console->shared, database);
+    say(console, "sessions of %s hang at %s; ending them and those of their clients", database, address);
+    console->killed |= 1u << place;
+    ask_of(console, STEP_KILL, "KILL", place);
+}
+
 static void on_servers(struct console *console, const PGresult *result) {
     console->strays_due = false;
-    for (int row = 0; row < PQntuples(result) && console->shared->open; row++) {
-        const char *database = field(result, row, "database"), *host = field(result, row, "addr");
-        if (!is_of_another(console->shared, host, field(result, row, "port")))
-            continue;
-        for (unsigned i = 0; i < console->shared->databases_count; i++) {
-            if (strcmp(console->shared->databases[i], database) != 0)
-                continue;
-            say(console, "sessions of %s hang at %s; ending them and those of their clients", database, host);
-            console->resume_due = console->strays_due = true; /* after KILL the database is paused */
-            ask_of(console, STEP_KILL, "KILL", i);
+    for (int row = 0; row < PQntuples(result) && console->shared->open; row++)
+        if (is_stray(console->shared, result, row)) {
+            end_stray(console, result, row);
             return;
         }
-    }
     wait_for_change(console);
+}
+
+/* PgBouncer reuses pointers, so both ends of the link must still match. */
+static void on_clients(struct console *console, const PGresult *result) {
+    for (int row = 0; row < PQntuples(result); row++)
+        if (strcmp(field(result, row, "ptr"), console->stray_client) == 0 &&
+            strcmp(field(result, row, "link"), console->stray) == 0) {
+            ask(console, STEP_KILL_CLIENT, STR_FORMAT("KILL_CLIENT %llu", strtoull(field(result, row, "id"), NULL, 10)),
+                ASK_MS);
+            return;
+        }
+    idle_for(console, STALE_MIN_MS); /* another member was faster */
 }
 
 /* ---- answers ---- */
@@ -357,6 +412,12 @@ static void on_done(struct console *console, const PGresult *result) {
         return;
     case STEP_SERVERS:
         on_servers(console, result);
+        return;
+    case STEP_CLIENTS:
+        on_clients(console, result);
+        return;
+    case STEP_KILL_CLIENT:
+        ask(console, STEP_SERVERS, "SHOW SERVERS", ASK_MS);
         return;
     case STEP_RECONNECT:
         console->reconnect_due &= ~(1u << console->at);
@@ -395,6 +456,8 @@ static void on_failed(struct console *console, const char *why) {
         on_pause_failed(console, why);
     } else if (console->step == STEP_RESUME && strstr(why, "is not paused") != NULL) {
         ask(console, STEP_LOOK, "SHOW DATABASES", ASK_MS); /* another member has resumed it */
+    } else if (console->step == STEP_KILL_CLIENT && strstr(why, "client not found") != NULL) {
+        ask(console, STEP_SERVERS, "SHOW SERVERS", ASK_MS); /* another member has ended it */
     } else if (console->closing) {
         finish(console);
     } else {
@@ -454,7 +517,6 @@ void console_expect_pause(struct console *console) {
 void console_follow_primary(struct console *console) {
     console->reload_due = console->resume_due = console->strays_due = true;
     console->reconnect_due = ~0u; /* all */
-    console->lead_at = now_ms(console);
     console->stale_ms = 0;
 }
 

@@ -11,19 +11,22 @@
 
 struct pgbouncer_server {
     char host[HOST_MAX_LENGTH + 1];
+    char address[INET6_ADDRSTRLEN]; /* to which a host name was resolved; PgBouncer shows its sessions by address */
     uint32_t port;
+    bool is_lost; /* its member is unreachable */
 };
 
 /* What all consoles share; pgbouncer.c keeps it up to date. */
 struct pgbouncer_shared {
     const struct config *config;
-    char databases[PGBOUNCER_DATABASES_MAX][PGBOUNCER_NAME_MAX + 1]; /* that shall lead to the primary */
+    /* The first `databases_count` must lead to the primary. The published database for reads follows them. */
+    char databases[PGBOUNCER_DATABASES_MAX + 1][PGBOUNCER_NAME_MAX + 1];
     unsigned databases_count;
 
     bool open; /* there is an open primary, and no switchover under way */
     uint64_t index;
     struct pgbouncer_server primary, others[DATA_MEMBERS_MAX];
-    unsigned others_count;
+    unsigned others_count, lost_count;
 };
 
 struct console_callbacks {
@@ -45,7 +48,7 @@ bool console_is_pausing(const struct console *console);
 void console_expect_pause(struct console *console);
 /* There is a new primary: PgBouncer may still lead to the former one, or be paused. */
 void console_follow_primary(struct console *console);
-/* `shared` says something new about the primary. */
+/* `shared` says something new about the primary, or about a lost member. */
 void console_wake(struct console *console);
 /* The published file was written anew: RELOAD. */
 void console_reload(struct console *console);

@@ -373,20 +373,6 @@ void render_service(FILE *out, const struct render_input *input) {
     print_service(out, "any", input, &any, SESSION_ANY);
 }
 
-void pgbouncer_name(const char *database, char *ret_name, size_t size) {
-    snprintf(ret_name, size, "%s", database);
-    for (char *c = ret_name; *c != '\0'; c++)
-        if (!isalnum((unsigned char)*c) && strchr("_.-", *c) == NULL)
-            *c = '_';
-}
-
-static void print_pgbouncer_value(FILE *out, const char *value) {
-    fputc('\'', out);
-    for (; *value != '\0'; value++)
-        fprintf(out, *value == '\'' ? "\'%c" : "%c", *value);
-    fputc('\'', out);
-}
-
 /* PgBouncer has no hostaddr, and compares the certificate with the host that it is given. */
 static const char *reachable(const struct render_input *input, const Member *member) {
     const char *address = view_address(input->view, member);
@@ -404,9 +390,7 @@ static void print_pgbouncer(FILE *out, const char *suffix, const struct render_i
     for (unsigned i = 0; i < hosts->count; i++)
         if (hosts->list[i]->postgres_port == port)
             fprintf(out, "%s%s", i > 0 ? "," : "", reachable(input, hosts->list[i]));
-    fprintf(out, " port=%" PRIu32 " dbname=", port);
-    print_pgbouncer_value(out, input->config->publish.database);
-    fputc('\n', out);
+    pgbouncer_end_line(out, port, input->config->publish.database);
 }
 
 void render_pgbouncer(FILE *out, const struct render_input *input) {
@@ -418,7 +402,7 @@ void render_pgbouncer(FILE *out, const struct render_input *input) {
     print_head(out, ";", input);
     fputs("[databases]\n", out);
     print_pgbouncer(out, "", input, &primary);
-    print_pgbouncer(out, "-read", input, standbys.count > 0 ? &standbys : &otherwise);
+    print_pgbouncer(out, PGBOUNCER_READ_SUFFIX, input, standbys.count > 0 ? &standbys : &otherwise);
 }
 
 char *render(renderer *print, const struct render_input *input) {

@@ -25,8 +25,6 @@ void render_pgbouncer(FILE *out, const struct render_input *input); /* [database
 /* Stands for the host while there is none: PgBouncer throws out the clients of a database that is not listed, and libpq
  * would take a server of its own host. */
 #define PGBOUNCER_NOWHERE "/nonexistent"
-/* The name of the database in PgBouncer's file, which has no quotes for names: other characters become "_". */
-void pgbouncer_name(const char *database, char *ret_name, size_t size);
 
 /* The text that `print` prints, malloc'ed; NULL when memory ran out. */
 char *render(renderer *print, const struct render_input *input);

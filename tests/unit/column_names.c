@@ -49,8 +49,20 @@ static void add_list(struct column_names *names, const char *at) {
     } while (*at++ == ',');
 }
 
+/* Returns the columns of a command of the replication protocol or of PgBouncer's console, or NULL. */
+static const char *find_fixed_list(const char *sql) {
+    static const char *const lists[][2] = {{"IDENTIFY_SYSTEM", " systemid, timeline, xlogpos"},
+                                           {"SHOW DATABASES", " name, host, port, paused"},
+                                           {"SHOW SERVERS", " database, state, addr, port, ptr, link, id"},
+                                           {"SHOW CLIENTS", " ptr, link, id"}};
+    for (unsigned i = 0; i < sizeof lists / sizeof *lists; i++)
+        if (begins(sql, lists[i][0]))
+            return lists[i][1] + 1;
+    return NULL;
+}
+
 void column_names_find(struct column_names *ret_names, const char *sql) {
-    const char *list = begins(sql, "IDENTIFY_SYSTEM") ? &" systemid, timeline, xlogpos"[1] : NULL;
+    const char *list = find_fixed_list(sql);
     memset(ret_names, 0, sizeof *ret_names);
     for (const char *at = sql; *at != '\0'; at = skip(at))
         if (*at == ';' || (list == NULL && begins(at, "SELECT ")))

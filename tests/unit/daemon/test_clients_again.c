@@ -98,10 +98,80 @@ static void test_a_change_during_a_look_decides_the_next_question(void **state) 
     answer("=RELOAD", "");
 
     console_follow_primary(console);
-    shared.open = false; /* the primary is gone before the look for stray sessions is due, a second later */
-    uv_sleep(1000);
-    uv_update_time(&loop);
+    shared.open = false; /* the primary is gone before the look for stray sessions */
     assert_false(asks_after_look("SHOW"));
+    console_close(console, false);
+    until(closed);
+}
+
+/* m1 is the primary, m2 a replica, and m3 a lost replica with a host name. */
+static struct console *open_beside_lost_replica(bool *closed) {
+    static const struct console_callbacks callbacks = {ignore_notice, on_paused, took_close};
+    static const struct config_pooler place = {.name = "p1", .host = "127.0.0.1", .port = 6432};
+    static struct config config = {.pgbouncer = {.pause_ms = 60000, .hold_ms = 60000}};
+    static const struct pgbouncer_shared shared = {
+        .config = &config,
+        .databases = {"shop", "shop-read"},
+        .databases_count = 1,
+        .open = true,
+        .primary = {.host = "10.0.0.1", .port = 5432},
+        .others = {{.host = "10.0.0.2", .port = 5432},
+                   {.host = "m3", .address = "10.0.0.3", .port = 5432, .is_lost = true}},
+        .others_count = 2,
+        .lost_count = 1};
+    struct console *console = console_open(&loop, &place, "", &shared, &callbacks, closed);
+    answer("SHOW DATABASES", "shop|10.0.0.1|5432|0\nshop-read|10.0.0.2|5432|0");
+    return console;
+}
+
+static void test_only_sessions_that_hang_are_ended(void **state) {
+    static const struct {
+        const char *servers, *next;
+    } rows[] = {{"shop|active|10.0.0.1|5432", NULL},
+                {"shop|active|10.0.0.2|5432", "=KILL \"shop\""},
+                {"shop|idle|10.0.0.2|5432", NULL},
+                {"shop-read|active|10.0.0.2|5432", NULL},
+                {"shop-read|active|10.0.0.3|5432", "=KILL \"shop-read\""},
+                {"shop-read|active|10.0.0.3|5433", NULL},
+                {"other|active|10.0.0.3|5432", NULL},
+                {"shop-read|active|10.0.0.3|5432|0xa|0xb|7", "=SHOW CLIENTS"}};
+    (void)state;
+    for (unsigned i = 0; i < sizeof rows / sizeof *rows; i++) {
+        bool closed = false;
+        struct console *console = open_beside_lost_replica(&closed);
+        answer("SHOW SERVERS", rows[i].servers);
+        if (rows[i].next != NULL ? !is_asked(rows[i].next) : is_asked(""))
+            fail_msg("%s: asked: %s", rows[i].servers, questions_text());
+        console_close(console, false);
+        until(closed);
+    }
+}
+
+/* The operator has paused "shop". */
+static void test_only_the_killed_database_resumes(void **state) {
+    bool closed = false;
+    (void)state;
+    struct console *console = open_beside_lost_replica(&closed);
+    answer("SHOW SERVERS", "shop-read|active|10.0.0.3|5432");
+    answer("=KILL \"shop-read\"", "");
+    answer("SHOW DATABASES", "shop|10.0.0.1|5432|1\nshop-read|10.0.0.2|5432|1");
+    answer("=RESUME \"shop-read\"", "");
+    answer("SHOW DATABASES", "shop|10.0.0.1|5432|1\nshop-read|10.0.0.2|5432|0");
+    assert_true(is_asked("SHOW SERVERS"));
+    console_close(console, false);
+    until(closed);
+}
+
+static void test_a_newer_pgbouncer_ends_single_clients(void **state) {
+    bool closed = false;
+    (void)state;
+    struct console *console = open_beside_lost_replica(&closed);
+    answer("SHOW SERVERS", "shop-read|active|10.0.0.2|5432|0x1|0x2|3\nshop-read|active|10.0.0.3|5432|0xa|0xb|7");
+    answer("SHOW CLIENTS", "0x2|0x1|4\n0xb|0xa|8");
+    answer("=KILL_CLIENT 8", "");
+    answer("SHOW SERVERS", "shop-read|active|10.0.0.3|5432|0xc|0xd|9");
+    answer("SHOW CLIENTS", "0xd|0x1|10"); /* another client has this pointer now */
+    assert_false(is_asked("KILL"));
     console_close(console, false);
     until(closed);
 }
@@ -146,6 +216,9 @@ int main(void) {
         cmocka_unit_test_setup_teardown(test_each_client_that_waits_is_answered, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_each_switchover_pauses_all_databases, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_a_change_during_a_look_decides_the_next_question, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_only_sessions_that_hang_are_ended, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_only_the_killed_database_resumes, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_a_newer_pgbouncer_ends_single_clients, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_a_name_is_asked_for_again, set_up, tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
