@@ -34,20 +34,69 @@ static status read_checks(const struct cluster_status *cluster, struct checks *r
     return OK;
 }
 
-static void print_servers(FILE *out, const struct cluster_status *cluster, const struct checks *checks) {
+static void print_servers(FILE *out, const struct cluster_status *cluster, const struct checks *checks,
+                          const char *path, const char *more) {
+    fprintf(out, "    option httpchk OPTIONS %s\n    http-check expect status 200\n", path);
     for (const struct member_status *member = cluster->members; member < cluster->members_end; member++) {
         const char *host = member->host;
         if (holds_data(member))
             fprintf(out,
-                    strchr(host, ':') != NULL ? "    server %s [%s]:%lld check port %u%s\n"
-                                              : "    server %s %s:%lld check port %u%s\n",
-                    member->name, host, (long long)member->port, checks->port, checks->tls);
+                    strchr(host, ':') != NULL ? "    server %s [%s]:%lld check port %u%s %s\n"
+                                              : "    server %s %s:%lld check port %u%s %s\n",
+                    member->name, host, (long long)member->port, checks->port, checks->tls, more);
     }
 }
 
-static void print_listen(FILE *out, const char *name, const char *bind, unsigned port, const char *check) {
-    fprintf(out, "\nlisten %s\n    bind %s:%u\n    option httpchk OPTIONS %s\n    http-check expect status 200\n", name,
-            bind, port, check);
+static const char common[] =
+    "global\n"
+    "    maxconn 4000\n"
+    "    # After a reload the old process checks no member, so its sessions would hang in the next failover.\n"
+    "    hard-stop-after 2s\n"
+    "    max-spread-checks 1ms\n"
+    "\n"
+    "defaults\n"
+    "    mode tcp\n"
+    "    maxconn 2000\n"
+    "    # A new connection tries again for 15 s. It waits at the server \"hold\", a closed port, while there is no "
+    "other.\n"
+    "    timeout connect 250ms\n"
+    "    retries 60\n"
+    "    option redispatch 1\n"
+    "    timeout check 2s\n"
+    "    # A query or LISTEN can be silent for as long as HAProxy can count. Keepalives find clients that are gone.\n"
+    "    timeout client 24d\n"
+    "    timeout server 24d\n"
+    "    timeout client-fin 10s\n"
+    "    option clitcpka\n"
+    "    option srvtcpka\n"
+    "    clitcpka-idle 60s\n"
+    "    srvtcpka-idle 60s\n"
+    "    default-server inter 200ms fastinter 100ms downinter 200ms rise 1 init-addr last,libc,none\n";
+
+/* HAProxy's shutdown-sessions also ends the clients that are still connecting to the server. So these must have left
+ * before it counts as down: a stricter check of the same members activates "hold", which comes before all backup
+ * servers. HAProxy cannot negate a check, but it can check itself. */
+static void print_primary(FILE *out, const struct cluster_status *cluster, const struct checks *checks) {
+    fprintf(out,
+            "\n# After one failed check, new connections wait. After four, the sessions with that member end.\n"
+            "listen primary\n    bind %s:%u\n    server hold 127.0.0.1:1 track no_primary/self\n",
+            given.bind, given.port);
+    print_servers(out, cluster, checks, "/primary", "backup fall 4 on-marked-down shutdown-sessions");
+    fputs("\nbackend answering_primary\n", out);
+    print_servers(out, cluster, checks, "/primary", "fall 1");
+    fprintf(out,
+            "\n# This server, and \"hold\" above, are DOWN while a primary answers.\nlisten no_primary\n    mode "
+            "http\n    bind abns@ttorch-%s-%u\n    monitor-uri /\n"
+            "    monitor fail if { nbsrv(answering_primary) gt 0 }\n    option httpchk\n"
+            "    server self abns@ttorch-%s-%u check inter 50ms downinter 50ms fall 1\n",
+            cluster->cluster_id, given.port, cluster->cluster_id, given.port);
+}
+
+static void print_standbys(FILE *out, const struct cluster_status *cluster, const struct checks *checks,
+                           const char *path) {
+    fprintf(out, "\nlisten standbys\n    bind %s:%u\n    balance leastconn\n    server hold 127.0.0.1:1 backup\n",
+            given.bind, given.read_port);
+    print_servers(out, cluster, checks, path, "inter 500ms fall 2 on-marked-down shutdown-sessions");
 }
 
 static status haproxy_config_print(FILE *out, const struct cluster_status *cluster, struct error *error) {
@@ -64,20 +113,10 @@ static status haproxy_config_print(FILE *out, const struct cluster_status *clust
                 replica[used++] = *at;
         replica[used] = '\0';
     }
-    fprintf(out,
-            "# HAProxy for the cluster %s: port %u leads to its primary, port %u to its replicas.\n"
-            "global\n    maxconn 4000\n\n"
-            "defaults\n    mode tcp\n    maxconn 2000\n    timeout connect 3s\n    timeout check 2s\n"
-            "    timeout client 1h\n    timeout server 1h\n    option clitcpka\n    option srvtcpka\n"
-            "    # Down within 0.6 s after the member says so; sessions with what is not the primary any more end.\n"
-            "    default-server inter 500ms fastinter 100ms downinter 200ms fall 2 rise 1 init-addr last,libc,none "
-            "on-marked-down shutdown-sessions\n",
-            cluster->cluster, given.port, given.read_port);
-    print_listen(out, "primary", given.bind, given.port, "/primary");
-    print_servers(out, cluster, &checks);
-    print_listen(out, "standbys", given.bind, given.read_port, replica);
-    fputs("    balance leastconn\n", out);
-    print_servers(out, cluster, &checks);
+    fprintf(out, "# HAProxy for the cluster %s: port %u leads to its primary, port %u to its replicas.\n%s",
+            cluster->cluster, given.port, given.read_port, common);
+    print_primary(out, cluster, &checks);
+    print_standbys(out, cluster, &checks, replica);
     return OK;
 }
 
@@ -105,6 +144,9 @@ static int run(void) {
         return program_complain(&verb_haproxy_config,
                                 "invalid value for --lag: \"%s\"; use a size such as 16MB, or a time such as 5s",
                                 given.lag);
+    if (given.port == given.read_port)
+        return program_complain(&verb_haproxy_config, "--port and --read-port are both %u; choose two ports",
+                                given.port);
     struct error error;
     auto_status *cluster = cli_status();
     if (cluster == NULL)
@@ -116,7 +158,8 @@ const struct program verb_haproxy_config = {
     .name = "ttorch haproxy-config",
     .summary = "Print a configuration of HAProxy for this cluster.",
     .details = "ttorch haproxy-config >/etc/haproxy/haproxy.cfg\n\nThe configuration has one port for writes and one "
-               "for reads. HAProxy checks every member over HTTP. Print the configuration again when you add members.",
+               "for reads. HAProxy checks every member over HTTP. Print the configuration again when you add members. "
+               "A reload of HAProxy ends its open sessions.",
     .options = options,
     ASKS_DAEMON,
     .run = run,
