@@ -1,19 +1,27 @@
+#include <limits.h>
+#include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
+#include "base/str.h"
+#include "base/subprocess.h"
 #include "cli/common/cli.h"
 #include "cli/common/text.h"
 #include "config/client_tls.h"
+#include "config/config.h"
+
+#define PREPARES_FROM 121 /* PgBouncer 1.21 is the first that keeps prepared statements in transaction mode */
+#define CRASHES_FROM  124 /* see can_crash */
+#define CLIENTS_MAX   1000
+#define SNAKEOIL_CERT "/etc/ssl/certs/ssl-cert-snakeoil.pem" /* Debian's own, which the user postgres can read */
+#define SNAKEOIL_KEY  "/etc/ssl/private/ssl-cert-snakeoil.key"
 
 /* Each line is there for a reason: what PgBouncer's own default would do is said beside it. */
-static const char settings[] =
-    "pool_mode = transaction\n"
-    "max_client_conn = 1000\n"
-    "default_pool_size = 20\n"
+static const char common[] =
     "ignore_startup_parameters = extra_float_digits\n"
     "\n"
-    "; Retry a failed connection after 1 s instead of 15 s: the new primary is ready by then.\n"
-    "server_login_retry = 1\n"
-    "server_connect_timeout = 3\n"
+    "; Retry a failed connection after 0.1 s instead of 15 s. PgBouncer rejects new clients until then.\n"
+    "server_login_retry = 0.1\n"
     "; Give up a host that has failed after a minute instead of 2 hours. The last line also ends clients that read\n"
     "; nothing for that long, such as pg_dump to a slow disk.\n"
     "tcp_keepalive = 1\n"
@@ -32,7 +40,8 @@ static struct {
     const char *directory; /* of its socket and its pid file */
     const char *users;     /* file with the users' passwords */
     const char *log;
-    const char *cert, *key; /* for its clients; NULL: they connect without TLS */
+    const char *cert, *key; /* for its clients; NULL: see print_client_tls */
+    const char *mode;       /* NULL: the best one in which prepared statements work */
 } given = {.listen = "*",
            .port = 6432,
            .admin = "pgbouncer",
@@ -48,25 +57,103 @@ static const struct option options[] = {
     {"--directory", OPTION_TEXT, "DIRECTORY", "directory of its socket and pid file", &given.directory},
     {"--users", OPTION_TEXT, "FILE", "file with its users' passwords", &given.users},
     {"--log", OPTION_TEXT, "FILE", "its log", &given.log},
+    {"--pool-mode", OPTION_CHOICE, "MODE", "default: transaction if this host has PgBouncer 1.21 or later", &given.mode,
+     .choices = (const char *const[]){"session", "transaction", NULL}},
     {"--tls-cert", OPTION_TEXT, "FILE", "its certificate; its clients must then use TLS", &given.cert},
     {"--tls-key", OPTION_TEXT, "FILE", "key of that certificate (default: the same file)", &given.key},
     {0}};
 
-static void print_tls(const char *tls_options) {
+/* Returns 118 for PgBouncer 1.18, and 0 if this host has none. Only root has /usr/sbin in PATH. */
+static unsigned long read_version(void) {
+    static const char *const programs[] = {"pgbouncer", "/usr/sbin/pgbouncer"};
+    for (unsigned i = 0; i < sizeof programs / sizeof *programs; i++) {
+        char text[1024], *dot;
+        const char *const argv[] = {programs[i], "--version", NULL};
+        if (subprocess_ask(argv, STREAM_DROPPED, text, sizeof text, NULL) != 0 || !str_starts_with(text, "PgBouncer "))
+            continue;
+        unsigned long major = strtoul(text + strlen("PgBouncer "), &dot, 10);
+        return 100 * major + (*dot == '.' ? strtoul(dot + 1, NULL, 10) : 0);
+    }
+    return 0;
+}
+
+static void print_pool(unsigned long version, bool by_transaction) {
+    if (given.mode == NULL && !by_transaction)
+        fprintf(stderr, "ttorch: using session mode, because this host has no PgBouncer 1.21 or later\n"
+                        "hint: If your drivers prepare no statements, add --pool-mode transaction.\n");
+    printf("max_client_conn = %d\n", CLIENTS_MAX);
+    if (!by_transaction) {
+        printf("; Each client has a session of its own, so only PostgreSQL's max_connections limits them.\n"
+               "pool_mode = session\ndefault_pool_size = %d\n",
+               CLIENTS_MAX);
+        return;
+    }
+    printf("pool_mode = transaction\ndefault_pool_size = 20\n%s",
+           version >= PREPARES_FROM
+               ? "; psycopg 3, JDBC and pgx prepare statements.\nmax_prepared_statements = 200\n"
+               : "; Before 1.21, prepared statements fail in this mode. From 1.21 on, enable the next line.\n"
+                 ";max_prepared_statements = 200\n");
+}
+
+/* Finds the certificate that ttorchd has made for this host's PostgreSQL. */
+static bool find_members_certificate(char ret_path[static PATH_MAX]) {
+    struct config *config = access(cli_settings_file(), R_OK) == 0 ? calloc(1, sizeof *config) : NULL;
+    bool is_member =
+        config != NULL && config_load_for_client(config, cli_settings_file(), cli_print_complaint, NULL) == OK;
+    if (is_member)
+        config_certificate_path(config, ret_path, PATH_MAX);
+    free(config);
+    return is_member && access(ret_path, R_OK) == 0;
+}
+
+/* From 1.24 on, RELOAD frees settings that a handshake with a server still reads. With TLS for its clients, PgBouncer
+ * 1.26.1 then crashes, unless it verifies the server's name. Members send RELOAD in each failover. */
+static bool can_crash(unsigned long version, const char *tls_options) {
+    struct client_tls tls = client_tls_read(tls_options);
+    return version >= CRASHES_FROM && !tls.checks_name && strcmp(tls.mode, "disable") != 0;
+}
+
+static void warn_of_crash(void) {
+    fprintf(stderr,
+            "ttorch: %s PgBouncer 1.24 and later can crash in a failover if their clients use TLS and they do not "
+            "verify the members\n"
+            "hint: Put sslmode=verify-full into publish.options, or run PgBouncer in front of a router.\n",
+            given.cert != NULL ? "warning:" : "PgBouncer will offer its clients no TLS:");
+}
+
+/* Without --tls-cert, PgBouncer offers TLS as a new cluster does: with a certificate that nobody can verify. */
+static void print_client_tls(void) {
+    char own[PATH_MAX];
+    const char *cert = given.cert, *key = given.key != NULL ? given.key : given.cert;
+    if (cert == NULL && find_members_certificate(own)) {
+        cert = key = own;
+    } else if (cert == NULL && access(SNAKEOIL_CERT, R_OK) == 0 && access(SNAKEOIL_KEY, R_OK) == 0) {
+        cert = SNAKEOIL_CERT;
+        key = SNAKEOIL_KEY;
+    }
+    if (cert != NULL)
+        printf("client_tls_sslmode = %s\nclient_tls_cert_file = %s\nclient_tls_key_file = %s\n"
+               "; Without this line, each RELOAD would read all of the system's CAs.\nclient_tls_ca_file = %s\n",
+               given.cert != NULL ? "require" : "prefer", cert, key, cert);
+    else
+        fputs("ttorch: PgBouncer will offer its clients no TLS, because no certificate was found on this host\n"
+              "hint: Name one with --tls-cert and --tls-key.\n",
+              stderr);
+}
+
+/* `usual_mode` applies if publish.options has no sslmode; "" leaves it to PgBouncer. */
+static void print_server_tls(const char *tls_options, const char *usual_mode) {
     struct client_tls tls = client_tls_read(tls_options);
     char *rest = tls.options;
-    bool is_ca_only = tls.checks_ca && !tls.checks_name;
-    if (is_ca_only || tls.mode[0] != '\0')
-        printf("\n; TLS to the members, as in publish.options.\nserver_tls_sslmode = %s\n",
-               is_ca_only ? "verify-ca" : tls.mode);
+    const char *mode = tls.checks_ca && !tls.checks_name ? "verify-ca" : tls.mode[0] != '\0' ? tls.mode : usual_mode;
+    printf("\n; TLS to the members follows publish.options.\n");
+    if (mode[0] != '\0')
+        printf("server_tls_sslmode = %s\n", mode);
     if (tls.checks_ca)
         printf("server_tls_ca_file = %s\n", tls.ca_file[0] != '\0' ? tls.ca_file : SYSTEM_CA_FILE);
     for (const char *key, *value; (key = client_option_next(&rest, &value)) != NULL;)
         if (strcmp(key, "sslcert") == 0 || strcmp(key, "sslkey") == 0)
             printf("server_tls_%s_file = %s\n", key + strlen("ssl"), value);
-    if (given.cert != NULL)
-        printf("client_tls_sslmode = require\nclient_tls_cert_file = %s\nclient_tls_key_file = %s\n", given.cert,
-               given.key != NULL ? given.key : given.cert);
 }
 
 static int run(void) {
@@ -86,10 +173,19 @@ static int run(void) {
            "logfile = %s\n"
            "auth_type = scram-sha-256\nauth_file = %s\n"
            "; ttorchd logs in as this role (pgbouncer.user) to pause and resume clients.\n"
-           "admin_users = %s\n\n%s",
+           "admin_users = %s\n\n",
            cluster->cluster, include, given.listen, given.port, given.directory, given.directory, given.port, given.log,
-           given.users, given.admin, settings);
-    print_tls(cluster->tls_options);
+           given.users, given.admin);
+    unsigned long version = read_version();
+    bool by_transaction = given.mode != NULL ? strcmp(given.mode, "transaction") == 0 : version >= PREPARES_FROM;
+    print_pool(version, by_transaction);
+    printf("%sserver_connect_timeout = 3\n", common);
+    /* With TLS, each RELOAD of an old PgBouncer ends its logins, which would fail clients that wait in a switchover. */
+    print_server_tls(cluster->tls_options, by_transaction && version < PREPARES_FROM ? "" : "prefer");
+    if (can_crash(version, cluster->tls_options))
+        warn_of_crash();
+    if (!can_crash(version, cluster->tls_options) || given.cert != NULL)
+        print_client_tls();
     return EXIT_DONE;
 }
 

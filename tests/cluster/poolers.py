@@ -6,11 +6,13 @@ import socketserver
 import subprocess
 import threading
 
+import psycopg
 import psycopg2
 
 from cluster import Cluster, Member, PASSWORD, as_user, free_ports, give, neighbour, postgres_programs
 
 USERS = f'"pgbouncer" "{PASSWORD}"\n"postgres" "{PASSWORD}"\n'
+SSL_REQUEST = bytes.fromhex("0000000804d2162f")
 
 
 class HostMember(Member):
@@ -96,13 +98,14 @@ class Server:
 
 
 class PgBouncer(Server):
-    def __init__(self, member, port):
-        super().__init__(member.cluster, f"pgbouncer-{member}")
+    def __init__(self, member, port, name=None, options=("--pool-mode", "transaction")):
+        """`member` prints its configuration."""
+        super().__init__(member.cluster, f"pgbouncer-{name or member}")
         self.port = port
         users = self.write("users", USERS)
         self.config = self.write("pgbouncer.ini", member.ttorch(
             "pgbouncer-config", "--listen", "127.0.0.1", "--port", str(port), "--directory", str(self.directory),
-            "--users", str(users), "--log", str(self.directory / "pgbouncer.log")))
+            "--users", str(users), "--log", str(self.directory / "pgbouncer.log"), *options))
 
     def start(self):
         self.run(neighbour("pgbouncer"), "-q", self.config)
@@ -129,10 +132,13 @@ class PgBouncer(Server):
         except psycopg2.OperationalError:
             return None
 
+    def conninfo(self, database="postgres"):
+        return f"host=127.0.0.1 port={self.port} user=postgres password='{PASSWORD}' dbname={database}"
+
     @contextlib.contextmanager
-    def session(self):
+    def session(self, database="postgres"):
         """A client's, in a transaction."""
-        connection = psycopg2.connect(f"host=127.0.0.1 port={self.port} user=postgres password='{PASSWORD}' dbname=postgres")
+        connection = psycopg2.connect(self.conninfo(database))
         try:
             yield connection.cursor()
         finally:
@@ -150,6 +156,9 @@ class PgBouncer(Server):
                 return [dict(zip(names, row)) for row in (cursor.fetchall() if names else [])]
         finally:
             connection.close()
+
+    def version(self):
+        return tuple(map(int, re.findall(r"\d+", self.ask("SHOW VERSION")[0]["version"])[:2]))
 
     def database(self, name="postgres"):
         return next((row for row in self.ask("SHOW DATABASES") if row["name"] == name), None)
@@ -182,6 +191,9 @@ class StrictConsole(socketserver.ThreadingTCPServer):
 
     class Session(socketserver.BaseRequestHandler):
         def handle(self):
+            if self.request.recv(len(SSL_REQUEST), socket.MSG_PEEK) == SSL_REQUEST:  # with TLS it could not change the answer
+                self.request.recv(len(SSL_REQUEST))
+                self.request.sendall(b"N")
             with socket.create_connection(("127.0.0.1", self.server.behind)) as pooler:
                 threading.Thread(target=self.forward, args=(self.request, pooler), daemon=True).start()
                 self.forward(pooler, self.request)
@@ -202,17 +214,17 @@ class StrictConsole(socketserver.ThreadingTCPServer):
 
 
 class Question(threading.Thread):
-    """Asks through a PgBouncer, and waits for as long as that takes."""
+    """Asks through a PgBouncer or HAProxy, and waits for as long as that takes."""
 
-    def __init__(self, bouncer, sql):
+    def __init__(self, bouncer, sql, database="postgres"):
         super().__init__(daemon=True)
-        self.bouncer, self.sql = bouncer, sql
+        self.bouncer, self.sql, self.database = bouncer, sql, database
         self.answer = self.error = None
         self.start()
 
     def run(self):
         try:
-            with self.bouncer.session() as cursor:
+            with self.bouncer.session(self.database) as cursor:
                 cursor.execute(self.sql)
                 self.answer = cursor.fetchone()[0]
         except psycopg2.Error as error:
@@ -223,12 +235,36 @@ class Question(threading.Thread):
         return self.answer if self.error is None else self.error
 
 
+PREPARES = """
+public class Prepares {
+    public static void main(String[] words) throws Exception {
+        var statements = new java.util.ArrayList<java.sql.PreparedStatement>();
+        for (int i = 0; i < 2; i++)
+            statements.add(java.sql.DriverManager.getConnection(words[0], "postgres", words[1]).prepareStatement("SELECT ?::int"));
+        for (int i = 0; i < 20; i++) {
+            statements.get(i % 2).setInt(1, i);
+            statements.get(i % 2).executeQuery().close();
+        }
+    }
+}
+"""
+
+
+def check_prepared_statements(bouncer):
+    """psycopg 3 and JDBC prepare a statement on the server after five uses. Two clients of each take turns."""
+    with psycopg.connect(bouncer.conninfo(), autocommit=True) as one, psycopg.connect(bouncer.conninfo(), autocommit=True) as other:
+        for number in range(20):
+            assert (one, other)[number % 2].execute("SELECT %s::int", [number]).fetchone() == (number,)
+    subprocess.run(["java", "-XX:TieredStopAtLevel=1", "-cp", "/usr/share/java/postgresql.jar", bouncer.write("Prepares.java", PREPARES),
+                    f"jdbc:postgresql://127.0.0.1:{bouncer.port}/postgres", PASSWORD], check=True, timeout=60)
+
+
 class HAProxy(Server):
-    def __init__(self, member):
-        super().__init__(member.cluster, "haproxy")
+    def __init__(self, member, name="haproxy", *options):
+        super().__init__(member.cluster, name)
         self.port, self.read_port = free_ports(2)
         self.config = self.write("haproxy.cfg", member.ttorch(
-            "haproxy-config", "--bind", "127.0.0.1", "--port", str(self.port), "--read-port", str(self.read_port)))
+            "haproxy-config", "--bind", "127.0.0.1", "--port", str(self.port), "--read-port", str(self.read_port), *options))
 
     def start(self):
         checked = subprocess.run(as_user([neighbour("haproxy"), "-c", "-f", self.config]), capture_output=True, text=True,
@@ -236,6 +272,21 @@ class HAProxy(Server):
         assert checked.returncode == 0, checked.stderr
         self.run(neighbour("haproxy"), "-db", "-f", self.config)
         return self
+
+    def reload(self):
+        """Starts a new process, which tells the old one to finish. Returns the old one."""
+        old = self.process
+        self.run(neighbour("haproxy"), "-db", "-f", self.config, "-sf", old.pid)
+        return old
+
+    def conninfo(self):
+        return f"host=127.0.0.1 port={self.port} user=postgres dbname=postgres"
+
+    @contextlib.contextmanager
+    def session(self, _database="postgres"):
+        """A client's, on the port for the primary."""
+        with contextlib.closing(psycopg2.connect(self.conninfo())) as connection:
+            yield connection.cursor()
 
     def leads_to(self, port):
         """(address, port) of the server behind it, None if it leads nowhere."""

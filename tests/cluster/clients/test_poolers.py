@@ -10,7 +10,7 @@ import pytest
 
 import processes
 from cluster import PASSWORD, SOURCE, free_ports, give, neighbour
-from poolers import USERS, Bench, HAProxy, PooledCluster, Question, StrictConsole
+from poolers import USERS, Bench, HAProxy, PgBouncer, PooledCluster, Question, StrictConsole, check_prepared_statements
 
 
 def begin(cluster):
@@ -159,10 +159,14 @@ def test_failover_and_sessions_that_hang(pooled):
     bouncer = pooled.poolers[standby.name]
     hanging = Question(bouncer, "SELECT pg_sleep(300)")
     pooled.wait(lambda: any(row["state"] == "active" for row in bouncer.ask("SHOW SERVERS")), 20, "a session is busy")
+    pooled.wait(pooled.haproxy.leads_right, 30, "HAProxy leads to the primary")
+    proxied = Question(pooled.haproxy, "SELECT pg_sleep(301)")
+    pooled.wait(lambda: old.query("SELECT count(*) FROM pg_stat_activity WHERE query = 'SELECT pg_sleep(301)'"), 20, "it runs")
     processes.send(processes.all_in(old.directory), signal.SIGSTOP)
+    assert proxied.result() is not None and proxied.error
     new = pooled.wait(lambda: (now := pooled.primary()) is not old and now, 30, "the next primary")
     pooled.wait(lambda: bouncer.leads_to(new) and not bouncer.is_paused(), 20, "it leads to the next primary")
-    assert "closed the connection" in hanging.result()
+    assert hanging.result() is not None and hanging.error
     # Both members may have seen the session hang. One that answers has sent its KILL, which would end the next session too.
     pooled.wait(lambda: all(member.status() for member in pooled.members if member is not old) and not bouncer.is_paused(), 20,
                 "clients go on")
@@ -171,6 +175,54 @@ def test_failover_and_sessions_that_hang(pooled):
     old.kill_everything()
     old.start()
     pooled.wait_redundant(60)
+
+
+@pytest.mark.limit(120)
+def test_sessions_with_a_lost_replica_end(pooled):
+    bouncer = pooled.poolers[pooled.primary().name]
+    pooled.wait(lambda: int(bouncer.database("postgres-read")["port"]) in {member.port for member in pooled.standbys()}, 20,
+                "readers go to a replica")
+    hanging = Question(bouncer, "SELECT pg_sleep(302)", "postgres-read")
+    lost = pooled.wait(lambda: next((member for member in pooled.standbys() if member.query(
+        "SELECT count(*) FROM pg_stat_activity WHERE query = 'SELECT pg_sleep(302)'")), None), 20, "a replica runs the query")
+    with lost.frozen():
+        assert hanging.result() is not None and hanging.error
+    pooled.wait(lambda: Question(bouncer, "SELECT 5", "postgres-read").result() == 5, 30, "readers resume")
+
+
+def test_the_default_pgbouncer_suits_drivers_and_offers_tls(pooled):
+    bouncer = PgBouncer(pooled.primary(), free_ports(1)[0], "default", options=()).start()
+    try:
+        check_prepared_statements(bouncer)
+        with bouncer.session() as cursor:
+            assert cursor.connection.info.ssl_in_use == (bouncer.version() < (1, 24))  # later ones need verify-full for it
+            cursor.execute("SELECT ssl FROM pg_stat_ssl WHERE pid = pg_backend_pid()")
+            assert cursor.fetchone() == (True,)
+    finally:
+        bouncer.stop()
+
+
+def test_a_reload_of_haproxy_leaves_no_session_unwatched(pooled):
+    """The old process checks no member any more, so it would not end its sessions in a failover."""
+    pooled.wait(pooled.haproxy.leads_right, 30, "HAProxy leads to the primary")
+    with pooled.haproxy.session() as cursor:
+        old = pooled.haproxy.reload()
+        pooled.wait(lambda: old.poll() is not None, 20, "the old process ends")
+        with pytest.raises(psycopg2.OperationalError):
+            cursor.execute("SELECT 1")
+    pooled.wait(pooled.haproxy.leads_right, 30, "the new process serves")
+
+
+def test_haproxy_holds_clients_while_no_primary_answers(pooled):
+    """The checks go to a closed port. A client that HAProxy refused would have its error at once."""
+    proxy = HAProxy(pooled.members[0], "haproxy-blind", "--check-port", str(free_ports(1)[0])).start()
+    try:
+        pooled.wait(lambda: all(f"primary/{member} is DOWN" in proxy.output.read_text(encoding="utf-8") for member in pooled.members),
+                    20, "no member answers")
+        with pytest.raises(psycopg2.OperationalError, match="timeout expired"):
+            psycopg2.connect(f"{proxy.conninfo()} connect_timeout=2")
+    finally:
+        proxy.stop()
 
 
 MANUAL = (SOURCE / "docs/POOLERS.md").read_text(encoding="utf-8")
