@@ -8,6 +8,7 @@
 #include "api/health.h"
 #include "api/patroni.h"
 #include "api/redundancy.h"
+#include "api/routers.h"
 #include "model/jobs.h"
 #include "model/takeover.h"
 
@@ -209,6 +210,25 @@ static void print_slots(FILE *out, const struct view *view) {
     }
 }
 
+/* The labels have only names that operators have added, and nothing that a router reports. */
+static void print_routers(FILE *out, const struct view *view) {
+    static const struct metric metrics[] = {
+        {"ttorch_router_processes", "Processes of a router that follow this member"},
+        {"ttorch_router_writers", "Their connections on the port for writes"},
+        {"ttorch_router_readers", "Their connections on the port for reads"},
+        {"ttorch_router_held", "Their connections that wait for a server"},
+        {"ttorch_router_refused", "Connections that they have refused since they started"},
+    };
+    for (size_t i = 0; i < sizeof metrics / sizeof *metrics; i++) {
+        struct router_sum sum = {0};
+        print_head(out, metrics[i].name, metrics[i].help, false);
+        for (unsigned at = 0; routers_are_counted(view) && routers_next(view, &at, &sum);) {
+            const uint64_t values[] = {sum.processes, sum.writers, sum.readers, sum.held, sum.refused};
+            print_sample(out, metrics[i].name, view, ",router=\"%s\"} %" PRIu64 "\n", sum.name, values[i]);
+        }
+    }
+}
+
 static void print_condition(FILE *out, const struct view *view, const char *metric, const struct alert *row) {
     print_sample(out, metric, view, ",member=\"%s\",kind=\"%s\",severity=\"%s\"} 1\n", row->member, row->kind,
                  severity_name(row->severity));
@@ -304,6 +324,7 @@ char *metrics_text(const struct view *view, const struct output *outputs, unsign
     print_heard(out, view);
     print_maintenance(out, view);
     print_slots(out, view);
+    print_routers(out, view);
     print_clocks(out, view);
     print_certificates(out, view, more);
     print_failovers(out, view, more->failovers);

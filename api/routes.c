@@ -14,6 +14,7 @@
 #include "api/patroni.h"
 #include "api/plans.h"
 #include "api/requests.h"
+#include "api/routers.h"
 #include "api/status.h"
 #include "api/tcp.h"
 #include "api/watch.h"
@@ -344,6 +345,10 @@ static void serve_readers(struct routes *routes, struct http_exchange *exchange)
     answer_json(exchange, view->fresh ? 200 : 503, readers_json(view, readers.list, readers.count));
 }
 
+static void serve_routers(struct routes *routes, struct http_exchange *exchange) {
+    answer_json(exchange, 200, routers_json(new_view(routes), routes->config));
+}
+
 static void serve_health(struct routes *routes, struct http_exchange *exchange) {
     const struct view *view = new_view(routes);
     answer_json(exchange, view->fresh ? 200 : 503, health_json(view, routes->config));
@@ -413,6 +418,9 @@ static const struct route table[] = {
     {"GET", "/v1/tokens", RIGHT_ADMIN, .json = tokens_json},                /* who may ask over TCP */
     {"POST", "/v1/tokens/add", RIGHT_ADMIN, REQUEST_ADD_TOKEN, read_add_token},
     {"POST", "/v1/tokens/revoke", RIGHT_ADMIN, REQUEST_REVOKE_TOKEN, read_revoke_token},
+    {"GET", "/v1/routers", RIGHT_READ, .serve = serve_routers}, /* with the processes that follow this member */
+    {"POST", "/v1/routers/add", RIGHT_ADMIN, REQUEST_ROUTER, read_add_router},
+    {"POST", "/v1/routers/remove", RIGHT_ADMIN, REQUEST_ROUTER, read_remove_router},
     {"POST", "/v1/members/add", RIGHT_ADMIN, REQUEST_ADD_MEMBER, read_add_member}, /* a host may come under that name */
     {"POST", "/v1/members/remove", RIGHT_ADMIN, REQUEST_REMOVE_MEMBER, read_remove_member},
     {"POST", "/v1/members/set", RIGHT_ADMIN, REQUEST_SET_MEMBER, read_set_member},

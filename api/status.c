@@ -6,6 +6,7 @@
 
 #include "api/history.h"
 #include "api/redundancy.h"
+#include "api/routers.h"
 #include "base/redact.h"
 #include "config/client_tls.h"
 #include "model/backup_access.h"
@@ -476,6 +477,7 @@ json_t *status_object(const struct view *view, const struct output *outputs, uns
     json_object_set_new(json, "restoring", json_boolean(topology->restoring != 0));
     json_object_set_new(json, "newest_timeline", json_integer((json_int_t)topology->timeline_offset + topology->epoch));
     json_object_set_new(json, "max_loss_bytes", json_integer((json_int_t)topology->settings.max_loss_bytes));
+    json_object_set_new(json, "routers", routers_summary(view));
     json_object_set_new(json, "bearable_failures", json_integer(redundancy_bearable_failures(view)));
     return json;
 }

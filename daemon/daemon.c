@@ -24,6 +24,7 @@
 #include "daemon/last_good.h"
 #include "daemon/memory.h"
 #include "daemon/names.h"
+#include "daemon/routers.h"
 #include "daemon/stop.h"
 #include "daemon/unreplicated.h"
 #include "daemon/view.h"
@@ -107,6 +108,7 @@ static void drain(struct daemon *daemon) {
         free(item);
     }
     peers_uncork(daemon->peers);
+    routers_follow(daemon);
     if (daemon->core.members_index != daemon->members_index || daemon->core.synced != daemon->follows_present) {
         daemon->members_index = daemon->core.members_index;
         daemon->follows_present = daemon->core.synced;
@@ -474,6 +476,7 @@ static void start_handles(struct daemon *daemon) {
     uv_timer_init(daemon->loop, &daemon->watchdog);
     uv_timer_init(daemon->loop, &daemon->bootstrap_timer);
     names_open(daemon);
+    routers_open(daemon, view_fill);
     daemon->before_poll.data = daemon->after_poll.data = daemon->wake.data = daemon;
     daemon->watchdog.data = daemon->bootstrap_timer.data = daemon;
     uv_prepare_start(&daemon->before_poll, on_prepare);
@@ -509,6 +512,7 @@ static void close_handles(struct daemon *daemon) {
     uv_close((uv_handle_t *)&daemon->watchdog, NULL);
     uv_close((uv_handle_t *)&daemon->bootstrap_timer, NULL);
     names_close(daemon);
+    routers_close(daemon);
     close_signals(daemon);
     uv_run(daemon->loop, UV_RUN_DEFAULT);
     struct inbox_item *item;

@@ -16,12 +16,14 @@
 #include "daemon/invite.h"
 #include "daemon/last_good.h"
 #include "daemon/propose.h"
+#include "daemon/routers.h"
 #include "daemon/stop.h"
 #include "daemon/view.h"
 #include "model/apply.h"
 #include "model/command.h"
 #include "model/jobs.h"
 #include "model/restore.h"
+#include "model/routers.h"
 #include "orchestrator/state/lease.h"
 
 /* ---- Raft ---- */
@@ -49,6 +51,11 @@ static status on_judge(void *user, const uint8_t *bytes, size_t length, uint64_t
     require(document != NULL);
     if (result == OK)
         result = document_decode(document, bytes, length, error);
+    struct router_list *routers = calloc(1, sizeof *routers);
+    require(routers != NULL);
+    if (result == OK)
+        result = routers_decode(routers, bytes, length, error);
+    free(routers);
     free(document);
     free(snapshot);
     return result;
@@ -78,10 +85,13 @@ static void on_apply(void *user, uint64_t index, const uint8_t *bytes, size_t le
     item->event.applied.index = index;
     item->event.applied.command = &item->command;
     struct error why;
-    if (topology_apply(&daemon->replica.topology, &daemon->replica.history, index, &item->command, &why) == APPLIED &&
-        (item->command.which_body == Command_change_document_tag ||
-         item->command.which_body == Command_change_settings_tag))
-        document_changes(daemon, index, &item->command);
+    const Command *command = &item->command;
+    if (topology_apply(&daemon->replica.topology, &daemon->replica.history, index, command, &why) == APPLIED) {
+        if (command->which_body == Command_change_document_tag || command->which_body == Command_change_settings_tag)
+            document_changes(daemon, index, command);
+        if (command->which_body == Command_change_router_tag)
+            routers_apply(routers_replica(daemon), &command->body.change_router);
+    }
     protocol_learn(daemon);
 }
 
@@ -91,7 +101,8 @@ static size_t on_snapshot(void *user, uint8_t *buffer, size_t size) {
     size_t length = snapshot_encode(&daemon->replica, buffer, size);
     if (length == 0 || daemon->replica.topology.protocol < 2) /* an older release would skip it, and need not */
         return length;
-    return length + document_encode(daemon->document, buffer + length, size - length);
+    length += document_encode(daemon->document, buffer + length, size - length);
+    return length + routers_encode(routers_replica(daemon), buffer + length, size - length);
 }
 
 static status on_restore(void *user, const uint8_t *bytes, size_t length, struct error *error) {
@@ -101,7 +112,8 @@ static status on_restore(void *user, const uint8_t *bytes, size_t length, struct
         item->event.kind = EVENT_TICK;
         return FAILED;
     }
-    if (document_decode(daemon->document, bytes, length, error) != OK)
+    if (document_decode(daemon->document, bytes, length, error) != OK ||
+        routers_decode(routers_replica(daemon), bytes, length, error) != OK)
         return FAILED;
     document_replaced(daemon);
     daemon->replica = item->snapshot;
@@ -265,8 +277,12 @@ static void on_fatal(void *user, const char *why) {
     _exit(1);
 }
 
-const struct peers_callbacks daemon_peers_callbacks = {
-    .message = on_message, .peer = on_peer, .join = invite_answer, .program = backup_server_take, .notice = on_notice};
+const struct peers_callbacks daemon_peers_callbacks = {.message = on_message,
+                                                       .peer = on_peer,
+                                                       .join = invite_answer,
+                                                       .program = backup_server_take,
+                                                       .router = routers_take,
+                                                       .notice = on_notice};
 
 const struct consensus_callbacks daemon_consensus_callbacks = {
     .check = on_check,
@@ -480,6 +496,8 @@ static void on_request(void *user, const struct api_request *request, api_answer
         on_recover(user, request, answer, context);
     else if (request->kind == REQUEST_DOCUMENT)
         document_request(user, request, answer, context);
+    else if (request->kind == REQUEST_ROUTER)
+        routers_request(user, request, answer, context);
     else if (request->kind == REQUEST_REJOIN)
         on_rejoin(user, request, answer, context);
     else

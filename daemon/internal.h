@@ -45,8 +45,9 @@ struct daemon {
     struct hosts names;         /* of members, see names.h */
     struct publish *publish;
     struct api *api;
-    uint64_t pause_serial; /* of the operation that the PgBouncers are asked to do */
-    Snapshot replica;      /* the replicated state as libraft has applied it; the core may be a few events behind */
+    struct routers *routers; /* of routers.c */
+    uint64_t pause_serial;   /* of the operation that the PgBouncers are asked to do */
+    Snapshot replica;        /* the replicated state as libraft has applied it; the core may be a few events behind */
 
     struct document *document;     /* the settings that all members have in common */
     bool document_due;             /* it has changed, and PostgreSQL does not know yet */

@@ -8,6 +8,7 @@
 #include "config/marks.h"
 #include "daemon/libraries.h"
 #include "daemon/names.h"
+#include "daemon/routers.h"
 #include "net/tls.h"
 #include "orchestrator/backup.h"
 #include "orchestrator/membership.h"
@@ -97,6 +98,7 @@ void view_fill(void *user, struct view *ret_view) {
     ret_view->certificate_trouble = daemon->expiry.text;
     ret_view->certificate_ends_s = daemon->certificate != NULL ? tls_ends_s(daemon->certificate) : 0;
     names_fill(daemon, ret_view);
+    routers_fill(daemon, ret_view);
 }
 
 void view_status_line(const struct daemon *daemon, char *buffer, size_t size) {

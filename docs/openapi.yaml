@@ -354,6 +354,33 @@ paths:
           application/json:
             schema: {type: object, required: [name], properties: {name: {type: string}}, additionalProperties: false}
       responses: *change
+  /v1/routers:
+    get:
+      summary: "List the routers, with each of their processes that follows this member"
+      responses:
+        "200": {$ref: "#/components/responses/Routers"}
+  /v1/routers/add:
+    post:
+      summary: "Add a router. Only the hash of its token is sent and stored"
+      requestBody:
+        content:
+          application/json:
+            schema:
+              type: object
+              required: [name, sha256]
+              properties:
+                name: {type: string}
+                sha256: {type: string, description: "SHA-256 of the token's text, which is router.NAME. and 64 random lower-case hexadecimal digits. It is as secret as the token"}
+              additionalProperties: false
+      responses: *change
+  /v1/routers/remove:
+    post:
+      summary: "Remove a router. Its processes keep routing, and get no more news. 404 if it does not exist"
+      requestBody:
+        content:
+          application/json:
+            schema: {type: object, required: [name], properties: {name: {type: string}}, additionalProperties: false}
+      responses: *change
   /v1/members/add:
     post:
       summary: "Add a member. `ttorch member add` also creates the token with which the host joins"
@@ -641,6 +668,7 @@ components:
     Status: {description: all of it, content: {application/json: {schema: {$ref: "#/components/schemas/Status"}}}}
     Readers: {description: "replicas, in the order in which to try them", content: {application/json: {schema: {$ref: "#/components/schemas/Readers"}}}}
     Slots: {description: all of them, content: {application/json: {schema: {$ref: "#/components/schemas/Slots"}}}}
+    Routers: {description: all of them, content: {application/json: {schema: {$ref: "#/components/schemas/Routers"}}}}
     Members: {description: all members, content: {application/json: {schema: {$ref: "#/components/schemas/Members"}}}}
     History: {description: "the newest entries, oldest first", content: {application/json: {schema: {$ref: "#/components/schemas/History"}}}}
     Tokens: {description: all of them, content: {application/json: {schema: {$ref: "#/components/schemas/Tokens"}}}}
@@ -712,6 +740,48 @@ components:
               made: {type: boolean, description: "the slot exists on the primary"}
               gap_epoch: {type: integer, minimum: 0, description: "the last epoch at whose beginning the subscriber can have missed rows; 0 if there is no such report"}
               ready: {type: array, items: {type: string}, description: "members on which the subscriber can continue after a failover"}
+    Router:
+      type: object
+      description: "The numbers are sums over the processes that follow this member, and at most 5 s old; null on an observer, which routers do not follow.
+        writers and readers are the connections on each port, held those that wait for a server, and refused those that were refused since the processes started"
+      required: [name, processes, writers, readers, held, refused]
+      additionalProperties: false
+      properties:
+        name: {type: string}
+        processes: {$ref: "#/components/schemas/CountIfKnown"}
+        writers: {$ref: "#/components/schemas/CountIfKnown"}
+        readers: {$ref: "#/components/schemas/CountIfKnown"}
+        held: {$ref: "#/components/schemas/CountIfKnown"}
+        refused: {$ref: "#/components/schemas/CountIfKnown"}
+        connected:
+          type: array
+          description: "each process; only in /v1/routers"
+          items:
+            type: object
+            required: [host, address, version, limit, writers, readers, held, refused]
+            additionalProperties: false
+            properties:
+              host: {type: string, description: "host name, as the process reports it"}
+              address: {type: string, description: "from which it has connected"}
+              version: {type: string}
+              limit: {type: integer, minimum: 0, description: "connections that it accepts at most"}
+              writers: {$ref: "#/components/schemas/Count"}
+              readers: {$ref: "#/components/schemas/Count"}
+              held: {$ref: "#/components/schemas/Count"}
+              refused: {$ref: "#/components/schemas/Count"}
+    Routers:
+      type: object
+      required: [cluster, member, fresh, sources, routers]
+      additionalProperties: false
+      properties:
+        cluster: {type: string}
+        member: {type: string, description: "member that sent this answer"}
+        fresh: {type: boolean}
+        sources:
+          type: array
+          description: "the members that a router follows, with the address of their ttorchd"
+          items: {type: object, required: [name, host, port], additionalProperties: false, properties: {name: {type: string}, host: {type: string}, port: {type: integer}}}
+        routers: {type: array, items: {$ref: "#/components/schemas/Router"}}
     Readers:
       type: object
       required: [cluster, fresh, fallback, readers, excluded]
@@ -960,6 +1030,20 @@ components:
         conditions: {type: array, description: "as in /v1/alerts", items: {$ref: "#/components/schemas/Alert"}}
         standbys_needed: {type: integer, minimum: 0, description: "standbys that confirm each commit, by the newest rule"}
         bearable_failures: {type: integer, minimum: 0, description: "hosts that can fail, one after the other, before writes stop"}
+        routers:
+          type: object
+          description: "sums over all routers, as in Router"
+          required: [count, unconnected, processes, writers, readers, held, refused, shown]
+          additionalProperties: false
+          properties:
+            count: {type: integer, minimum: 0, description: "routers that the cluster has"}
+            unconnected: {type: integer, minimum: 0, nullable: true, description: "of which no process follows this member"}
+            processes: {$ref: "#/components/schemas/CountIfKnown"}
+            writers: {$ref: "#/components/schemas/CountIfKnown"}
+            readers: {$ref: "#/components/schemas/CountIfKnown"}
+            held: {$ref: "#/components/schemas/CountIfKnown"}
+            refused: {$ref: "#/components/schemas/CountIfKnown"}
+            shown: {type: array, maxItems: 10, description: "first the unconnected ones, then those that hold connections; /v1/routers has all", items: {$ref: "#/components/schemas/Router"}}
         newest_timeline: {type: integer, minimum: 0, description: "newest timeline of the cluster"}
         restoring: {type: boolean, description: "the cluster is being restored from a backup"}
         unclaimed: {type: boolean, description: "the cluster was restored from another one's backup, and does not use your own archive_command before ttorch backup claim"}

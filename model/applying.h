@@ -32,6 +32,9 @@ enum applied apply_set_member(Topology *topology, const struct applying *applyin
 enum applied apply_add_token(Topology *topology, const struct applying *applying, struct error *why);
 enum applied apply_revoke_token(Topology *topology, const struct applying *applying, struct error *why);
 
+/* routers.c */
+enum applied apply_change_router(Topology *topology, const struct applying *applying, struct error *why);
+
 /* apply_backup.c */
 enum applied apply_set_backup(Topology *topology, const struct applying *applying, struct error *why);
 enum applied apply_backup_done(Topology *topology, const struct applying *applying, struct error *why);

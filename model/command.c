@@ -132,6 +132,10 @@ status command_check(const Command *command, struct error *error) {
                                      : error_set(error, "a command of protocol 2");
     case Command_drop_slot_tag:
         return command->version >= 2 ? OK : error_set(error, "a command of protocol 2");
+    case Command_change_router_tag:
+        return command->version >= PROTOCOL_OF_GRANTS && name_is_valid(command->body.change_router.router.name)
+                   ? OK
+                   : error_set(error, "no router that can be");
     case Command_add_member_tag:
         return judge_name(command->body.add_member.name, command->body.add_member.zone, error);
     case Command_set_member_tag:

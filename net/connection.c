@@ -1,5 +1,6 @@
 #include "net/connection.h"
 
+#include <fcntl.h>
 #include <netinet/tcp.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -12,8 +13,8 @@
 #define USER_TIMEOUT_MS   500
 #define INPUT_FIRST_BYTES 4096
 #define WIRE_BYTES        65536 /* taken from a socket at a time, before it is decrypted */
-#define LISTEN_BACKLOG    64
-#define ACCEPTS_MAX       8 /* in one turn of the loop */
+#define LISTEN_BACKLOG    1024  /* routers come in crowds, and a member behind a full queue would wait a second */
+#define ACCEPTS_MAX       8     /* in one turn of the loop */
 
 /* ---- life ---- */
 
@@ -171,6 +172,28 @@ void connection_refuse(struct connection *connection) {
     connection->deadline = time_now() + (connection_backlog(connection) > 0 ? msec(HELLO_TIMEOUT_MS) : 0);
 }
 
+/* ---- routers, which another thread serves ---- */
+
+static bool is_of_router(const struct connection *connection) {
+    uint8_t start[FRAME_START_BYTES];
+    int fd;
+    return !connection->outbound && !connection->has_spoken && uv_fileno((uv_handle_t *)&connection->tcp, &fd) == 0 &&
+           recv(fd, start, sizeof start, MSG_PEEK | MSG_DONTWAIT) == sizeof start &&
+           frame_starts_as(start, FRAME_ROUTER_HELLO);
+}
+
+/* Returns whether it was a router's connection, which is then closed here. */
+static bool pass_on_router(struct connection *connection) {
+    int fd;
+    if (!is_of_router(connection) || uv_fileno((uv_handle_t *)&connection->tcp, &fd) != 0)
+        return false;
+    int socket = fcntl(fd, F_DUPFD_CLOEXEC, 0);
+    connection_close(connection, "it is a router");
+    if (socket >= 0)
+        connection->all->callbacks->router(connection->all->user, socket);
+    return true;
+}
+
 /* ---- reading ---- */
 
 /* Makes room for `size` bytes from the start of the input. */
@@ -213,7 +236,9 @@ static void on_alloc(uv_handle_t *handle, size_t suggested, uv_buf_t *buffer) {
     static char wire[WIRE_BYTES];
     struct connection *connection = handle->data;
     (void)suggested;
-    if (connection->channel != NULL)
+    if (is_of_router(connection))
+        *buffer = uv_buf_init(NULL, 0); /* libuv then reads nothing, and calls on_read with UV_ENOBUFS */
+    else if (connection->channel != NULL)
         *buffer = uv_buf_init(wire, sizeof wire);
     else if (!input_extend(connection))
         *buffer = uv_buf_init(NULL, 0);
@@ -254,12 +279,13 @@ static status encrypted_take(struct connection *connection, const void *bytes, s
 static void on_read(uv_stream_t *stream, ssize_t length, const uv_buf_t *buffer) {
     struct connection *connection = stream->data;
     struct error error;
-    if (length == 0 || connection->state == CONNECTION_CLOSING)
+    if (length == 0 || connection->state == CONNECTION_CLOSING || (length == UV_ENOBUFS && pass_on_router(connection)))
         return;
     if (length < 0) {
         connection_close(connection, length == UV_EOF ? "connection closed" : uv_strerror((int)length));
         return;
     }
+    connection->has_spoken = true;
     connection->heard_at = time_now();
     status taken = connection->channel != NULL ? encrypted_take(connection, buffer->base, (size_t)length, &error)
                                                : input_take(connection, (size_t)length, &error);
@@ -402,6 +428,8 @@ static void accept_one(struct connections *all) {
         connection_close(connection, "accept");
         return;
     }
+    if (pass_on_router(connection))
+        return;
     name_by_address(connection);
     if (accepted_count(all, CONNECTION_OPEN, NULL, &oldest) >= CONNECTIONS_MAX) {
         drop(connection, "too many connections");

@@ -21,6 +21,7 @@ struct connection {
     struct peer *peer; /* NULL until an accepted connection has said hello */
     enum connection_state state;
     bool outbound;
+    bool has_spoken;  /* some of its bytes were read */
     bool refusing;    /* closes once its last frame is written */
     bool of_observer; /* a program on an observer's host has opened it */
     void *program;    /* which peers_callbacks has started for this connection; NULL = none */
@@ -44,6 +45,8 @@ struct connection_callbacks {
     /* Comes once, and not within connection_dial. The memory of the connection lives until the next turn of the loop.
      */
     void (*closed)(struct connection *connection, const char *why);
+    /* Takes over the socket of an accepted connection that begins with a router's hello, of which nothing was read. */
+    void (*router)(void *user, int socket);
     /* After connections_close: the last connection and the listening socket are gone. */
     void (*all_closed)(void *user);
 };

@@ -49,6 +49,10 @@ struct frame {
 /* The whole frame is FRAME_HEADER_BYTES + length bytes, written to `buffer`. */
 void frame_write(uint8_t *buffer, enum frame_type type, const uint8_t *payload, size_t length);
 
+/* Whether the first FRAME_START_BYTES of a stream are those of a frame of this type. */
+#define FRAME_START_BYTES 4
+bool frame_starts_as(const uint8_t bytes[static FRAME_START_BYTES], enum frame_type type);
+
 /* Looks at the start of a stream. OK: `ret_size` is the size of the first frame; if `available` reaches it, `ret_frame`
  * is set too. FAILED: this is not one of our streams, or a payload is longer than `max_payload`. `available` = 0 is
  * OK with ret_size = FRAME_HEADER_BYTES. */

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "base/names.h"
 #include "base/panic.h"
@@ -397,6 +398,14 @@ static void on_closed(struct connection *connection, const char *why) {
     peer_report(peer, false, text);
 }
 
+static void on_router(void *user, int socket) {
+    struct peers *peers = user;
+    if (peers->callbacks.router != NULL)
+        peers->callbacks.router(peers->user, socket);
+    else
+        close(socket);
+}
+
 /* ---- time ---- */
 
 static void dial(struct peer *peer, nsec now) {
@@ -573,5 +582,8 @@ void peers_close(struct peers *peers, void (*closed)(void *user), void *user) {
     connections_close(&peers->connections);
 }
 
-static const struct connection_callbacks connection_callbacks = {
-    .connected = on_connected, .frame = on_frame, .closed = on_closed, .all_closed = on_all_closed};
+static const struct connection_callbacks connection_callbacks = {.connected = on_connected,
+                                                                 .frame = on_frame,
+                                                                 .closed = on_closed,
+                                                                 .router = on_router,
+                                                                 .all_closed = on_all_closed};

@@ -41,6 +41,8 @@ struct peers_callbacks {
      */
     status (*program)(void *user, struct connection *connection, const uint8_t *text, size_t length,
                       struct error *error);
+    /* Takes over the socket of a router: see router_link.h. NULL: routers are hung up on. */
+    void (*router)(void *user, int socket);
     /* Worth a line in the log; rate limited. */
     void (*notice)(void *user, const char *text);
 };

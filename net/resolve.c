@@ -91,6 +91,12 @@ static void port_set(struct sockaddr_storage *address, uint16_t port) {
         ((struct sockaddr_in *)address)->sin_port = htons(port);
 }
 
+struct sockaddr_storage resolver_address(const struct resolver *resolver, unsigned at, uint16_t port) {
+    struct sockaddr_storage address = resolver->addresses[at];
+    port_set(&address, port);
+    return address;
+}
+
 bool resolve_numeric(const char *host, uint16_t port, struct sockaddr_storage *ret_address) {
     return uv_ip4_addr(host, port, (struct sockaddr_in *)ret_address) == 0 ||
            uv_ip6_addr(host, port, (struct sockaddr_in6 *)ret_address) == 0;
@@ -109,8 +115,7 @@ enum resolved resolve(struct resolver *resolver, const char *host, uint16_t port
         lookup_start(resolver, host);
     if (!resolver->known)
         return resolver->why[0] != '\0' ? UNRESOLVED : RESOLVING;
-    *ret_address = resolver->addresses[0];
-    port_set(ret_address, port);
+    *ret_address = resolver_address(resolver, 0, port);
     return RESOLVED;
 }
 

@@ -26,6 +26,8 @@ enum resolved { RESOLVED, RESOLVING, UNRESOLVED };
 
 /* RESOLVED: `ret_address` is set, perhaps with an old answer while a newer one is sought. UNRESOLVED: see `why`. */
 enum resolved resolve(struct resolver *resolver, const char *host, uint16_t port, struct sockaddr_storage *ret_address);
+/* One of the `count` addresses of the newest answer. */
+struct sockaddr_storage resolver_address(const struct resolver *resolver, unsigned at, uint16_t port);
 /* The name server answers late or never, or knows no such name: a client that asks it has to wait, or fails. */
 bool resolver_is_silent(const struct resolver *resolver);
 /* A lookup under way is left to end by itself. */

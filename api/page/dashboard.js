@@ -433,6 +433,32 @@ function drawHistory(events) {
   byId("history-more").hidden = events.length <= HISTORY_SHOWN;
 }
 
+/* ---- routers ---- */
+
+const counted = (number, one, many = `${one}s`) => `${count(number)} ${number === 1 ? one : many}`;
+
+function routerCard(router, self) {
+  const facts = router.processes === 0 ? element("p", { className: "note warning", textContent: `Not connected to ${self}` })
+    : element("dl", {}, fact("Processes", count(router.processes)), fact("Writers", count(router.writers)), fact("Readers", count(router.readers)),
+      router.held ? fact("Held", count(router.held)) : null, router.refused ? fact("Refused", count(router.refused)) : null);
+  return element("article", { className: "card" }, element("header", {}, element("h3", { textContent: router.name })), facts);
+}
+
+function describeRouters(routers, self) {
+  if (routers.processes === null) return `${counted(routers.count, "router")}. To see the connections, open the page of a voting member.`;
+  return [`${counted(routers.count, "router")} with ${counted(routers.processes, "process", "processes")}:`,
+    `${counted(routers.writers, "connection")} for writes, ${count(routers.readers)} for reads, ${count(routers.held)} held.`,
+    routers.unconnected ? `${count(routers.unconnected)} not connected to ${self}.` : "",
+    routers.count > routers.shown.length ? "To see each router, run ttorch router list." : ""].filter(Boolean).join(" ");
+}
+
+function drawRouters({ routers, self }) {
+  byId("routers").hidden = !routers?.count;
+  if (!routers?.count) return;
+  say("routers-total", describeRouters(routers, self));
+  patchChildren(byId("router-cards"), routers.processes === null ? [] : routers.shown.map(router => routerCard(router, self)));
+}
+
 /* ---- backups and slots ---- */
 
 function describeRun(run, now) {
@@ -595,6 +621,7 @@ async function draw(event) {
   patchChildren(byId("problems"), problems.map(problemRow));
   drawMembers(status, health);
   drawHour(status, event.limits);
+  drawRouters(status);
   drawProtection(status, event.slots);
   byId("footer").textContent = `ttorch ${status.version}, asked ${status.self}. Epoch ${status.epoch}, timeline ${status.timeline ?? "-"}.`;
   if (shownIndex === status.index) return;

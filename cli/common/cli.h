@@ -48,6 +48,7 @@ extern const struct program verb_verify;
 extern const struct program verb_tune;
 extern const struct program verb_check;
 extern const struct program verb_slot;
+extern const struct program verb_router;
 
 /* Which daemon to ask. These options may stand before the verb, too. */
 extern const struct option daemon_options[];

@@ -4,6 +4,7 @@
 #include <time.h>
 
 #include "base/str.h"
+#include "cli/common/status_routers.h"
 #include "cli/common/text.h"
 #include "model/operation.h"
 
@@ -487,4 +488,5 @@ void status_table_print(FILE *out, const struct cluster_status *cluster, bool co
     fputc('\n', out);
     table_print(table, out, colours);
     table_free(table);
+    status_routers_print(out, cluster, colours);
 }

@@ -1,0 +1,151 @@
+#include "api/routers.h"
+
+#include <string.h>
+
+#include "base/names.h"
+#include "model/routers.h"
+#include "net/router_service.h"
+#include "net/token.h"
+#include "publish/routing.h"
+
+#define REFUSED_MAX (1ull << 40) /* of one process, so that no sum overflows whatever routers report */
+
+bool routers_are_counted(const struct view *view) { return topology_full_member(view->topology, view->self) != NULL; }
+
+static void add_report(struct router_sum *sum, const RouterReport *report) {
+    sum->processes++;
+    sum->writers += report->writers;
+    sum->readers += report->readers;
+    sum->held += report->held;
+    sum->refused += report->refused < REFUSED_MAX ? report->refused : REFUSED_MAX;
+}
+
+/* Both lists are in the order of the names. The census can still have a router that was removed a moment ago. */
+bool routers_next(const struct view *view, unsigned *at, struct router_sum *sum) {
+    if (view->routers == NULL || *at == view->routers->count)
+        return false;
+    const struct router_census *census = view->census != NULL ? view->census : &(struct router_census){0};
+    *sum = (struct router_sum){.name = view->routers->list[(*at)++].name, .first = sum->first + sum->processes};
+    while (sum->first < census->count && strcmp(census->list[sum->first].name, sum->name) < 0)
+        sum->first++;
+    for (unsigned i = sum->first; i < census->count && strcmp(census->list[i].name, sum->name) == 0; i++)
+        add_report(sum, &census->list[i].report);
+    return true;
+}
+
+static json_t *count_json(const struct view *view, uint64_t count) {
+    return routers_are_counted(view) ? json_integer((json_int_t)count) : json_null();
+}
+
+static json_t *add_counts(json_t *json, const struct view *view, const struct router_sum *sum) {
+    json_object_set_new(json, "writers", count_json(view, sum->writers));
+    json_object_set_new(json, "readers", count_json(view, sum->readers));
+    json_object_set_new(json, "held", count_json(view, sum->held));
+    json_object_set_new(json, "refused", count_json(view, sum->refused));
+    return json;
+}
+
+static json_t *sum_json(const struct view *view, const struct router_sum *sum) {
+    return add_counts(json_pack("{s:s, s:o}", "name", sum->name, "processes", count_json(view, sum->processes)), view,
+                      sum);
+}
+
+/* ---- in the status ---- */
+
+enum urgency { URGENCY_UNCONNECTED, URGENCY_HOLDS, URGENCY_NONE, URGENCIES };
+
+static enum urgency find_urgency(const struct router_sum *sum) {
+    return sum->processes == 0 ? URGENCY_UNCONNECTED : sum->held > 0 ? URGENCY_HOLDS : URGENCY_NONE;
+}
+
+static json_t *shown_json(const struct view *view) {
+    json_t *shown = json_array();
+    for (enum urgency urgency = 0; urgency < URGENCIES; urgency++) {
+        struct router_sum sum = {0};
+        for (unsigned at = 0; json_array_size(shown) < ROUTERS_IN_STATUS && routers_next(view, &at, &sum);)
+            if (find_urgency(&sum) == urgency)
+                json_array_append_new(shown, sum_json(view, &sum));
+    }
+    return shown;
+}
+
+json_t *routers_summary(const struct view *view) {
+    struct router_sum sum = {0}, all = {0};
+    unsigned count = 0, unconnected = 0;
+    while (routers_next(view, &count, &sum)) {
+        unconnected += sum.processes == 0;
+        all.processes += sum.processes;
+        all.writers += sum.writers;
+        all.readers += sum.readers;
+        all.held += sum.held;
+        all.refused += sum.refused;
+    }
+    return add_counts(json_pack("{s:i, s:o, s:o, s:o}", "count", (int)count, "unconnected",
+                                count_json(view, unconnected), "processes", count_json(view, all.processes), "shown",
+                                shown_json(view)),
+                      view, &all);
+}
+
+/* ---- all of them ---- */
+
+static json_t *process_json(const struct view *view, const struct router_process *process) {
+    const RouterReport *report = &process->report;
+    struct router_sum sum = {0};
+    add_report(&sum, report);
+    return add_counts(json_pack("{s:o, s:s, s:o, s:I}", "host", json_text(report->host), "address", process->address,
+                                "version", json_text(report->version), "limit", (json_int_t)report->limit),
+                      view, &sum);
+}
+
+static json_t *sources_json(const struct view *view, const struct config *config) {
+    json_t *sources = json_array();
+    Routes routes;
+    routing_make(view, config, &routes);
+    for (const RouteSource *source = routes.sources; source < routes.sources + routes.sources_count; source++)
+        json_array_append_new(sources, json_pack("{s:s, s:s, s:i}", "name", source->name, "host", source->host, "port",
+                                                 (int)source->port));
+    return sources;
+}
+
+char *routers_json(const struct view *view, const struct config *config) {
+    json_t *routers = json_array();
+    struct router_sum sum = {0};
+    for (unsigned at = 0; routers_next(view, &at, &sum);) {
+        json_t *router = sum_json(view, &sum), *connected = json_array();
+        for (unsigned i = 0; i < sum.processes; i++)
+            json_array_append_new(connected, process_json(view, &view->census->list[sum.first + i]));
+        json_object_set_new(router, "connected", connected);
+        json_array_append_new(routers, router);
+    }
+    return json_print(json_pack("{s:o, s:o, s:b, s:o, s:o}", "cluster", json_text(view->topology->cluster_name),
+                                "member", json_text(view->name), "fresh", view->fresh, "sources",
+                                sources_json(view, config), "routers", routers));
+}
+
+/* ---- requests ---- */
+
+static status take_router_name(const char *name, struct api_request *request, struct error *error) {
+    if (!name_is_valid(name))
+        return error_set(error, "\"name\": " NAME_WORDS);
+    strcpy(request->router.router.name, name);
+    return OK;
+}
+
+/* {"name": "app1", "sha256": "..."}. The token's text is never sent, only its hash. */
+status read_add_router(struct body *body, struct api_request *request, struct error *error) {
+    const char *name, *hash;
+    if (!body_unpack(body, "{s:s, s:s}", "name", &name, "sha256", &hash))
+        return error_set(error, "the body must be {\"name\": ..., \"sha256\": ...}: %s", body->mistake.text);
+    if (!token_hash_read(hash, request->router.router.key))
+        return error_set(error, "\"sha256\": the hash of the token's text, %d hexadecimal digits", TOKEN_HEX_MAX);
+    return take_router_name(name, request, error);
+}
+
+/* {"name": "app1"} */
+status read_remove_router(struct body *body, struct api_request *request, struct error *error) {
+    const char *name;
+    if (!body_unpack(body, "{s:s}", "name", &name))
+        return error_set(error, "the body must be {\"name\": \"ROUTER\"}: %s", body->mistake.text);
+    request->router.removes = true;
+    return take_router_name(name, request, error);
+}

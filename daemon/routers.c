@@ -1,0 +1,208 @@
+#include "daemon/routers.h"
+
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/log.h"
+#include "base/panic.h"
+#include "daemon/propose.h"
+#include "model/routers.h"
+#include "net/router_service.h"
+#include "publish/routing.h"
+
+#define PROPOSE_DEADLINE_MS 4000 /* `ttorch` waits 5 s for the answer */
+#define START_AGAIN_MS      10000
+
+struct routers {
+    void (*fill_view)(void *user, struct view *ret_view);
+    struct router_service *service; /* NULL until a router connects */
+    nsec start_at;                  /* after the thread could not be started */
+    struct router_census census;
+
+    /* What the service got last. */
+    RouterVerdict_Kind verdict;
+    uint64_t routers_index;
+    Routes routes;
+
+    struct {
+        api_answer_callback *answer; /* NULL: nobody waits */
+        void *context;
+        ChangeRouter change;
+    } asked;
+    struct router_list replica;
+};
+
+void routers_open(struct daemon *daemon, void (*fill_view)(void *user, struct view *ret_view)) {
+    daemon->routers = calloc(1, sizeof *daemon->routers);
+    require(daemon->routers != NULL);
+    daemon->routers->fill_view = fill_view;
+}
+
+void routers_close(struct daemon *daemon) {
+    if (daemon->routers->service != NULL)
+        router_service_close(daemon->routers->service);
+    free(daemon->routers->census.list);
+    free(daemon->routers);
+    daemon->routers = NULL;
+}
+
+struct router_list *routers_replica(const struct daemon *daemon) {
+    return &daemon->routers->replica;
+}
+
+void routers_fill(const struct daemon *daemon, struct view *view) {
+    view->routers = &daemon->routers->replica;
+    view->census = &daemon->routers->census;
+}
+
+/* ---- the thread ---- */
+
+/* Until it has caught up, a member may have a list with routers that were removed long ago. */
+static void admit_routers(struct daemon *daemon) {
+    struct routers *routers = daemon->routers;
+    const struct router_list *replica = &routers->replica;
+    RouterVerdict_Kind verdict = core_is_observer(&daemon->core) ? RouterVerdict_Kind_NO_VOTE
+                                 : daemon->core.synced           ? RouterVerdict_Kind_WELCOME
+                                                                 : RouterVerdict_Kind_NOT_READY;
+    if (routers->verdict == verdict && routers->routers_index == daemon->replica.history.routers_index)
+        return;
+    routers->verdict = verdict;
+    routers->routers_index = daemon->replica.history.routers_index;
+    struct router_pass *passes = calloc(replica->count + 1, sizeof *passes);
+    require(passes != NULL);
+    _Static_assert(sizeof passes->name == sizeof replica->list->name && KEY_BYTES == sizeof replica->list->key, "pass");
+    for (unsigned i = 0; i < replica->count; i++) {
+        memcpy(passes[i].name, replica->list[i].name, sizeof passes[i].name);
+        memcpy(passes[i].key, replica->list[i].key, KEY_BYTES);
+    }
+    router_service_admit(routers->service, verdict, passes, replica->count);
+}
+
+static void tell_routes(struct daemon *daemon) {
+    struct routers *routers = daemon->routers;
+    struct view view;
+    Routes routes;
+    routers->fill_view(daemon, &view);
+    routing_make(&view, daemon->config, &routes);
+    if (memcmp(&routes, &routers->routes, sizeof routes) == 0)
+        return;
+    memcpy(&routers->routes, &routes, sizeof routes);
+    router_service_tell(routers->service, &routes);
+}
+
+void routers_follow(struct daemon *daemon) {
+    if (daemon->routers->service == NULL || daemon->ending)
+        return;
+    admit_routers(daemon);
+    if (daemon->routers->verdict == RouterVerdict_Kind_WELCOME)
+        tell_routes(daemon);
+}
+
+static void on_census(void *user, struct router_census census) {
+    struct daemon *daemon = user;
+    free(daemon->routers->census.list);
+    daemon->routers->census = census;
+    if (daemon->core.config.serves_routers != (census.count > 0))
+        inbox_add(&daemon->inbox, EVENT_TICK);
+    daemon->core.config.serves_routers = census.count > 0;
+}
+
+static void on_notice(void *user, const char *text) {
+    (void)user;
+    log_notice("%s", text);
+}
+
+static void start_service(struct daemon *daemon) {
+    static const struct router_service_callbacks callbacks = {.census = on_census, .notice = on_notice};
+    struct routers *routers = daemon->routers;
+    struct error error;
+    if (router_service_open(&routers->service, daemon->loop, &callbacks, daemon, &error) != OK) {
+        log_error("could not start the thread for routers: %s", error.text);
+        routers->start_at = time_now() + msec(START_AGAIN_MS);
+    }
+    routers_follow(daemon);
+}
+
+void routers_take(void *user, int socket) {
+    struct daemon *daemon = user;
+    struct routers *routers = daemon->routers;
+    if (routers->service == NULL && time_now() >= routers->start_at)
+        start_service(daemon);
+    if (routers->service != NULL)
+        router_service_take(routers->service, socket);
+    else
+        close(socket);
+}
+
+/* ---- operators ---- */
+
+static void answer_with(api_answer_callback *answer, void *context, int http_status, const char *text) {
+    struct api_answer said = {.http_status = http_status};
+    snprintf(said.text, sizeof said.text, "%s", text);
+    answer(context, &said);
+}
+
+/* A committed command is applied here by now. It was void if another change came first; the client then asks again. */
+static void on_recorded(void *user, enum consensus_outcome outcome, uint64_t index, const char *why) {
+    struct routers *routers = ((struct daemon *)user)->routers;
+    api_answer_callback *answer = routers->asked.answer;
+    void *context = routers->asked.context;
+    (void)why;
+    routers->asked.answer = NULL;
+    if (routers_show(&routers->replica, &routers->asked.change))
+        answer(context, &(struct api_answer){.http_status = 202, .number = index});
+    else if (outcome == CONSENSUS_COMMITTED)
+        answer_with(answer, context, 429, "another user has changed the routers at the same time; try again");
+    else
+        answer_with(answer, context, 503,
+                    "the change may not have been recorded; see \"ttorch router list\", and check with \"ttorch "
+                    "status\" that a majority of the members is running");
+}
+
+/* Returns the HTTP status of a refusal, or 0. */
+static int check_request(const struct daemon *daemon, const ChangeRouter *change, struct error *error) {
+    const struct routers *routers = daemon->routers;
+    if (core_is_observer(&daemon->core)) {
+        (void)error_set(error, CORE_HAS_NO_VOTE, daemon->config->member);
+        return 409;
+    }
+    if (!daemon->core.synced || routers->asked.answer != NULL) {
+        (void)error_set(error, "this member is %s; try again",
+                        daemon->core.synced ? "busy with another request" : "still catching up with the cluster");
+        return 429;
+    }
+    if (daemon->replica.topology.protocol < PROTOCOL_OF_GRANTS) {
+        (void)error_set(error, "routers need ttorch 0.4 on every voting member; upgrade the others first, and see "
+                               "\"ttorch member list\"");
+        return 409;
+    }
+    return routers_check(&routers->replica, change, error) == OK ? 0 : change->removes ? 404 : 409;
+}
+
+void routers_request(struct daemon *daemon, const struct api_request *request, api_answer_callback *answer,
+                     void *context) {
+    struct routers *routers = daemon->routers;
+    const Topology *topology = &daemon->replica.topology;
+    struct error error;
+    if (!request->router.removes && routers_show(&routers->replica, &request->router)) {
+        answer_with(answer, context, 202, ""); /* a client repeats its request */
+        return;
+    }
+    int refusal = check_request(daemon, &request->router, &error);
+    if (refusal != 0) {
+        answer_with(answer, context, refusal, error.text);
+        return;
+    }
+    Command *command = &(Command){.wall_ms = time_wall_ms(), .which_body = Command_change_router_tag};
+    command->version = topology->protocol;
+    command->epoch = topology->epoch;
+    command->body.change_router = request->router;
+    command->body.change_router.was = daemon->replica.history.routers_index;
+    command_set_reason(command, "%s %s the router %s", request->by, request->router.removes ? "removed" : "added",
+                       request->router.router.name);
+    routers->asked.answer = answer;
+    routers->asked.context = context;
+    routers->asked.change = request->router;
+    propose_command(daemon, command, PROPOSE_DEADLINE_MS, on_recorded);
+}

@@ -1,0 +1,73 @@
+#include "publish/routing.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "base/names.h"
+
+#define COPY_TEXT(field, text) snprintf(field, sizeof field, "%s", text)
+
+/* Returns whether readers can go there. */
+static bool add_server(Routes *routes, const struct view *view, const Member *member) {
+    RouteServer *server = &routes->servers[routes->servers_count++];
+    const Observation *seen = view_observation(view, member->id);
+    const char *address = view->members[member_place(member->id)].address;
+    COPY_TEXT(server->name, member->name);
+    COPY_TEXT(server->host, member->postgres_host);
+    server->port = member->postgres_port;
+    if (address[0] != '\0' && host_is_numeric(address))
+        COPY_TEXT(server->address, address);
+    server->reads = view_check_reader(view, member, NULL) == OK;
+    server->drains = seen != NULL && seen->draining;
+    return server->reads;
+}
+
+static void add_servers(Routes *routes, const struct view *view) {
+    const Topology *topology = view->topology;
+    const Member *open_primary = view_open_primary(view);
+    RouteServer *primary = NULL;
+    bool has_replica = false;
+    for (unsigned i = 0; i < topology->members_count && routes->servers_count < DATA_MEMBERS_MAX; i++) {
+        const Member *member = &topology->members[i];
+        if (member->witness || member->postgres_port == 0)
+            continue;
+        if (member == open_primary)
+            primary = &routes->servers[routes->servers_count];
+        has_replica |= add_server(routes, view, member);
+    }
+    if (primary == NULL)
+        return;
+    memcpy(routes->primary, primary->name, sizeof routes->primary);
+    primary->reads = routes->read_primary && !has_replica;
+}
+
+static void add_sources(Routes *routes, const Topology *topology) {
+    for (unsigned i = 0; i < topology->members_count && routes->sources_count < VOTERS_MAX; i++) {
+        const Member *member = &topology->members[i];
+        const Peer *peer = topology_peer(topology, member->id);
+        if (!member_is_full(member) || peer == NULL || peer->peer_port == 0)
+            continue;
+        RouteSource *source = &routes->sources[routes->sources_count++];
+        COPY_TEXT(source->name, member->name);
+        COPY_TEXT(source->host, peer->peer_host);
+        source->port = peer->peer_port;
+    }
+}
+
+void routing_make(const struct view *view, const struct config *config, Routes *ret_routes) {
+    const Topology *topology = view->topology;
+    Routes *routes = memset(ret_routes, 0, sizeof *ret_routes);
+    routes->cluster_id = topology->cluster_id;
+    COPY_TEXT(routes->cluster_name, topology->cluster_name);
+    COPY_TEXT(routes->member, view->name);
+    routes->fresh = view->fresh;
+    routes->epoch = topology->epoch;
+    routes->index = topology->index;
+    routes->sealed = topology->sealed;
+    routes->read_primary = !view->reading.waits;
+    COPY_TEXT(routes->database, config->publish.database);
+    COPY_TEXT(routes->user, config->publish.user);
+    COPY_TEXT(routes->options, config->publish.options);
+    add_servers(routes, view);
+    add_sources(routes, topology);
+}
