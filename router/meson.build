@@ -10,3 +10,6 @@ router_lib = static_library('router', 'admit.c', 'cancel.c', 'flow.c', 'handover
                             'servers.c', 'session.c', 'silence.c', 'store.c', 'watch.c', router_packet_sources, handover_pb[1],
                             link_with: handover_pb_lib, dependencies: router_config_dep, include_directories: root)
 router_dep = declare_dependency(link_with: router_lib, dependencies: router_config_dep)
+# It uses nothing of libpq, so the linker leaves that out.
+ttorch_router = executable('ttorch-router', 'main.c', 'router.c', 'follow.c', dependencies: [router_dep, notify_dep, peers_dep],
+                           install: true, install_dir: get_option('sbindir'))

@@ -174,13 +174,8 @@ bool server_find_address(struct server *server, struct sockaddr_storage *ret_add
         bool is_local = str_starts_with(route->address, "127.") || strcmp(route->address, "::1") == 0;
         return !is_local && resolve_numeric(route->address, (uint16_t)route->port, ret_address);
     }
-    if (resolver->count > 1) { /* PostgreSQL may listen on only one of them */
-        *ret_address = resolver->addresses[server->address_turn % resolver->count];
-        if (ret_address->ss_family == AF_INET6)
-            ((struct sockaddr_in6 *)ret_address)->sin6_port = htons((uint16_t)route->port);
-        else
-            ((struct sockaddr_in *)ret_address)->sin_port = htons((uint16_t)route->port);
-    }
+    if (resolver->count > 1) /* PostgreSQL may listen on only one of them */
+        *ret_address = resolver_address(resolver, server->address_turn % resolver->count, (uint16_t)route->port);
     return true;
 }
 

@@ -23,6 +23,6 @@ test('second_try', system_python, args: [files('second_try.py'), meson.project_s
 test('port_claims', system_python, args: [files('port_claims.py'), meson.project_source_root()], protocol: 'tap',
      suite: 'checks')
 test('circles', system_python, args: [files('circles.py'), meson.project_source_root(), meson.project_build_root()],
-     depends: [ttorch_guard, ttorch, ttorchd], protocol: 'tap', suite: 'checks')
+     depends: [ttorch_guard, ttorch, ttorchd, ttorch_router], protocol: 'tap', suite: 'checks')
 test('lint', system_python, args: [files('lint.py'), meson.project_source_root(), meson.project_build_root()],
      protocol: 'tap', suite: 'lint', timeout: 600)
