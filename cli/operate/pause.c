@@ -7,26 +7,67 @@
 #include "cli/common/job.h"
 #include "cli/common/reach.h"
 #include "cli/common/text.h"
+#include "model/topology.h"
 
-#define PAUSE_USUAL_S 3600
-#define PAUSE_MOST_S  (7 * 86400)
-#define PAUSE_WITHIN  30          /* seconds: the primary's member proposes it */
-#define STANDBYS_WAIT msec(15000) /* after a pause, for standbys that need no long repair */
-#define CONTACT_WAIT  msec(10000) /* a standby notices within 5 s that its primary is off */
+#define PAUSE_USUAL_S  3600
+#define PAUSE_MOST_S   (7 * 86400)
+#define PAUSE_WITHIN   30          /* seconds: the primary's member proposes it */
+#define UPGRADE_WITHIN 5           /* seconds: an upgrade waits no longer for a request that is under way */
+#define STANDBYS_WAIT  msec(15000) /* after a pause, for standbys that need no long repair */
+#define CONTACT_WAIT   msec(10000) /* a standby notices within 5 s that its primary is off */
 
 static struct {
     const char *duration[3]; /* "2 hours" is two words */
-    bool yes, primary_is_off;
+    bool yes, primary_is_off, for_upgrade;
     double timeout;
     unsigned number;
 } given = {.timeout = 60};
 
 /* ---- pause ---- */
 
-static const struct option pause_options[] = {{"DURATION", OPTION_WORDS, NULL,
-                                               "duration, such as 30min or 2h (default: 1h, at most 7d)",
-                                               given.duration, .maximum = 2},
-                                              {0}};
+static const struct option pause_options[] = {
+    {"DURATION", OPTION_WORDS, NULL, "duration, such as 30min or 2h (default: 1h, at most 7d)", given.duration,
+     .maximum = 2},
+    {"--for-upgrade", OPTION_FLAG, NULL, "for package scripts: pause only if this ttorchd needs that to restart",
+     &given.for_upgrade},
+    {0}};
+
+/* Returns why a restart of this ttorchd needs no pause, or can get none; NULL if it does. */
+static const char *find_reason_against_pause(const struct cluster_status *cluster) {
+    unsigned voters = 0;
+    for (const struct member_status *member = cluster->members; member < cluster->members_end; member++)
+        voters += member->votes;
+    if (!cluster->open || strcmp(cluster->self, cluster->primary) != 0)
+        return "this member is not the primary";
+    if (cluster->protocol >= PROTOCOL_OF_GRANTS || voters == 1)
+        return "this ttorchd can restart without a pause";
+    if (cluster->protocol < PROTOCOL_OF_JOBS)
+        return "a member runs ttorchd 0.2.0, which cannot pause";
+    return cluster->paused != NULL ? "the cluster is paused already" : NULL;
+}
+
+/* Before protocol 3, only a pause lets the primary write for longer than a lease without its ttorchd. The caller ends
+ * the pause if this succeeds. So a pause that has not begun in time must not begin later. */
+static int pause_for_upgrade(const struct client *client, json_t *body) {
+    struct error error;
+    json_auto_t *request = body, *answer = NULL;
+    auto_status *cluster = NULL;
+    if (status_get(client, &cluster, &error) != OK)
+        return cli_failed(&error);
+    const char *reason = find_reason_against_pause(cluster);
+    if (reason != NULL)
+        return cli_fail("", "no pause was begun: %s", reason);
+    if (client_post(client, "/v1/jobs", request, &answer, &error) != OK)
+        return cli_failed(&error);
+    struct follower follower = {client, time_now(), UPGRADE_WITHIN};
+    while (follow_next(&follower, &cluster)) /* 0.3.0 does not report the results of requests */
+        if (cluster->paused != NULL)
+            return EXIT_DONE;
+    if (cli_post(client, "/v1/jobs/cancel", json_pack("{s:I}", "number", (json_int_t)number_of(answer, "number"))) !=
+        EXIT_DONE)
+        return EXIT_FAILED;
+    return cli_fail("", "no pause was begun within %d s, and the request was cancelled", UPGRADE_WITHIN);
+}
 
 static int run_pause(void) {
     struct client client;
@@ -42,7 +83,7 @@ static int run_pause(void) {
     if (cli_connect(&client) != OK)
         return EXIT_FAILED;
     json_t *body = json_pack("{s:s, s:I}", "kind", "pause", "duration_s", (json_int_t)seconds);
-    int code = job_run(&client, body, PAUSE_WITHIN);
+    int code = given.for_upgrade ? pause_for_upgrade(&client, body) : job_run(&client, body, PAUSE_WITHIN);
     char duration[TEXT_MAX];
     if (code == EXIT_DONE)
         printf(

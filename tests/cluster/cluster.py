@@ -264,6 +264,11 @@ class Member:
     def status(self):
         return self.get("/v1/status")
 
+    def has_missed(self, other, milliseconds):
+        """Whether it has not heard the other member for so long."""
+        rows = (self.status() or {}).get("members", [])
+        return any(row["name"] == other.name and (row["age_ms"] or 0) > milliseconds for row in rows)
+
     def takes_writers(self):
         """It is the open primary. A server that was started hidden becomes so a moment after its epoch has opened."""
         try:

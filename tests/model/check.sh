@@ -105,8 +105,11 @@ without DRIFT RESTARTS=0 SETTINGS=0
 for safeguard in PRESEAL DEADREP REPLYTIME; do without "$safeguard" RESTARTS=0 SETTINGS=0 LEASE=4; done
 for safeguard in AMNESIA STALETOPO; do without "$safeguard" SETTINGS=0 LEASE=4; done
 without MIXED RESTARTS=0
+holds "three voters, drift, a restart grant" RESTARTS=0 SETTINGS=0 GRANTS=1
+for safeguard in UNPROMISED UNLOWERED LATEGRANT; do without "$safeguard" RESTARTS=0 SETTINGS=0 GRANTS=1; done
 if long; then
     holds "three voters, drift, a change of the setting, a voter's restart"
+    holds "three voters, drift, a restart grant, a voter's restart" SETTINGS=0 GRANTS=1
 fi
 compile members
 holds "a change of votes, a restart of the primary's daemon"

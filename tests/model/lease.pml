@@ -10,6 +10,7 @@
 #define VOTERS 3
 #define LEASE  3 /* ticks that a renewal asks for */
 #define LONGER 4 /* what it asks for under another recorded setting */
+#define RESTART 5 /* ticks of a restart grant */
 #define MARGIN (without == DRIFT -> 1 : 2) /* the primary's clock may lose a tick, a voter's gain one */
 
 /* ---- what may be left out, and bounds ---- */
@@ -21,7 +22,10 @@
 #define DEADREP   6 /* a PostgreSQL that was reported down is not primary again in its epoch */
 #define DRIFT     7 /* the margin covers what clocks may differ by */
 #define REPLYTIME 8 /* a lease counts from the sending of the renewal, not from its answer */
-byte without, restarts /* of voters */, settings /* changes of the lease's length */;
+#define UNPROMISED 9 /* a voter that knows of a restart grant waits for it */
+#define UNLOWERED 10 /* a restart grant ends only after the guard has given up its deadline */
+#define LATEGRANT 11 /* a restart grant is void after the seal */
+byte without, restarts /* of voters */, settings /* changes of the lease's length */, grants /* for restarts of the primary's daemon */;
 c_decl {
     static int from_environment(const char *name, int standard) {
         const char *value = getenv(name);
@@ -44,12 +48,21 @@ bool fast;            /* one voter's clock has gained a tick */
 bool sealed[VOTERS];  /* what it has applied of the log */
 bool synced[VOTERS];  /* has met the present leader since its start */
 
+/* The restart grant: 0 none, 1 proposed, 2 recorded, 3 the guard has it, 4 the guard has given it up, 5 ended. */
+byte stage;
+byte stage_left;    /* on the primary's clock, from the proposal on, margin taken off */
+bool knows[VOTERS]; /* it has applied the grant, and not its end */
+byte kept[VOTERS];  /* ticks left of that */
+
 /* The coordinator. */
 bool seal_recorded, released[VOTERS], fell; /* fell: the primary's daemon has said that its PostgreSQL is down */
 
 #define GOES_ON (writes1 || without == REACHED) /* what comes after cannot hurt */
 #define MAJORITY(a, b, c) ((a) + (b) + (c) >= 2)
-#define HOLDS_LEASE MAJORITY(granted[0] > 0, granted[1] > 0, granted[2] > 0)
+#define HAS_GRANT ((stage == 3 || stage > 3 && without == UNLOWERED) && stage_left > 0)
+#define HOLDS_LEASE (MAJORITY(granted[0] > 0, granted[1] > 0, granted[2] > 0) || HAS_GRANT)
+#define RENEWS (grants == 0 && stage == 0) /* a search with a restart grant has no renewals, which keeps it small */
+#define STANDS (stage >= 2 && stage <= 4)
 
 inline send_renewal(v) {
     renewal[v] = 1; asked[v] = duration; age[v] = 0
@@ -74,7 +87,7 @@ inline forget_renewal(v) {
 
 #define PASS(ticks) ticks = (ticks > 0 -> ticks - 1 : 0)
 inline pass_on_primary() {
-    PASS(granted[0]); PASS(granted[1]); PASS(granted[2]);
+    PASS(granted[0]); PASS(granted[1]); PASS(granted[2]); PASS(stage_left);
     age_renewal(0); age_renewal(1); age_renewal(2)
 }
 inline age_renewal(v) {
@@ -91,6 +104,7 @@ inline age_renewal(v) {
 /* Real time goes on; whose clock errs is chosen by which of these steps it is. The guard acts at its deadline. */
 inline tick(primary_ticks) {
     PASS(promise[0]); PASS(promise[1]); PASS(promise[2]);
+    PASS(kept[0]); PASS(kept[1]); PASS(kept[2]);
     if
     :: primary_ticks -> pass_on_primary()
     :: else -> slow = true
@@ -110,24 +124,34 @@ inline tick(primary_ticks) {
 inline end_epoch_1() {
     writes1 = false;
     forget_renewal(0); forget_renewal(1); forget_renewal(2);
-    granted[0] = 0; granted[1] = 0; granted[2] = 0
+    granted[0] = 0; granted[1] = 0; granted[2] = 0; stage_left = 0
 }
 
 inline restart(v) {
     restarts--;
-    sealed[v] = false; synced[v] = false;
+    sealed[v] = false; synced[v] = false; knows[v] = false; kept[v] = 0;
     promise[v] = (without == AMNESIA -> 0 : LONGER)
 }
 
+/* A voter applies the log in order, so it knows the grant before the seal. Learning of it earlier ends its wait
+ * earlier, so it can do that at any time. */
+inline learn_grant(v) {
+    if
+    :: knows[v] != STANDS -> knows[v] = STANDS; kept[v] = (STANDS && without != UNPROMISED -> RESTART : 0)
+    :: else
+    fi
+}
+
 #define VOTER_STEPS(v) \
-    :: d_step { writes1 && renewal[v] == 0 -> send_renewal(v) } \
+    :: d_step { writes1 && RENEWS && renewal[v] == 0 -> send_renewal(v) } \
     :: d_step { MAY_GRANT(v) -> grant(v) } \
     :: d_step { renewal[v] == 2 -> hear_grant(v) } \
     :: d_step { renewal[v] != 0 -> forget_renewal(v) } \
-    :: d_step { writes1 && !fast && promise[v] > 1 -> fast = true; PASS(promise[v]); tick(true) } \
-    :: d_step { GOES_ON && seal_recorded && !sealed[v] -> sealed[v] = true } \
+    :: d_step { writes1 && !fast && (promise[v] > 1 || kept[v] > 1) -> fast = true; PASS(promise[v]); PASS(kept[v]); tick(true) } \
+    :: d_step { GOES_ON && seal_recorded && !sealed[v] -> learn_grant(v); sealed[v] = true } \
+    :: d_step { GOES_ON && knows[v] != STANDS -> learn_grant(v) } \
     :: d_step { GOES_ON && !synced[v] && sealed[v] == seal_recorded -> synced[v] = true } \
-    :: d_step { GOES_ON && sealed[v] && promise[v] == 0 && !released[v] -> released[v] = true }
+    :: d_step { GOES_ON && sealed[v] && promise[v] == 0 && kept[v] == 0 && !released[v] -> released[v] = true }
 
 init {
     d_step {
@@ -135,6 +159,7 @@ init {
             now.without = from_environment("WITHOUT", 0);
             now.restarts = from_environment("RESTARTS", 1);
             now.settings = from_environment("SETTINGS", 1);
+            now.grants = from_environment("GRANTS", 0);
             now.duration = from_environment("LEASE", 3);
         };
         promise[0] = duration; promise[1] = duration; promise[2] = duration;
@@ -149,6 +174,11 @@ init {
     :: d_step { GOES_ON -> tick(true) }
     :: d_step { writes1 && !slow -> tick(false) }
     :: d_step { writes1 && settings > 0 -> settings--; duration = LONGER }
+    :: d_step { writes1 && grants > 0 && stage == 0 -> grants--; stage = 1; stage_left = RESTART - MARGIN }
+    :: d_step { writes1 && stage == 1 && (!seal_recorded || without == LATEGRANT) -> stage = 2 }
+    :: d_step { writes1 && stage == 2 -> stage = 3 }
+    :: d_step { writes1 && stage == 3 -> stage = 4; if :: !HOLDS_LEASE && without != UNLOWERED -> end_epoch_1() :: else fi }
+    :: d_step { writes1 && stage == 4 -> stage = 5 }
     :: d_step { GOES_ON && !seal_recorded -> seal_recorded = true }
     :: d_step { writes1 && !fell -> fell = true; if :: without != DEADREP -> end_epoch_1() :: else fi }
     :: d_step { GOES_ON && !writes2 && seal_recorded && (fell || MAJORITY(released[0], released[1], released[2])) -> writes2 = true; assert(!writes1) }

@@ -3,6 +3,7 @@ import http.client
 import json
 import re
 import shutil
+import signal
 import subprocess
 
 import pytest
@@ -196,6 +197,21 @@ def go_back(cluster, host, release):
     cluster.wait_redundant(40)
 
 
+def restart_as_the_package_does(cluster, host, needs_pause):
+    """These are the commands of debian/postinst. With a pause, the new ttorchd starts later than a lease allows."""
+    assert (host.run("pause 2min --for-upgrade").returncode == 0) == needs_pause
+    host.signal(signal.SIGUSR1)
+    host.wait_exit()
+    if needs_pause:
+        other = next(member for member in cluster.members if member is not host)
+        cluster.wait(lambda: other.has_missed(host, 2500), 20, "the lease is over")
+    host.start()
+    if needs_pause:
+        cluster.wait(host.status, 20, f"{host} answers, as when systemctl returns")
+        host.ttorch("status", "--wait", "40")
+        assert "The pause has ended" in host.ttorch("resume", "--yes")
+
+
 @pytest.mark.limit(160)
 def test_upgrade_under_load(cluster, released):
     """Members, tokens and rules were recorded by the old programs, one member joined, and all settings files are theirs."""
@@ -226,7 +242,7 @@ def test_upgrade_under_load(cluster, released):
     for host in sorted(cluster.members, key=lambda member: member is primary):
         assert cluster.status()["protocol"] == old_protocol, "an old member could not read what is newer"
         host.install(BUILD)
-        host.kill_daemon()  # PostgreSQL runs on, as when the package is upgraded
+        restart_as_the_package_does(cluster, host, host is primary and old_protocol == 2)
         cluster.wait_redundant(40)
         cluster.check_ledger(ledger)
     newest = int(re.search(r"protocol (\d+)", first.ttorch("version"))[1])

@@ -1,4 +1,5 @@
 """Faults of ttorchd itself, and restarts: PostgreSQL goes on where it can."""
+import contextlib
 import os
 import pathlib
 import signal
@@ -39,6 +40,26 @@ def test_daemon_restarted(trio, ledger):
         assert member.wait_exit(5) == 0
         member.start()
         trio.wait_redundant()
+    assert servers(trio) == before
+    trio.check_ledger(ledger)
+
+
+def test_a_slow_restart_is_no_failover(trio, ledger):
+    """The next ttorchd of the primary starts later than a lease allows. No session ends."""
+    before, primary, other = servers(trio), trio.primary(), trio.standbys()[0]
+    lease_ms = trio.status()["lease_ms"]
+    assert "can restart without a pause" in primary.ttorch("pause", "--for-upgrade", check=False).stderr
+    ends = primary.log().count("has restarted; a failover waits for the lease only")
+    with contextlib.closing(primary.connect()) as session:
+        primary.signal(signal.SIGUSR1)
+        assert primary.wait_exit(10) == 0
+        try:
+            trio.wait(lambda: other.has_missed(primary, lease_ms + 300), 20, "the lease is over")
+        finally:
+            primary.start()
+        trio.wait(lambda: primary.log().count("has restarted; a failover waits for the lease only") > ends, 20, "the grant has ended")
+        session.cursor().execute("SELECT 1")
+    trio.wait_redundant()
     assert servers(trio) == before
     trio.check_ledger(ledger)
 
