@@ -22,6 +22,12 @@ int knock_begin(const struct sockaddr_storage *address) {
     return -1;
 }
 
+nsec knock_round_trip(int knock) {
+    struct tcp_info info;
+    socklen_t length = sizeof info;
+    return getsockopt(knock, IPPROTO_TCP, TCP_INFO, &info, &length) == 0 ? (nsec)info.tcpi_rtt * 1000 : 0;
+}
+
 static bool is_answered(int knock) {
     struct sockaddr_storage peer;
     socklen_t peer_length = sizeof peer;

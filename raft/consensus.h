@@ -115,6 +115,9 @@ void consensus_use_protocol(struct consensus *consensus, unsigned protocol);
 /* Hands the leadership to the voter `name`, or to the one with the longest log if that is NULL. It may fail; the role
  * callback tells. */
 void consensus_transfer(struct consensus *consensus, const char *name);
+/* The host of the voter `name` seems to be lost. If that is the leader, this member does not wait for its election
+ * timeout. Voters that still hear the leader refuse their votes, so a mistake disturbs nothing. */
+void consensus_elect_without(struct consensus *consensus, const char *name);
 
 /* On the leader: makes one change, if none is under way; the `configured` callback tells when it is done. `name` is
  * that of the member to add. */

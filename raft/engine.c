@@ -553,3 +553,16 @@ void engine_transfer(struct consensus *consensus, const char *name) {
     engine->transferring =
         raft_transfer(&engine->raft, &engine->transfer, server != NULL ? server->id : 0, on_transferred) == 0;
 }
+
+/* libraft has no call that begins an election. It draws a follower's timeout again whenever the setting changes, so
+ * the shortest setting lets that timeout expire. */
+void consensus_elect_without(struct consensus *consensus, const char *name) {
+    struct engine *engine = &consensus->engine;
+    if (!engine->started || consensus_is_silent(consensus) || engine->raft.state != RAFT_FOLLOWER ||
+        engine->leader == NULL || strcmp(engine->leader->name, name) != 0)
+        return;
+    raft_set_election_timeout(&engine->raft, 1);
+    engine->tick(&engine->io);
+    raft_set_election_timeout(&engine->raft, consensus->election_ms);
+    consensus_defer(consensus);
+}
