@@ -49,7 +49,7 @@ struct api_request {
     uint64_t number;            /* REQUEST_CANCEL: of the job; 0 = the one under way. REQUEST_RESTORE: a timeline, */
     uint64_t system_identifier; /* and this of the restored data; 0 = that of the cluster */
     Settings settings;          /* REQUEST_SETTINGS: a lease of 0 stays */
-    bool has_durability, has_max_loss;
+    bool has_durability, has_max_loss, has_failover;
     Backup backup;           /* REQUEST_SET_BACKUP */
     BackupRun run;           /* REQUEST_BACKUP_DONE; REQUEST_ASK_BACKUP: its kind */
     ChangeRouter router;     /* REQUEST_ROUTER: without `was` */

@@ -36,6 +36,8 @@ static json_t *history_entry(const struct view *view, const HistoryEntry *entry)
                   entry->loss_unknown, "reason", json_text(reason));
     if (entry->kind == HISTORY_SEALED)
         json_object_set_new(json, "cause", json_string(failover_cause_name(failover_cause(entry))));
+    if (entry->kind == HISTORY_SEALED || entry->kind == HISTORY_ASSIGNED)
+        json_object_set_new(json, "quick", json_boolean(entry->quick));
     if (entry->kind == HISTORY_OPENED)
         json_object_set_new(json, "steps", list_steps(view, entry));
     return json;

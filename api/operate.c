@@ -104,14 +104,26 @@ static status take_durability(const char *name, struct api_request *request, str
     return OK;
 }
 
-/* {"durability": "strict", "lease_ms": 2000, "max_loss_bytes": N}: what is not said stays. "undoes" is the number of
- * the change that this one takes back. */
+static status take_failover_mode(const char *name, struct api_request *request, struct error *error) {
+    FailoverMode mode = strcmp(name, failover_mode_name(FAILOVER_QUICK)) == 0 ? FAILOVER_QUICK : FAILOVER_AFTER_LEASE;
+    if (strcmp(failover_mode_name(mode), name) != 0)
+        return error_set(error, "\"failover\": after_lease or quick");
+    request->settings.failover = mode;
+    request->has_failover = true;
+    return OK;
+}
+
+/* {"durability": "strict", "lease_ms": 2000, "max_loss_bytes": N, "failover": "quick"}: what is not said stays.
+ * "undoes" is the number of the change that this one takes back. */
 status take_settings(json_t *body, struct api_request *request, struct error *error) {
-    const char *durability = "";
+    const char *durability = "", *failover = NULL;
     json_int_t lease_ms = 0, max_loss = -1, undoes = 0;
-    if (json_unpack_ex(body, NULL, JSON_STRICT, "{s?s, s?I, s?I, s?I}", "durability", &durability, "lease_ms",
-                       &lease_ms, "max_loss_bytes", &max_loss, "undoes", &undoes) != 0)
-        return error_set(error, "the body must be {\"durability\": ..., \"lease_ms\": N, \"max_loss_bytes\": N}");
+    if (json_unpack_ex(body, NULL, JSON_STRICT, "{s?s, s?I, s?I, s?s, s?I}", "durability", &durability, "lease_ms",
+                       &lease_ms, "max_loss_bytes", &max_loss, "failover", &failover, "undoes", &undoes) != 0)
+        return error_set(
+            error, "the body must be {\"durability\": ..., \"lease_ms\": N, \"max_loss_bytes\": N, \"failover\": ...}");
+    if (failover != NULL && take_failover_mode(failover, request, error) != OK)
+        return FAILED;
     if (lease_ms != 0 && (lease_ms < LEASE_MS_MIN || lease_ms > LEASE_MS_MAX))
         return error_set(error, "\"lease_ms\": %d to %d", LEASE_MS_MIN, LEASE_MS_MAX);
     request->settings.lease_ms = (uint32_t)lease_ms;

@@ -111,6 +111,20 @@ static json_t *takeover(const struct view *view) {
                      (json_int_t)(possible ? forecast.replay_bytes : 0), "why_nobody", json_text(forecast.why));
 }
 
+/* What `failover: quick` would do now, and what it has done or would have done. Null until the cluster counts that. */
+static json_t *quick(const struct view *view) {
+    const FalseAlarms *alarms = &view->history->false_alarms;
+    struct takeover forecast;
+    if (view->topology->protocol < PROTOCOL_OF_GRANTS)
+        return json_null();
+    (void)takeover_forecast(view, &forecast);
+    return json_pack("{s:b, s:o, s:I, s:I, s:I, s:o, s:I}", "possible", forecast.may_be_quick, "why_not",
+                     json_text(forecast.why_not_quick), "since_ms", (json_int_t)alarms->since_ms, "would_have_replaced",
+                     (json_int_t)alarms->avoided, "has_replaced", (json_int_t)alarms->caused, "last_ms",
+                     alarms->last_ms != 0 ? json_integer((json_int_t)alarms->last_ms) : json_null(),
+                     "longest_silence_ms", (json_int_t)alarms->longest_ms);
+}
+
 static json_t *failover(const struct view *view) {
     const struct view_failover *failover = view->failover;
     if (failover == NULL)
@@ -472,6 +486,8 @@ json_t *status_object(const struct view *view, const struct output *outputs, uns
     json_object_set_new(json, "possible_loss_bytes", json_number(possible_loss(view)));
     json_object_set_new(json, "takeover", takeover(view));
     json_object_set_new(json, "failover", failover(view));
+    json_object_set_new(json, "failover_mode", json_string(failover_mode_name(topology->settings.failover)));
+    json_object_set_new(json, "quick", quick(view));
     json_object_set_new(json, "backup", backup(view));
     json_object_set_new(json, "unclaimed", json_boolean(backup_is_of_copy(&view->history->backup)));
     json_object_set_new(json, "restoring", json_boolean(topology->restoring != 0));

@@ -26,6 +26,7 @@ enum config_watchdog { CONFIG_WATCHDOG_OFF, CONFIG_WATCHDOG_AUTOMATIC, CONFIG_WA
 extern const char *const config_watchdog_words[];
 
 enum config_durability { CONFIG_QUORUM, CONFIG_STRICT, CONFIG_ASYNC }; /* same order as Durability of the model */
+enum config_failover { CONFIG_AFTER_LEASE, CONFIG_QUICK };             /* same order as FailoverMode of the model */
 
 enum config_tsig { CONFIG_HMAC_SHA256, CONFIG_HMAC_SHA512 };
 
@@ -156,6 +157,7 @@ struct config {
     enum config_durability durability;
     unsigned lease_ms;       /* 500 to 60000, default 2000 */
     uint64_t max_loss_bytes; /* async only */
+    enum config_failover failover;
     unsigned probe_interval_ms;
     unsigned probe_timeout_ms;
     unsigned drain_timeout_ms; /* 0 = a planned stop waits for no transaction */

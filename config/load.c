@@ -24,6 +24,11 @@ static void share(struct loader *loader, const struct setting *setting, unsigned
     line->line = given(loader, setting, member)->value.line;
 }
 
+/* Release 0.3 has no setting `failover`, and would create no cluster with a member that shows one. */
+static bool is_shared(const struct config *config, const struct setting *setting) {
+    return setting->shared && (setting->type != &value_failover || config->failover != CONFIG_AFTER_LEASE);
+}
+
 /* Member by member, then the rest in the order of the table. */
 static void share_all(struct loader *loader) {
     for (unsigned member = 0; member < loader->config->members_count; member++)
@@ -31,7 +36,7 @@ static void share_all(struct loader *loader) {
             if (settings[i].shared && setting_of_members(&settings[i]))
                 share(loader, &settings[i], member);
     for (unsigned i = 0; i < settings_count; i++)
-        if (settings[i].shared && !setting_of_members(&settings[i]))
+        if (is_shared(loader->config, &settings[i]) && !setting_of_members(&settings[i]))
             share(loader, &settings[i], 0);
 }
 

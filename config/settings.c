@@ -128,6 +128,8 @@ const struct setting settings[] = {
      .help = "How long a primary can write without contact to a majority. A failover after the loss of a host takes about as long."},
     {"max_loss", &value_size, FIELD(max_loss_bytes), 0, 0, TB, "16MB", .shared = true,
      .help = "`async` only: no automatic failover if it could lose more WAL than this."},
+    {"failover", &value_failover, FIELD(failover), .standard = "after_lease", .shared = true,
+     .help = "`after_lease`: after the loss of the primary's host, a standby takes over when the lease has ended. `quick`: after about 0.5 s, but a primary that is only cut off can answer reads beside the new one until its lease ends."},
     {"probe.interval", &value_duration, FIELD(probe_interval_ms), 0, 100, 60000, "1s", .at_run_time = true,
      .of_cluster = true,
      .help = "How often the primary tests with a small write that it can still write."},

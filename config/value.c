@@ -322,6 +322,7 @@ static void render_boolean(const struct setting *setting, const void *base, char
 
 static const char *const durability_words[] = {
     [CONFIG_QUORUM] = "quorum", [CONFIG_STRICT] = "strict", [CONFIG_ASYNC] = "async", NULL};
+static const char *const failover_words[] = {[CONFIG_AFTER_LEASE] = "after_lease", [CONFIG_QUICK] = "quick", NULL};
 const char *const config_watchdog_words[] = {[CONFIG_WATCHDOG_OFF] = "off",
                                              [CONFIG_WATCHDOG_AUTOMATIC] = "automatic",
                                              [CONFIG_WATCHDOG_REQUIRED] = "required",
@@ -498,6 +499,7 @@ const struct value_type
                   .units = size_units},
     value_fallback = {"one of the words", "primary or wait", parse_lower_case_word, render_word, .words = fallback_words},
     value_durability = {"one of the words", "quorum, strict or async", parse_word, render_word, .words = durability_words},
+    value_failover = {"one of the words", "after_lease or quick", parse_word, render_word, .words = failover_words},
     value_watchdog = {"one of the words", "off, automatic or required", parse_watchdog, render_word,
                       .words = config_watchdog_words},
     value_mode = {"file mode", "a file mode such as 0640", parse_mode, render_mode},

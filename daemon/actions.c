@@ -141,6 +141,12 @@ static void run(struct daemon *daemon, const struct action *action) {
     case ACTION_TRANSFER:
         run_transfer(daemon, action);
         break;
+    case ACTION_ELECT:
+        consensus_elect_without(daemon->consensus, core_member_name(&daemon->core, action->elect.without));
+        break;
+    case ACTION_KNOCK:
+        knocks_begin(daemon, &action->knocks);
+        break;
     case ACTION_CHANGE_RAFT:
         run_change_raft(daemon, action);
         break;

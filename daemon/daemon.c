@@ -135,6 +135,7 @@ static void rejoin_if_asked(struct daemon *daemon) {
 
 static void on_prepare(uv_prepare_t *handle) { drain(handle->data); }
 static void on_check(uv_check_t *handle) {
+    knocks_end_if_due(handle->data);
     drain(handle->data);
     rejoin_if_asked(handle->data);
 }
@@ -476,6 +477,7 @@ static void start_handles(struct daemon *daemon) {
     uv_timer_init(daemon->loop, &daemon->watchdog);
     uv_timer_init(daemon->loop, &daemon->bootstrap_timer);
     names_open(daemon);
+    knocks_open(daemon);
     routers_open(daemon, view_fill);
     daemon->before_poll.data = daemon->after_poll.data = daemon->wake.data = daemon;
     daemon->watchdog.data = daemon->bootstrap_timer.data = daemon;
@@ -512,6 +514,7 @@ static void close_handles(struct daemon *daemon) {
     uv_close((uv_handle_t *)&daemon->watchdog, NULL);
     uv_close((uv_handle_t *)&daemon->bootstrap_timer, NULL);
     names_close(daemon);
+    knocks_close(daemon);
     routers_close(daemon);
     close_signals(daemon);
     uv_run(daemon->loop, UV_RUN_DEFAULT);

@@ -12,6 +12,7 @@
 #include "daemon/propose.h"
 #include "daemon/saved_settings.h"
 #include "model/jobs.h"
+#include "orchestrator/quick/suspicion.h"
 
 #define AGAIN_AFTER (1 * NSEC_PER_SEC) /* a full disk may have room again */
 
@@ -135,7 +136,7 @@ static const char *find_unknown_to_older(const ChangeDocument *change) {
 }
 
 static bool changes_cluster_settings(const struct api_request *request) {
-    return request->has_durability || request->settings.lease_ms != 0 || request->has_max_loss;
+    return request->has_durability || request->settings.lease_ms != 0 || request->has_max_loss || request->has_failover;
 }
 
 static status check_request(const struct daemon *daemon, const struct api_request *request, struct error *error) {
@@ -151,6 +152,8 @@ static status check_request(const struct daemon *daemon, const struct api_reques
                          ignored);
     if (protocol < PROTOCOL_OF_GRANTS && changes_cluster_settings(request))
         return error_set(error, "another host still runs an older ttorchd; use /v1/settings");
+    if (suspicion_check_setting(&daemon->core, request->settings.failover, error) != OK)
+        return FAILED;
     return document_has_room(daemon->document, &request->document, error);
 }
 
@@ -169,8 +172,8 @@ void document_request(struct daemon *daemon, const struct api_request *request, 
     command->epoch = topology->epoch;
     command->body.change_document = request->document;
     if (changes_cluster_settings(request))
-        command->body.change_document.settings =
-            settings_ask(topology, &request->settings, request->has_durability, request->has_max_loss);
+        command->body.change_document.settings = settings_ask(topology, &request->settings, request->has_durability,
+                                                              request->has_max_loss, request->has_failover);
     if (request->document.step == DOCUMENT_RECORD)
         command_set_reason(command, "%s changed settings: %.120s", request->by, request->reason);
     daemon->document_asked.answer = answer;

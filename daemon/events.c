@@ -143,7 +143,8 @@ static void propose_bootstrap(struct daemon *daemon) {
     snprintf(bootstrap->cluster_name, sizeof bootstrap->cluster_name, "%s", config->cluster);
     bootstrap->settings = (Settings){.durability = (Durability)config->durability,
                                      .lease_ms = config->lease_ms,
-                                     .max_loss_bytes = config->max_loss_bytes};
+                                     .max_loss_bytes = config->max_loss_bytes,
+                                     .failover = (FailoverMode)config->failover};
     bootstrap->members_count = (pb_size_t)config->members_count;
     for (unsigned i = 0; i < config->members_count; i++) {
         const struct config_member *from = &config->members[i];
@@ -376,6 +377,7 @@ static void pass_on(struct daemon *daemon, enum request_kind kind, const struct 
         item->event.request.settings = request->settings;
         item->event.request.has_durability = request->has_durability;
         item->event.request.has_max_loss = request->has_max_loss;
+        item->event.request.has_failover = request->has_failover;
         item->event.request.backup = request->backup;
         item->event.request.run = request->run;
         item->event.request.run.began_index = daemon->backup.child != NULL ? daemon->backup.began_index : 0;

@@ -5,6 +5,7 @@
 #include "api/api.h"
 #include "config/config.h"
 #include "daemon/inbox.h"
+#include "daemon/knocks.h"
 #include "model/document.h"
 #include "net/peers.h"
 #include "orchestrator/candidate.h"
@@ -36,6 +37,7 @@ struct daemon {
     struct inbox inbox;
 
     struct peers *peers;
+    struct knocking knocking;
     uint64_t members_index; /* of the members that they know */
     bool follows_present;   /* and this was no older state of the cluster */
     struct consensus *consensus;

@@ -55,6 +55,8 @@ char *saved_settings_text(const struct config *config, const Topology *topology,
     require(out != NULL);
     fprintf(out, "all durability %s\nall lease %ums\nall max_loss %" PRIu64 "B\n", durability_name(core->durability),
             core->lease_ms, core->max_loss_bytes);
+    if (core->failover != FAILOVER_AFTER_LEASE) /* release 0.3 would take the line for a parameter of PostgreSQL */
+        fprintf(out, "all failover %s\n", failover_mode_name(core->failover));
     for (unsigned i = 0; i < config->postgresql.hba.count; i++)
         print_of_file(out, "all", "pg_hba", config->postgresql.hba.list[i]);
     fputs(document->settings, out);

@@ -230,11 +230,11 @@ paths:
         "503": {$ref: "#/components/responses/Error"}
   /v1/settings:
     post:
-      summary: "Change durability, lease and max_loss. Omitted values do not change"
+      summary: "Change durability, lease, max_loss and failover. Omitted values do not change"
       requestBody:
         content:
           application/json:
-            schema: {type: object, additionalProperties: false, properties: {durability: {type: string, enum: [quorum, strict, async]}, lease_ms: {type: integer}, max_loss_bytes: {type: integer}, undoes: {type: integer, description: number of the change that this one takes back}}}
+            schema: {type: object, additionalProperties: false, properties: {durability: {type: string, enum: [quorum, strict, async]}, lease_ms: {type: integer}, max_loss_bytes: {type: integer}, failover: {type: string, enum: [after_lease, quick]}, undoes: {type: integer, description: number of the change that this one takes back}}}
       responses:
         "202": {description: recorded, content: {application/json: {schema: {type: object, properties: {number: {type: integer}}}}}}
         "400": {$ref: "#/components/responses/Error"}
@@ -932,6 +932,7 @@ components:
         durability: {type: string, enum: [quorum, strict, async]}
         lease_ms: {type: integer}
         max_loss_bytes: {type: integer}
+        failover: {type: string, enum: [after_lease, quick]}
     Status:
       type: object
       required: [cluster, cluster_id, self, version, libraries, protocol, leader, term, epoch, index, timeline, primary, sealed, open, fresh, since_ms,
@@ -1027,6 +1028,21 @@ components:
                   lost_bytes: {$ref: "#/components/schemas/Count"}
                   loss_unknown: {type: boolean}
         max_loss_bytes: {$ref: "#/components/schemas/Count"}
+        failover_mode: {type: string, enum: [after_lease, quick], description: "the setting failover"}
+        quick:
+          type: object
+          nullable: true
+          description: "what the setting quick would do, and has done; null while a member runs a release before 0.4"
+          required: [possible, why_not, since_ms, would_have_replaced, has_replaced, last_ms, longest_silence_ms]
+          additionalProperties: false
+          properties:
+            possible: {type: boolean, description: "with quick, a failover would not wait for the lease now"}
+            why_not: {type: string, description: "why it would; empty also if no member could take over at all"}
+            since_ms: {type: integer, description: "when the cluster began to count"}
+            would_have_replaced: {type: integer, description: "living primaries that quick would have replaced while the setting was after_lease"}
+            has_replaced: {type: integer, description: "living primaries that quick has replaced"}
+            last_ms: {$ref: "#/components/schemas/CountIfKnown"}  # when the last one was counted
+            longest_silence_ms: {type: integer, description: "the longest silence of these primaries"}
         conditions: {type: array, description: "as in /v1/alerts", items: {$ref: "#/components/schemas/Alert"}}
         standbys_needed: {type: integer, minimum: 0, description: "standbys that confirm each commit, by the newest rule"}
         bearable_failures: {type: integer, minimum: 0, description: "hosts that can fail, one after the other, before writes stop"}
@@ -1195,6 +1211,7 @@ components:
         lost_bytes: {type: integer, minimum: 0, description: "known loss of a failover"}
         loss_unknown: {type: boolean, description: "the loss can be larger"}
         cause: {type: string, enum: [switchover, server, host, other], description: "of the kind sealed: why the primary was replaced"}
+        quick: {type: boolean, description: "of the kinds sealed and assigned: this step did not wait for the lease"}
         steps:
           type: array
           description: "of the kind opened: the steps of the change of primary, in the order of their times"

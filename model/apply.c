@@ -11,6 +11,7 @@
 #include "model/judge.h"
 #include "model/pause.h"
 #include "model/planted.h"
+#include "model/quick.h"
 #include "model/restore.h"
 
 /* ---- rules ---- */
@@ -64,6 +65,14 @@ static bool voters_are_full_members(const Topology *topology, const Rule *rule) 
 
 /* ---- one function for each command ---- */
 
+static void begin_protocol(Topology *topology, const struct applying *applying, uint32_t protocol) {
+    if (topology->protocol < PROTOCOL_OF_GRANTS && protocol >= PROTOCOL_OF_GRANTS)
+        applying->history->false_alarms.since_ms = applying->command->wall_ms;
+    topology->protocol = protocol;
+}
+
+/* Every first voter has shown the same settings. If these have `failover: quick`, none is an older release, and none
+ * may join, because it would skip that field. */
 static enum applied apply_bootstrap(Topology *topology, const struct applying *applying, struct error *why) {
     const Bootstrap *bootstrap = &applying->command->body.bootstrap;
     if (topology->cluster_id != 0)
@@ -76,7 +85,7 @@ static enum applied apply_bootstrap(Topology *topology, const struct applying *a
     topology->peers_count = bootstrap->peers_count;
     topology->settings = bootstrap->settings;
     topology->longest_lease_ms = bootstrap->settings.lease_ms;
-    topology->protocol = PROTOCOL_FIRST;
+    begin_protocol(topology, applying, quick_is_enabled(topology) ? PROTOCOL_OF_GRANTS : PROTOCOL_FIRST);
     topology->newest_member = topology->members[topology->members_count - 1].id;
     remember(applying, HISTORY_BOOTSTRAPPED, 0, 0);
     return APPLIED;
@@ -106,6 +115,7 @@ static void seal(Topology *topology, const struct applying *applying) {
     topology->seal_index = applying->index;
     HistoryEntry *entry = remember(applying, HISTORY_SEALED, topology->epoch, topology->primary.member);
     entry->cause = applying->command->which_body == Command_seal_tag ? applying->command->body.seal.cause : CAUSE_HOST;
+    entry->quick = applying->command->which_body == Command_seal_tag && applying->command->body.seal.quick;
 }
 
 static enum applied apply_seal(Topology *topology, const struct applying *applying, struct error *why) {
@@ -115,6 +125,8 @@ static enum applied apply_seal(Topology *topology, const struct applying *applyi
         return void_because(why, "the cluster is being released");
     if (pause_keeps_epoch(&topology->pause)) /* its primary may write without a lease */
         return void_because(why, "the cluster is paused");
+    if (applying->command->body.seal.quick && !quick_is_allowed(topology))
+        return void_because(why, "only the lease can end this epoch now");
     if (applying->command->body.seal.unwritten && topology->rule_may_go)
         topology->rules_count--;
     seal(topology, applying);
@@ -145,6 +157,8 @@ static enum applied apply_assign(Topology *topology, const struct applying *appl
             ? !voters_are_full_members(topology, &assign->rule)
             : !rules_have_the_same_voters(&assign->rule, rule_newest(topology)))
         return void_because(why, "decided on other voters");
+    if (assign->quick && !quick_is_allowed(topology))
+        return void_because(why, "the next epoch has to wait for the lease now");
     if (topology->rules_count == RULES_MAX)
         return void_because(why, "too many epochs failed to open; their rules must be covered first");
 
@@ -176,6 +190,7 @@ static enum applied apply_assign(Topology *topology, const struct applying *appl
     entry->position = assign->base;
     entry->lost_bytes = assign->lost_bytes;
     entry->loss_unknown = assign->loss_unknown;
+    entry->quick = assign->quick;
     apply_slot_gaps(applying->history, applying->command);
     return APPLIED;
 }
@@ -483,7 +498,7 @@ static enum applied apply_use_protocol(Topology *topology, const struct applying
         if (!member->observer && member->raft_id != 0 && member->protocol < protocol && !planted(OUTDATED))
             return void_because(why, "a voter was started by an older ttorchd since");
     }
-    topology->protocol = protocol;
+    begin_protocol(topology, applying, protocol);
     remember(applying, HISTORY_NOTE, topology->epoch, 0);
     return APPLIED;
 }
@@ -556,6 +571,7 @@ static const struct command_type {
     [Command_change_document_tag] = {apply_change_document, .in_any_epoch = true},
     [Command_maintain_tag] = {apply_maintain, .in_any_epoch = true},
     [Command_change_settings_tag] = {apply_change_settings, .in_any_epoch = true},
+    [Command_false_alarm_tag] = {quick_apply_false_alarm, .in_any_epoch = true},
 };
 
 enum applied topology_apply(Topology *topology, History *history, uint64_t index, const Command *command,

@@ -11,7 +11,7 @@ static status check_bootstrap(const Bootstrap *bootstrap, struct error *error) {
     if (bootstrap->cluster_id == 0 || !name_is_valid(bootstrap->cluster_name))
         return error_set(error, "the cluster has no id, or no name");
     if (bootstrap->settings.durability > DURABILITY_ASYNC || bootstrap->settings.lease_ms == 0 ||
-        bootstrap->settings.lease_ms > LEASE_MS_MAX)
+        bootstrap->settings.lease_ms > LEASE_MS_MAX || bootstrap->settings.failover > FAILOVER_QUICK)
         return error_set(error, "no durability and lease that can be");
     for (unsigned i = 0; i < bootstrap->members_count; i++)
         if (bootstrap->members[i].data_id != 0 || bootstrap->members[i].start_count != 0)
@@ -78,7 +78,11 @@ static status check_backup_run(const Command *command, struct error *error) {
 static bool has_fields_of_grants(const Command *command) {
     const Assign *assign = &command->body.assign;
     if (command->which_body == Command_assign_tag)
-        return assign->doubted_base || assign->rule.waits;
+        return assign->doubted_base || assign->rule.waits || assign->quick;
+    if (command->which_body == Command_seal_tag)
+        return command->body.seal.quick;
+    if (command->which_body == Command_change_settings_tag)
+        return command->body.change_settings.settings.failover != FAILOVER_AFTER_LEASE;
     if (command->which_body == Command_change_job_tag)
         return command->body.change_job.job.kind == JOB_RESTORE;
     if (command->which_body == Command_restore_tag)
@@ -161,6 +165,9 @@ status command_check(const Command *command, struct error *error) {
         return check_change_job(&command->body.change_job, error);
     case Command_change_document_tag:
         return document_judge(&command->body.change_document, error);
+    case Command_false_alarm_tag:
+        return command->version >= PROTOCOL_OF_GRANTS ? check_member(command->body.false_alarm.member, error)
+                                                      : error_set(error, "a command of a later protocol");
     case Command_maintain_tag:
         return check_member(command->body.maintain.member, error);
     case Command_change_pause_tag:

@@ -156,7 +156,7 @@ __attribute__((format(printf, 3, 4))) static void note_value(struct document *do
     note(document, sign, line, (size_t)length);
 }
 
-/* Durability, lease and max_loss stand in the Topology. Here is only how they changed. */
+/* Durability, lease, max_loss and failover stand in the Topology. Here is only how they changed. */
 static void note_settings(struct document *document, const ChangeSettings *change) {
     const Settings *now = &change->settings, *former = &change->former;
     for (unsigned i = 0; i < 2; i++) {
@@ -168,6 +168,8 @@ static void note_settings(struct document *document, const ChangeSettings *chang
             note_value(document, sign, "all lease %ums", settings->lease_ms);
         if (now->max_loss_bytes != former->max_loss_bytes)
             note_value(document, sign, "all max_loss %lluB", (unsigned long long)settings->max_loss_bytes);
+        if (now->failover != former->failover)
+            note_value(document, sign, "all failover %s", failover_mode_name(settings->failover));
     }
 }
 
@@ -243,7 +245,8 @@ static bool is_only_of_topology(const char *at) {
     struct document_line line;
     const char *first = at;
     for (; *at != '\0' && *at != '='; at = str_next_line(at))
-        if (document_next(at + 1, &line) == NULL || !STR_IS_ONE_OF(line.name, "durability", "lease", "max_loss"))
+        if (document_next(at + 1, &line) == NULL ||
+            !STR_IS_ONE_OF(line.name, "durability", "lease", "max_loss", "failover"))
             return false;
     return at != first;
 }

@@ -254,7 +254,8 @@ void jobs_forget_member(Topology *topology, uint32_t member) {
 
 /* ---- settings ---- */
 
-ChangeSettings settings_ask(const Topology *topology, const Settings *wanted, bool has_durability, bool has_max_loss) {
+ChangeSettings settings_ask(const Topology *topology, const Settings *wanted, bool has_durability, bool has_max_loss,
+                            bool has_failover) {
     ChangeSettings change = {.settings = topology->settings, .former = topology->settings};
     if (has_durability)
         change.settings.durability = wanted->durability;
@@ -262,16 +263,18 @@ ChangeSettings settings_ask(const Topology *topology, const Settings *wanted, bo
         change.settings.lease_ms = wanted->lease_ms;
     if (has_max_loss)
         change.settings.max_loss_bytes = wanted->max_loss_bytes;
+    if (has_failover)
+        change.settings.failover = wanted->failover;
     return change;
 }
 
 enum applied settings_change(Topology *topology, const ChangeSettings *change, struct error *why) {
     const Settings *settings = &change->settings, *former = &change->former, *now = &topology->settings;
     if (former->lease_ms != 0 && (former->lease_ms != now->lease_ms || former->durability != now->durability ||
-                                  former->max_loss_bytes != now->max_loss_bytes))
+                                  former->max_loss_bytes != now->max_loss_bytes || former->failover != now->failover))
         return void_because(why, "another user has changed the settings in the meantime");
     if (settings->durability > DURABILITY_ASYNC || settings->lease_ms < LEASE_MS_MIN ||
-        settings->lease_ms > LEASE_MS_MAX)
+        settings->lease_ms > LEASE_MS_MAX || settings->failover > FAILOVER_QUICK)
         return void_because(why, "no durability and lease that can be");
     topology->settings = *settings;
     if (settings->lease_ms > topology->longest_lease_ms && !planted(LONGEST))

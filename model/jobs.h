@@ -40,7 +40,8 @@ void jobs_remove_kind(Topology *topology, JobKind kind);
 const char *maintenance_obstacle(const Topology *topology, const Member *member);
 enum applied maintenance_change(Topology *topology, const Maintain *maintain, struct error *why);
 /* The change to `wanted`, of which a lease of 0 and the other two without their flags stay as they are. */
-ChangeSettings settings_ask(const Topology *topology, const Settings *wanted, bool has_durability, bool has_max_loss);
+ChangeSettings settings_ask(const Topology *topology, const Settings *wanted, bool has_durability, bool has_max_loss,
+                            bool has_failover);
 enum applied settings_change(Topology *topology, const ChangeSettings *change, struct error *why);
 /* The priority that an operator has set, also during maintenance. Only this one is shown. */
 uint32_t member_own_priority(const Topology *topology, const Member *member);

@@ -5,90 +5,94 @@
 
 #ifdef PLANTED_BUGS
 enum planted_bug {
-    PLANTED_CUT,        /* a standby answers a seal while its WAL receiver still runs */
-    PLANTED_JOINT,      /* a new rule replaces the old one at once */
-    PLANTED_UNIQTL,     /* a timeline is the base's + 1, not the epoch's own */
-    PLANTED_BARRIER,    /* a restarted daemon acts before it knows what has happened meanwhile */
-    PLANTED_PLEDGE,     /* the pledge is not kept on disk */
-    PLANTED_TAG,        /* answers to an older seal count */
-    PLANTED_VOIDSEAL,   /* a command about a rule counts, however late it comes */
-    PLANTED_HIGHEST,    /* a member is chosen although another one that answers has more WAL */
-    PLANTED_FOLLOWCHK,  /* a standby follows a new primary without comparing their histories */
-    PLANTED_NAMES,      /* a WAL receiver of an older epoch acknowledges */
-    PLANTED_COPY,       /* any data directory of a member counts for its rule */
-    PLANTED_BASECHK,    /* a member is promoted at another position than it was chosen for */
-    PLANTED_NOBROKEN,   /* a half rewound data directory counts as complete, and any standby may be rewound */
-    PLANTED_STANDBYRST, /* a primary that crashed comes up as a primary again */
-    PLANTED_SENDERS,    /* a rule counts as in force before every WAL sender uses it */
-    PLANTED_DEFINED,    /* a rule counts as in force before the checkpointer lets commits wait */
-    PLANTED_ACKNEW,     /* a rule counts as in force before its standbys have what was acknowledged before */
-    PLANTED_DOMIN,      /* WAL of a later epoch does not cover older rules */
-    PLANTED_RETRY,      /* a member whose promotion failed is not tried again */
-    PLANTED_PRESEAL,    /* a voter whose grant ran out before the seal counts as having released the epoch */
-    PLANTED_AMNESIA,    /* a restarted voter forgets what it granted */
-    PLANTED_STALETOPO,  /* a restarted voter grants leases by what it knew when it went down */
-    PLANTED_MIXED,      /* the primary counts on a longer lease than its voters granted */
-    PLANTED_DEADREP,    /* a PostgreSQL that was reported dead may be started again as primary */
-    PLANTED_DRIFT,      /* the lease has no margin for clocks and for the kill */
-    PLANTED_REPLYTIME,  /* the lease is counted from when the grant came, not from when it was asked for */
-    PLANTED_EARLY,      /* a proposal is taken for committed */
-    PLANTED_UNOPENED,   /* a primary is published when it is assigned */
-    PLANTED_UNFLUSHED,  /* a standby acknowledges what it has written and not flushed */
-    PLANTED_REPLAYED,   /* a seal is answered with what was replayed, not with all that was received */
-    PLANTED_SHOWN,      /* a server that comes back lets readers in at once */
-    PLANTED_HASTE,      /* a primary is killed for a late durable write, whatever its disk does */
-    PLANTED_UNWRITTEN,  /* a member that began to be promoted says that it did not */
-    PLANTED_TICKET,     /* any data directory with the right number counts, also a copy */
-    PLANTED_RESTORED,   /* a data directory counts although it has less WAL than it had */
-    PLANTED_CLOSED,     /* the guard's deadline is lifted when a stop begins, not when the last session has ended */
-    PLANTED_WEAKENED,   /* a failover ignores what was acknowledged while somebody had overridden the rule */
-    PLANTED_OUTDATED,   /* a protocol is used once those members that are heard know it */
-    PLANTED_UNANIMOUS,  /* an epoch ends only when the grants of all voters have run out */
-    PLANTED_IMPATIENT,  /* a standby is cloned when two rewinds have failed, however soon */
-    PLANTED_LATEJOIN,   /* a standby that streams joins the rule only after a minute */
-    PLANTED_EVERYSET,   /* a majority of the newest rule's voters ends an epoch, whatever older rules stand */
-    PLANTED_HELD,       /* a change of votes ends before the new voters have granted as much as the old ones */
-    PLANTED_NEWESTSET,  /* the primary counts on voters of any rule that stands */
-    PLANTED_GUARDSAYS,  /* a restarted daemon takes a change of votes for done by what it remembers of the lease */
-    PLANTED_ABLE,       /* votes change although no majority of the new voters is heard */
-    PLANTED_ORDER,      /* in Raft the silent lose their votes last */
-    PLANTED_ASKFIRST,   /* a daemon that has just started decides before it has asked the others */
-    PLANTED_LINE,       /* who hears that the cluster was begun anew goes on */
-    PLANTED_FAR,        /* the epochs of a cluster that was begun anew follow the last one that the survivor knows */
-    PLANTED_WHO,        /* what a host says counts for whoever has its name now */
-    PLANTED_ONECOPY,    /* data directories are numbered by each member, not by the cluster */
-    PLANTED_NAMED,      /* a member is forgotten while a rule names it */
-    PLANTED_HALF,       /* a rule asks for half of all standbys, also of those that it does not name */
-    PLANTED_NEWER,      /* a member that lags tells a new one that it was removed */
-    PLANTED_PROVEN,     /* a member's new address counts although nobody answers there */
-    PLANTED_FORMER,     /* a former member begins a cluster of its own, whatever says that it was one */
-    PLANTED_ENDLESS,    /* a pause ends at once, although its primary may write without a lease */
-    PLANTED_UNPAUSED,   /* a member acts on its PostgreSQL while the cluster is paused */
-    PLANTED_ALONE,      /* any data directory may recover alone, and adds records to a timeline of others */
-    PLANTED_LONGEST,    /* a restarted voter forgets that the lease was raised while the cluster ran */
-    PLANTED_LINGERS,    /* a change of the rule is ended 10 s after its standbys have acknowledged */
-    PLANTED_BYHAND,     /* a data directory that an operator let write counts by its numbers */
-    PLANTED_RECEIVED,   /* WAL of a timeline that ttorch did not give to a standby counts by its numbers */
-    PLANTED_UNVERIFIED, /* a doubted member becomes primary without a comparison of the WAL itself */
-    PLANTED_AMBIGUOUS,  /* standbys follow by numbers, although a doubted member has become primary since */
-    PLANTED_REWINDCHK,  /* pg_rewind alone says where two histories part */
-    PLANTED_NEEDED,     /* a member is rewound or replaced while a rule names it */
-    PLANTED_SEALSWAP,   /* a clone goes on in a sealed epoch, and takes the old data's place */
-    PLANTED_LAX,        /* `strict` lets commits return while there is no standby */
-    PLANTED_YIELDS,     /* a primary gives up the late deadline of a pause while its PostgreSQL runs */
-    PLANTED_LATEARM,    /* a restarted primary takes the late deadline before that is recorded again */
-    PLANTED_ANYBODY,    /* another member takes over during a pause */
-    PLANTED_UNGUARDED,  /* a pause ends while a server runs by hand on the primary's host */
-    PLANTED_LEFTOVER,   /* a server that was started by hand runs on after the pause */
-    PLANTED_OVERTIME,   /* restarted daemons count the time of a pause from the beginning */
-    PLANTED_UNDERTIME,  /* less time of a pause is recorded than is left */
-    PLANTED_ANSWERS,    /* an operator ends a pause for a primary whose host still answers */
-    PLANTED_OLDSLOT,    /* a rewound or cloned member lets standbys stream that followed it in an earlier epoch */
-    PLANTED_SILENT,     /* what a primary was heard to write before a pause bounds the loss of a failover after it */
-    PLANTED_FORGETS,    /* only the memory of running daemons says how far the primary has written */
-    PLANTED_UNPROMISED, /* voters release an epoch without waiting for its restart grant */
-    PLANTED_UNLOWERED,  /* a restart grant ends while the guard still has its deadline */
-    PLANTED_STRANDED,   /* a new epoch waits until its deadline for standbys that are lost */
+    PLANTED_CUT,         /* a standby answers a seal while its WAL receiver still runs */
+    PLANTED_JOINT,       /* a new rule replaces the old one at once */
+    PLANTED_UNIQTL,      /* a timeline is the base's + 1, not the epoch's own */
+    PLANTED_BARRIER,     /* a restarted daemon acts before it knows what has happened meanwhile */
+    PLANTED_PLEDGE,      /* the pledge is not kept on disk */
+    PLANTED_TAG,         /* answers to an older seal count */
+    PLANTED_VOIDSEAL,    /* a command about a rule counts, however late it comes */
+    PLANTED_HIGHEST,     /* a member is chosen although another one that answers has more WAL */
+    PLANTED_FOLLOWCHK,   /* a standby follows a new primary without comparing their histories */
+    PLANTED_NAMES,       /* a WAL receiver of an older epoch acknowledges */
+    PLANTED_COPY,        /* any data directory of a member counts for its rule */
+    PLANTED_BASECHK,     /* a member is promoted at another position than it was chosen for */
+    PLANTED_NOBROKEN,    /* a half rewound data directory counts as complete, and any standby may be rewound */
+    PLANTED_STANDBYRST,  /* a primary that crashed comes up as a primary again */
+    PLANTED_SENDERS,     /* a rule counts as in force before every WAL sender uses it */
+    PLANTED_DEFINED,     /* a rule counts as in force before the checkpointer lets commits wait */
+    PLANTED_ACKNEW,      /* a rule counts as in force before its standbys have what was acknowledged before */
+    PLANTED_DOMIN,       /* WAL of a later epoch does not cover older rules */
+    PLANTED_RETRY,       /* a member whose promotion failed is not tried again */
+    PLANTED_PRESEAL,     /* a voter whose grant ran out before the seal counts as having released the epoch */
+    PLANTED_AMNESIA,     /* a restarted voter forgets what it granted */
+    PLANTED_STALETOPO,   /* a restarted voter grants leases by what it knew when it went down */
+    PLANTED_MIXED,       /* the primary counts on a longer lease than its voters granted */
+    PLANTED_DEADREP,     /* a PostgreSQL that was reported dead may be started again as primary */
+    PLANTED_DRIFT,       /* the lease has no margin for clocks and for the kill */
+    PLANTED_REPLYTIME,   /* the lease is counted from when the grant came, not from when it was asked for */
+    PLANTED_EARLY,       /* a proposal is taken for committed */
+    PLANTED_UNOPENED,    /* a primary is published when it is assigned */
+    PLANTED_UNFLUSHED,   /* a standby acknowledges what it has written and not flushed */
+    PLANTED_REPLAYED,    /* a seal is answered with what was replayed, not with all that was received */
+    PLANTED_SHOWN,       /* a server that comes back lets readers in at once */
+    PLANTED_HASTE,       /* a primary is killed for a late durable write, whatever its disk does */
+    PLANTED_UNWRITTEN,   /* a member that began to be promoted says that it did not */
+    PLANTED_TICKET,      /* any data directory with the right number counts, also a copy */
+    PLANTED_RESTORED,    /* a data directory counts although it has less WAL than it had */
+    PLANTED_CLOSED,      /* the guard's deadline is lifted when a stop begins, not when the last session has ended */
+    PLANTED_WEAKENED,    /* a failover ignores what was acknowledged while somebody had overridden the rule */
+    PLANTED_OUTDATED,    /* a protocol is used once those members that are heard know it */
+    PLANTED_UNANIMOUS,   /* an epoch ends only when the grants of all voters have run out */
+    PLANTED_IMPATIENT,   /* a standby is cloned when two rewinds have failed, however soon */
+    PLANTED_LATEJOIN,    /* a standby that streams joins the rule only after a minute */
+    PLANTED_EVERYSET,    /* a majority of the newest rule's voters ends an epoch, whatever older rules stand */
+    PLANTED_HELD,        /* a change of votes ends before the new voters have granted as much as the old ones */
+    PLANTED_NEWESTSET,   /* the primary counts on voters of any rule that stands */
+    PLANTED_GUARDSAYS,   /* a restarted daemon takes a change of votes for done by what it remembers of the lease */
+    PLANTED_ABLE,        /* votes change although no majority of the new voters is heard */
+    PLANTED_ORDER,       /* in Raft the silent lose their votes last */
+    PLANTED_ASKFIRST,    /* a daemon that has just started decides before it has asked the others */
+    PLANTED_LINE,        /* who hears that the cluster was begun anew goes on */
+    PLANTED_FAR,         /* the epochs of a cluster that was begun anew follow the last one that the survivor knows */
+    PLANTED_WHO,         /* what a host says counts for whoever has its name now */
+    PLANTED_ONECOPY,     /* data directories are numbered by each member, not by the cluster */
+    PLANTED_NAMED,       /* a member is forgotten while a rule names it */
+    PLANTED_HALF,        /* a rule asks for half of all standbys, also of those that it does not name */
+    PLANTED_NEWER,       /* a member that lags tells a new one that it was removed */
+    PLANTED_PROVEN,      /* a member's new address counts although nobody answers there */
+    PLANTED_FORMER,      /* a former member begins a cluster of its own, whatever says that it was one */
+    PLANTED_ENDLESS,     /* a pause ends at once, although its primary may write without a lease */
+    PLANTED_UNPAUSED,    /* a member acts on its PostgreSQL while the cluster is paused */
+    PLANTED_ALONE,       /* any data directory may recover alone, and adds records to a timeline of others */
+    PLANTED_LONGEST,     /* a restarted voter forgets that the lease was raised while the cluster ran */
+    PLANTED_LINGERS,     /* a change of the rule is ended 10 s after its standbys have acknowledged */
+    PLANTED_BYHAND,      /* a data directory that an operator let write counts by its numbers */
+    PLANTED_RECEIVED,    /* WAL of a timeline that ttorch did not give to a standby counts by its numbers */
+    PLANTED_UNVERIFIED,  /* a doubted member becomes primary without a comparison of the WAL itself */
+    PLANTED_AMBIGUOUS,   /* standbys follow by numbers, although a doubted member has become primary since */
+    PLANTED_REWINDCHK,   /* pg_rewind alone says where two histories part */
+    PLANTED_NEEDED,      /* a member is rewound or replaced while a rule names it */
+    PLANTED_SEALSWAP,    /* a clone goes on in a sealed epoch, and takes the old data's place */
+    PLANTED_LAX,         /* `strict` lets commits return while there is no standby */
+    PLANTED_YIELDS,      /* a primary gives up the late deadline of a pause while its PostgreSQL runs */
+    PLANTED_LATEARM,     /* a restarted primary takes the late deadline before that is recorded again */
+    PLANTED_ANYBODY,     /* another member takes over during a pause */
+    PLANTED_UNGUARDED,   /* a pause ends while a server runs by hand on the primary's host */
+    PLANTED_LEFTOVER,    /* a server that was started by hand runs on after the pause */
+    PLANTED_OVERTIME,    /* restarted daemons count the time of a pause from the beginning */
+    PLANTED_UNDERTIME,   /* less time of a pause is recorded than is left */
+    PLANTED_ANSWERS,     /* an operator ends a pause for a primary whose host still answers */
+    PLANTED_OLDSLOT,     /* a rewound or cloned member lets standbys stream that followed it in an earlier epoch */
+    PLANTED_SILENT,      /* what a primary was heard to write before a pause bounds the loss of a failover after it */
+    PLANTED_FORGETS,     /* only the memory of running daemons says how far the primary has written */
+    PLANTED_UNPROMISED,  /* voters release an epoch without waiting for its restart grant */
+    PLANTED_UNLOWERED,   /* a restart grant ends while the guard still has its deadline */
+    PLANTED_STRANDED,    /* a new epoch waits until its deadline for standbys that are lost */
+    PLANTED_UNPROTECTED, /* `quick` does not wait for the lease although no standby has to confirm commits */
+    PLANTED_ACCEPTED,    /* `quick` does not wait for the lease although an operator has accepted a loss */
+    PLANTED_NOKNOCK,     /* a host counts as silent when its daemon is, whatever its kernel answers */
+    PLANTED_ANYROUND,    /* a round of knocks counts although no majority has answered it */
     PLANTED_COUNT
 };
 

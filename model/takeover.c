@@ -3,9 +3,12 @@
 #include <stdarg.h>
 #include <stdio.h>
 
+#include "model/quick.h"
 #include "model/successor.h"
 
 #define TAKEOVER_MS       300       /* from the end of the lease until writes go on, with nothing to replay */
+#define QUICK_MS          500       /* from a power cut until writes go on, with `failover: quick` */
+#define QUICK_AGE_MS      1000      /* an older observation is no reason to end a lease early, however long that is */
 #define REPLAY_NOTHING    (1 << 20) /* bytes: so little is replayed at once */
 #define REPLAY_PER_SECOND (4 << 20) /* bytes: any server replays at least that */
 
@@ -15,6 +18,7 @@ __attribute__((format(printf, 2, 3))) static bool nobody(struct takeover *takeov
     vsnprintf(takeover->why, sizeof takeover->why, format, arguments);
     va_end(arguments);
     takeover->by = NULL;
+    takeover->may_be_quick = false;
     return true;
 }
 
@@ -28,16 +32,22 @@ static bool votes_suffice(const struct view *view, const Member *primary) {
     return heard > topology_voters(view->topology) / 2;
 }
 
-/* The standbys that would be left know all that was acknowledged under this rule. */
-static bool covers(const struct view *view, const Rule *rule) {
+/* How many standbys of the rule would report their position, by the observations that `look_up` returns. */
+static unsigned count_reports(const struct view *view, const Rule *rule,
+                              const Observation *(*look_up)(const struct view *, uint32_t)) {
     unsigned reports = 0;
     for (unsigned i = 0; i < rule->standbys_count; i++) {
-        const Observation *seen = view_observation(view, rule->standbys[i].member);
+        const Observation *seen = look_up(view, rule->standbys[i].member);
         reports += seen != NULL && seen->server == SERVER_STANDBY && seen->data == DATA_COMPLETE &&
                    seen->data_id == rule->standbys[i].data_id &&
                    problem_against_takeover(seen->problems, seen->problems_count) == NULL;
     }
-    return rule->needed > 0 && reports >= rule->standbys_count - rule->needed + 1;
+    return reports;
+}
+
+/* The standbys that would be left know all that was acknowledged under this rule. */
+static bool covers(const struct view *view, const Rule *rule) {
+    return rule->needed > 0 && count_reports(view, rule, view_observation) >= rule->standbys_count - rule->needed + 1;
 }
 
 /* One of them would not answer the seal, and says why; false if none does. */
@@ -143,6 +153,97 @@ static bool only_the_primary_votes(const struct view *view, struct takeover *tak
                   other.by->name);
 }
 
+/* ---- before the lease ends ---- */
+
+__attribute__((format(printf, 2, 3))) static bool not_quick(struct takeover *takeover, const char *format, ...) {
+    va_list arguments;
+    va_start(arguments, format);
+    vsnprintf(takeover->why_not_quick, sizeof takeover->why_not_quick, format, arguments);
+    va_end(arguments);
+    return false;
+}
+
+/* An observer hears the others only once a second, and decides nothing. */
+static const Observation *find_recent(const struct view *view, uint32_t member) {
+    bool is_recent = view->members[member_place(member)].age_ms <= QUICK_AGE_MS ||
+                     topology_full_member(view->topology, view->self) == NULL;
+    return is_recent ? view_observation(view, member) : NULL;
+}
+
+/* The voter watches the primary's host, and a majority would answer its rounds: orchestrator/quick/silence.h. */
+static bool would_find_silence(const struct view *view, const Observation *seen) {
+    const Topology *topology = view->topology;
+    unsigned answers = 1;
+    for (unsigned i = 0; i < topology->members_count; i++) {
+        uint32_t id = topology->members[i].id;
+        answers += id != topology->primary.member && quick_is_answered(seen, id) && find_recent(view, id) != NULL;
+    }
+    return quick_is_answered(seen, topology->primary.member) && seen->expired_epoch != topology->epoch &&
+           answers > topology_voters(topology) / 2;
+}
+
+static bool voters_would_tell(const struct view *view, const Rule *rule, struct takeover *takeover) {
+    const Member *primary = view_primary(view);
+    char unanswered[REASON_MAX_LENGTH + 1] = "";
+    unsigned telling = 0;
+    for (unsigned i = 0; i < view->topology->members_count; i++) {
+        const Member *member = &view->topology->members[i];
+        const Observation *seen = find_recent(view, member->id);
+        if (member == primary || seen == NULL || !rule_names_voter(rule, member->raft_id))
+            continue;
+        if (would_find_silence(view, seen))
+            telling++;
+        else
+            (void)quick_name_unanswered(view->topology, seen, unanswered);
+    }
+    if (telling > rule->voters_count / 2)
+        return true;
+    return unanswered[0] != '\0' ? not_quick(takeover, "%s", unanswered)
+                                 : not_quick(takeover, "too few voters watch the host of %s yet", primary->name);
+}
+
+/* The primary may be alive. So it keeps its lease if clients would be worse off with its successor. */
+static bool successor_is_ready(const struct view *view, struct takeover *takeover) {
+    const Member *by = takeover->by;
+    const Observation *seen = find_recent(view, by->id);
+    if (seen == NULL)
+        return not_quick(takeover, "%s does not answer", by->name);
+    if (!takeover->time_known || takeover->time_ms > view->topology->settings.lease_ms)
+        return not_quick(takeover, "%s has much WAL to replay", by->name);
+    if (successor_drawback(seen, view_last_observation(view, view_primary(view))) != NULL)
+        return not_quick(takeover, "%s could not serve all clients", by->name);
+    if (view_slots_at_risk(view, by) != 0)
+        return not_quick(takeover, "a subscriber's slot is not ready on %s", by->name);
+    if (seen->lacks_unarchived)
+        return not_quick(takeover, "%s lacks WAL that is not archived yet", by->name);
+    return true;
+}
+
+/* `takeover` names a successor, and its time is that of the replay. */
+static bool judge_quick(const struct view *view, struct takeover *takeover) {
+    const Topology *topology = view->topology;
+    if (quick_find_ban(topology) != NULL)
+        return not_quick(takeover, "%s", quick_find_ban(topology));
+    for (unsigned i = 0; i < topology->members_count; i++) {
+        const Member *member = &topology->members[i];
+        const Observation *seen = view_observation(view, member->id);
+        if (member != view_primary(view) && member_is_full(member) && seen != NULL && seen->doubted)
+            return not_quick(takeover, "%s may have WAL from outside of ttorch", member->name);
+    }
+    for (const Rule *rule = topology->rules; rule < topology->rules + topology->rules_count; rule++) {
+        unsigned reports = count_reports(view, rule, find_recent);
+        if (reports + rule->needed <= rule->standbys_count && rule->needed > 0)
+            return not_quick(takeover, "too few standbys answer");
+        if (reports < 2 && topology->settings.durability == DURABILITY_STRICT)
+            return not_quick(takeover, "durability is strict, and no standby would be left to confirm commits");
+        if (!voters_would_tell(view, rule, takeover))
+            return false;
+    }
+    return successor_is_ready(view, takeover);
+}
+
+/* ---- all together ---- */
+
 bool takeover_forecast(const struct view *view, struct takeover *ret_takeover) {
     const Topology *topology = view->topology;
     const Member *primary = view_open_primary(view);
@@ -169,7 +270,9 @@ bool takeover_forecast(const struct view *view, struct takeover *ret_takeover) {
         return true;
     if (ret_takeover->by == NULL)
         return nobody(ret_takeover, "no eligible standby follows it");
-    ret_takeover->time_ms += topology->settings.lease_ms + TAKEOVER_MS;
+    ret_takeover->may_be_quick = judge_quick(view, ret_takeover);
+    ret_takeover->time_ms +=
+        ret_takeover->may_be_quick && quick_is_enabled(topology) ? QUICK_MS : topology->settings.lease_ms + TAKEOVER_MS;
     return async ? forecast_async(view, ret_takeover) : true;
 }
 

@@ -10,6 +10,8 @@ struct takeover {
     uint64_t replay_bytes; /* of WAL that `by` has received, and has to replay first; 0 = next to nothing */
     uint64_t lost_bytes;   /* 0 unless durability is async */
     char why[REASON_MAX_LENGTH + 1];
+    bool may_be_quick; /* `failover: quick` would not wait for the lease. The time counts on that only if it is set */
+    char why_not_quick[REASON_MAX_LENGTH + 1]; /* "" unless `by` would have to wait for the lease in any case */
 };
 /* False while there is no open primary. */
 bool takeover_forecast(const struct view *view, struct takeover *ret_takeover);

@@ -326,6 +326,8 @@ const char *durability_name(Durability durability) {
     return (unsigned)durability < sizeof names / sizeof *names ? names[durability] : "unknown";
 }
 
+const char *failover_mode_name(FailoverMode mode) { return mode == FAILOVER_QUICK ? "quick" : "after_lease"; }
+
 const char *step_name(StepKind kind) {
     static const char *const names[] = {"answered", "sealed", "assigned", "writes", "acknowledged"};
     return (unsigned)kind < sizeof names / sizeof *names ? names[kind] : "unknown";

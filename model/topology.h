@@ -9,7 +9,8 @@
 #include "ttorch.pb.h"
 
 /* The newest protocol that this ttorchd knows: commands and what they mean, snapshots, and messages between members. A
- * release that adds to any of them raises the number. Every cluster begins with PROTOCOL_FIRST. */
+ * release that adds to any of them raises the number. A cluster begins with PROTOCOL_FIRST, unless its first
+ * settings need more. */
 #define PROTOCOL_FIRST     1 /* release 0.2.0 */
 #define PROTOCOL_OF_JOBS   2 /* release 0.3.0: jobs, pauses, backups, slots and the cluster's settings */
 #define PROTOCOL_OF_GRANTS 3 /* release 0.4.0: histories known by content, and granted replacement of data */
@@ -119,6 +120,7 @@ bool position_is_prefix(const Topology *topology, Position position, Position ba
 const char *server_state_name(ServerState state);
 const char *data_state_name(DataState state);
 const char *durability_name(Durability durability);
+const char *failover_mode_name(FailoverMode mode);
 const char *history_kind_name(HistoryKind kind);
 const char *step_name(StepKind kind);
 const char *right_name(Right right); /* "operate" */

@@ -11,6 +11,7 @@
 
 #include "model/founding.h"
 #include "model/planted.h"
+#include "model/quick.h"
 #include "model/successor.h"
 #include "orchestrator/answer.h"
 #include "orchestrator/claim.h"
@@ -212,9 +213,47 @@ static bool primary_releases(const struct core *core) {
            core_observation(core, primary.member)->data_id == primary.data_id;
 }
 
-static bool majority_released(const struct core *core, struct choice *choice) {
+/* Any member that answers with doubted WAL; 0 = there is none. */
+static uint32_t doubted_reporter(const struct core *core) {
+    for (unsigned i = 0; i < core->topology.members_count; i++) {
+        uint32_t id = core->topology.members[i].id;
+        if (answer_is_given(core, id) && core_observation(core, id)->doubted)
+            return id;
+    }
+    return 0;
+}
+
+/* The voter knows of the seal, so the old primary's lease is not renewed any more. */
+static bool has_released_or_finds_silence(const struct core *core, const Member *member) {
+    return has_released(core, member) ||
+           (core_observation(core, member->id)->silent_seal == core->topology.seal_index &&
+            core_has_heard(core, member->id, SILENT_AGE));
+}
+
+/* So many standbys of every rule have detached that the old primary can acknowledge nothing, even if it runs. Covering
+ * is not enough: other answers than those of standbys can cover a rule. */
+static bool standbys_fence_primary(const struct core *core) {
+    if (planted(ACCEPTED) && answer_accepted_failover(core) != NULL)
+        return true;
+    for (const Rule *rule = core->topology.rules; rule < core->topology.rules + core->topology.rules_count; rule++)
+        if (rule_reports(core, rule) + rule->needed <= rule->standbys_count &&
+            !(planted(UNPROTECTED) && rule->needed == 0))
+            return false;
+    return doubted_reporter(core) == 0;
+}
+
+static bool may_be_quick(const struct core *core) {
+    unsigned saying, voters;
+    return quick_is_allowed(&core->topology) && standbys_fence_primary(core) &&
+           votes_majority(core, has_released_or_finds_silence, &saying, &voters);
+}
+
+/* The old primary has stopped. Or it need not have, and `ret_is_quick` says so. */
+static bool majority_released(const struct core *core, struct choice *choice, bool *ret_is_quick) {
     unsigned released, voters;
-    if (votes_majority(core, has_released, &released, &voters) || primary_releases(core))
+    bool has_stopped = votes_majority(core, has_released, &released, &voters) || primary_releases(core);
+    *ret_is_quick = !has_stopped && may_be_quick(core);
+    if (has_stopped || *ret_is_quick)
         return true;
     return not_yet(
         choice,
@@ -482,16 +521,6 @@ static bool asked_reporter(const struct core *core, uint32_t to, struct choice *
                    core_member_name(core, to));
 }
 
-/* Any member that answers with doubted WAL; 0 = there is none. */
-static uint32_t doubted_reporter(const struct core *core) {
-    for (unsigned i = 0; i < core->topology.members_count; i++) {
-        uint32_t id = core->topology.members[i].id;
-        if (answer_is_given(core, id) && core_observation(core, id)->doubted)
-            return id;
-    }
-    return 0;
-}
-
 static bool ask_for_a_choice(const struct core *core, uint32_t doubted, struct choice *choice) {
     choice->is_beyond_us = true;
     return not_yet(choice,
@@ -726,7 +755,8 @@ static void choose(struct core *core, struct choice *ret_choice) {
     *ret_choice = (struct choice){0};
     const Intent *accepted = answer_accepted_failover(core);
     bool async = core->topology.settings.durability == DURABILITY_ASYNC;
-    if (!majority_released(core, ret_choice) || heir_may_come(core, ret_choice))
+    bool is_quick;
+    if (!majority_released(core, ret_choice, &is_quick) || heir_may_come(core, ret_choice))
         return;
     if (!settle_heir(core, ret_choice))
         return;
@@ -748,6 +778,7 @@ static void choose(struct core *core, struct choice *ret_choice) {
         !others_were_asked(core, ret_choice))
         return;
     say_who(core, ret_choice);
+    ret_choice->is_quick = is_quick;
     ret_choice->found = true;
 }
 

@@ -11,6 +11,7 @@ struct choice {
     bool runs;           /* the first primary was one before ttorch came: it is not promoted */
     uint64_t lost_bytes; /* as far as is known */
     bool loss_unknown;
+    bool is_quick;                   /* no majority has released the epoch, so the old primary may still run */
     bool fetch_was_slow;             /* a standby with fewer problems has not got its WAL in time */
     bool is_beyond_us;               /* not found, and waiting does not help unless another member answers */
     char why[REASON_MAX_LENGTH + 1]; /* who and why, or what is missing */

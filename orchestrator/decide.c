@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "model/planted.h"
+#include "model/quick.h"
 #include "model/view.h"
 #include "orchestrator/answer.h"
 #include "orchestrator/candidate.h"
@@ -15,6 +16,7 @@
 #include "orchestrator/jobs.h"
 #include "orchestrator/pause.h"
 #include "orchestrator/proof.h"
+#include "orchestrator/quick/suspicion.h"
 #include "orchestrator/reach.h"
 #include "orchestrator/slots.h"
 #include "orchestrator/state/rule.h"
@@ -315,11 +317,26 @@ static Cause find_cause_to_seal(struct core *core, char *buffer, size_t size) {
     return CAUSE_UNKNOWN;
 }
 
+/* With `failover: quick`, a silent host ends the epoch before the lease does. */
+static bool decide_quick_seal(struct core *core, struct actions *actions) {
+    unsigned silent, voters;
+    if (!quick_is_enabled(&core->topology) || !suspicion_holds(core, &silent, &voters))
+        return false;
+    trace_suspected(core);
+    Command *command = decide(core, actions, Command_seal_tag);
+    if (command != NULL) {
+        command->body.seal = (Seal){.cause = CAUSE_HOST, .quick = true};
+        command_set_reason(command, "epoch %u ends: the host of %s does not answer %u of %u voters",
+                           core->topology.epoch, core_member_name(core, core->topology.primary.member), silent, voters);
+    }
+    return true;
+}
+
 static bool decide_seal(struct core *core, struct actions *actions) {
     char reason[REASON_MAX_LENGTH + 1];
     Cause cause = core->topology.sealed ? CAUSE_UNKNOWN : find_cause_to_seal(core, reason, sizeof reason);
     if (cause == CAUSE_UNKNOWN)
-        return false;
+        return decide_quick_seal(core, actions);
     trace_suspected(core);
     Command *command = decide(core, actions, Command_seal_tag);
     if (command != NULL) {
@@ -502,7 +519,9 @@ static bool decide_assign(struct core *core, struct actions *actions) {
         body->rule.needed = rule_needed(&core->topology, body->rule.standbys_count);
         body->rule.waits = body->rule.needed == 0 && must_wait_for_any(&core->topology);
     }
-    command_set_reason(command, "%s becomes primary: %.140s", core_member_name(core, choice.member), choice.why);
+    body->quick = choice.is_quick;
+    command_set_reason(command, "%s becomes primary%s: %.140s", core_member_name(core, choice.member),
+                       choice.is_quick ? " before the old lease ends" : "", choice.why);
     slots_judge_assignment(core, command);
     return true;
 }

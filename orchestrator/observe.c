@@ -14,6 +14,7 @@
 #include "orchestrator/pause.h"
 #include "orchestrator/primary.h"
 #include "orchestrator/proof.h"
+#include "orchestrator/quick/silence.h"
 #include "orchestrator/room.h"
 #include "orchestrator/state/drain.h"
 #include "orchestrator/state/lease.h"
@@ -40,6 +41,7 @@ static void observe_voter(struct core *core, Observation *own) {
     bool expired = core->synced && !core_is_observer(core) && voter_expired(core) && !may_write_for_ever(core);
     own->expired_epoch = expired ? topology->epoch : 0;
     own->released_seal = expired && topology->sealed ? topology->seal_index : 0;
+    silence_tell(core, own);
 }
 
 static uint32_t response_ms(const struct facts *facts) {

@@ -8,6 +8,7 @@
 #include "model/jobs.h"
 #include "model/pause.h"
 #include "orchestrator/pause.h"
+#include "orchestrator/quick/suspicion.h"
 
 /* ---- refusals ---- */
 
@@ -90,6 +91,8 @@ int operator_refuses(const struct core *core, const struct event *event, struct 
     case REQUEST_KIND_STOP:
     case REQUEST_KIND_START:
         return refuses_in_pause(core, event, ret_why);
+    case REQUEST_KIND_SETTINGS:
+        return suspicion_check_setting(core, event->request.settings.failover, ret_why) == OK ? 0 : 409;
     case REQUEST_KIND_END_MAINTENANCE:
         if (member == NULL)
             return refuse(ret_why, 404, "member \"%s\" does not exist", event->request.to);
@@ -118,10 +121,11 @@ static uint32_t id_named(const Topology *topology, const char *name) {
 
 static void fill_settings(const struct core *core, const struct event *event, const char *who, Command *command) {
     char before[SIZE_TEXT_MAX], after[SIZE_TEXT_MAX];
-    command->body.change_settings = settings_ask(&core->topology, &event->request.settings,
-                                                 event->request.has_durability, event->request.has_max_loss);
+    command->body.change_settings =
+        settings_ask(&core->topology, &event->request.settings, event->request.has_durability,
+                     event->request.has_max_loss, event->request.has_failover);
     const Settings *settings = &command->body.change_settings.settings, *now = &core->topology.settings;
-    char text[120] = "", undoes[40] = "";
+    char text[140] = "", undoes[40] = "";
     if (event->request.number != 0)
         snprintf(undoes, sizeof undoes, "undo %llu: ", (unsigned long long)event->request.number);
     if (settings->durability != now->durability)
@@ -132,6 +136,9 @@ static void fill_settings(const struct core *core, const struct event *event, co
     if (settings->max_loss_bytes != now->max_loss_bytes)
         str_append(text, sizeof text, ", max_loss %s -> %s", size_text(now->max_loss_bytes, before),
                    size_text(settings->max_loss_bytes, after));
+    if (settings->failover != now->failover)
+        str_append(text, sizeof text, ", failover %s -> %s", failover_mode_name(now->failover),
+                   failover_mode_name(settings->failover));
     command_set_reason(command, "%s changed settings: %s%s", who, undoes, text[0] != '\0' ? text + 2 : "nothing new");
 }
 

@@ -13,6 +13,8 @@
 #include "orchestrator/observe.h"
 #include "orchestrator/pause.h"
 #include "orchestrator/primary.h"
+#include "orchestrator/quick/silence.h"
+#include "orchestrator/quick/suspicion.h"
 #include "orchestrator/reconcile.h"
 #include "orchestrator/request.h"
 #include "orchestrator/room.h"
@@ -195,6 +197,7 @@ static void absorb_message(struct core *core, struct actions *actions, const str
     if (from == NULL || (from->raft_id != event->message.raft_id && !planted(WHO)))
         return; /* another host had this name, or will have it */
     const Message *message = event->message.message;
+    silence_hear(core, from->id);
     switch (message->which_body) {
     case Message_observation_tag:
         absorb_observation(core, from->id, &message->body.observation);
@@ -259,6 +262,9 @@ static void absorb(struct core *core, const struct event *event, struct actions 
     case EVENT_PROPOSED:
         absorb_proposed(core, actions, event);
         break;
+    case EVENT_KNOCKED:
+        silence_end_round(core, actions, &event->knocks);
+        break;
     case EVENT_REQUEST:
         request_step(core, actions, event);
         break;
@@ -310,8 +316,10 @@ void core_step(struct core *core, const struct event *event, struct actions *ret
         return;
     lease_step(core, ret_actions);
     unreplicated_step(core, ret_actions);
+    silence_step(core, ret_actions);
     observe_step(core, ret_actions);
     decide_step(core, ret_actions);
+    suspicion_step(core, ret_actions);
     lag_step(core);
     slots_step(core, ret_actions);
 }

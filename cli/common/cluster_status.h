@@ -15,13 +15,13 @@ struct member_status {
 struct cluster_status {
     json_t *json; /* the whole answer, which owns all texts */
     const char *cluster, *cluster_id, *self, *version, *leader, *primary, *waiting, *durability, *unwaited,
-        *unwaited_remedy, *unlogged, *libraries, *superuser, *tls_options;
+        *unwaited_remedy, *unlogged, *libraries, *superuser, *failover_mode, *tls_options;
     int64_t protocol, index, term, epoch, timeline, newest_timeline, time_ms, since_ms, lease_ms, standbys_needed,
         commits_wait_ms, max_loss_bytes, possible_loss_bytes;
     bool fresh, stranded, open, sealed, restoring, released, unclaimed, lease_ended, degraded, weakened, own_archive;
     bool raft_log_lost, file_damaged;
     bool lacks_vote; /* `voter` is false */
-    const json_t *backup, *paused, *takeover, *switchover, *failover, *jobs, *rules, *conditions, *publishing;
+    const json_t *backup, *paused, *takeover, *switchover, *failover, *quick, *jobs, *rules, *conditions, *publishing;
     struct member_status *members, *members_end; /* the latter is an empty member */
 };
 

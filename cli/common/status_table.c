@@ -230,13 +230,19 @@ static void say_loss(const struct cluster_status *cluster, int64_t lost_bytes, c
         str_append(ret_text, size, "; unlogged tables are emptied: %s", unlogged);
 }
 
-/* With a single voter, the daemon's reason against a takeover already says how to add a member. */
-static bool reason_names_remedy(const struct cluster_status *cluster) {
+static unsigned count_voters(const struct cluster_status *cluster) {
     unsigned voters = 0;
     for (const struct member_status *member = cluster->members; member < cluster->members_end; member++)
         voters += member->votes;
-    return voters == 1 && !cluster->released;
+    return voters;
 }
+
+/* With a single voter, the daemon's reason against a takeover already says how to add a member. */
+static bool reason_names_remedy(const struct cluster_status *cluster) {
+    return count_voters(cluster) == 1 && !cluster->released;
+}
+
+static bool is_quick(const struct cluster_status *cluster) { return strcmp(cluster->failover_mode, "quick") == 0; }
 
 static void print_takeover(FILE *out, const struct cluster_status *cluster, bool colours) {
     const json_t *takeover = cluster->takeover;
@@ -247,7 +253,9 @@ static void print_takeover(FILE *out, const struct cluster_status *cluster, bool
     char when[3 * TEXT_MAX] = "after it has replayed its WAL", loss[256], left[TEXT_MAX];
     if (!json_is_object(takeover) || cluster->paused != NULL)
         return;
-    if (ms >= 0 && ms < 99500)
+    if (ms >= 0 && ms < 950 && is_quick(cluster) && flag_of(cluster->quick, "possible"))
+        snprintf(when, sizeof when, "in %s 0.%lld s", about, (long long)(ms + 50) / 100);
+    else if (ms >= 0 && ms < 99500)
         snprintf(when, sizeof when, "in %s %lld s", about, (long long)(ms + 500) / 1000);
     else if (ms >= 0)
         snprintf(when, sizeof when, "in %s %lld min", about, (long long)(ms + 30000) / 60000);
@@ -266,6 +274,30 @@ static void print_takeover(FILE *out, const struct cluster_status *cluster, bool
     if (slot != NULL)
         warn(out, colours, YELLOW,
              "the slot %s is not ready on %s, so its subscriber could miss rows: ttorch slot list", slot, by);
+}
+
+/* An operator chooses the setting by this evidence. With fewer than three voters, `quick` changes nothing. */
+static void print_quick(FILE *out, const struct cluster_status *cluster, bool colours) {
+    const json_t *quick = cluster->quick;
+    const char *why_not = text_of(quick, "why_not");
+    long long caused = number_of(quick, "has_replaced"), avoided = number_of(quick, "would_have_replaced");
+    long long now = is_quick(cluster) ? caused : avoided, before = is_quick(cluster) ? avoided : caused;
+    char line[LINE_MAX_LENGTH], text[TEXT_MAX];
+    if (quick == NULL || (!is_quick(cluster) && count_voters(cluster) < 3))
+        return;
+    snprintf(line, sizeof line, "failover: %s replaced a living primary %lld time%s since %s",
+             is_quick(cluster) ? "quick; it has" : "after_lease; quick would have", now, now == 1 ? "" : "s",
+             text_time(number_of(quick, "since_ms"), cluster->time_ms, text));
+    if (before > 0)
+        str_append(line, sizeof line, ", and %s %lld more time%s", is_quick(cluster) ? "would have" : "did so", before,
+                   before == 1 ? "" : "s");
+    if (now + before > 0)
+        str_append(line, sizeof line, " (longest silence: %s)",
+                   text_duration((uint64_t)number_of(quick, "longest_silence_ms"), text));
+    warn(out, colours, PLAIN, "%s", line);
+    if (*why_not != '\0' && cluster->paused == NULL)
+        warn(out, colours, is_quick(cluster) ? YELLOW : PLAIN, "  %s for the lease now, because %s",
+             is_quick(cluster) ? "a failover waits" : "quick would also wait", why_not);
 }
 
 static void print_changes(FILE *out, const struct cluster_status *cluster, bool colours) {
@@ -475,6 +507,7 @@ void status_table_print(FILE *out, const struct cluster_status *cluster, bool co
     print_commits(out, cluster, colours);
     print_possible_loss(out, cluster, colours);
     print_takeover(out, cluster, colours);
+    print_quick(out, cluster, colours);
     print_backup(out, cluster, colours);
     print_conditions(out, cluster, colours);
     print_problems(out, cluster, colours);

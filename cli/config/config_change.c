@@ -100,7 +100,7 @@ static status wait_for_trials(const struct client *client, int64_t draft, int64_
     return error_hint(error, "Run \"ttorch status\" to see its state.");
 }
 
-/* ---- durability, lease and max_loss, which have a command of their own ---- */
+/* ---- durability, lease, max_loss and failover, which have a command of their own ---- */
 
 /* The line is "+all lease 2s". False: it is another setting. */
 static bool take_core(const char *line, json_t *core, status *ret_result, struct error *error) {
@@ -280,6 +280,27 @@ static void print_waiting_commits(const struct cluster_status *cluster, const ch
         printf("No standby streams now. With durability = strict, every commit waits until one does.\n");
 }
 
+static bool sets_quick(const char *text) {
+    struct document_line line;
+    for (const char *at = text; *at != '\0'; at = str_next_line(at))
+        if (at[0] == '+' && document_next(at + 1, &line) != NULL && strcmp(line.name, "failover") == 0)
+            return strncasecmp(line.value, "quick", strlen("quick")) == 0;
+    return false;
+}
+
+static void print_lost_guarantees(const struct cluster_status *cluster, const char *text) {
+    const char *why_not = text_of(cluster->quick, "why_not");
+    if (!sets_quick(text))
+        return;
+    printf("With failover = quick, a standby takes over about 0.5 s after the primary's host falls silent. No "
+           "acknowledged commit is lost, but you give up these guarantees:\n"
+           "  A primary that is only cut off still answers reads until its lease ends, while its successor writes.\n"
+           "  For that time, members can publish two primaries, and jobs or advisory locks can exist on both.\n"
+           "  A host that pauses for 0.5 s, such as a virtual machine that is moved, is replaced. All sessions end.\n");
+    if (*why_not != '\0')
+        printf("At present a failover would still wait for the lease, because %s.\n", why_not);
+}
+
 /* Prints what changes, and who restarts in which order. `trials` is NULL if no member had to try anything. Returns how
  * many members have to restart. */
 static unsigned print_plan(const struct config_request *request, const char *text, const json_t *trials,
@@ -295,6 +316,7 @@ static unsigned print_plan(const struct config_request *request, const char *tex
     is_for_all = !print_untried(cluster, text) && is_for_all;
     is_for_all = !print_unchecked_tls(text) && is_for_all;
     print_waiting_commits(cluster, text);
+    print_lost_guarantees(cluster, text);
     print_end_of_archiving(cluster, text);
     unsigned restarts = mark_restarts(cluster, trials);
     *ret_lowers = status_member(cluster, cluster->primary)->restart_lowers;
@@ -512,7 +534,8 @@ status config_change_quietly(const struct client *client, const char *lines, con
     return OK;
 }
 
-/* `text` is the whole change. `core` has its durability, lease and max_loss, and `lines` the rest, which can be "". */
+/* `text` is the whole change. `core` has its durability, lease, max_loss and failover, and `lines` the rest, which can
+ * be "". */
 static int run_parts(const struct config_request *request, const char *text, const char *reason, const char *lines,
                      json_t *core) {
     const struct client *client = request->client;
@@ -553,6 +576,19 @@ static int run_parts(const struct config_request *request, const char *text, con
     return EXIT_DONE;
 }
 
+/* With an older protocol, the other settings of the change would be recorded before the daemon refuses this one. */
+static status check_quick_is_known(const struct client *client, const char *text, struct error *error) {
+    auto_status *cluster = NULL;
+    if (!sets_quick(text))
+        return OK;
+    if (status_get(client, &cluster, error) != OK)
+        return FAILED;
+    return cluster->protocol >= PROTOCOL_OF_GRANTS
+               ? OK
+               : error_set_hint(error, "Upgrade all hosts first.",
+                                "failover cannot be quick, because a member still runs an older ttorchd");
+}
+
 int config_change_run(const struct config_request *request, const char *text, const char *reason) {
     struct error error;
     char *draft = NULL;
@@ -561,8 +597,10 @@ int config_change_run(const struct config_request *request, const char *text, co
         printf("Nothing changes.\n");
         return EXIT_DONE;
     }
-    int code = split_text(text, &draft, &core, &error) == OK ? run_parts(request, text, reason, draft, core)
-                                                             : cli_failed(&error);
+    int code =
+        split_text(text, &draft, &core, &error) == OK && check_quick_is_known(request->client, text, &error) == OK
+            ? run_parts(request, text, reason, draft, core)
+            : cli_failed(&error);
     free(draft);
     return code;
 }

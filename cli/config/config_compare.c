@@ -284,10 +284,15 @@ static status write_ordered(const struct comparison *with, unsigned node, struct
     return OK;
 }
 
-static status check_core_is_there(const struct tree *tree, struct error *error) {
+/* A file that release 0.3 has written lacks `failover`. That changes nothing while the cluster has the default. */
+static bool may_be_omitted(const json_t *config, const char *name) {
+    return strcmp(name, "failover") == 0 && config_core_is(config, name, "after_lease");
+}
+
+static status check_core_is_there(const struct tree *tree, const json_t *config, struct error *error) {
     unsigned node = find_value(tree, 1, "settings");
     for (size_t i = 0; i < CORE_NAMES; i++)
-        if (find_value(tree, node, config_core_names[i]) == 0)
+        if (find_value(tree, node, config_core_names[i]) == 0 && !may_be_omitted(config, config_core_names[i]))
             return error_set_hint(error, "Put it back below \"settings\", with the value that you want.",
                                   "%s cannot be removed, because it always has a value", config_core_names[i]);
     return OK;
@@ -299,7 +304,7 @@ static status compare_file(struct comparison *with, struct error *error) {
     with->is_ordered = ordered != 0;
     if (compare_sections(with, 1, NULL, error) != OK || (ordered != 0 && write_ordered(with, ordered, error) != OK))
         return FAILED;
-    if (with->omitted == OMITTED_IS_REMOVED && check_core_is_there(tree, error) != OK)
+    if (with->omitted == OMITTED_IS_REMOVED && check_core_is_there(tree, with->config, error) != OK)
         return FAILED;
     if (members == 0 && with->omitted == OMITTED_STAYS)
         return OK;

@@ -16,10 +16,12 @@ static const struct core_setting {
     const struct unit *units;  /* NULL: it is a word */
     uint64_t minimum, maximum; /* 0 = any */
     const char *words;         /* what to write */
+    const char *choices[4];    /* of a word; the first one is what an older ttorchd without this setting does */
 } core_settings[] = {
-    {"durability", "durability", NULL, 0, 0, "quorum, strict or async"},
-    {"lease", "lease_ms", duration_units, LEASE_MS_MIN, LEASE_MS_MAX, "a duration from 500ms to 1min"},
-    {"max_loss", "max_loss_bytes", size_units, 0, INT64_MAX, "a size such as 16MB"},
+    {"durability", "durability", NULL, 0, 0, "quorum, strict or async", {"quorum", "strict", "async"}},
+    {"lease", "lease_ms", duration_units, LEASE_MS_MIN, LEASE_MS_MAX, "a duration from 500ms to 1min", {NULL}},
+    {"max_loss", "max_loss_bytes", size_units, 0, INT64_MAX, "a size such as 16MB", {NULL}},
+    {"failover", "failover", NULL, 0, 0, "after_lease or quick", {"after_lease", "quick"}},
 };
 
 static const struct core_setting *find(const char *name) {
@@ -45,18 +47,17 @@ const char *config_core_value(const json_t *config, const char *name, char *buff
     if (core == NULL)
         return NULL;
     if (core->units == NULL)
-        return text_of(config, core->key);
+        return *text_of(config, core->key) != '\0' ? text_of(config, core->key) : core->choices[0];
     return amount_text((uint64_t)number_of(config, core->key), core->units, buffer);
 }
 
 status config_core_read(const char *name, const char *value, json_t *body, struct error *error) {
-    static const char *const words[] = {"quorum", "strict", "async"};
     const struct core_setting *core = find(name);
     uint64_t number;
     require(core != NULL);
-    for (size_t i = 0; core->units == NULL && i < sizeof words / sizeof *words; i++)
-        if (strcasecmp(words[i], value) == 0) {
-            json_object_set_new(body, core->key, json_string(words[i]));
+    for (const char *const *choice = core->choices; *choice != NULL; choice++)
+        if (strcasecmp(*choice, value) == 0) {
+            json_object_set_new(body, core->key, json_string(*choice));
             return OK;
         }
     if (core->units == NULL || amount_read(&number, value, core->units) != AMOUNT_READ || number < core->minimum ||
@@ -69,6 +70,8 @@ status config_core_read(const char *name, const char *value, json_t *body, struc
 bool config_core_is(const json_t *config, const char *name, const char *value) {
     json_auto_t *body = json_object();
     const struct core_setting *core = find(name);
+    if (core != NULL && core->units == NULL)
+        return strcasecmp(config_core_value(config, name, NULL), value) == 0;
     return core != NULL && config_core_read(name, value, body, NULL) == OK &&
            json_equal(json_object_get(body, core->key), json_object_get(config, core->key)) != 0;
 }

@@ -27,7 +27,7 @@ const struct section config_sections[SECTIONS] = {
     {"settings", "all", SETTINGS},
 };
 
-const char *const config_core_names[CORE_NAMES] = {"durability", "lease", "max_loss"};
+const char *const config_core_names[CORE_NAMES] = {"durability", "lease", "max_loss", "failover"};
 
 static const char *const list_names[] = {[HBA] = "pg_hba", [REMOVED_HBA] = HBA_REMOVED_LIST, [IDENT] = "pg_ident"};
 

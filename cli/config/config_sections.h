@@ -18,7 +18,7 @@ extern const struct section config_sections[SECTIONS];
  * between each other. */
 #define ORDERED "ordered_hba"
 
-#define CORE_NAMES 3
+#define CORE_NAMES 4
 extern const char *const config_core_names[CORE_NAMES]; /* they always have a value */
 
 bool content_is_list(enum content content);

@@ -14,6 +14,8 @@ enum action_kind {
     ACTION_STORE_MARK,  /* keep on disk how far the primary has written; see unreplicated.h */
     ACTION_ANSWER,      /* an operator's request was accepted or not */
     ACTION_TRANSFER,    /* hand Raft's leadership to another member */
+    ACTION_ELECT,       /* begin an election now, if a certain member is Raft's leader */
+    ACTION_KNOCK,       /* begin a round of knocks; EVENT_KNOCKED tells its results */
     ACTION_CHANGE_RAFT, /* change who takes part in Raft; EVENT_RAFT tells when that is done */
     ACTION_LOG,         /* a sentence worth a line in the log */
     ACTION_EXIT         /* end the daemon: there is nothing left to do, or the cluster refuses it */
@@ -73,6 +75,10 @@ struct action {
         struct {
             uint32_t to; /* 0 = any */
         } transfer;
+        struct {
+            uint32_t without; /* member id */
+        } elect;
+        struct knocks knocks;
         struct {
             enum raft_change_kind change;
             uint64_t raft_id;

@@ -35,6 +35,33 @@ struct voter {
     bool given_back; /* the primary of `epoch` said that it will never write in it again */
 };
 
+/* ---- quick/silence.c: whether the primary's host answers this voter ---- */
+
+struct silence {
+    uint32_t epoch;
+    nsec sign_at;    /* the last sign of life of that epoch's primary */
+    unsigned rounds; /* that have counted since */
+    bool is_knocking;
+    nsec began_at;     /* the last round or rehearsal */
+    nsec rehearsed_at; /* the last rehearsal */
+    struct rehearsed {
+        uint64_t start_id; /* of the member, when its host was asked */
+        bool answers;
+        uint8_t misses;   /* rehearsals in a row */
+    } hosts[MEMBERS_MAX]; /* by member_place */
+};
+
+/* ---- quick/suspicion.c: a majority has found the primary's host silent ---- */
+
+struct suspicion {
+    uint32_t epoch; /* 0 = there is no suspicion */
+    uint32_t member;
+    uint32_t counted;    /* false alarms before it */
+    nsec heard_at;       /* the primary, before its silence */
+    nsec lease_ends_at;  /* about */
+    uint32_t silence_ms; /* until it was heard again; 0 = it was not */
+};
+
 /* ---- lease.c: as the primary, who granted us the lease ---- */
 
 struct lease {
@@ -322,6 +349,8 @@ struct core {
     char note[REASON_MAX_LENGTH + 1]; /* for the history; until it is recorded */
 
     struct voter voter;
+    struct silence silence;
+    struct suspicion suspicion;
     struct lease lease;
     struct restart restart;
     struct pause pause;

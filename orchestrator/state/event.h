@@ -16,6 +16,7 @@ enum event_kind {
     EVENT_FACTS,    /* pgctl has looked at PostgreSQL */
     EVENT_RESULT,   /* an operation ended */
     EVENT_PROPOSED, /* a proposal was committed, or lost */
+    EVENT_KNOCKED,  /* the round that ACTION_KNOCK began has ended */
     EVENT_REQUEST,  /* an operator asks */
     EVENT_RESTART,  /* the daemon was told to end, and to leave PostgreSQL to the next one */
     EVENT_STOP      /* the daemon was told to hand over and end */
@@ -57,6 +58,18 @@ struct raft_members {
     } list[VOTERS_MAX * 2];
 };
 
+enum knock_result { KNOCK_UNSENT, KNOCK_ANSWERED, KNOCK_UNANSWERED };
+
+/* One round of knocks at other voters' hosts: see quick/silence.h. */
+struct knocks {
+    bool is_rehearsal; /* it may end late, and no member wakes up for it */
+    unsigned count;
+    struct knock {
+        uint32_t member;
+        enum knock_result result; /* within KNOCK_ROUND_MS */
+    } list[VOTERS_MAX];
+};
+
 struct event {
     enum event_kind kind;
     nsec now;
@@ -81,6 +94,7 @@ struct event {
         const struct raft_members *raft;
         const struct facts *facts;
         const struct operation_result *result;
+        struct knocks knocks;
         struct {
             enum proposer proposer;
             bool committed;
@@ -102,7 +116,7 @@ struct event {
                               * change that is undone; 0 = none */
             uint64_t system_identifier; /* RESTORE: of the restored data; 0 = that of the cluster */
             Settings settings;          /* SETTINGS: a lease of 0 stays */
-            bool has_durability, has_max_loss;
+            bool has_durability, has_max_loss, has_failover;
             Backup backup;                  /* SET_BACKUP */
             BackupRun run;                  /* BACKUP_DONE; ASK_BACKUP: its kind */
             char by[CALLER_MAX_LENGTH + 1]; /* who asks */

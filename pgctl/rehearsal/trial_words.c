@@ -19,10 +19,10 @@ void trial_learn_name(struct trial *trial, const char *name, size_t length) {
 
 /* The parameter that somebody meant; false: there is none like it. */
 static bool find_nearest(const struct trial *trial, const char *name, char *ret_name, size_t size) {
-    const char *names[KNOWN_MAX + 4] = {"durability", "lease", "max_loss"};
+    const char *names[KNOWN_MAX + 5] = {"durability", "lease", "max_loss", "failover"};
     char *copy = strdup(trial->known != NULL ? trial->known : ""), *rest = copy;
-    size_t count = 3;
-    for (char *word; (word = strsep(&rest, "\n")) != NULL && count < KNOWN_MAX + 3;)
+    size_t count = 4;
+    for (char *word; (word = strsep(&rest, "\n")) != NULL && count < KNOWN_MAX + 4;)
         if (*word != '\0')
             names[count++] = word;
     const char *nearest = nearest_name(name, names);

@@ -463,7 +463,8 @@ static void check_change(struct world *world) {
                  (unsigned)((world->now - world->changing_since) / NSEC_PER_MSEC));
 }
 
-/* ---- I2: one writer; I3: each epoch and timeline has one primary, ever ---- */
+/* ---- I2: one writer, beside those that `quick` has just replaced; I3: each epoch and timeline has one primary, ever
+ * ---- */
 
 /* Without its guard, or with a clock that left out a pause, only cut and cover protect the data. */
 static bool writes(const struct world *world, unsigned member) {
@@ -475,7 +476,7 @@ static bool writes(const struct world *world, unsigned member) {
 void check_step(struct world *world) {
     unsigned writers = 0;
     for (unsigned i = 0; i < world->members_count; i++)
-        writers += writes(world, i);
+        writers += writes(world, i) && world->now >= world->members[i].overlaps_until;
     if (writers > 1)
         violated(world, "I2: two PostgreSQLs write");
     check_pause(world);
@@ -490,6 +491,7 @@ void check_step(struct world *world) {
 
 void check_promoted(struct world *world, unsigned member, uint32_t epoch, uint32_t timeline) {
     world->promotions++;
+    world->members[member].overlaps_until = 0;
     if (timeline >= 256 || epoch >= 256)
         return;
     if (world->timeline_owner[timeline] != 0)
@@ -570,6 +572,7 @@ void check_committed(struct world *world, const Command *command, enum applied a
     }
     if (command->which_body == Command_assign_tag) {
         world->weakened = false;
+        quick_note_assignment(world, &command->body.assign);
         check_assigned_after_pause(world);
         check_loss(world, &command->body.assign);
     }
@@ -607,6 +610,8 @@ void check_chosen(struct world *world, unsigned coordinator) {
 /* ---- I4: a position told in prepare stays ---- */
 
 void check_told(struct world *world, unsigned member, const Observation *told) {
+    if (told->relinquished_epoch != 0)
+        world->members[member].given_up_epoch = told->relinquished_epoch;
     if (told->prepared_seal == 0 || told->prepared_seal != world->topology.seal_index || !world->topology.sealed)
         return;
     if (world->members[member].postgres.custody.doubted)
@@ -774,6 +779,8 @@ void check_published(struct world *world, unsigned member) {
     if (!self->up || topology->epoch == 0 || topology->epoch >= 256 || topology->sealed ||
         !(topology->open || planted(UNOPENED)))
         return;
+    if (!self->left_behind)
+        check_one_is_published(world, topology->epoch);
     uint32_t *published = &world->published_primary[topology->epoch];
     if (*published == topology->primary.member)
         return;

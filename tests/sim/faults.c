@@ -58,6 +58,8 @@ const struct fault_usual fault_usual[FAULT_KINDS] = {
     [FAULT_RUN_BY_HAND] = {"PostgreSQL is run by hand", 4, 0},
     [FAULT_RECLONE] = {"an operator asks for a clone", 2, 0},
     [FAULT_DAEMON_RESTART] = {"daemon is restarted", 6, 12000},
+    [FAULT_BLIP] = {"the whole network fails", 0, 1500},
+    [FAULT_ACCEPTED] = {"an operator accepts any loss", 0, 0},
     [FAULT_REPAIRED] = {"ends early", 0, 0},
 };
 
@@ -99,6 +101,24 @@ static void cut_links(struct world *world, enum fault_kind kind, unsigned member
     log_disturbed(world);
 }
 
+static void cut_all_links(struct world *world, int by) {
+    world->blips += (unsigned)by;
+    for (unsigned i = 0; i < world->members_count; i++)
+        cut_links(world, FAULT_MUTE, i, i, by);
+}
+
+static bool silences_host(enum fault_kind kind) {
+    return kind == FAULT_HOST_KILL || kind == FAULT_POWER_CUT || kind == FAULT_HOST_FREEZE || kind == FAULT_HOST_PAUSE;
+}
+
+static void accept_any_loss(struct world *world) {
+    struct event event = {.kind = EVENT_REQUEST, .request = {.kind = REQUEST_KIND_FAILOVER}};
+    event.request.accept_loss_bytes = UINT64_MAX;
+    event.request.accept_unknown_loss = true;
+    if (world->leader >= 0 && daemon_runs(world, (unsigned)world->leader))
+        give(world, (unsigned)world->leader, &event);
+}
+
 static void request_switchover(struct world *world, unsigned member, unsigned to) {
     struct event event = {.kind = EVENT_REQUEST};
     event.request.kind = REQUEST_KIND_SWITCHOVER;
@@ -126,6 +146,7 @@ void fault_begin(struct world *world, const struct fault *fault) {
     struct modelled_member *self = &world->members[member];
     tell(world, (int)member, "FAULT: %s (m%u) for %u ms", fault_usual[fault->kind].name, other + 1,
          (unsigned)(fault->lasts / NSEC_PER_MSEC));
+    self->host_is_silent += silences_host(fault->kind);
     switch (fault->kind) {
     case FAULT_POSTGRES_KILL:
         postgres_kill(world, member, draw(world, 3) == 0 ? msec(100) : 0);
@@ -271,6 +292,12 @@ void fault_begin(struct world *world, const struct fault *fault) {
     case FAULT_MUTE:
         cut_links(world, fault->kind, member, other, 1);
         break;
+    case FAULT_BLIP:
+        cut_all_links(world, 1);
+        break;
+    case FAULT_ACCEPTED:
+        accept_any_loss(world);
+        break;
     case FAULT_LOSS:
         world->losing++;
         break;
@@ -326,6 +353,7 @@ void fault_begin(struct world *world, const struct fault *fault) {
 void fault_end(struct world *world, enum fault_kind kind, unsigned member, unsigned other, unsigned what) {
     struct modelled_member *self = &world->members[member];
     tell(world, (int)member, "ends: %s", fault_usual[kind].name);
+    self->host_is_silent -= silences_host(kind);
     switch (kind) {
     case FAULT_POSTGRES_FREEZE:
         postgres_freeze(world, member, false);
@@ -416,6 +444,9 @@ void fault_end(struct world *world, enum fault_kind kind, unsigned member, unsig
     case FAULT_CUT_PAIR:
     case FAULT_MUTE:
         cut_links(world, kind, member, other, -1);
+        break;
+    case FAULT_BLIP:
+        cut_all_links(world, -1);
         break;
     case FAULT_LOSS:
         world->losing--;

@@ -78,8 +78,10 @@ void log_bootstrap(struct world *world) {
     Bootstrap *body = &command->body.bootstrap;
     body->cluster_id = 1;
     strcpy(body->cluster_name, "sim");
-    body->settings =
-        (Settings){.durability = world->plan.durability, .lease_ms = world->plan.lease_ms, .max_loss_bytes = 100000};
+    body->settings = (Settings){.durability = world->plan.durability,
+                                .lease_ms = world->plan.lease_ms,
+                                .max_loss_bytes = 100000,
+                                .failover = world->plan.quick ? FAILOVER_QUICK : FAILOVER_AFTER_LEASE};
     body->members_count = (pb_size_t)(world->members_count - world->plan.spare);
     for (unsigned i = 0; i < body->members_count; i++) {
         Member *member = &body->members[i];
@@ -271,6 +273,8 @@ void log_propose(struct world *world, unsigned member, const struct action *acti
     occasion_add(world, (struct occasion){.at = world->now + delay, .kind = OCCASION_PROPOSAL, .a = number});
     if (slot->what == Command_assign_tag)
         check_chosen(world, member);
+    if (slot->what == Command_seal_tag && action->propose.command.body.seal.quick)
+        check_quick_seal(world, member);
     if (slot->what == Command_address_tag)
         check_address(world, member, &action->propose.command);
     fault_cue(world, CUE_PROPOSED, slot->what, member);

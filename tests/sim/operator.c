@@ -64,6 +64,9 @@ void operator_sets(struct world *world) {
     event.request.settings.max_loss_bytes = draw(world, 1000000);
     event.request.settings.durability = draw(world, 2) == 0 ? DURABILITY_STRICT : DURABILITY_QUORUM;
     event.request.settings.lease_ms = 1000 + 500 * (uint32_t)draw(world, 5);
+    event.request.has_failover = world->plan.quick;
+    if (world->plan.quick && draw(world, 3) != 0)
+        event.request.settings.failover = FAILOVER_QUICK;
     ask(world, &event);
 }
 

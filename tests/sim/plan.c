@@ -6,17 +6,17 @@
 #include "tests/sim/world.h"
 
 static const char *const planted_names[PLANTED_COUNT] = {
-    "CUT",        "JOINT",      "UNIQTL",    "BARRIER",   "PLEDGE",    "TAG",        "VOIDSEAL",  "HIGHEST",
-    "FOLLOWCHK",  "NAMES",      "COPY",      "BASECHK",   "NOBROKEN",  "STANDBYRST", "SENDERS",   "DEFINED",
-    "ACKNEW",     "DOMIN",      "RETRY",     "PRESEAL",   "AMNESIA",   "STALETOPO",  "MIXED",     "DEADREP",
-    "DRIFT",      "REPLYTIME",  "EARLY",     "UNOPENED",  "UNFLUSHED", "REPLAYED",   "SHOWN",     "HASTE",
-    "UNWRITTEN",  "TICKET",     "RESTORED",  "CLOSED",    "WEAKENED",  "OUTDATED",   "UNANIMOUS", "IMPATIENT",
-    "LATEJOIN",   "EVERYSET",   "HELD",      "NEWESTSET", "GUARDSAYS", "ABLE",       "ORDER",     "ASKFIRST",
-    "LINE",       "FAR",        "WHO",       "ONECOPY",   "NAMED",     "HALF",       "NEWER",     "PROVEN",
-    "FORMER",     "ENDLESS",    "UNPAUSED",  "ALONE",     "LONGEST",   "LINGERS",    "BYHAND",    "RECEIVED",
-    "UNVERIFIED", "AMBIGUOUS",  "REWINDCHK", "NEEDED",    "SEALSWAP",  "LAX",        "YIELDS",    "LATEARM",
-    "ANYBODY",    "UNGUARDED",  "LEFTOVER",  "OVERTIME",  "UNDERTIME", "ANSWERS",    "OLDSLOT",   "SILENT",
-    "FORGETS",    "UNPROMISED", "UNLOWERED", "STRANDED"};
+    "CUT",        "JOINT",      "UNIQTL",    "BARRIER",   "PLEDGE",      "TAG",        "VOIDSEAL",  "HIGHEST",
+    "FOLLOWCHK",  "NAMES",      "COPY",      "BASECHK",   "NOBROKEN",    "STANDBYRST", "SENDERS",   "DEFINED",
+    "ACKNEW",     "DOMIN",      "RETRY",     "PRESEAL",   "AMNESIA",     "STALETOPO",  "MIXED",     "DEADREP",
+    "DRIFT",      "REPLYTIME",  "EARLY",     "UNOPENED",  "UNFLUSHED",   "REPLAYED",   "SHOWN",     "HASTE",
+    "UNWRITTEN",  "TICKET",     "RESTORED",  "CLOSED",    "WEAKENED",    "OUTDATED",   "UNANIMOUS", "IMPATIENT",
+    "LATEJOIN",   "EVERYSET",   "HELD",      "NEWESTSET", "GUARDSAYS",   "ABLE",       "ORDER",     "ASKFIRST",
+    "LINE",       "FAR",        "WHO",       "ONECOPY",   "NAMED",       "HALF",       "NEWER",     "PROVEN",
+    "FORMER",     "ENDLESS",    "UNPAUSED",  "ALONE",     "LONGEST",     "LINGERS",    "BYHAND",    "RECEIVED",
+    "UNVERIFIED", "AMBIGUOUS",  "REWINDCHK", "NEEDED",    "SEALSWAP",    "LAX",        "YIELDS",    "LATEARM",
+    "ANYBODY",    "UNGUARDED",  "LEFTOVER",  "OVERTIME",  "UNDERTIME",   "ANSWERS",    "OLDSLOT",   "SILENT",
+    "FORGETS",    "UNPROMISED", "UNLOWERED", "STRANDED",  "UNPROTECTED", "ACCEPTED",   "NOKNOCK",   "ANYROUND"};
 const char *planted_name(unsigned bug) { return planted_names[bug]; }
 
 /* The faults in which a planted bug shows. */
@@ -175,6 +175,24 @@ static void strike_early(uint64_t *dice, struct plan *plan) {
         plan->faults[i].at -= sooner;
 }
 
+bool plans_are_quick;
+
+/* One fault in five becomes a short silence, after which the old primary can still run. */
+static void roll_quick(uint64_t *dice, struct plan *plan) {
+    static const enum fault_kind kinds[] = {FAULT_BLIP, FAULT_HOST_PAUSE, FAULT_ISOLATE, FAULT_ISOLATE,
+                                            FAULT_DAEMON_FREEZE};
+    plan->quick = plan->modern = true;
+    for (struct fault *fault = plan->faults; fault < plan->faults + plan->faults_count; fault++) {
+        if (plan->only_busy || roll(dice, 5) != 0)
+            continue;
+        fault->kind = kinds[roll(dice, sizeof kinds / sizeof *kinds)];
+        fault->victim = VICTIM_PRIMARY;
+        fault->lasts = msec(200) + roll(dice, msec(1800));
+        if (fault->at + fault->lasts >= plan->ends)
+            plan->ends = fault->at + fault->lasts + msec(10);
+    }
+}
+
 void plan_plain(struct plan *plan, unsigned members, uint64_t seed, Durability durability) {
     memset(plan, 0, sizeof *plan);
     plan->seed = seed;
@@ -247,4 +265,6 @@ void plan_draw(struct plan *plan, uint64_t seed, int bug) {
     plan->lone_recoveries = bug == PLANTED_ALONE || (bug < 0 && roll(&dice, 4) == 0);
     if (bug < 0 && !plan->only_busy && roll(&dice, 8) == 0)
         strike_early(&dice, plan);
+    if (bug < 0 && (roll(&dice, 3) == 0 || plans_are_quick))
+        roll_quick(&dice, plan);
 }

@@ -66,6 +66,19 @@ static const struct scene_fault scenes[PLANTED_COUNT][SCENE_FAULTS_MAX] = {
           .cue = CUE_OPERATION,
           .what = OP_FOLLOW},
          {.kind = FAULT_POSTGRES_KILL, .at_ms = 100, .jitter_ms = 100, .pick = 2, .cue = CUE_THEN}},
+    [PLANTED_UNPROTECTED] = {{.kind = FAULT_ISOLATE, .victim = VICTIM_PRIMARY, .jitter_ms = 200, .lasts_ms = 4000}},
+    /* One standby does not answer the seal, and an operator does without it while the old primary runs. */
+    [PLANTED_ACCEPTED] = {{.kind = FAULT_ISOLATE, .victim = VICTIM_PRIMARY, .jitter_ms = 200, .lasts_ms = 4000},
+                          {.kind = FAULT_POSTGRES_FREEZE,
+                           .victim = VICTIM_NEXT,
+                           .jitter_ms = 1,
+                           .lasts_ms = 4000,
+                           .pick = 1,
+                           .cue = CUE_PROPOSED,
+                           .what = Command_seal_tag},
+                          {.kind = FAULT_ACCEPTED, .at_ms = 100, .jitter_ms = 500, .cue = CUE_THEN}},
+    [PLANTED_NOKNOCK] = {{.kind = FAULT_DAEMON_FREEZE, .victim = VICTIM_PRIMARY, .jitter_ms = 200, .lasts_ms = 1000}},
+    [PLANTED_ANYROUND] = {{.kind = FAULT_BLIP, .jitter_ms = 200, .lasts_ms = 500, .lasts_jitter_ms = 200}},
     /* The lease is raised. Then the primary is cut off, and the others start anew. */
     [PLANTED_LONGEST] =
         {{.kind = FAULT_SETTINGS, .jitter_ms = 10},
@@ -494,7 +507,7 @@ static const struct scene_fault scenes[PLANTED_COUNT][SCENE_FAULTS_MAX] = {
 /* The cluster in which the scene is played: three members, if nothing else is said. */
 static const struct stage {
     unsigned members, witnesses;
-    bool spare;
+    bool spare, quick;
     Durability durability;
     unsigned hurry, snapshot_every, recovery_ms;
 } stages[PLANTED_COUNT] = {
@@ -505,6 +518,10 @@ static const struct stage {
     [PLANTED_OLDSLOT] = {.members = 5},
     [PLANTED_SILENT] = {.durability = DURABILITY_ASYNC},
     [PLANTED_FORGETS] = {.witnesses = 1, .durability = DURABILITY_ASYNC},
+    [PLANTED_UNPROTECTED] = {.quick = true, .durability = DURABILITY_ASYNC},
+    [PLANTED_ACCEPTED] = {.quick = true},
+    [PLANTED_NOKNOCK] = {.quick = true},
+    [PLANTED_ANYROUND] = {.quick = true},
     [PLANTED_ASKFIRST] = {.members = 2},
     [PLANTED_LINE] = {.members = 2},
     [PLANTED_FAR] = {.members = 2},
@@ -548,7 +565,8 @@ static void set_stage(struct plan *plan, const struct stage *stage) {
     for (unsigned i = 0; i < WORLD_MEMBERS; i++)
         plan->priorities[i] = 100;
     plan->durability = stage->durability;
-    plan->lease_ms = 1000;
+    plan->quick = stage->quick;
+    plan->lease_ms = stage->quick ? 3000 : 1000;
     plan->recovery_ms = stage->recovery_ms;
     plan->hurry = stage->hurry > 0 ? stage->hurry : plan->hurry;
     plan->snapshot_every = stage->snapshot_every > 0 ? stage->snapshot_every : plan->snapshot_every;

@@ -22,7 +22,7 @@ static struct world *world;
 static volatile uint64_t seed_under_way;
 
 struct totals {
-    uint64_t seeds, steps, core_steps, failovers, waiting, untold, violations;
+    uint64_t seeds, steps, core_steps, failovers, quick_failovers, waiting, untold, violations;
     double used; /* seconds of processor time */
 };
 
@@ -200,6 +200,7 @@ static bool run(const struct plan *plan, bool trace, struct totals *totals) {
     totals->steps += world->core_steps + world->events;
     totals->core_steps += world->core_steps;
     totals->failovers += world->failovers;
+    totals->quick_failovers += world->quick_failovers;
     return world->violation[0] == '\0';
 }
 
@@ -226,11 +227,12 @@ static void minimise(struct plan *plan) {
 static void report(struct plan *plan) {
     struct totals unused = {0};
     minimise(plan);
-    printf("seed %llu: %u members (%u witnesses, %u observers), durability %s, lease %u ms; the transcript with as few "
-           "faults as "
-           "fail:\n",
-           (unsigned long long)plan->seed, plan->members, plan->witnesses, plan->observers,
-           durability_name(plan->durability), plan->lease_ms);
+    printf(
+        "seed %llu: %u members (%u witnesses, %u observers), durability %s, lease %u ms%s; the transcript with as few "
+        "faults as "
+        "fail:\n",
+        (unsigned long long)plan->seed, plan->members, plan->witnesses, plan->observers,
+        durability_name(plan->durability), plan->lease_ms, plan->quick ? ", quick" : "");
     run(plan, true, &unused);
     printf("seed %llu: %s\n", (unsigned long long)plan->seed, world->violation);
 }
@@ -251,18 +253,19 @@ static void say_totals(const struct options *options, const struct totals *total
     if (options->json)
         printf("{\"seeds\":%llu,\"steps\":%llu,\"steps_per_s\":%.0f,\"core_steps\":%llu,\"core_steps_per_s\":%.0f,"
                "\"failovers\":%llu,\"failovers_per_minute\":%.0f,\"first_seed\":%llu,\"waiting\":%llu,"
-               "\"untold\":%llu,\"violations\":%llu}\n",
+               "\"untold\":%llu,\"quick_failovers\":%llu,\"violations\":%llu}\n",
                (unsigned long long)totals->seeds, (unsigned long long)totals->steps, rate,
                (unsigned long long)totals->core_steps, core_rate, (unsigned long long)totals->failovers,
                took > 0 ? (double)totals->failovers * 60 / took : 0, (unsigned long long)options->seed,
                (unsigned long long)totals->waiting, (unsigned long long)totals->untold,
-               (unsigned long long)totals->violations);
+               (unsigned long long)totals->quick_failovers, (unsigned long long)totals->violations);
     else
-        printf("%llu seeds from %llu, %llu steps (%.0f a second), %llu failovers, %llu wait for help, "
+        printf("%llu seeds from %llu, %llu steps (%.0f a second), %llu failovers (%llu quick), %llu wait for help, "
                "%llu cannot be told, %llu violations\n",
                (unsigned long long)totals->seeds, (unsigned long long)options->seed, (unsigned long long)totals->steps,
-               rate, (unsigned long long)totals->failovers, (unsigned long long)totals->waiting,
-               (unsigned long long)totals->untold, (unsigned long long)totals->violations);
+               rate, (unsigned long long)totals->failovers, (unsigned long long)totals->quick_failovers,
+               (unsigned long long)totals->waiting, (unsigned long long)totals->untold,
+               (unsigned long long)totals->violations);
 }
 
 /* Every `jobs`th seed, from the `job`th on. */
@@ -293,6 +296,7 @@ static void add_totals(struct totals *sum, const struct totals *totals) {
     sum->steps += totals->steps;
     sum->core_steps += totals->core_steps;
     sum->failovers += totals->failovers;
+    sum->quick_failovers += totals->quick_failovers;
     sum->waiting += totals->waiting;
     sum->untold += totals->untold;
     sum->violations += totals->violations;
@@ -421,6 +425,8 @@ int main(int argc, char **argv) {
             options.trace = true;
         else if (strcmp(argv[i], "--keep-going") == 0)
             options.keep_going = true;
+        else if (strcmp(argv[i], "--quick") == 0)
+            plans_are_quick = true;
         else if (strcmp(argv[i], "--time") == 0)
             judges_time = true;
         else if (strcmp(argv[i], "--planted") == 0)
@@ -437,7 +443,7 @@ int main(int argc, char **argv) {
             options.bug = bug_named(value), i++;
         else {
             fprintf(stderr, "usage: sim [--seconds N | --seeds N] [--seed S] [--jobs N] [--json] [--trace] "
-                            "[--keep-going] [--time] [--plant BUG | --planted]\n");
+                            "[--keep-going] [--time] [--quick] [--plant BUG | --planted]\n");
             return 2;
         }
     }

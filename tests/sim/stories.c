@@ -49,7 +49,7 @@ static const struct story {
     struct moment moments[MOMENTS];         /* the status is shown at the end, too */
     unsigned members, witnesses, observers; /* 0 members: three */
     Durability durability;
-    bool poolers, no_rewinds, spare, modern;
+    bool poolers, no_rewinds, spare, modern, quick;
     unsigned drain_ms, checkpoint_ms, cloning_ms, never_primary; /* a member, from 1 */
 } stories[] = {
     {"begins", "Three hosts become a cluster."},
@@ -62,6 +62,22 @@ static const struct story {
      "The primary is cut off from the others for 6 s.",
      {{FAULT_ISOLATE, 1, 6000, VICTIM_PRIMARY}},
      {{5000}}},
+    {"quick-host-lost",
+     "failover: quick. The primary's host loses its power, and has it again after 8 s.",
+     {{FAULT_POWER_CUT, 1, 8000, VICTIM_PRIMARY}},
+     .quick = true},
+    {"quick-false-alarm",
+     "failover: quick. The primary's ttorchd stalls for 1 s, then the whole network fails for 0.7 s, and then the "
+     "primary is cut off for 0.7 s.",
+     {{FAULT_DAEMON_FREEZE, 1, 1000, VICTIM_PRIMARY},
+      {FAULT_BLIP, 3000, 700},
+      {FAULT_ISOLATE, 6000, 700, VICTIM_PRIMARY}},
+     {{5900}},
+     .quick = true},
+    {"short-silence",
+     "The primary is cut off for 0.7 s, and keeps its place.",
+     {{FAULT_ISOLATE, 1, 700, VICTIM_PRIMARY}},
+     .modern = true},
     {"primary-hangs", "The primary's PostgreSQL hangs for 9 s.", {{FAULT_POSTGRES_FREEZE, 1, 9000, VICTIM_PRIMARY}}},
     {"primary-disk-hangs",
      "The primary's disk hangs for 12 s.",
@@ -319,7 +335,8 @@ static void story_tell(struct world *world, const struct story *story, FILE *out
     struct plan plan;
     nsec ends = 0;
     plan_plain(&plan, story->members > 0 ? story->members : 3, 1, story->durability);
-    plan.modern = story->modern;
+    plan.modern = story->modern || story->quick;
+    plan.quick = story->quick;
     plan.witnesses = story->witnesses;
     plan.observers = story->observers;
     plan.poolers = story->poolers;

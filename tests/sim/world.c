@@ -251,6 +251,13 @@ static void do_action(struct world *world, unsigned member, const struct action 
             log_transfer(world, member,
                          action->transfer.to != 0 ? host_of(world, action->transfer.to) : world->members_count);
         break;
+    case ACTION_ELECT:
+        if (world->world_timers[WORLD_TIMER_ELECTION] != NSEC_NEVER) /* else no leader is missed */
+            world->world_timers[WORLD_TIMER_ELECTION] = world->now + draw(world, msec(20));
+        break;
+    case ACTION_KNOCK:
+        quick_knock(world, member, &action->knocks);
+        break;
     case ACTION_CHANGE_RAFT:
         log_change(world, member, action);
         break;
@@ -391,6 +398,9 @@ static void on_daemon_timer(struct world *world, unsigned member, enum timer tim
         break;
     case TIMER_OPERATION:
         pgctl_end(world, member);
+        break;
+    case TIMER_KNOCK:
+        give(world, member, &(struct event){.kind = EVENT_KNOCKED, .knocks = self->round});
         break;
     case TIMER_APPLY:
         log_apply(world, member);

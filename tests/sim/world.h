@@ -12,7 +12,8 @@
  *   scenes.c    faults in a certain order            faults.c    what each fault does, with directories.c
  *   stories.c   some runs, word by word              tell.c      the transcript
  *   former.c    hosts that forget that they were members
- *   hands.c     operators who run PostgreSQL behind the back of ttorch */
+ *   hands.c     operators who run PostgreSQL behind the back of ttorch
+ *   quick.c     knocks, and what `failover: quick` may do */
 #pragma once
 #include <stdio.h>
 
@@ -87,6 +88,8 @@ enum fault_kind {
     FAULT_UNFIT,          /* its host lacks something that clients need */
     FAULT_BARRED,         /* its host sorts text in another order */
     FAULT_DAEMON_RESTART, /* asked to leave PostgreSQL to the next daemon, which starts when this fault ends */
+    FAULT_BLIP,           /* the whole network fails for a moment; in scenes, and in runs with `quick` */
+    FAULT_ACCEPTED,       /* an operator accepts any loss of the failover under way; in scenes only */
     FAULT_REPAIRED,       /* all faults of the member, or of everybody, end now; in scenes only */
     FAULT_KINDS
 };
@@ -146,6 +149,7 @@ struct plan {
     bool lone_recoveries;   /* a PostgreSQL that wrote the newest timeline often has to recover alone */
     unsigned keeps;         /* records of WAL; who lacks more cannot stream. 0 = all */
     bool modern;            /* every member has the next release from the start */
+    bool quick;             /* `failover: quick` from the start; operators switch it off and on */
     bool only_busy;         /* nothing worse happens than busy disks and clients: no primary may lose its place */
     bool even;              /* nothing is left to chance: every draw gives the middle */
     unsigned faults_count;
@@ -262,6 +266,7 @@ enum timer {
     TIMER_OPERATION,
     TIMER_GUARD,
     TIMER_APPLY,
+    TIMER_KNOCK,
     TIMER_PROPOSAL,
     TIMER_PROPOSAL_MEMBER,
     TIMER_CLIENT,
@@ -308,6 +313,12 @@ struct modelled_member {
     } proposals[2];
     unsigned slow_apply, operations_fail, promotions_fail, slow_reload, late_proposals, slow_replay;
     unsigned firewalls;
+    unsigned host_is_silent; /* its kernel answers no knock */
+    struct knocks round;     /* that is under way */
+    unsigned misses;         /* its knocks in a row that the primary's host did not answer, while the network worked */
+    uint32_t missed_epoch;   /* the last one in which these were enough for `quick` */
+    uint32_t given_up_epoch; /* the last one, as it has told the others */
+    nsec overlaps_until;     /* true time: `quick` has replaced it, and so long it may run beside its successors */
     unsigned unfit, barred;
     uint8_t unreached_by; /* bits of the members that have noticed its firewall */
     struct modelled_drain {
@@ -402,7 +413,7 @@ struct world {
     /* network */
     uint8_t cuts[WORLD_MEMBERS][WORLD_MEMBERS];    /* [from][to] */
     uint8_t unheard[WORLD_MEMBERS][WORLD_MEMBERS]; /* [from][to] */
-    unsigned losing, slow_network;
+    unsigned losing, slow_network, blips;
     unsigned free_messages_count;
     uint16_t free_messages[MESSAGES_MAX];
     unsigned occasions_count;
@@ -467,7 +478,7 @@ struct world {
     bool untold;              /* a restored directory counted, and nobody who was asked can have known what it lacks */
 
     uint64_t core_steps, events;
-    unsigned failovers, opened;
+    unsigned failovers, quick_failovers, opened;
     unsigned operations[OP_KINDS]; /* that were begun, by kind */
     FILE *trace;                   /* what happens is told there; NULL = nowhere */
 
@@ -618,6 +629,7 @@ bool world_is_redundant(const struct world *world);
 void plan_plain(struct plan *plan, unsigned members, uint64_t seed, Durability durability);
 /* What the seed says. With a bug planted (-1 = none), a run in which it would show sooner. */
 void plan_draw(struct plan *plan, uint64_t seed, int bug);
+extern bool plans_are_quick; /* all of them, instead of one in three */
 const char *planted_name(unsigned bug);
 
 /* ---- scenes.c ---- */
@@ -669,6 +681,12 @@ void check_paused_operation(struct world *world, unsigned member, enum operation
 void check_pause(struct world *world);
 void pause_acknowledged(struct world *world, unsigned member, uint32_t content);
 void check_assigned_after_pause(struct world *world);
+
+/* ---- quick.c ---- */
+void quick_knock(struct world *world, unsigned member, const struct knocks *round);
+void quick_note_assignment(struct world *world, const Assign *assign); /* that was just committed */
+void check_quick_seal(struct world *world, unsigned coordinator);      /* that is being proposed */
+void check_one_is_published(struct world *world, uint32_t epoch);      /* a member publishes the primary of `epoch` */
 
 /* ---- losses.c ---- */
 void losses_watch(struct world *world);

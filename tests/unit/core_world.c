@@ -20,6 +20,7 @@ static nsec now;
 static bool talks[WORLD_MEMBERS + 1], looks;
 static struct operation under_way;
 static bool operating;
+static struct knocks round_of_knocks; /* its count is 0 while none is under way */
 static struct {
     bool under_way;
     Command command;
@@ -36,6 +37,8 @@ static void happens(struct event event) {
         if (action->kind == ACTION_OPERATE) {
             under_way = action->operation;
             operating = true;
+        } else if (action->kind == ACTION_KNOCK) {
+            round_of_knocks = action->knocks;
         } else if (action->kind == ACTION_PROPOSE) {
             proposals[action->propose.proposer].command = action->propose.command;
             proposals[action->propose.proposer].under_way = true;
@@ -120,6 +123,7 @@ void member_starts_without_quorum(uint32_t id) {
     memset(talks, 0, sizeof talks);
     memset(proposals, 0, sizeof proposals);
     looks = operating = false;
+    round_of_knocks.count = 0;
     memset(actions.list, LEFT_OVER, sizeof actions.list);
     now = 100 * NSEC_PER_SEC;
     core_init(&core, &settings, now);
@@ -235,6 +239,15 @@ void operation_ends(struct operation_result result) {
 void operation_is_done(void) {
     operation_ends((struct operation_result){0});
     pgctl_looks();
+}
+
+void knocks_end(unsigned answering) {
+    struct event event = {.kind = EVENT_KNOCKED, .knocks = round_of_knocks};
+    for (struct knock *knock = event.knocks.list; knock < event.knocks.list + event.knocks.count; knock++)
+        knock->result = (answering >> knock->member & 1) != 0 ? KNOCK_ANSWERED : KNOCK_UNANSWERED;
+    round_of_knocks.count = 0;
+    if (event.knocks.count > 0)
+        happens(event);
 }
 
 static void proposal_ends(enum proposer proposer, bool committed) {
@@ -406,6 +419,8 @@ void witness_coordinates(void) {
 enum operation_kind operation(void) { return operating ? under_way.kind : OP_NONE; }
 
 const struct operation *operation_begun(void) { return &under_way; }
+
+const struct knocks *knocking(void) { return round_of_knocks.count > 0 ? &round_of_knocks : NULL; }
 
 const Command *proposed(pb_size_t body) {
     for (unsigned i = 0; i < 2; i++)

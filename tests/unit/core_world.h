@@ -49,6 +49,7 @@ void nothing_happens_for(unsigned ms);
 void timer_fires(void);
 void operation_ends(struct operation_result result); /* the one under way; its serial is filled in */
 void operation_is_done(void);                        /* and pgctl looks */
+void knocks_end(unsigned answering);                 /* the round under way; bits of 1 << member id */
 void proposals_are_applied(void);
 void proposals_are_lost(void);
 void member_becomes_coordinator(void);
@@ -77,6 +78,7 @@ void witness_coordinates(void);
 
 enum operation_kind operation(void);           /* under way; OP_NONE if there is none */
 const struct operation *operation_begun(void); /* last */
+const struct knocks *knocking(void);           /* the round under way; NULL if there is none */
 /* The command of this kind that is being proposed; NULL if there is none. */
 const Command *proposed(pb_size_t body);
 /* Its first action of this kind in the last step; NULL if there was none. */

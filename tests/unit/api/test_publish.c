@@ -347,7 +347,7 @@ static void test_history_json(void **state) {
     json_t *should = expected_json(
         "{'cluster':'shop','fresh':true,'history':["
         "{'index':60,'time_ms':1000,'epoch':3,'kind':'assigned','member':'m1','timeline':0,'lsn':'0/00000000',"
-        "'lost_bytes':0,'loss_unknown':false,'reason':'m2 failed'},"
+        "'lost_bytes':0,'loss_unknown':false,'reason':'m2 failed','quick':false},"
         "{'index':61,'time_ms':2000,'epoch':3,'kind':'opened','member':null,'timeline':0,'lsn':'0/00000000',"
         "'lost_bytes':5,'loss_unknown':false,'reason':'','steps':[]}]}");
     assert_true(json_equal(is, should));
