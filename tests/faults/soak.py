@@ -1,10 +1,13 @@
 """./dev soak: random mixes of real faults, as long as wanted. One JSON line a fault, one a violation, and at the end
 `N faults, N violations`. In every fourth round people and tools are at work (people.py), and then the primary's host is lost:
 if `status` promised that another member takes over, one has to. In every second round the faults strike during an operator's
-chore (staffed.py). A seed gives the plan of every round; what the machine's timing
+chore (staffed.py). Some clusters have `failover: quick`. Some rounds cut the primary off: it must have stopped when its successor
+accepts writes, or with `quick` when its lease has ended. A seed gives the plan of every round; what the machine's timing
 adds it cannot repeat.
 Before it, a whole machine (machine.py) loses its power, and another one is taken down by its watchdog. Meanwhile the
 simulator runs beside it; what it found is the line before the last.
+With --false-alarms, one cluster with `failover: quick` runs under a write load instead. Its daemons and hosts stall and restart,
+and every failover that `quick` causes is a violation.
 """
 import argparse
 import json
@@ -19,6 +22,7 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
 
 import machine  # noqa: E402
 import people  # noqa: E402
+import quick  # noqa: E402
 from staffed import CHORES, ProductionHosts, StaffedHosts  # noqa: E402
 from backups import BACKUP_CHORES, Backups  # noqa: E402
 from hands import HAND_CHORES, PAUSE_CHORES  # noqa: E402
@@ -28,7 +32,9 @@ from faults import ALONE, FAULTS, SITUATIONS, comes  # noqa: E402
 
 HEALED = 90  # seconds, from the last healing until every member streams
 ROUNDS_A_CLUSTER = 20
-WITH_FEEDS, WITH_BACKUPS, LIKE_PRODUCTION = 0.75, 0.6, 0.5  # of all clusters
+WITH_FEEDS, WITH_BACKUPS, LIKE_PRODUCTION, WITH_QUICK = 0.75, 0.6, 0.5, 0.4  # of all clusters
+FENCE_ROUNDS = 0.25  # of the rounds without chores and people
+GUARD_LATE = 1  # seconds that a guard may need to kill PostgreSQL here
 SLOT_READY = 5  # seconds that a round waits for the standbys to get the slot
 TAKES_OVER = 30  # seconds that a promised failover may take beyond what was promised: hosts here share two processors
 SHAPES = [({}, 6), ({"data": 2, "witness": True}, 3), ({"durability": "strict"}, 2), ({"data": 5}, 1)]
@@ -172,6 +178,7 @@ class Soak:
         shape = dict(rng.choices([shape for shape, _ in SHAPES], [weight for _, weight in SHAPES])[0])
         shape["has_feeds"], has_backups = rng.random() < WITH_FEEDS, rng.random() < WITH_BACKUPS
         kind = ProductionHosts if rng.random() < LIKE_PRODUCTION else StaffedHosts
+        shape["failover"] = "quick" if rng.random() < WITH_QUICK else "after_lease"
         self.say({"cluster": shape, "backups": has_backups, "production": kind is ProductionHosts, "round": number})
         self.cluster = kind(shape.pop("data", 3), shape.pop("witness", False), **shape).start()
         time.sleep(rng.uniform(0, 6))
@@ -221,6 +228,25 @@ class Soak:
             struck.append(cause)
         self.report(number, situation, struck, healed, clients.outage(begun))
         self.check(situation)
+
+    def fence_round(self, number, rng):
+        """I2 of the simulator: a second server may run only after an early assignment, and for at most one lease."""
+        cluster, old = self.cluster, self.cluster.primary()
+        status, begun = old.status(), time.monotonic()
+        if not promised(cluster, old):
+            return self.round(number, rng)
+        blow = Blow("cut off from members", "primary", 0, 0)
+        blow.host, blow.duty, blow.heal = old, "primary", FAULTS[blow.name](old)
+        lease_ends = time.monotonic() + status["lease_ms"] / 1000
+        new = quick.wait_successor(old, TAKES_OVER)
+        if any(entry["kind"] == "assigned" for entry in quick.quick_entries(new, status["index"])):
+            assert status["failover_mode"] == "quick", f"{new} has not waited for the lease"
+            time.sleep(max(0, lease_ends + GUARD_LATE - time.monotonic()))
+        assert not quick.runs_as_primary(old), f"{old} runs as a primary beside {new}"
+        blow.heal()
+        healed = self.heal()
+        self.report(number, "nothing", [blow], healed, cluster.clients.outage(begun))
+        return self.check("the fence")
 
     def chore_round(self, number, rng, name, blows):
         cluster, begun = self.cluster, time.monotonic()
@@ -304,6 +330,8 @@ class Soak:
                     self.chore_round(number, rng, *plan_chore(rng, self.cluster.backups is not None))
                 elif number % 4:
                     self.people_round(number, rng)
+                elif rng.random() < FENCE_ROUNDS:
+                    self.fence_round(number, rng)
                 else:
                     self.round(number, rng)
             except Exception as error:  # whatever it is, the next cluster is a new one
@@ -317,6 +345,54 @@ class Soak:
             if cluster.feeds:
                 self.say({"subscriber": cluster.feeds.counts})
             cluster.close()
+
+
+class FalseAlarms(Soak):
+    """The lease may replace a primary that stalls for too long. `quick` must not, because its host answers."""
+
+    load = None
+
+    def disturb(self, number, rng):
+        cluster = self.cluster
+        quick.wait_possible(cluster)
+        primary, begun = cluster.primary(), time.monotonic()
+        index = primary.status()["index"]
+        blow = Blow(rng.choice(list(quick.HARMLESS)), "", 0, rng.uniform(0.3, 1.5) if rng.random() < 0.9 else rng.uniform(1.5, 4))
+        blow.host = primary if rng.random() < 0.75 else rng.choice(cluster.standbys())
+        blow.duty = "primary" if blow.host is primary else "standby"
+        heal = quick.HARMLESS[blow.name](blow.host)
+        time.sleep(blow.hold)  # the fault lasts
+        if heal:
+            heal()
+        cluster.wait_writes(TAKES_OVER)
+        self.report(number, "write load", [blow] if heal else [], self.heal(), cluster.clients.outage(begun))
+        for entry in quick.quick_entries(cluster.primary(), index):
+            if entry["kind"] == "sealed":
+                self.violated(number, f"a false alarm after {blow.name}: {entry['reason']}")
+        if number % ROUNDS_A_CLUSTER == 0:
+            self.check(blow.name)
+
+    def go(self, first, minutes, rounds):
+        number = first
+        self.cluster = StaffedHosts(3, failover="quick").start()
+        try:
+            self.heal()
+            self.cluster.begin_clients()
+            self.load = quick.Load(self.cluster)
+            deadline = time.monotonic() + 60 * minutes
+            while time.monotonic() < deadline and (rounds is None or number < first + rounds):
+                self.disturb(number, random.Random(f"{self.seed}:{number}"))
+                number += 1
+            self.check("at the end")
+            status = self.cluster.status()
+            self.say({"failovers": status["epoch"] - 1, "quick": status["quick"]})
+        except Exception as error:  # whatever it is, the run has failed
+            self.violated(number, str(error) if isinstance(error, AssertionError) else traceback.format_exc())
+
+    def end(self):
+        if self.load:
+            self.load.stop()
+        super().end()
 
 
 class Simulator:
@@ -345,13 +421,15 @@ def main():
     parser.add_argument("--rounds", type=int, default=None, help="end after so many")
     parser.add_argument("--no-simulator", action="store_true", help="real faults only")
     parser.add_argument("--no-machines", action="store_true", help="no machines: they take minutes, on top")
+    parser.add_argument("--false-alarms", action="store_true",
+                        help="only stalls and restarts under a write load, with `failover: quick`; no machines and no simulator")
     options = parser.parse_args()
     seed = options.seed if options.seed is not None else random.SystemRandom().randrange(1 << 32)
-    soak = Soak(seed, lambda line: print(json.dumps(line), flush=True))
+    soak = (FalseAlarms if options.false_alarms else Soak)(seed, lambda line: print(json.dumps(line), flush=True))
     print(json.dumps({"seed": seed}), flush=True)
-    if not options.no_machines:
+    if not options.no_machines and not options.false_alarms:
         soak.machines()
-    simulator = None if options.no_simulator else Simulator(options.minutes, seed)
+    simulator = None if options.no_simulator or options.false_alarms else Simulator(options.minutes, seed)
     is_cut_short = options.rounds is not None
     try:
         soak.go(options.first, options.minutes, options.rounds)
