@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "base/checksum.h"
 #include "base/file.h"
 #include "base/names.h"
 #include "base/str.h"
@@ -15,6 +16,10 @@
 #define COUNT_OF(array) (sizeof(array) / sizeof *(array))
 
 /* ---- writing ---- */
+
+uint32_t router_state_token_check(const struct router_token *token) {
+    return crc32_update(0, token->secret, sizeof token->secret);
+}
 
 /* JSON has no form for text that is not UTF-8. */
 static json_t *make_text(const char *text) {

@@ -3,6 +3,7 @@
 #pragma once
 #include "config/router_settings.h"
 #include "net/router.pb.h"
+#include "net/router_token.h"
 
 #define ROUTER_STATE_FILE "router.json"
 
@@ -17,6 +18,8 @@ struct router_state {
     char trouble[ERROR_TEXT_MAX]; /* why its last link to a member failed, while it hears none; otherwise "" */
     RouterReport report;          /* only the version and the counts, which can be 5 s old */
 };
+
+uint32_t router_state_token_check(const struct router_token *token);
 
 /* Returns the text of the file, to be freed; NULL without memory. */
 char *router_state_format(const struct router_state *state);

@@ -68,6 +68,10 @@ void routing_make(const struct view *view, const struct config *config, Routes *
     COPY_TEXT(routes->database, config->publish.database);
     COPY_TEXT(routes->user, config->publish.user);
     COPY_TEXT(routes->options, config->publish.options);
+    COPY_TEXT(routes->router_host, config->publish.router_host);
+    COPY_TEXT(routes->env_primary, config->publish.env_primary);
+    COPY_TEXT(routes->env_replica, config->publish.env_replica);
+    COPY_TEXT(routes->env_pool, config->publish.env_pool);
     add_servers(routes, view);
     add_sources(routes, topology);
 }

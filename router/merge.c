@@ -15,10 +15,29 @@ void merge_forget(struct merge *merge, const char *member) {
             at->number = 0;
 }
 
+#define EACH_SETTING(X) X(database) X(user) X(options) X(router_host) X(env_primary) X(env_replica) X(env_pool)
+
+static bool settings_differ(const Routes *a, const Routes *b) {
+    bool differ = false;
+#define COMPARE_SETTING(name) differ |= strcmp(a->name, b->name) != 0;
+    EACH_SETTING(COMPARE_SETTING)
+    return differ;
+}
+
+static void copy_settings(Routes *to, const Routes *from) {
+#define COPY_SETTING(name) memcpy(to->name, from->name, sizeof to->name);
+    EACH_SETTING(COPY_SETTING)
+}
+
 bool merge_hear(struct merge *merge, const Routes *news) {
     struct news *oldest = merge->news;
     bool is_new = true;
-    EACH_NEWS(at, merge) { is_new &= at->number == 0 || strcmp(at->routes.member, news->member) != 0; }
+    EACH_NEWS(at, merge) {
+        if (at->number == 0 || strcmp(at->routes.member, news->member) != 0)
+            continue;
+        is_new = false;
+        merge->settings_changed |= settings_differ(&at->routes, news);
+    }
     merge_forget(merge, news->member);
     for (struct news *at = merge->news; at < merge->news + VOTERS_MAX; at++)
         if (at->number < oldest->number)
@@ -77,11 +96,32 @@ static void add_own_word(Routes *routes, const Routes *own) {
                 server->drains = true;
 }
 
+static const Routes *choose_settings(const struct merge *merge, const Routes *newest) {
+    bool has_settings = merge->has_routes && merge->routes.cluster_id == newest->cluster_id;
+    for (unsigned i = 0; i < newest->sources_count; i++) {
+        EACH_NEWS(at, merge) {
+            if (is_fresh(at) && at->routes.cluster_id == newest->cluster_id &&
+                strcmp(at->routes.member, newest->sources[i].name) == 0)
+                return &at->routes;
+        }
+        if (has_settings && !merge->settings_changed)
+            return &merge->routes;
+    }
+    return newest;
+}
+
+static void take_routes(struct merge *merge, const Routes *newest) {
+    Routes next = *newest;
+    copy_settings(&next, choose_settings(merge, newest));
+    merge->routes = next;
+    merge->settings_changed = false;
+}
+
 void merge_update(struct merge *merge, uint64_t now_ms) {
     const struct news *newest = find_newest(merge);
     Routes *routes = &merge->routes;
     if (newest != NULL && should_take(merge, &newest->routes, now_ms)) {
-        *routes = newest->routes;
+        take_routes(merge, &newest->routes);
         merge->has_routes = true;
         merge->is_stored = false;
         merge->older_since_ms = 0;

@@ -1,7 +1,11 @@
 /* Makes one set of routes from the news of all members. It has no clock, socket or memory allocation.
  *
  * The routes are those of the fresh news with the greatest epoch and index, and of the last one received among equals.
- * They do not go back when that member is lost, and without fresh news they stay as they are. */
+ * They do not go back when that member is lost, and without fresh news they stay as they are.
+ *
+ * The settings publish.* can differ between the members' files, and the URLs on this host must not change in a
+ * failover. So they are those of the first member. While that one is away, they only follow a change on another member.
+ */
 #pragma once
 #include "base/limits.h"
 #include "net/router.pb.h"
@@ -14,6 +18,7 @@ struct merge {
     bool has_routes;
     Routes routes; /* `fresh` = some member is fresh now */
     bool is_stored;
+    bool settings_changed;   /* on some member, since `routes` got its settings */
     uint64_t older_since_ms; /* 0 = the fresh members do not report an older state */
     uint64_t received;
     struct news {

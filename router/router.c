@@ -5,7 +5,6 @@
 #include <sys/random.h>
 #include <unistd.h>
 
-#include "base/checksum.h"
 #include "base/file.h"
 #include "base/log.h"
 #include "base/str.h"
@@ -238,7 +237,7 @@ status router_open(struct router **ret_router, uv_loop_t *loop, const struct rou
                    const struct router_token *token, struct handover *handover, struct error *error) {
     static struct router router; /* a process has one, until it ends */
     router.settings = settings;
-    router.token_check = crc32_update(0, token->secret, sizeof token->secret);
+    router.token_check = router_state_token_check(token);
     if (getrandom(&router.run_id, sizeof router.run_id, 0) != sizeof router.run_id)
         return error_set(error, "could not get random bytes");
     servers_init(&router.servers);

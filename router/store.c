@@ -7,6 +7,7 @@
 #include "base/file.h"
 #include "base/log.h"
 #include "base/str.h"
+#include "config/router_files.h"
 
 status store_open(struct store *store, uv_loop_t *loop, const char *directory, struct error *error) {
     *store = (struct store){.loop = loop, .directory = directory, .work.data = store};
@@ -19,10 +20,16 @@ status store_open(struct store *store, uv_loop_t *loop, const char *directory, s
     return OK;
 }
 
+/* The files for applications come first, so whoever has waited for the state finds them too. */
 static void write_file(uv_work_t *work) {
     struct store *store = work->data;
-    store->result =
+    struct router_state state;
+    status published = router_state_parse(&state, store->writing, &store->error) == OK
+                           ? router_files_write(store->directory, &state, &store->error)
+                           : FAILED;
+    status stored =
         file_write(STR_FORMAT("%s/" ROUTER_STATE_FILE, store->directory), 0644, store->writing, &store->error);
+    store->result = published == OK ? stored : FAILED;
 }
 
 static void begin_write(struct store *store);

@@ -74,6 +74,28 @@ static int end(void **state) {
 
 /* ---- merging ---- */
 
+static void hear_database(const char *member, const char *database) {
+    Routes routes = make_routes((struct told){.member = member, .epoch = 1});
+    snprintf(routes.database, sizeof routes.database, "%s", database);
+    merge_hear(&merge, &routes);
+    pass(0);
+}
+
+static void test_settings_are_those_of_the_first_member(void **state) {
+    (void)state;
+    hear_database("m2", "postgres");
+    hear_database("m1", "shop");
+    hear_database("m2", "postgres");
+    assert_string_equal(merge.routes.database, "shop");
+    lose("m1");
+    hear_database("m3", "postgres");
+    assert_string_equal(merge.routes.database, "shop");
+    hear_database("m2", "other");
+    assert_string_equal(merge.routes.database, "other");
+    hear_database("m1", "shop");
+    assert_string_equal(merge.routes.database, "shop");
+}
+
 static void test_news_without_a_majority_changes_nothing(void **state) {
     (void)state;
     HEAR("m1", "m1", 1, 10, .is_stale = true);
@@ -246,6 +268,7 @@ static void test_an_encrypted_connection_prefers_the_longest_wait(void **state) 
 int main(void) {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, begin, end)
     const struct CMUnitTest tests[] = {
+        TEST(test_settings_are_those_of_the_first_member),
         TEST(test_news_without_a_majority_changes_nothing),
         TEST(test_routes_do_not_go_back_for_one_member),
         TEST(test_the_last_among_equals_counts),
