@@ -8,7 +8,7 @@ import re
 import subprocess
 import sys
 
-OPTION = re.compile(r"^  (--\S+|[A-Z]+)( \[?[A-Z]+\]?)? +(.*)$")
+OPTION = re.compile(r"^  (--\S+|[A-Z_]+)( \[?[A-Z]+\]?)? +(.*)$")
 LISTS = re.compile(r"\n\n(Verbs|Options|Which daemon to ask)\n")
 LINK = re.compile(r"(See )?\[([^]]*)\]\(([^)#]*)(?:#[^)]*)?\)")
 
@@ -68,7 +68,7 @@ def page_of_cli(program, version):
         lines += [f".SS {quote(usage)}", *body(summary), ".PP", *body(details), *body(own["Options"])]
     lines += [".SH OPTIONS", *body(lists["Options"]), ".PP", "Every verb that asks a daemon takes these:",
               *body(lists["Which daemon to ask"])]
-    return lines + [".SH SEE ALSO", r"\fBttorchd\fR(8), \fBttorch.yaml\fR(5)"]
+    return lines + [".SH SEE ALSO", r"\fBttorchd\fR(8), \fBttorch\-router\fR(8), \fBttorch.yaml\fR(5)"]
 
 
 def page_of_daemon(program, version):
@@ -79,6 +79,16 @@ def page_of_daemon(program, version):
             "be primary no longer. Nobody needs to start it by hand.", ".PP", *body(details),
             ".SH OPTIONS", *body(lists["Options"]),
             ".SH SEE ALSO", r"\fBttorch\fR(1), \fBttorch.yaml\fR(5)"]
+
+
+def page_of_router(program: str, version: str) -> list[str]:
+    usage, summary, details, lists = help_of(program, "--help")
+    return [*head("ttorch-router", 8, version, "route applications to the primary and the replicas"),
+            ".SH SYNOPSIS", quote(usage), ".SH DESCRIPTION", *body(summary), ".PP",
+            r"\fBttorch join\fR writes its settings to \fI/etc/ttorch/router.env\fR, and starts its unit.",
+            r"\fI/usr/share/doc/ttorch/docs/ROUTER.md\fR describes the set\-up, and what happens in a failover.", ".PP",
+            *body(details), ".SH OPTIONS", *body(lists["Options"]),
+            ".SH SEE ALSO", r"\fBttorch\fR(1), \fBttorchd\fR(8)"]
 
 
 def refer(link):
@@ -120,7 +130,7 @@ def completion(program, version):
 
 
 PAGES = {"ttorch.1": page_of_cli, "ttorch.yaml.5": page_of_settings, "ttorchd.8": page_of_daemon,
-         "ttorch-guard.8": lambda *_: [".so man8/ttorchd.8"], "ttorch": completion}
+         "ttorch-router.8": page_of_router, "ttorch-guard.8": lambda *_: [".so man8/ttorchd.8"], "ttorch": completion}
 
 if __name__ == "__main__":
     print("\n".join(PAGES[sys.argv[1]](sys.argv[3], sys.argv[2])))

@@ -7,6 +7,7 @@ if get_option('b_sanitize') == 'none' and is_variable('ttorchd')
     'ttorch.yaml.5': [settings_table, man / 'man5'],
     'ttorchd.8': [ttorchd, man / 'man8'],
     'ttorch-guard.8': [ttorchd, man / 'man8'],
+    'ttorch-router.8': [ttorch_router, man / 'man8'],
     'ttorch': [ttorch, bash_completion]}
     custom_target(page, output: page, command: [system_python, files('manual.py'), page, meson.project_version(), source[0]],
                   capture: true, install: true, install_dir: source[1])
