@@ -1,12 +1,12 @@
 # One file a verb. What every program of this folder needs is a library, so that tests can have it.
-cli_deps = [model_dep, peers_dep, routes_dep, config_dep, net_dep, curl_dep, jansson_dep, pq_dep, seccomp_dep]
+cli_deps = [model_dep, peers_dep, routes_dep, config_dep, router_config_dep, net_dep, curl_dep, jansson_dep, pq_dep, seccomp_dep]
 cli_sources = files(
   'adopt/carry.c', 'adopt/giveback.c', 'adopt/host.c', 'adopt/neighbours.c', 'adopt/patroni.c', 'adopt/patroni_read.c', 'adopt/release.c',
   'adopt/running.c', 'adopt/takeover.c', 'adopt/unused.c',
   'backup/backup.c', 'backup/backup_clone.c', 'backup/backup_host.c', 'backup/backup_members.c', 'backup/backup_run.c',
   'common/cli.c', 'common/client.c', 'common/cluster_status.c', 'common/conf_append.c', 'common/conf_files.c', 'common/hba_lines.c', 'common/job.c',
   'common/ask.c', 'common/plan.c', 'common/saved.c',
-  'common/moment.c', 'common/moment_words.c', 'common/reach.c', 'common/run.c', 'common/status_routers.c', 'common/status_table.c', 'common/text.c',
+  'common/moment.c', 'common/moment_words.c', 'common/reach.c', 'common/router_place.c', 'common/run.c', 'common/status_routers.c', 'common/status_table.c', 'common/text.c',
   'common/version.c',
   'config/config.c', 'config/config_altered.c', 'config/config_change.c', 'config/config_compare.c', 'config/config_core.c',
   'config/config_file.c', 'config/config_foreign.c', 'config/config_hba.c', 'config/config_history.c', 'config/config_lines.c',
@@ -24,6 +24,8 @@ cli_sources = files(
   'restore/restore_job.c', 'restore/restore_kept.c', 'restore/restore_plan.c', 'restore/restore_rules.c', 'restore/restored.c', 'restore/restored_wal.c',
   'restore/disks.c', 'restore/inherited.c', 'restore/restore_needs.c', 'restore/restore_settings.c', 'restore/sandbox.c',
   'restore/table_name.c', 'restore/tables.c', 'restore/watcher.c',
+  'router_host/leave.c', 'router_host/local.c', 'router_host/ports.c', 'router_host/set_up.c', 'router_host/show.c', 'router_host/trial.c',
+  'router_host/variables.c',
   'setup/former.c', 'setup/init.c', 'setup/invite.c', 'setup/join.c', 'setup/join_needs.c', 'setup/join_settings.c', 'setup/key.c', 'setup/member.c',
   'setup/token.c',
 )

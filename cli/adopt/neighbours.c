@@ -80,3 +80,21 @@ status neighbours_check(const struct config *config, struct error *error) {
                               "port %u is in use by another program", self->peer_port);
     return result;
 }
+
+status neighbours_check_port(unsigned port, struct error *error) {
+    static struct config theirs;
+    glob_t files = {0};
+    status result = OK;
+    (void)glob(SETTINGS_FILES, 0, NULL, &files);
+    for (size_t i = 0; i < files.gl_pathc && result == OK; i++) {
+        if (config_load_for_client(&theirs, files.gl_pathv[i], ignore, NULL) != OK)
+            continue;
+        const struct config_member *self = &theirs.members[theirs.self];
+        if (port == self->peer_port || (config_member_has_data(self) && port == self->postgres_port) ||
+            (theirs.http_listen[0] != '\0' && port == theirs.http_port))
+            result = error_set(error, "port %u belongs to member %s of the cluster %s (%s)", port, theirs.member,
+                               theirs.cluster, files.gl_pathv[i]);
+    }
+    globfree(&files);
+    return result;
+}

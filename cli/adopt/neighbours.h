@@ -11,5 +11,7 @@
 /* FAILED: another settings file names a directory or port of the new `config`, or a program uses its port for members.
  */
 status neighbours_check(const struct config *config, struct error *error) must_check;
+/* FAILED: a member of this host has that port in its settings, even if it does not listen there now. */
+status neighbours_check_port(unsigned port, struct error *error) must_check;
 /* Tries to bind a socket of that type to a numeric address. Returns 0 if that works, otherwise the errno. */
 int neighbours_try_bind(const char *host, uint16_t port, int type);

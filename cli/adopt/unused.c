@@ -36,30 +36,51 @@ static bool is_unused(const char *server) {
     return subprocess_run(&asking, NULL) == 0 && strcmp(answer, "t\n") == 0;
 }
 
-static status switch_off(const char *version, const char *name) {
-    const char *path = STR_FORMAT("/etc/postgresql/%s/%s/start.conf", version, name);
-    const char *unit = STR_FORMAT("postgresql@%s-%s", version, name);
+/* `server` has the form 17/main. */
+static status switch_off(const char *server) {
+    const char *path = STR_FORMAT("/etc/postgresql/%s/start.conf", server);
+    const char *unit = STR_FORMAT("postgresql@%.*s-%s", (int)strcspn(server, "/"), server, strchr(server, '/') + 1);
     return run_program((const char *const[]){"sed", "-i", "s/^auto/manual/", path, NULL}, NULL) == OK
                ? run_program((const char *const[]){"systemctl", "stop", unit, NULL}, NULL)
                : FAILED;
 }
 
-/* For pg_lsclusters all clusters with that port are online when one of them is; the others have no postmaster.pid. A
- * standby is "online,recovery". */
-status unused_set_aside(unsigned port, char ret_name[static 64]) {
+static bool starts_at_boot(const char *server) {
+    char *text = file_read(STR_FORMAT("/etc/postgresql/%s/start.conf", server));
+    bool starts = text != NULL && (str_starts_with(text, "auto") || strstr(text, "\nauto") != NULL);
+    free(text);
+    return starts;
+}
+
+/* Finds the server that runs on this port; or, unless `running`, a stopped one that starts at boot. For pg_lsclusters
+ * all clusters with that port are online when one of them is; the others have no postmaster.pid. A standby is
+ * "online,recovery". */
+static bool find_server(unsigned port, bool running, char ret_name[static 64]) {
     char list[16384], *rest = list;
     ret_name[0] = '\0';
     if (geteuid() != 0 || subprocess_ask((const char *const[]){"pg_lsclusters", "--no-header", NULL}, STREAM_DROPPED,
                                          list, sizeof list, NULL) != 0)
-        return FAILED;
+        return false;
     for (char *line; (line = strsep(&rest, "\n")) != NULL;) {
         char version[12], name[48], its_port[8], state[32], data[1024];
         if (sscanf(line, "%11s %47s %7s %31s %*s %1023s", version, name, its_port, state, data) != 5 ||
-            strtoul(its_port, NULL, 10) != port || !str_starts_with(state, "online") ||
-            !file_exists(STR_FORMAT("%s/postmaster.pid", data)))
+            strtoul(its_port, NULL, 10) != port)
             continue;
-        snprintf(ret_name, 64, "%s/%s", version, name);
-        return is_unused(ret_name) ? switch_off(version, name) : FAILED;
+        bool runs = str_starts_with(state, "online") && file_exists(STR_FORMAT("%s/postmaster.pid", data));
+        if (runs == running && (runs || starts_at_boot(STR_FORMAT("%s/%s", version, name)))) {
+            snprintf(ret_name, 64, "%s/%s", version, name);
+            return true;
+        }
     }
-    return FAILED;
+    return false;
 }
+
+status unused_find(unsigned port, char ret_name[static 64]) {
+    return find_server(port, true, ret_name) && is_unused(ret_name) ? OK : FAILED;
+}
+
+status unused_set_aside(unsigned port, char ret_name[static 64]) {
+    return unused_find(port, ret_name) == OK ? switch_off(ret_name) : FAILED;
+}
+
+bool unused_starts_at_boot(unsigned port, char ret_name[static 64]) { return find_server(port, false, ret_name); }

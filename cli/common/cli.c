@@ -10,6 +10,7 @@
 
 #include "base/secret.h"
 #include "base/str.h"
+#include "cli/common/router_place.h"
 #include "config/config.h"
 
 static struct {
@@ -65,7 +66,14 @@ void cli_print_complaint(void *user, const char *line, const char *hint) {
 
 status cli_connect_by(const char *file, struct client *ret_client) {
     *ret_client = (struct client){0};
-    if (access(file, F_OK) != 0 && errno == ENOENT) {
+    bool is_missing = access(file, F_OK) != 0 && errno == ENOENT;
+    if (is_missing && strcmp(file, CONFIG_DEFAULT_FILE) == 0 && router_place_exists()) {
+        fprintf(stderr, "ttorch: this host has only a router, which cannot run this command\n"
+                        "hint: Run it on a member, or add --url http://HOST:8008. \"ttorch status\" lists the members; "
+                        "\"ttorch dsn\" and \"ttorch psql\" work here too.\n");
+        return FAILED;
+    }
+    if (is_missing) {
         fprintf(
             stderr,
             "ttorch: this host is not a member of a cluster: settings file \"%s\" does not exist\n"
@@ -127,6 +135,10 @@ static status take_token(struct client *client, struct error *error) {
 }
 
 bool cli_has_daemon(void) { return given.url != NULL || given.socket != NULL || access(given.config, F_OK) == 0; }
+
+bool cli_names_daemon(void) {
+    return given.url != NULL || given.socket != NULL || strcmp(given.config, CONFIG_DEFAULT_FILE) != 0;
+}
 
 status cli_connect(struct client *ret_client) {
     struct error error;

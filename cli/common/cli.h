@@ -20,6 +20,7 @@ extern const struct program verb_rejoin;
 extern const struct program verb_recover;
 extern const struct program verb_init;
 extern const struct program verb_join;
+extern const struct program verb_leave;
 extern const struct program verb_release;
 extern const struct program verb_member;
 extern const struct program verb_key;
@@ -56,6 +57,8 @@ extern const struct option daemon_options[];
 
 /* Whether these options name a daemon, or this host has the settings file of one. */
 bool cli_has_daemon(void);
+/* Whether --url, --socket or --config names a daemon. */
+bool cli_names_daemon(void);
 
 /* The daemon that these options name, else that of the settings file. Fails with one or several complaints on stderr.
  */

@@ -7,6 +7,7 @@
 #include "base/silence.h"
 #include "cli/common/cli.h"
 #include "cli/common/text.h"
+#include "cli/router_host/local.h"
 #include "model/view.h"
 
 /* libpq tries the hosts one after another: a dead one must not hold a client up for long. */
@@ -74,7 +75,7 @@ status dsn_text(const struct cluster_status *cluster, const struct dsn *dsn, cha
 }
 
 static struct {
-    bool read, any, primary;
+    bool read, any, primary, router, members;
     struct dsn dsn;
 } given;
 
@@ -85,6 +86,8 @@ static const struct option options[] = {
      .excludes = 1},
     {"--database", OPTION_TEXT, "NAME", "database to connect to", &given.dsn.database, .likely = true},
     {"--user", OPTION_TEXT, "NAME", "role to connect as", &given.dsn.user},
+    {"--router", OPTION_FLAG, NULL, "name this host's router (default: if it has one)", &given.router, .excludes = 2},
+    {"--members", OPTION_FLAG, NULL, "name the members, even if this host has a router", &given.members, .excludes = 2},
     {0}};
 
 /* Replicas in the order that the daemon gives, then those that may not serve readers now, then the primary. */
@@ -142,8 +145,35 @@ static void put_primary_last(struct cluster_status *cluster) {
         }
 }
 
+/* The router chooses the server, and holds a connection during a failover: so this has neither target_session_attrs nor
+ * connect_timeout. */
+static int print_for_router(void) {
+    static struct router_state state;
+    struct error error;
+    bool runs;
+    if (local_router_read_routes(&state, &runs, &error) == FAILED)
+        return cli_failed(&error);
+    const struct router_forms forms = router_files_forms(&state);
+    const struct client_tls tls = client_tls_read(forms.options);
+    const char *host = router_forms_host(&forms);
+    printf("host=%s", host);
+    print_value(stdout, "hostaddr", strcmp(host, forms.address) != 0 ? forms.address : NULL);
+    printf(" port=%u", router_forms_port(&forms, given.read ? ROUTER_READ : given.any ? ROUTER_ANY : ROUTER_WRITE));
+    print_value(stdout, "dbname", given.dsn.database);
+    print_value(stdout, "user", given.dsn.user);
+    print_value(stdout, "fallback_application_name", given.read ? READER_NAME : NULL);
+    printf("%s%s\n", tls.options[0] != '\0' ? " " : "", tls.options);
+    if (!runs) {
+        (void)local_router_refuse_stopped(&error);
+        fprintf(stderr, "warning: %s\nhint: %s\n", error.text, error.hint);
+    }
+    return EXIT_DONE;
+}
+
 static int run(void) {
     struct error error;
+    if (given.router || (!given.members && local_router_serves_cluster()))
+        return print_for_router();
     auto_status *cluster = cli_status();
     if (cluster == NULL)
         return EXIT_FAILED;
@@ -169,7 +199,9 @@ const struct program verb_dsn = {
     .synonyms = "url uri connect conninfo",
     .summary = "Print a connection string that finds the primary.",
     .details = "For libpq and programs that use it: psql \"$(ttorch dsn)\". It lists all members with data, so it "
-               "stays valid when the primary changes. It has the TLS parameters of publish.options, such as sslmode.",
+               "stays valid when the primary changes. It has the TLS parameters of publish.options, such as "
+               "sslmode.\n\nOn a host with a router, it names the router's port for writes instead, and with --read or "
+               "--any its port for reads.",
     .options = options,
     ASKS_DAEMON,
     .run = run,

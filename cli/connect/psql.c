@@ -10,6 +10,7 @@
 #include "base/environment.h"
 #include "base/str.h"
 #include "cli/common/cli.h"
+#include "cli/router_host/local.h"
 #include "config/client_tls.h"
 #include "config/config.h"
 
@@ -17,7 +18,7 @@ static struct {
     const char *command, *database, *member, *user;
     const char *const *more; /* for psql itself; NULL = none */
     bool standby;
-} given = {.database = "postgres"};
+} given;
 
 #define ARGUMENTS_MAX 64
 
@@ -102,9 +103,10 @@ static void export_tls_options(const char *options) {
 }
 
 /* psql would read a name with "=" as a connection string, so it gets one that has only the name. */
-static void fill_database(struct command_line *line) {
+static void fill_database(struct command_line *line, const char *usual) {
     size_t length = (size_t)snprintf(line->database, sizeof line->database, "dbname='");
-    for (const char *at = given.database; *at != '\0' && length + 4 < sizeof line->database; at++) {
+    for (const char *at = given.database != NULL ? given.database : usual;
+         *at != '\0' && length + 4 < sizeof line->database; at++) {
         if (*at == '\'' || *at == '\\')
             line->database[length++] = '\\';
         line->database[length++] = *at;
@@ -141,9 +143,51 @@ static status make_command(struct command_line *line, bool standby, struct error
             (void)!chdir("/"); /* that user cannot be in /root */
         (void)add_arguments(line, (const char *const[]){"runuser", "-u", line->user, "--", NULL});
     }
-    fill_database(line);
+    fill_database(line, "postgres");
     (void)add_arguments(line, (const char *const[]){"psql", "-h", line->host, "-p", line->port, "-U", line->role, "-d",
                                                     line->database, NULL});
+    return OK;
+}
+
+static status fill_from_router(struct command_line *line, const struct router_state *state, struct error *error) {
+    const struct router_forms forms = router_files_forms(state);
+    const Routes *routes = &state->routes;
+    const RouteServer *named = given.member != NULL ? local_router_server(routes, given.member) : NULL;
+    bool has_replica = false;
+    for (const RouteServer *server = routes->servers; server < routes->servers + routes->servers_count; server++)
+        has_replica |= server->reads && server != local_router_primary(routes);
+    if (given.member != NULL && named == NULL)
+        return error_set_hint(error, "\"ttorch status\" lists the members.",
+                              "the router knows no PostgreSQL of a member \"%s\"", given.member);
+    if (given.standby && !has_replica)
+        return error_set(error, "no standby serves readers now");
+    snprintf(line->host, sizeof line->host, "%s", named != NULL ? named->host : router_forms_host(&forms));
+    snprintf(line->port, sizeof line->port, "%u",
+             named != NULL   ? named->port
+             : given.standby ? forms.read_port
+                             : forms.port);
+    snprintf(line->role, sizeof line->role, "%s", given.user != NULL ? given.user : forms.user);
+    if (named == NULL)
+        setenv("PGHOSTADDR", forms.address, 1);
+    if (given.standby) /* the port for reads can fall back to the primary */
+        setenv("PGTARGETSESSIONATTRS", "standby", 1);
+    export_tls_options(forms.options);
+    fill_database(line, forms.database);
+    return OK;
+}
+
+/* A router's host knows no superuser, so psql logs in as an application does. */
+static status make_command_for_router(struct command_line *line, struct error *error) {
+    static struct router_state state;
+    bool runs;
+    if (local_router_read_routes(&state, &runs, error) == FAILED)
+        return FAILED;
+    if (!runs && given.member == NULL)
+        return local_router_refuse_stopped(error);
+    if (fill_from_router(line, &state, error) == FAILED)
+        return FAILED;
+    (void)add_arguments(line, (const char *const[]){"psql", "-h", line->host, "-p", line->port, "-d", line->database,
+                                                    line->role[0] != '\0' ? "-U" : NULL, line->role, NULL});
     return OK;
 }
 
@@ -154,13 +198,15 @@ static const struct option psql_options[] = {
     {"--standby", OPTION_FLAG, NULL, "connect to a standby, which is read-only", &given.standby, .excludes = 1},
     {"--command", OPTION_TEXT, "SQL", "run this command and exit", &given.command, .letter = 'c'},
     {"--user", OPTION_TEXT, "ROLE", "role to log in as (default: the superuser)", &given.user, .letter = 'U'},
-    {"--database", OPTION_TEXT, "DATABASE", "database to connect to", &given.database, .letter = 'd'},
+    {"--database", OPTION_TEXT, "DATABASE", "database to connect to (default: postgres)", &given.database,
+     .letter = 'd'},
     {0}};
 
 static int run_psql(void) {
     struct command_line line = {0};
     struct error error;
-    if (make_command(&line, given.standby, &error) != OK)
+    if ((local_router_is_alone() ? make_command_for_router(&line, &error)
+                                 : make_command(&line, given.standby, &error)) != OK)
         return cli_failed(&error);
     if ((given.more != NULL && !add_arguments(&line, given.more)) ||
         (given.command != NULL && !add_arguments(&line, (const char *const[]){"-c", given.command, NULL})))
@@ -178,7 +224,8 @@ const struct program verb_psql = {
                "ttorch psql -- -At -c 'SHOW work_mem'\n"
                "ttorch psql --standby -- -f report.sql\n\n"
                "On the server's own host, root needs no password. From other hosts, use --user, with the password in "
-               "PGPASSWORD or ~/.pgpass.",
+               "PGPASSWORD or ~/.pgpass. On a router's host, it connects through the router, by default with "
+               "publish.user and publish.database.",
     .rest = &given.more,
     .options = psql_options,
     ASKS_DAEMON,

@@ -10,10 +10,15 @@
 #include "cli/common/cli.h"
 #include "cli/common/status_table.h"
 #include "cli/common/text.h"
+#include "cli/router_host/local.h"
+#include "cli/router_host/show.h"
 
+/* In this file, a `client` that is NULL stands for this host's router. */
 static int print_once(const struct client *client, bool as_json) {
     struct error error;
     auto_status *cluster = NULL;
+    if (client == NULL)
+        return router_show(stdout, as_json, text_colours(stdout), &error) == OK ? EXIT_DONE : cli_failed(&error);
     if (status_get(client, &cluster, &error) != OK)
         return cli_failed(&error);
     if (as_json)
@@ -55,7 +60,8 @@ static int wait_ready(const struct client *client, bool as_json, double seconds)
     for (;;) {
         struct error error;
         auto_status *cluster = NULL;
-        if (status_get(client, &cluster, &error) == OK && check_ready(cluster, &error) == OK)
+        if (client == NULL ? router_check_ready(&error) == OK
+                           : status_get(client, &cluster, &error) == OK && check_ready(cluster, &error) == OK)
             return print_once(client, as_json);
         if (time_now() >= deadline) {
             fprintf(stderr, "ttorch: after %.0f s: %s\n", seconds, error.text);
@@ -95,10 +101,10 @@ static void draw(const struct client *client, bool terminal, bool colours) {
         return;
     struct error error;
     auto_status *cluster = NULL;
-    if (status_get(client, &cluster, &error) == OK)
-        status_table_print(frame, cluster, colours);
-    else
+    if ((client != NULL ? status_get(client, &cluster, &error) : router_show(frame, false, colours, &error)) != OK)
         fprintf(frame, "%s\n", error.text);
+    else if (client != NULL)
+        status_table_print(frame, cluster, colours);
     fclose(frame);
     fputs(terminal ? "\033[H\033[2J" : "", stdout);
     fputs(text, stdout);
@@ -121,7 +127,7 @@ static int watch(const struct client *client, double seconds) {
 }
 
 static struct {
-    bool json;
+    bool json, router;
     double watch, wait; /* seconds; 0 = not given */
 } given;
 
@@ -132,15 +138,16 @@ static const struct option options[] = {
     {"--wait", OPTION_MAYBE_SECONDS, "SECONDS",
      "first wait until all standbys have caught up, for at most 120 s, or SECONDS", &given.wait, .minimum = 120,
      .excludes = 2},
+    {"--router", OPTION_FLAG, NULL, "show this host's router (default: if this host is no member)", &given.router},
     {0}};
 
 static int run(void) {
-    struct client client;
-    if (cli_connect(&client) != OK)
+    struct client daemon, *client = given.router || local_router_is_alone() ? NULL : &daemon;
+    if (client != NULL && cli_connect(client) != OK)
         return EXIT_FAILED;
     if (given.wait > 0)
-        return wait_ready(&client, given.json, given.wait);
-    return given.watch > 0 ? watch(&client, given.watch) : print_once(&client, given.json);
+        return wait_ready(client, given.json, given.wait);
+    return given.watch > 0 ? watch(client, given.watch) : print_once(client, given.json);
 }
 
 const struct program verb_status = {
@@ -150,7 +157,8 @@ const struct program verb_status = {
     .details = "The first line shows the cluster, its epoch, its primary, and which standbys confirm commits: with ANY "
                "1 (m2, m3), a commit returns when m2 or m3 has it on disk too. Lag is the WAL that a member has not "
                "received yet. Sync shows whether a member confirms commits. The exit code is 0 even without a primary: "
-               "in scripts, use --wait or \"ttorch check\".",
+               "in scripts, use --wait or \"ttorch check\".\n\nOn a router's host, it shows where the router sends "
+               "connections, and fails if the router does not run. There, --wait waits for a primary.",
     .options = options,
     ASKS_DAEMON,
     .run = run,

@@ -7,31 +7,31 @@
 #include <string.h>
 
 #include "base/file.h"
+#include "base/names.h"
 #include "base/str.h"
 #include "cli/adopt/host.h"
 #include "cli/adopt/running.h"
 #include "cli/adopt/takeover.h"
 #include "cli/common/cli.h"
 #include "cli/common/reach.h"
+#include "cli/router_host/set_up.h"
 #include "cli/setup/join_needs.h"
 #include "cli/setup/join_settings.h"
 #include "config/edit.h"
 
+/* A member and a router have different defaults, so each sets its own. */
 static struct {
-    const char *host, *token, *address, *file, *key_file, *state_directory, *adopt;
-    unsigned port, peer_port;
+    const char *host, *token, *address, *file, *key_file, *state_directory, *adopt, *listen;
+    unsigned port, peer_port, read_port;
     double timeout;
     bool anew, from_backup, has_problems;
-} given = {.file = "/etc/ttorch/ttorch.yaml",
-           .key_file = "/etc/ttorch/cluster.key",
-           .port = 5432,
-           .peer_port = 7432,
-           .timeout = 3600};
+} given;
 
 static const struct option options[] = {
     {"HOST", OPTION_TEXT, NULL, "any member, as HOST, or HOST:PORT if its ttorchd does not use port 7432", &given.host,
      .required = true},
-    {"TOKEN", OPTION_TEXT, NULL, "token from \"ttorch member add\"", &given.token, .required = true},
+    {"TOKEN", OPTION_TEXT, NULL, "token from \"ttorch member add\" or \"ttorch router add\"", &given.token,
+     .required = true},
     {"--adopt", OPTION_TEXT, "VERSION/NAME", "adopt this running standby (default: the one on this host)", &given.adopt,
      .excludes = 1},
     {"--new", OPTION_FLAG, NULL, "clone the data, even if a PostgreSQL is running here", &given.anew, .excludes = 1},
@@ -39,13 +39,21 @@ static const struct option options[] = {
     {"--accept-problems", OPTION_FLAG, NULL, "join even if a locale, library or file of the primary is missing here",
      &given.has_problems},
     {"--address", OPTION_TEXT, "HOST", "address of this host for other members (default: detected)", &given.address},
-    {"--port", OPTION_NUMBER, "PORT", "PostgreSQL port", &given.port, .minimum = 1, .maximum = 65535},
-    {"--peer-port", OPTION_NUMBER, "PORT", "port of ttorchd for other members", &given.peer_port, .minimum = 1,
-     .maximum = 65535},
-    {"--file", OPTION_TEXT, "PATH", "settings file to write", &given.file},
-    {"--key-file", OPTION_TEXT, "PATH", "key file to write", &given.key_file},
-    {"--state-directory", OPTION_TEXT, "PATH", "directory for ttorchd's own state", &given.state_directory},
-    {"--timeout", OPTION_SECONDS, "SECONDS", "how long to wait until this host streams", &given.timeout},
+    {"--port", OPTION_NUMBER, "PORT", "PostgreSQL port, or a router's port for writes (default: 5432)", &given.port,
+     .minimum = 1, .maximum = 65535},
+    {"--read-port", OPTION_NUMBER, "PORT", "a router's port for reads (default: the one after --port)",
+     &given.read_port, .minimum = 1, .maximum = 65535},
+    {"--listen", OPTION_TEXT, "ADDRESSES", "a router's IP addresses, or * for all (default: 127.0.0.1,::1)",
+     &given.listen},
+    {"--peer-port", OPTION_NUMBER, "PORT", "port of ttorchd for other members (default: 7432)", &given.peer_port,
+     .minimum = 1, .maximum = 65535},
+    {"--file", OPTION_TEXT, "PATH", "settings file to write (default: /etc/ttorch/ttorch.yaml, or router.env there)",
+     &given.file},
+    {"--key-file", OPTION_TEXT, "PATH", "key file to write (default: /etc/ttorch/cluster.key)", &given.key_file},
+    {"--state-directory", OPTION_TEXT, "PATH", "directory for the state of ttorchd, or of the router",
+     &given.state_directory},
+    {"--timeout", OPTION_SECONDS, "SECONDS",
+     "how long to wait until this host streams or routes (default: 3600, or 30)", &given.timeout},
     {0}};
 
 /* "10.0.0.1:7432" or "[::1]:7432"; a port that is not said is ttorch's own. */
@@ -175,18 +183,72 @@ static int go_on(const char *member) {
     return finish(host_go_on(given.file, NULL, member, given.timeout), true);
 }
 
+static const char *find_option_of_members(void) {
+    const struct {
+        const char *name;
+        bool is_given;
+    } of_members[] = {{"--adopt", given.adopt != NULL},      {"--new", given.anew},
+                      {"--from-backup", given.from_backup},  {"--accept-problems", given.has_problems},
+                      {"--address", given.address != NULL},  {"--peer-port", given.peer_port != 0},
+                      {"--key-file", given.key_file != NULL}};
+    for (unsigned i = 0; i < sizeof of_members / sizeof *of_members; i++)
+        if (of_members[i].is_given)
+            return of_members[i].name;
+    return NULL;
+}
+
+static int join_as_router(void) {
+    char host[HOST_MAX_LENGTH + 1];
+    struct error error;
+    struct router_request request = {.host = host,
+                                     .peer_port = split(given.host, host),
+                                     .listen = given.listen,
+                                     .file = given.file,
+                                     .directory = given.state_directory,
+                                     .port = given.port,
+                                     .read_port = given.read_port,
+                                     .timeout = given.timeout};
+    const char *of_members = find_option_of_members();
+    if (of_members != NULL)
+        return program_complain(&verb_join,
+                                "%s is for members, and this token is a router's\n"
+                                "hint: A router takes --port, --read-port and --listen.",
+                                of_members);
+    if (router_token_parse(&request.token, given.token, &error) == FAILED)
+        return program_complain(&verb_join, "%s%s%s", error.text, error.hint[0] != '\0' ? "\nhint: " : "", error.hint);
+    if (request.peer_port == 0 || !(host_is_numeric(host) || host_is_name(host)))
+        return program_complain(&verb_join,
+                                "invalid HOST; write a member's name or address, such as 10.0.0.1 or 10.0.0.1:7432");
+    return router_set_up(&request);
+}
+
+static void set_defaults_of_member(void) {
+    given.file = given.file != NULL ? given.file : CONFIG_DEFAULT_FILE;
+    given.key_file = given.key_file != NULL ? given.key_file : "/etc/ttorch/cluster.key";
+    given.port = given.port != 0 ? given.port : 5432;
+    given.peer_port = given.peer_port != 0 ? given.peer_port : 7432;
+    given.timeout = given.timeout > 0 ? given.timeout : 3600;
+}
+
 static int run(void) {
     struct key invitation;
     if (given.host == NULL || given.token == NULL)
-        return program_complain(
-            &verb_join,
-            "HOST and TOKEN are required; to get the complete command, run \"ttorch member add NAME\" on a member");
-    if (!invitation_parse(&invitation, given.token))
-        return program_complain(
-            &verb_join, "invalid or incomplete token; a token has the form m2.17. followed by 64 digits and letters");
+        return program_complain(&verb_join, "HOST and TOKEN are required; to get the complete command, run \"ttorch "
+                                            "member add NAME\" or \"ttorch router add NAME\" on a member");
     host_make_absolute(&given.file);
     host_make_absolute(&given.key_file);
     host_make_absolute(&given.state_directory);
+    if (!invitation_parse(&invitation, given.token) && router_token_is_meant(given.token))
+        return join_as_router();
+    if (!invitation_parse(&invitation, given.token))
+        return program_complain(
+            &verb_join, "invalid or incomplete token; a token has the form m2.17. followed by 64 digits and letters");
+    if (given.read_port != 0 || given.listen != NULL)
+        return program_complain(&verb_join,
+                                "%s is for routers, and this token is a member's\n"
+                                "hint: To get a router's token, run \"ttorch router add NAME\" on a member.",
+                                given.listen != NULL ? "--listen" : "--read-port");
+    set_defaults_of_member();
     if (file_exists(given.file))
         return go_on(invitation.observer);
     struct error error;
@@ -200,10 +262,12 @@ static int run(void) {
 
 const struct program verb_join = {
     .name = "ttorch join",
-    .summary = "Add this host to a running cluster.",
+    .summary = "Add this host to a running cluster, as a member or as a router.",
     .details = "ttorch join HOST TOKEN\n\nFetches the cluster's key and settings from that member, starts ttorchd, "
                "clones the data, and waits until this host streams. If a standby of the same cluster runs here, ttorch "
-               "adopts it without a new copy.",
+               "adopts it without a new copy.\n\nWith a token from \"ttorch router add\", it starts a router for the "
+               "applications of this host instead, and prints its two URLs. Run it again to change the token, the "
+               "ports or the addresses; whatever you do not name stays.",
     .options = options,
     .run = run,
 };

@@ -30,6 +30,8 @@ TYPED = {  # the test that types all commands of a page, or those in its blocks 
     "PUBLISHING.md console": "cluster/docs/test_commands.py",
     "READ_REPLICAS.md": "cluster/docs/test_commands.py",
     "REPLICATION.md": "cluster/docs/test_commands.py",
+    "ROUTER.md": "cluster/router/test_router_host.py",
+    "ROUTER.md console": "hosts/test_router.py",
     "SECURITY.md": "cluster/docs/test_commands.py",
     "SLOTS.md": "cluster/docs/test_commands.py",
     "TLS.md": "cluster/security/test_client_tls.py",

@@ -1,4 +1,4 @@
-/* Any text as a time, as a pasted value, and as a file for `ttorch config apply`. */
+/* Any text as a time, as a pasted value, as a file for `ttorch config apply`, and as a router's settings file. */
 #include <stdint.h>
 #include <stdlib.h>
 #include <string.h>
@@ -7,6 +7,7 @@
 #include "cli/common/moment.h"
 #include "cli/config/config_compare.h"
 #include "cli/config/config_foreign.h"
+#include "cli/router_host/variables.h"
 
 #define NOW_S INT64_C(1798540200)
 
@@ -33,11 +34,22 @@ static void read_as_file(const char *text) {
     json_decref(config);
 }
 
+static void read_as_variables(const char *text) {
+    struct variables variables = {0};
+    char port[8];
+    if (variables_parse(&variables, text, NULL) == OK && variables_set(&variables, "PORT", "1", NULL) == OK) {
+        require(variables_get(&variables, "PORT", port, sizeof port) && strcmp(port, "1") == 0);
+        (void)variables_get(&variables, "TOKEN", port, sizeof port);
+    }
+    variables_free(&variables);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t length) {
     char *text = strndup((const char *)bytes, length);
     require(text != NULL);
     read_as_time(text);
     read_as_file(text);
+    read_as_variables(text);
     free(config_pasted_value(text, true));
     free(text);
     return 0;

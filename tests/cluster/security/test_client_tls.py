@@ -10,6 +10,7 @@ import psycopg2
 import pytest
 
 from cluster import BUILD, SOURCE, Cluster, free_ports, give, postgres_programs
+from router_host import RouterHost
 
 sys.path.insert(0, str(SOURCE / "tests/checks"))
 import commands  # noqa: E402 pylint: disable=wrong-import-position
@@ -132,6 +133,57 @@ def test_every_form_verifies(pair):
     finally:
         shutil.copy(pair.directory / "ca.crt", authority)
     wait_reports(pair)
+
+
+JAVA_CLIENT = """
+public class Client {
+    public static void main(String[] urls) throws Exception {
+        for (String url : urls)
+            try (var connection = java.sql.DriverManager.getConnection(url, "app", "word")) {
+                System.out.println("connected");
+            } catch (java.sql.SQLException error) {
+                System.out.println(error.getMessage().contains("could not be verified") ? "wrong name" : error);
+            }
+    }
+}
+"""
+NODE_CLIENT = """
+const client = new (require("pg").Client)({connectionString: process.argv[1]});
+client.connect().then(() => "connected", error => error.code).then(result => { console.log(result); process.exit(); });
+"""
+
+
+@pytest.mark.limit(180)
+def test_clients_verify_through_a_router(pair):
+    with RouterHost(pair, "app1") as host:
+        printed = pair.wait(lambda: "verify-full" in (now := host.join(host.ports())) and now, 30, "the URLs verify")
+        assert all(f"the certificate of {member} is not valid for localhost" in printed for member in pair.members), printed
+        host.start_as_printed(printed)
+        pair.wait(lambda: "//app@localhost" in host.type("ttorch status"), 30, "the router has the settings of m1")
+        variables = f"set -a; . {host.directory}/database.env; NODE_PATH=/usr/share/nodejs:{SOURCE}/build/node/node_modules; "
+        node = f"{variables} node -e '{NODE_CLIENT}' \"$TTORCH_PLAIN_WRITE_URL\""
+        assert shell(pair, node) == "ERR_TLS_CERT_ALTNAME_INVALID\n"
+        type_chapter(pair, "Verify through a router")
+        try:
+            wait_reports(pair, "is not valid for the DNS name localhost (publish.router_host)")
+            issue(pair, "common", names=f"{NAMES},DNS:localhost")
+            link(pair, "common", "crt", "key")
+            wait_reports(pair)
+            assert serves(pair, "common") and "warning" not in host.join()
+            for client in ['psql "$(ttorch dsn --user app --database app)"', "ttorch psql --",
+                           '. router/database.env; psql "$READ_REPLICA_POOL_URL"', "PGSERVICEFILE=router/pg_service.conf psql service=rw"]:
+                assert host.type(f"{client} -Atc 'SELECT ssl FROM pg_stat_ssl WHERE pid = pg_backend_pid()'") == "t\n"
+            assert shell(pair, node) == "connected\n"
+            (pair.directory / "Client.java").write_text(JAVA_CLIENT, encoding="utf-8")
+            assert shell(pair, f"{variables} echo 127.0.0.1 localhost other >hosts; java -XX:TieredStopAtLevel=1 -Djdk.net.hosts.file=hosts "
+                               '-cp /usr/share/java/postgresql.jar Client.java "$TTORCH_JDBC_WRITE_URL" '
+                               '"${TTORCH_JDBC_WRITE_URL/localhost/other}"') == "connected\nwrong name\n"
+
+            pair.members[0].ttorch("config", "set", "--yes", "publish.router_host=router.db.example.org")
+            pair.wait(lambda: host.type("ttorch dsn").startswith("host=router.db.example.org hostaddr=127.0.0.1 "), 30, "dsn has the name")
+            host.type('psql "$(ttorch dsn --user app --database app)" -c ""')
+        finally:
+            pair.members[0].ttorch("config", "unset", "--yes", "publish.router_host")
 
 
 @pytest.mark.limit(180)

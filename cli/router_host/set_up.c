@@ -1,0 +1,318 @@
+/* Sets up the router of an application's host. Every step can be repeated: all checks come first, then the settings
+ * file, which is replaced as a whole, and then a restart, which ends no connection. */
+#include "cli/router_host/set_up.h"
+
+#include <errno.h>
+#include <libgen.h>
+#include <pwd.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "base/file.h"
+#include "base/names.h"
+#include "base/path.h"
+#include "base/str.h"
+#include "base/time.h"
+#include "cli/common/cli.h"
+#include "cli/common/router_place.h"
+#include "cli/common/run.h"
+#include "cli/router_host/local.h"
+#include "cli/router_host/ports.h"
+#include "cli/router_host/trial.h"
+#include "cli/router_host/variables.h"
+#include "config/config.h"
+#include "net/router_call.h"
+
+#define DEFAULT_TIMEOUT_S    30
+#define FIRST_PORT_FOR_USERS 1024
+
+struct set_up {
+    const struct router_request *request;
+    const char *file;
+    bool has_unit;
+    struct variables variables;
+    struct router_settings before, settings; /* `before` is all zero unless the file had valid ones */
+    Routes routes;                           /* of the member that was asked */
+    struct router_state state;               /* all zero unless a router has written one */
+    bool runs;
+};
+
+bool router_has_unit(const char *file) {
+    return strcmp(file, ROUTER_SETTINGS_FILE) == 0 && file_exists("/run/systemd/system");
+}
+
+/* ---- settings ---- */
+
+/* A router without stored routes needs one of these, so it gets all members, and not only the one that was named. */
+static status set_members(struct set_up *job, struct error *error) {
+    char members[sizeof job->settings.members] = "", named[HOST_PLACE_MAX], place[HOST_PLACE_MAX];
+    host_place(named, sizeof named, job->request->host, job->request->peer_port);
+    str_append(members, sizeof members, "%s", named);
+    for (unsigned i = 0, count = 1; i < job->routes.sources_count && count < VOTERS_MAX; i++) {
+        host_place(place, sizeof place, job->routes.sources[i].host, job->routes.sources[i].port);
+        if (strcmp(place, named) != 0) {
+            str_append(members, sizeof members, ",%s", place);
+            count++;
+        }
+    }
+    return variables_set(&job->variables, "MEMBERS", members, error);
+}
+
+static status set_ports(struct set_up *job, struct error *error) {
+    const struct router_request *request = job->request;
+    char port[16], read_port[16];
+    snprintf(port, sizeof port, "%u", request->port);
+    snprintf(read_port, sizeof read_port, "%u", request->read_port != 0 ? request->read_port : request->port + 1);
+    if (request->port != 0 && variables_set(&job->variables, "PORT", port, error) == FAILED)
+        return FAILED;
+    bool follows_port = request->port != 0 && (job->before.port == 0 || request->port == job->before.read_port);
+    return request->read_port != 0 || follows_port ? variables_set(&job->variables, "READ_PORT", read_port, error) : OK;
+}
+
+/* The unit names its directory itself, and cannot write to another one. */
+static status set_directory(struct set_up *job, struct error *error) {
+    char directory[PATH_MAX_LENGTH + 2] = ROUTER_DEFAULT_DIRECTORY;
+    if (job->request->directory != NULL)
+        snprintf(directory, sizeof directory, "%s", job->request->directory);
+    else
+        (void)variables_get(&job->variables, "DIRECTORY", directory, sizeof directory);
+    if (job->has_unit && strcmp(directory, ROUTER_DEFAULT_DIRECTORY) != 0)
+        return error_set_hint(error, "Name no other directory, or start the router yourself with another --file.",
+                              "the unit " ROUTER_UNIT " keeps its state in " ROUTER_DEFAULT_DIRECTORY);
+    return variables_set(&job->variables, "DIRECTORY", directory, error);
+}
+
+/* Lines that the operator has added stay as they are. */
+static status make_settings(struct set_up *job, struct error *error) {
+    const struct router_request *request = job->request;
+    struct variables *variables = &job->variables;
+    char token[ROUTER_TOKEN_MAX + 1];
+    router_token_text(&request->token, token);
+    if (variables->lines[0] == NULL &&
+        variables_parse(variables, "# Settings of ttorch-router: see \"man ttorch-router\".\n", error) == FAILED)
+        return FAILED;
+    if (set_members(job, error) == FAILED || variables_set(variables, "TOKEN", token, error) == FAILED ||
+        variables_set(variables, "TOKEN_FILE", NULL, error) == FAILED || set_ports(job, error) == FAILED ||
+        (request->listen != NULL && variables_set(variables, "LISTEN", request->listen, error) == FAILED) ||
+        set_directory(job, error) == FAILED)
+        return FAILED;
+    if (router_settings_read(&job->settings, variables->lines, error) == FAILED)
+        return error_prefix(error, "the settings for \"%s\" would be invalid", job->file);
+    if (job->has_unit && (job->settings.port < FIRST_PORT_FOR_USERS || job->settings.read_port < FIRST_PORT_FOR_USERS))
+        return error_set_hint(error, "Choose others with --port and --read-port.",
+                              "the router runs without privileges, so it cannot use ports below %d",
+                              FIRST_PORT_FOR_USERS);
+    return OK;
+}
+
+/* ---- checks ---- */
+
+/* Whether this user can write into the directory, or could create it. */
+static bool can_write_in(const char *directory) {
+    return access(file_exists(directory) ? directory : dirname(STR_FORMAT("%s", directory)), W_OK) == 0;
+}
+
+static status check_host(const struct set_up *job, struct error *error) {
+    static const char hint[] = "Run this command as root, or name other places with --file and --state-directory.";
+    const char *parent = dirname(STR_FORMAT("%s", job->file));
+    if (!can_write_in(parent))
+        return error_set_hint(error, hint, "could not write into \"%s\": %s", parent, strerror(errno));
+    if (!can_write_in(job->settings.directory))
+        return error_set_hint(error, hint, "could not write into \"%s\": %s", job->settings.directory, strerror(errno));
+    if (job->has_unit && getpwnam(ROUTER_USER) == NULL)
+        return error_set_hint(error, "Run \"useradd --system --user-group " ROUTER_USER "\", as the package does.",
+                              "user " ROUTER_USER " does not exist");
+    return OK;
+}
+
+/* The applications of this host would silently write to another database. `ttorch recover` changes the cluster's id,
+ * but not the token. */
+static status check_same_cluster(const struct set_up *job, struct error *error) {
+    const Routes *known = &job->state.routes;
+    if (!job->state.has_routes || known->cluster_id == job->routes.cluster_id ||
+        strcmp(job->before.token, job->settings.token) == 0)
+        return OK;
+    return error_set_hint(error,
+                          "To replace it, run \"ttorch leave\" first. A second router needs its own --file, "
+                          "--state-directory and --port.",
+                          "this host already has a router for another cluster, %s", known->cluster_name);
+}
+
+/* ---- the start ---- */
+
+static status make_directories(const struct set_up *job, struct error *error) {
+    const char *parent = dirname(STR_FORMAT("%s", job->file)), *directory = job->settings.directory;
+    const struct passwd *user = geteuid() == 0 && !file_exists(directory) ? getpwnam(ROUTER_USER) : NULL;
+    (void)umask(022); /* applications read their URLs there */
+    if (!path_create_directory(parent, 0755))
+        return error_set(error, "could not make \"%s\": %s", parent, strerror(errno));
+    if (!path_create_directory(directory, 0755) || (user != NULL && chown(directory, user->pw_uid, user->pw_gid) != 0))
+        return error_set(error, "could not make \"%s\": %s", directory, strerror(errno));
+    return OK;
+}
+
+static status refuse_start(struct error *error) {
+    (void)!run_program(
+        (const char *const[]){"journalctl", "--no-pager", "--output=cat", "--lines=5", "--unit", ROUTER_UNIT, NULL},
+        NULL);
+    return error_set_hint(error, "Fix this, then run the same command again.", "the router could not start");
+}
+
+/* An interrupted run can have changed the file without a restart, so each run restarts the router. */
+static status start_unit(struct error *error) {
+    fflush(stdout);
+    if (run_program((const char *const[]){"systemctl", "--quiet", "enable", ROUTER_UNIT, NULL}, NULL) == FAILED)
+        return error_set_hint(error, "Fix this, then run the same command again.", "could not enable " ROUTER_UNIT);
+    if (run_program((const char *const[]){"systemctl", "restart", ROUTER_UNIT, NULL}, NULL) == FAILED)
+        return refuse_start(error);
+    return OK;
+}
+
+/* Whether the router that runs has these settings. */
+static bool has_settings(const struct set_up *job) {
+    const struct router_state *state = &job->state;
+    const struct router_listen *listen = &job->settings.listen;
+    return state->token_check == router_state_token_check(&job->request->token) && state->port == job->settings.port &&
+           state->read_port == job->settings.read_port &&
+           strcmp(state->listen.addresses[0], listen->count > 0 ? listen->addresses[0] : "127.0.0.1") == 0;
+}
+
+static void read_state(struct set_up *job, const char *directory) {
+    job->runs = router_state_is_running(directory);
+    if (router_state_read(&job->state, directory, NULL) == FAILED)
+        job->state = (struct router_state){0};
+}
+
+static status wait_for_routes(struct set_up *job, struct error *error) {
+    double timeout = job->request->timeout > 0 ? job->request->timeout : DEFAULT_TIMEOUT_S;
+    for (nsec deadline = time_now() + (nsec)(timeout * (double)NSEC_PER_SEC); time_now() < deadline; cli_wait()) {
+        read_state(job, job->settings.directory);
+        if (job->runs && has_settings(job) && job->state.has_routes && job->state.heard_count > 0)
+            return OK;
+    }
+    const char *trouble = job->state.trouble;
+    return error_set_hint(error, "It keeps trying. See \"ttorch status --router\", and the router's log.",
+                          "the router has no routes after %g s%s%s", timeout, trouble[0] != '\0' ? ": " : "", trouble);
+}
+
+/* The router must run as the owner of its directory. */
+static void print_start_command(const struct set_up *job) {
+    struct stat info;
+    char as_owner[80] = "";
+    if (geteuid() == 0 && stat(job->settings.directory, &info) == 0 && info.st_uid != 0)
+        snprintf(as_owner, sizeof as_owner, "setpriv --reuid %u --regid %u --clear-groups ", info.st_uid, info.st_gid);
+    printf("%s: (set -a; . '%s'; exec %sttorch-router)\n",
+           job->runs ? "The router runs with other settings. Stop it, and start it again" : "Start the router",
+           job->file, as_owner);
+}
+
+/* Describes the router as it will be once the operator has started it. */
+static void foresee_state(struct set_up *job) {
+    job->runs = false;
+    job->state = (struct router_state){.listen = job->settings.listen,
+                                       .port = job->settings.port,
+                                       .read_port = job->settings.read_port,
+                                       .has_routes = true,
+                                       .routes = job->routes};
+}
+
+static status start(struct set_up *job, struct error *error) {
+    if (job->has_unit && start_unit(error) == FAILED)
+        return FAILED;
+    if (job->has_unit || (job->runs && has_settings(job)))
+        return wait_for_routes(job, error);
+    print_start_command(job);
+    foresee_state(job);
+    return OK;
+}
+
+/* ---- what the operator should know ---- */
+
+static void warn_of_open_ports(const struct router_settings *settings) {
+    for (unsigned i = 0; i < settings->listen.count; i++) {
+        const char *address = settings->listen.addresses[i];
+        if (str_starts_with(address, "127.") || strcmp(address, "::1") == 0)
+            continue;
+        fprintf(stderr,
+                "warning: the router listens on %s, and PostgreSQL sees all its clients with this host's address\n"
+                "hint: Let a firewall decide who reaches ports %u and %u, because pg_hba.conf cannot.\n",
+                address, settings->port, settings->read_port);
+        return;
+    }
+}
+
+static void ignore_complaint(void *user, const char *line, const char *hint) { (void)user, (void)line, (void)hint; }
+
+static void warn_of_member(const struct set_up *job) {
+    static struct config config;
+    if (!file_exists(CONFIG_DEFAULT_FILE) ||
+        config_load_for_client(&config, CONFIG_DEFAULT_FILE, ignore_complaint, NULL) != OK ||
+        strcmp(config.cluster, job->routes.cluster_name) != 0)
+        return;
+    fprintf(stderr,
+            "warning: this host is also member %s; its router is lost with it, so use it only for applications on "
+            "this host\n",
+            config.member);
+    if (strcmp(job->settings.directory, ROUTER_DEFAULT_DIRECTORY) == 0)
+        fprintf(stderr, "hint: \"ttorch dsn\" names the router here from now on. For other hosts, add --members.\n");
+    bool has_forms = config.publish.env_file[0] != '\0' || config.publish.service_file[0] != '\0' ||
+                     config.publish.templates.count > 0;
+    if (has_forms && config.publish.router_port != job->settings.port)
+        fprintf(stderr,
+                "hint: The files that ttorchd publishes do not change. To let them name the router, add "
+                "\"router_port: %u\" and \"router_read_port: %u\" below \"publish:\" in " CONFIG_DEFAULT_FILE
+                ", and reload ttorchd.\n",
+                job->settings.port, job->settings.read_port);
+}
+
+static void print_result(const struct set_up *job) {
+    const char *directory = job->settings.directory;
+    if (strcmp(directory, ROUTER_DEFAULT_DIRECTORY) != 0)
+        printf("For \"ttorch status\" and \"ttorch dsn\": export TTORCH_ROUTER_DIRECTORY='%s'\n", directory);
+    printf("%s %s a router of %s. For applications, it writes %s/" ROUTER_ENV_FILE ".\n", job->request->token.name,
+           job->runs ? "is" : "will be", job->routes.cluster_name, directory);
+    local_router_print_urls(stdout, &job->state);
+    fflush(stdout);
+}
+
+/* ---- the verb ---- */
+
+static status prepare(struct set_up *job, struct error *error) {
+    const struct router_request *request = job->request;
+    char place[HOST_PLACE_MAX];
+    if (variables_load(&job->variables, job->file, error) == FAILED)
+        return FAILED;
+    (void)!router_settings_read(&job->before, job->variables.lines, NULL); /* this run can correct them */
+    host_place(place, sizeof place, request->host, request->peer_port);
+    if (router_ask(request->host, request->peer_port, &request->token, &job->routes, error) != OK)
+        return error_prefix(error, "%s", place);
+    if (make_settings(job, error) == FAILED || check_host(job, error) == FAILED)
+        return FAILED;
+    read_state(job, job->settings.directory);
+    if (check_same_cluster(job, error) == FAILED)
+        return FAILED;
+    return ports_check(&job->settings, job->runs ? &job->state : NULL, error);
+}
+
+static status carry_out(struct set_up *job, struct error *error) {
+    if (make_directories(job, error) == FAILED ||
+        ports_clear(&job->settings, job->runs ? &job->state : NULL, error) == FAILED ||
+        variables_save(&job->variables, job->file, error) == FAILED || start(job, error) == FAILED)
+        return FAILED;
+    print_result(job);
+    warn_of_open_ports(&job->settings);
+    warn_of_member(job);
+    return trial_run(&job->state, job->runs, error);
+}
+
+int router_set_up(const struct router_request *request) {
+    static struct set_up job;
+    struct error error;
+    job.request = request;
+    job.file = request->file != NULL ? request->file : ROUTER_SETTINGS_FILE;
+    job.has_unit = router_has_unit(job.file);
+    status result = prepare(&job, &error) == OK ? carry_out(&job, &error) : FAILED;
+    variables_free(&job.variables);
+    return result == OK ? EXIT_DONE : cli_failed(&error);
+}
