@@ -105,6 +105,14 @@ without DRIFT RESTARTS=0 SETTINGS=0
 for safeguard in PRESEAL DEADREP REPLYTIME; do without "$safeguard" RESTARTS=0 SETTINGS=0 LEASE=4; done
 for safeguard in AMNESIA STALETOPO; do without "$safeguard" SETTINGS=0 LEASE=4; done
 without MIXED RESTARTS=0
+holds "quick: a voter's restart" QUICK=1 SETTINGS=0
+holds "quick: a lease that can be renewed" QUICK=1 RESTARTS=0 SETTINGS=0 LEASE=4
+holds "quick: a restart grant" QUICK=1 RESTARTS=0 SETTINGS=0 GRANTS=1
+holds "quick: no standby confirms commits" QUICK=1 CONFIRMS=0 RESTARTS=0 SETTINGS=0
+reaches "quick: the next epoch begins while the old primary runs" QUICK=1 RESTARTS=0 SETTINGS=0
+without UNPROTECTED QUICK=1 CONFIRMS=0 RESTARTS=0 SETTINGS=0
+without ACCEPTED QUICK=1 RESTARTS=0 SETTINGS=0
+without UNSEALED QUICK=1 RESTARTS=0 SETTINGS=0 LEASE=4
 holds "three voters, drift, a restart grant" RESTARTS=0 SETTINGS=0 GRANTS=1
 for safeguard in UNPROMISED UNLOWERED LATEGRANT; do without "$safeguard" RESTARTS=0 SETTINGS=0 GRANTS=1; done
 if long; then

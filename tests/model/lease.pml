@@ -3,6 +3,8 @@
  * Member 0 is primary of epoch 1, and votes; so do members 1 and 2, of which one may be a witness: a vote needs no data.
  * Epoch 2 may begin on another member. TICK is one step of real time; the primary's clock may lose a tick once, and
  * one voter's may gain one (two majorities need to share but one voter).
+ * With QUICK, epoch 2 may also begin while the primary still runs. Every voter finds its host silent, rightly or
+ * not. The primary must then be unable to acknowledge a commit, and must stop within one lease.
  * All that can happen may also not happen, so messages get lost, and are delayed until they are worthless.
  *
  * Bounds, and the safeguard that is left out, come from the environment when the verifier starts: see check.sh.
@@ -25,7 +27,11 @@
 #define UNPROMISED 9 /* a voter that knows of a restart grant waits for it */
 #define UNLOWERED 10 /* a restart grant ends only after the guard has given up its deadline */
 #define LATEGRANT 11 /* a restart grant is void after the seal */
+#define UNPROTECTED 12 /* quick: only if a standby has to confirm each commit */
+#define ACCEPTED  13 /* quick: an accepted loss does not take the place of the standbys' answers */
+#define UNSEALED  14 /* quick: "is silent" counts only when said after the seal */
 byte without, restarts /* of voters */, settings /* changes of the lease's length */, grants /* for restarts of the primary's daemon */;
+bool quick, confirms /* the rule has k >= 1 */;
 c_decl {
     static int from_environment(const char *name, int standard) {
         const char *value = getenv(name);
@@ -56,6 +62,18 @@ byte kept[VOTERS];  /* ticks left of that */
 
 /* The coordinator. */
 bool seal_recorded, released[VOTERS], fell; /* fell: the primary's daemon has said that its PostgreSQL is down */
+
+/* `failover: quick`. */
+bool silent[VOTERS]; /* it has said so after the seal */
+bool fenced;   /* so many standbys have answered the seal that the rule cannot be met */
+bool accepted; /* an operator has accepted a loss; with its safeguard, that only forbids the quick step */
+byte overlap;  /* ticks for which both have run */
+#define IS_ASKED(v) (!quick || duration < LONGER || v < 2) /* this keeps the search of the longer lease small */
+#define ACKNOWLEDGES (writes1 && !(confirms && fenced))
+#define GAVE_UP(v) (released[v] || silent[v] || without == UNSEALED)
+#define MAY_BE_QUICK \
+    (quick && !STANDS && (confirms || without == UNPROTECTED) && (fenced || accepted || !confirms) && \
+     MAJORITY(GAVE_UP(0), GAVE_UP(1), GAVE_UP(2)))
 
 #define GOES_ON (writes1 || without == REACHED) /* what comes after cannot hurt */
 #define MAJORITY(a, b, c) ((a) + (b) + (c) >= 2)
@@ -114,6 +132,10 @@ inline tick(primary_ticks) {
     :: else
     fi;
     if
+    :: writes1 && writes2 -> overlap++; assert(overlap < duration)
+    :: else
+    fi;
+    if
     :: without == PRESEAL ->
         released[0] = released[0] || promise[0] == 0;
         released[1] = released[1] || promise[1] == 0;
@@ -143,12 +165,12 @@ inline learn_grant(v) {
 }
 
 #define VOTER_STEPS(v) \
-    :: d_step { writes1 && RENEWS && renewal[v] == 0 -> send_renewal(v) } \
+    :: d_step { writes1 && RENEWS && IS_ASKED(v) && renewal[v] == 0 -> send_renewal(v) } \
     :: d_step { MAY_GRANT(v) -> grant(v) } \
     :: d_step { renewal[v] == 2 -> hear_grant(v) } \
     :: d_step { renewal[v] != 0 -> forget_renewal(v) } \
     :: d_step { writes1 && !fast && (promise[v] > 1 || kept[v] > 1) -> fast = true; PASS(promise[v]); PASS(kept[v]); tick(true) } \
-    :: d_step { GOES_ON && seal_recorded && !sealed[v] -> learn_grant(v); sealed[v] = true } \
+    :: d_step { GOES_ON && seal_recorded && !sealed[v] -> learn_grant(v); sealed[v] = true; silent[v] = quick } \
     :: d_step { GOES_ON && knows[v] != STANDS -> learn_grant(v) } \
     :: d_step { GOES_ON && !synced[v] && sealed[v] == seal_recorded -> synced[v] = true } \
     :: d_step { GOES_ON && sealed[v] && promise[v] == 0 && kept[v] == 0 && !released[v] -> released[v] = true }
@@ -161,6 +183,8 @@ init {
             now.settings = from_environment("SETTINGS", 1);
             now.grants = from_environment("GRANTS", 0);
             now.duration = from_environment("LEASE", 3);
+            now.quick = from_environment("QUICK", 0);
+            now.confirms = from_environment("CONFIRMS", 1);
         };
         promise[0] = duration; promise[1] = duration; promise[2] = duration;
         granted[0] = duration - MARGIN; granted[1] = granted[0]; granted[2] = granted[0];
@@ -182,6 +206,9 @@ init {
     :: d_step { GOES_ON && !seal_recorded -> seal_recorded = true }
     :: d_step { writes1 && !fell -> fell = true; if :: without != DEADREP -> end_epoch_1() :: else fi }
     :: d_step { GOES_ON && !writes2 && seal_recorded && (fell || MAJORITY(released[0], released[1], released[2])) -> writes2 = true; assert(!writes1) }
-    :: d_step { without == REACHED && writes2 && !writes1 && !fell -> assert(false) }
+    :: d_step { quick && writes1 && confirms && seal_recorded && !fenced -> fenced = true }
+    :: d_step { without == ACCEPTED && seal_recorded && !accepted -> accepted = true }
+    :: d_step { writes1 && !writes2 && seal_recorded && MAY_BE_QUICK -> writes2 = true; assert(!ACKNOWLEDGES) }
+    :: d_step { without == REACHED && writes2 && writes1 == quick && !fell -> assert(false) }
     od
 }
