@@ -25,7 +25,7 @@ from hosts import NETNS, address, enter
 ADDRESS = address(200)
 HBA = [f"hostssl all all {ADDRESS}/32 scram-sha-256", f"host all all {ADDRESS}/32 reject"]
 SECRET = "only-for-this-benchmark"
-RATE = 40  # requests a second, of each application in each role
+RATE = 25  # requests a second, of each application in each role
 POOL_USERS = 4
 STATEMENTS = {"writer": "INSERT INTO note VALUES (1) RETURNING number", "reader": "SELECT name FROM item WHERE id = 1"}
 # Without that check, the session of a query that the benchmark has closed would stay.

@@ -16,6 +16,7 @@ from app_host import POOL_USERS, RATE, SCHEMA, STATEMENTS, AppHost, Application,
 from cluster import BUILD
 from failover import Ground, say
 from faults import FAULTS
+from limit import WaitedTooLong
 from report import Report, processor_time
 from ways import WAYS
 
@@ -25,6 +26,7 @@ FAULT_OF = {"host": "power cut", "cut-off": "unplugged", "split": "cut off from 
             "replica": "power cut"}
 RECORD = BUILD / "bench-apps.json"
 POLL = 0.05
+REJOIN = 10  # seconds; three times that on a machine with much to do
 ATTEMPTS = 30  # more than the readers have sessions
 READERS = "FROM pg_stat_activity WHERE usename = 'reader'"
 
@@ -37,6 +39,7 @@ class Stage(Ground):
     def __init__(self, way_type, patience):
         super().__init__(way_type.shape, way_type.hosts_type)
         self.patience, self.host, self.applications, self.long = patience, None, [], {}
+        self.is_whole = True  # after the last round
         try:
             self.host = AppHost(self.hosts)
             self.hosts.primary().query(SCHEMA)
@@ -132,7 +135,7 @@ class Stage(Ground):
                 break
         else:
             raise AssertionError("readers keep connecting to the primary")
-        if event == "replica" and self.way.spreads:
+        if event == "replica":
             self.move_long_query()
             self.require_calm()
         return round(100 * busy / every)
@@ -175,9 +178,12 @@ class Stage(Ground):
             if heal is not None:
                 heal()
         ended = healed
-        if recovered:  # The return of a member must not disturb the applications either.
-            hosts.wait_redundant(30)
-            ended = time.monotonic()
+        with contextlib.suppress(WaitedTooLong):
+            self.is_whole = False
+            hosts.wait_redundant(REJOIN)
+            self.is_whole = True
+            if recovered:  # The return of a member must not disturb the applications either.
+                ended = time.monotonic()
         self.list_troubled()
         roles = {role: app_figures.evaluate(
             {each.name: each.requests[role] for each in self.applications if role == "writer" or readers is None or each.name in readers},
@@ -241,7 +247,7 @@ def describe(way, event, figures):
 
 
 def take_turn(record, way, events, patience):
-    """Measures one round for each item of `events`. After a round without a result, the next one gets a new cluster."""
+    """Measures one round for each item of `events`. After a round with trouble, the next one gets a new cluster."""
     stage = None
     try:
         for event in events:
@@ -251,12 +257,15 @@ def take_turn(record, way, events, patience):
                 figures = stage.measure(event)
                 record.add_round(way, event, figures)
                 say(f"{way}, {event} ({time.monotonic() - begun:.0f} s): {describe(way, event, figures)}")
-                for text in stage.hosts.violations():
-                    raise AssertionError(f"VIOLATION: {text}")
+                troubles = [f"VIOLATION: {text}" for text in stage.hosts.violations()]
+                troubles += [] if stage.is_whole else ["the cluster did not return to full redundancy"]
             except (AssertionError, OSError, psycopg2.Error, subprocess.SubprocessError) as error:
-                record.add_trouble(way, event, f"a round ended early: {error}")
-                if stage is None:
-                    return  # This way cannot be set up.
+                troubles = [f"a round ended early: {error}"]
+            for text in troubles:
+                record.add_trouble(way, event, text)
+            if stage is None:
+                return  # This way cannot be set up.
+            if troubles:
                 failed, stage = stage, None
                 failed.close(f"{way}-{event}")
     finally:

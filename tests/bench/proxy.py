@@ -16,8 +16,8 @@ from report import Report
 from usage import Usage, memory_mb
 from ways import HAProxy, Router, TtorchHosts, Way
 
-QUERIES = {1: 8000, 64: 400}  # {clients: queries of each}
-ROW, ROWS = 8192, 25_000  # 205 MB
+QUERIES = {1: 4000, 64: 200}  # {clients: queries of each}
+ROW, ROWS = 8192, 12_500  # 102 MB
 MEMORY_TARGET = 50  # MB
 SPARE_FILES = 200
 SSL_REQUEST = struct.pack("!II", 8, 80877103)

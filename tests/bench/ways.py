@@ -6,14 +6,23 @@ import subprocess
 import psycopg2.extensions
 import yaml
 
-from app_host import HBA, SECRET
-from cluster import BUILD, as_user, give, merge, neighbour
+from app_host import ADDRESS, HBA, SECRET
+from cluster import BUILD, PASSWORD, as_user, give, merge, neighbour
 from patroni_hosts import API, PatroniHost, PatroniHosts
 from peers import Ttorch
+from quick import wait_possible
 from swift import SwiftHost
 
-HTTP = 8008
+HTTP, POOLER = 8008, 6432  # ports
 PARAMETERS = {"max_connections": "100"}  # PostgreSQL's default
+
+
+def make_certificate(directory, name):
+    """Returns the paths of a key and its certificate. The key is of the same kind as those that ttorch makes."""
+    key, certificate = (str(directory / f"{name}-tls.{ending}") for ending in ("key", "crt"))
+    subprocess.run(as_user(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-subj",
+                            f"/CN={name}", "-keyout", key, "-out", certificate]), capture_output=True, check=True)
+    return key, certificate
 
 
 # ---- the clusters ----
@@ -21,6 +30,8 @@ PARAMETERS = {"max_connections": "100"}  # PostgreSQL's default
 class TtorchHost(SwiftHost):
     def settings(self):
         base = super().settings()
+        if self.port is None:
+            return base
         return merge(base, {"postgresql": {"hba": [*HBA, *base["postgresql"]["hba"]], "parameters": PARAMETERS},
                             "http": {"listen": self.address, "port": HTTP}})
 
@@ -39,17 +50,28 @@ class TtorchHosts(Ttorch):
         """Waits for the state in which a cluster spends nearly all of its life."""
         self.wait_redundant(30)
         self.wait_coordinator()
+        if self.options.get("failover") == "quick":
+            wait_possible(self)
+
+
+class PooledHost(TtorchHost):
+    def settings(self):
+        return merge(super().settings(), {
+            "publish": {"pgbouncer_file": str(self.directory / "databases.ini")},
+            "pgbouncer": {"poolers": {"app": f"{ADDRESS}:{POOLER}"}, "password_file": str(self.cluster.directory / "password")}})
+
+
+class PooledHosts(TtorchHosts):
+    member_type = PooledHost
 
 
 class PatroniTlsHost(PatroniHost):
     def write_config(self, **_):
-        """Adds a certificate with the same kind of key as ttorch's, and the lines for the applications."""
+        """Adds a certificate, and the lines for the applications."""
         super().write_config()
-        key, certificate = self.cluster.directory / f"{self.name}-tls.key", self.cluster.directory / f"{self.name}-tls.crt"
-        subprocess.run(as_user(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-subj",
-                                f"/CN={self.name}", "-keyout", key, "-out", certificate]), capture_output=True, check=True)
+        key, certificate = make_certificate(self.cluster.directory, self.name)
         settings = yaml.safe_load(self.config.read_text(encoding="utf-8"))
-        tls = {"ssl": "on", "ssl_key_file": str(key), "ssl_cert_file": str(certificate), "password_encryption": "scram-sha-256"}
+        tls = {"ssl": "on", "ssl_key_file": key, "ssl_cert_file": certificate, "password_encryption": "scram-sha-256"}
         merge(settings, {"postgresql": {"parameters": tls, "pg_hba": [*HBA, *settings["postgresql"]["pg_hba"]]},
                          "bootstrap": {"dcs": {"postgresql": {"parameters": PARAMETERS}}}})
         self.config.write_text(yaml.safe_dump(settings, sort_keys=False), encoding="utf-8")
@@ -152,6 +174,25 @@ class PatroniHAProxy(HAProxy):
         return "\n".join(lines) + "\n"
 
 
+class PgBouncer(Way):
+    """Runs on the applications' host. An observer writes its file; that one has a namespace of its own here, which never fails."""
+
+    hosts_type, shape = PooledHosts, {"observers": 1}
+    spreads = False  # A new client gets a session that is open already.
+
+    def __init__(self, hosts, host):
+        super().__init__(hosts, host)
+        passwords = {"pgbouncer": PASSWORD, "writer": SECRET, "reader": SECRET}
+        users = self.write("userlist.txt", "".join(f'"{user}" "{password}"\n' for user, password in passwords.items()))
+        key, certificate = make_certificate(hosts.directory, "pgbouncer")
+        printed = hosts.members[-1].ttorch("pgbouncer-config", "--directory", str(hosts.directory), "--users", str(users), "--log",
+                                           str(hosts.directory / "pgbouncer.log"), "--tls-cert", certificate, "--tls-key", key)
+        host.start("pgbouncer-start", as_user([neighbour("pgbouncer"), "-q", self.write("pgbouncer.ini", printed)]))
+
+    def locate(self, role):
+        return {"host": "127.0.0.1", "port": POOLER, "dbname": "postgres" if role == "writer" else "postgres-read"}
+
+
 class Dsn(Way):
     spreads = one_address = False
 
@@ -164,4 +205,4 @@ class Dsn(Way):
         return psycopg2.extensions.parse_dsn(self.printed[role].strip())
 
 
-WAYS = {"router": Router, "quick": QuickRouter, "haproxy": HAProxy, "patroni": PatroniHAProxy, "dsn": Dsn}
+WAYS = {"router": Router, "quick": QuickRouter, "haproxy": HAProxy, "patroni": PatroniHAProxy, "pgbouncer": PgBouncer, "dsn": Dsn}

@@ -4,7 +4,6 @@ import com.zaxxer.hikari.HikariDataSource;
 import java.sql.Connection;
 import java.sql.PreparedStatement;
 import java.sql.SQLException;
-import java.util.Locale;
 import java.util.concurrent.locks.LockSupport;
 
 public class Hikari {
@@ -13,7 +12,7 @@ public class Hikari {
     }
 
     static void tell(String role, int user, String what, String error) {
-        System.out.print(String.format(Locale.ROOT, "%s %d %.6f %s %s\n", role, user, now(), what, error.replace('\n', ' ')));
+        System.out.print(role + " " + user + " " + System.nanoTime() + "e-9 " + what + " " + error.replace('\n', ' ') + "\n");
     }
 
     static void askForever(String role, int user, double period, double phase, HikariDataSource pool, String sql) {
