@@ -302,8 +302,8 @@ void admit_client(struct sessions *all, int fd, bool reads) {
     struct session *session = session_open(all, fd, reads, is_surplus, on_client);
     if (session == NULL)
         return;
-    watch_want(session->client, UV_READABLE);
     tick_within(all, is_surplus ? TICK_MS : CALM_MS);
+    read_first_packet(session); /* it has often arrived by now */
 }
 
 void admit_again(struct sessions *all, int fd, bool reads, const uint8_t *bytes, size_t length, uint64_t age_ms) {

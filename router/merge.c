@@ -2,7 +2,8 @@
 
 #include <string.h>
 
-#define EACH_NEWS(at, merge) for (const struct news *at = (merge)->news; at < (merge)->news + VOTERS_MAX; at++)
+/* Runs the block for each place as `at`, also for a free one. */
+#define EACH_NEWS_AT(merge) for (const struct news *at = (merge)->news; at < (merge)->news + VOTERS_MAX; at++)
 
 void merge_restore(struct merge *merge, const Routes *stored) {
     merge->routes = *stored;
@@ -32,7 +33,7 @@ static void copy_settings(Routes *to, const Routes *from) {
 bool merge_hear(struct merge *merge, const Routes *news) {
     struct news *oldest = merge->news;
     bool is_new = true;
-    EACH_NEWS(at, merge) {
+    EACH_NEWS_AT(merge) {
         if (at->number == 0 || strcmp(at->routes.member, news->member) != 0)
             continue;
         is_new = false;
@@ -56,7 +57,7 @@ static bool is_older(const Routes *a, const Routes *b) {
 
 static const struct news *find_newest(const struct merge *merge) {
     const struct news *newest = NULL;
-    EACH_NEWS(at, merge) {
+    EACH_NEWS_AT(merge) {
         if (is_fresh(at) && (newest == NULL || is_older(&newest->routes, &at->routes) ||
                              (!is_older(&at->routes, &newest->routes) && at->number > newest->number)))
             newest = at;
@@ -67,7 +68,7 @@ static const struct news *find_newest(const struct merge *merge) {
 /* One member can lag for long, for example on a slow disk. A majority cannot. */
 static bool is_majority_fresh(const struct merge *merge, const Routes *newest) {
     unsigned fresh = 0;
-    EACH_NEWS(at, merge) { fresh += is_fresh(at) && at->routes.cluster_id == newest->cluster_id; }
+    EACH_NEWS_AT(merge) { fresh += is_fresh(at) && at->routes.cluster_id == newest->cluster_id; }
     return 2 * fresh > newest->sources_count;
 }
 
@@ -99,7 +100,7 @@ static void add_own_word(Routes *routes, const Routes *own) {
 static const Routes *choose_settings(const struct merge *merge, const Routes *newest) {
     bool has_settings = merge->has_routes && merge->routes.cluster_id == newest->cluster_id;
     for (unsigned i = 0; i < newest->sources_count; i++) {
-        EACH_NEWS(at, merge) {
+        EACH_NEWS_AT(merge) {
             if (is_fresh(at) && at->routes.cluster_id == newest->cluster_id &&
                 strcmp(at->routes.member, newest->sources[i].name) == 0)
                 return &at->routes;
@@ -133,7 +134,7 @@ void merge_update(struct merge *merge, uint64_t now_ms) {
     routes->fresh = newest != NULL;
     if (newest == NULL)
         merge->older_since_ms = 0;
-    EACH_NEWS(at, merge) {
+    EACH_NEWS_AT(merge) {
         if (is_fresh(at))
             add_own_word(routes, &at->routes);
     }

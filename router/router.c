@@ -154,15 +154,16 @@ static void on_member_lost(void *user, const char *member, const char *why) {
     save_state(router);
 }
 
-static void on_silence(void *user, struct server *server) {
+static void on_silence(void *user, struct server *server, enum finding finding) {
     struct router *router = user;
-    unsigned closed = server->is_lost ? relay_end_readers(&router->sessions, server) : 0;
+    unsigned closed = finding != FOUND_BACK ? relay_end_readers(&router->sessions, server) : 0;
     admit_review(&router->sessions);
-    if (server->is_lost)
-        log_warning("the host of %s does not answer; closed %u connection%s of readers", server->route.name, closed,
-                    plural(closed));
-    else
+    if (finding == FOUND_BACK)
         log_notice("the host of %s answers again", server->route.name);
+    else
+        log_warning("%s %s does not answer; closed %u connection%s of readers",
+                    finding == FOUND_LOST ? "the host of" : "PostgreSQL on", server->route.name, closed,
+                    plural(closed));
     log_routes(router);
 }
 

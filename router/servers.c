@@ -40,6 +40,7 @@ void servers_sweep(struct servers *servers) {
             continue;
         for (unsigned i = 0; i < KNOCK_ROUNDS; i++)
             watch_close(&server->knocks[i].watch);
+        watch_close(&server->probe);
         resolver_close(&server->resolver);
         TAILQ_REMOVE(&servers->list, server, link);
         free(server);

@@ -39,6 +39,10 @@ struct server {
     unsigned rounds, witnessed_rounds; /* begun since the last sign; of them, ended with an answer of another host */
     uint64_t round_at_ms;
     bool is_lost;
+    uint64_t answered_at_ms; /* when a session last got bytes */
+    struct watch *probe;
+    uint64_t probed_at_ms;
+    unsigned probe_ticks;
 };
 
 struct servers {

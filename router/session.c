@@ -74,7 +74,8 @@ void session_note_answer(struct session *session) {
         return;
     if (session->server->route.drains) /* the delay of 10 ms must not begin in the past */
         uv_update_time(session->all->loop);
-    session->answered_at_ms = session->server->sign_at_ms = uv_now(session->all->loop);
+    session->answered_at_ms = session->server->answered_at_ms = session->server->sign_at_ms =
+        uv_now(session->all->loop);
     end_request(session);
 }
 

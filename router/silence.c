@@ -7,6 +7,9 @@
 #define QUIET_MS      150 /* the tick adds up to 50 ms */
 #define ROUND_MS      100
 #define IN_USE_MS     60000 /* so long after the last reader, a lost replica is still found before the next one comes */
+#define PROBE_TICKS   (2000 / ALERT_TICK_MS)
+
+/* ---- a lost host ---- */
 
 static void end_rounds(struct server *server) {
     for (unsigned i = 0; i < KNOCK_ROUNDS; i++)
@@ -20,14 +23,14 @@ static void on_knock(void *owner, int events) {
     struct server *server = knock->server;
     uint64_t now_ms = uv_now(knock->watch->poll.loop);
     int fd = knock->watch->fd;
-    unsigned round_trip_ms = socket_round_trip_ms(fd);
+    nsec round_trip = knock_round_trip(fd);
     knock->watch->fd = -1; /* knock_end closes it */
     watch_close(&knock->watch);
     if (!knock_end(fd))
         return;
     server->sign_at_ms = now_ms;
-    if (round_trip_ms != 0)
-        server->round_trip_ms = round_trip_ms;
+    if (round_trip != 0)
+        server->round_trip_ms = (unsigned)(round_trip / NSEC_PER_MSEC);
     end_rounds(server);
 }
 
@@ -68,7 +71,7 @@ static void ask_witnesses(struct silence *silence, uint64_t now_ms) {
 
 static void set_lost(struct silence *silence, struct server *server, bool is_lost) {
     server->is_lost = is_lost;
-    silence->changed(silence->user, server);
+    silence->found(silence->user, server, is_lost ? FOUND_LOST : FOUND_BACK);
 }
 
 static void end_round(struct silence *silence, struct server *server, uint64_t now_ms) {
@@ -95,7 +98,7 @@ static bool is_knock_due(const struct servers *servers, const struct server *ser
     return quiet_ms >= CALM_TICK_MS && is_in_use(servers, server, now_ms);
 }
 
-static void check_server(struct silence *silence, struct server *server, uint64_t now_ms) {
+static void check_host(struct silence *silence, struct server *server, uint64_t now_ms) {
     uint64_t round_ms = 2 * server->round_trip_ms > ROUND_MS ? 2 * server->round_trip_ms : ROUND_MS;
     if (server->sign_at_ms >= server->round_at_ms) {
         end_rounds(server);
@@ -115,11 +118,53 @@ static void check_server(struct silence *silence, struct server *server, uint64_
     }
 }
 
+/* ---- a frozen server ---- */
+
+/* PostgreSQL closes a connection that ends without any byte, and logs no complaint about it. */
+static void on_probe(void *owner, int events) {
+    struct server *server = owner;
+    if ((events & UV_WRITABLE) && shutdown(server->probe->fd, SHUT_WR) == 0)
+        watch_want(server->probe, UV_READABLE);
+    else
+        watch_close(&server->probe);
+}
+
+static bool may_be_frozen(const struct servers *servers, const struct server *server, uint64_t now_ms) {
+    const struct request *oldest = TAILQ_FIRST(&server->requests);
+    bool is_offered = server->is_listed && (server->route.reads || server == servers->primary);
+    bool host_answers = server->rounds <= 1; /* otherwise the router's own network may have failed */
+    return !is_offered && host_answers && oldest != NULL && now_ms - oldest->since_ms >= CALM_TICK_MS &&
+           now_ms - server->answered_at_ms >= CALM_TICK_MS;
+}
+
+static void check_postgres(struct silence *silence, struct server *server, uint64_t now_ms) {
+    struct sockaddr_storage address;
+    if (!may_be_frozen(silence->servers, server, now_ms)) {
+        watch_close(&server->probe);
+    } else if (server->probe != NULL) {
+        if (++server->probe_ticks < PROBE_TICKS)
+            return;
+        watch_close(&server->probe);
+        silence->found(silence->user, server, FOUND_FROZEN);
+    } else if (now_ms - server->probed_at_ms >= 2 * CALM_TICK_MS && server_find_address(server, &address)) {
+        int fd = socket_dial(&address);
+        server->probed_at_ms = now_ms;
+        server->probe_ticks = 0;
+        if (fd >= 0 && (server->probe = watch_open(silence->timer.loop, fd, on_probe, server)) != NULL)
+            watch_want(server->probe, UV_WRITABLE);
+    }
+}
+
+/* ---- the timer ---- */
+
 static void on_tick(uv_timer_t *timer) {
     struct silence *silence = timer->data;
     struct server *server;
     servers_sweep(silence->servers);
-    TAILQ_FOREACH(server, &silence->servers->list, link) { check_server(silence, server, uv_now(timer->loop)); }
+    TAILQ_FOREACH(server, &silence->servers->list, link) {
+        check_host(silence, server, uv_now(timer->loop));
+        check_postgres(silence, server, uv_now(timer->loop));
+    }
     silence->is_alert = false;
     TAILQ_FOREACH(server, &silence->servers->list, link) {
         silence->is_alert |= !TAILQ_EMPTY(&server->requests) || (server->rounds > 0 && !server->is_lost);
@@ -135,9 +180,9 @@ void silence_alert(struct silence *silence) {
         uv_timer_start(&silence->timer, on_tick, ALERT_TICK_MS, 0);
 }
 
-void silence_start(struct silence *silence, uv_loop_t *loop, struct servers *servers,
-                   void (*changed)(void *user, struct server *server), void *user) {
-    *silence = (struct silence){.servers = servers, .changed = changed, .user = user};
+void silence_start(struct silence *silence, uv_loop_t *loop, struct servers *servers, silence_callback *found,
+                   void *user) {
+    *silence = (struct silence){.servers = servers, .found = found, .user = user};
     uv_timer_init(loop, &silence->timer);
     silence->timer.data = silence;
     uv_timer_start(&silence->timer, on_tick, CALM_TICK_MS, 0);

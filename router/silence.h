@@ -1,20 +1,29 @@
-/* Finds out that the host of a server with readers is lost, sooner than the cluster can tell.
+/* Finds out that a server's readers wait in vain.
  *
- * It knocks at the server's port (net/knock.h) when a request has waited for 200 ms without any byte from that server,
- * and otherwise every second or two. It counts rounds, not time, so a stall of the router counts for nothing. A round
- * counts only if the host of another member has answered, so neither does a failure of the router's own network. */
+ * A lost host is found sooner than the cluster can tell. The router knocks at the server's port (net/knock.h) when a
+ * request has waited for 200 ms without any byte from that server, and otherwise every second or two. It counts rounds,
+ * not time, so a stall of the router counts for nothing. A round counts only if the host of another member has
+ * answered, so neither does a failure of the router's own network.
+ *
+ * The kernel of a frozen host still answers knocks. Such a server counts as frozen if the cluster sends no readers to
+ * it any more, and its PostgreSQL does not take up a new connection. The first sign alone can be a restart of ttorchd.
+ */
 #pragma once
 #include "router/servers.h"
+
+enum finding { FOUND_LOST, FOUND_BACK, FOUND_FROZEN };
+
+typedef void silence_callback(void *user, struct server *server, enum finding finding);
 
 struct silence {
     uv_timer_t timer;
     struct servers *servers;
-    bool is_alert;                                      /* the timer runs at its short interval */
-    void (*changed)(void *user, struct server *server); /* `is_lost` has changed */
+    bool is_alert; /* the timer runs at its short interval */
+    silence_callback *found;
     void *user;
 };
 
-void silence_start(struct silence *silence, uv_loop_t *loop, struct servers *servers,
-                   void (*changed)(void *user, struct server *server), void *user);
+void silence_start(struct silence *silence, uv_loop_t *loop, struct servers *servers, silence_callback *found,
+                   void *user);
 /* Call it when a request begins to wait. */
 void silence_alert(struct silence *silence);

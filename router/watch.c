@@ -71,9 +71,3 @@ int socket_dial(const struct sockaddr_storage *address) {
     errno = failure;
     return -1;
 }
-
-unsigned socket_round_trip_ms(int fd) {
-    struct tcp_info info = {0};
-    socklen_t length = sizeof info;
-    return getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &length) == 0 ? (info.tcpi_rtt + 999) / 1000 : 0;
-}

@@ -24,5 +24,3 @@ void watch_close(struct watch **watch);
 void socket_tune(int fd);
 /* Begins to connect. Returns the socket, or -1 with errno. */
 int socket_dial(const struct sockaddr_storage *address);
-/* Returns the round trip that the kernel has measured, 0 if there is none. */
-unsigned socket_round_trip_ms(int fd);

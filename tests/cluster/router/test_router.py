@@ -190,6 +190,7 @@ def test_switchover(cluster, router):
     target = cluster.standbys()[0]
     with contextlib.closing(router.connect()) as before:
         cluster.primary().ttorch("switchover", "--to", target.name, "--yes")
+        router.wait_routes()
         with contextlib.closing(router.connect()) as after:
             assert router.member_of(after) is target
         with pytest.raises(psycopg2.OperationalError):

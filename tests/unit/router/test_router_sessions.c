@@ -29,7 +29,7 @@ static struct listeners listeners;
 static struct router_settings settings = {.listen = {{"127.0.0.1"}, 1}};
 static Routes routes;
 static int postmasters[2], opened[64];
-static unsigned opened_count;
+static unsigned opened_count, findings[3];
 static struct error error;
 
 static void turn(void) {
@@ -120,12 +120,15 @@ static bool is_held(void) {
     return !TAILQ_EMPTY(&sessions.pending) && TAILQ_FIRST(&sessions.pending)->state == SESSION_HELD;
 }
 
-static void ignore(void *user, struct server *server) { (void)user, (void)server; }
+static void count_finding(void *user, struct server *server, enum finding finding) {
+    (void)user, (void)server;
+    findings[finding]++;
+}
 
 static void start_router(const struct handover *handover) {
     uv_loop_init(&loop);
     servers_init(&servers);
-    silence_start(&silence, &loop, &servers, ignore, NULL);
+    silence_start(&silence, &loop, &servers, count_finding, NULL);
     sessions_init(&sessions, &loop, &servers, &silence);
     sessions.limit = 100;
     sessions.hold_ms = 600000;
@@ -160,6 +163,7 @@ static int begin(void **state) {
     (void)state;
     routes =
         (Routes){.servers_count = 2, .servers = {{"a", "127.0.0.1", free_port()}, {"b", "127.0.0.1", free_port()}}};
+    memset(findings, 0, sizeof findings);
     settings.port = free_port();
     settings.read_port = free_port();
     for (unsigned i = 0; i < 2; i++)
@@ -293,6 +297,52 @@ static void test_cancel_reaches_all_replicas_also_at_the_limit(void **state) {
     assert_int_equal(sessions.refused_at_limit, 1);
 }
 
+/* Linux drops a SYN while the queue of the listener is full. */
+static void fall_silent(unsigned server) {
+    assert_int_equal(listen(postmasters[server], 0), 0);
+    open_socket(routes.servers[server].port, false);
+    AWAIT(is_readable(postmasters[server]));
+}
+
+/* Returns the server of a reader whose query gets no answer. */
+static struct server *begin_long_query(void) {
+    routes.servers[1].reads = true;
+    tell(1, "a");
+    int client = call(settings.read_port, BYTES(STARTUP)), backend = answer(1, client);
+    say(client, BYTES("Q"));
+    expect(backend, BYTES("Q"));
+    return TAILQ_FIRST(&sessions.relaying)->server;
+}
+
+static void test_a_host_is_lost_only_while_another_one_answers(void **state) {
+    (void)state;
+    fall_silent(0);
+    const struct server *replica = begin_long_query();
+    fall_silent(1);
+    AWAIT(replica->rounds > KNOCK_ROUNDS + 1 || replica->is_lost);
+    assert_int_equal(findings[FOUND_LOST], 0);
+    hang_up(postmasters[0]); /* a refusal is an answer */
+    AWAIT(replica->is_lost);
+    hang_up(postmasters[1]);
+    AWAIT(!replica->is_lost);
+    assert_true(findings[FOUND_LOST] == 1 && findings[FOUND_BACK] == 1);
+}
+
+static void test_a_replica_without_new_readers_is_frozen_only_if_it_takes_no_connection(void **state) {
+    (void)state;
+    const struct server *replica = begin_long_query();
+    routes.servers[1].reads = false;
+    tell(1, "a");
+    AWAIT(replica->probe != NULL);
+    while (replica->probe != NULL) {
+        if (is_readable(postmasters[1]))
+            close(accept(postmasters[1], NULL, NULL));
+        turn();
+    }
+    assert_int_equal(findings[FOUND_FROZEN], 0);
+    AWAIT(findings[FOUND_FROZEN] == 1);
+}
+
 /* Writes a pattern until nothing more fits, and returns its length. */
 static size_t flood(int fd, const struct flow *flow) {
     uint8_t bytes[251 * 40];
@@ -387,6 +437,8 @@ int main(void) {
         TEST(test_the_end_of_an_epoch_passes_the_last_bytes_on),
         TEST(test_requests_to_a_draining_server_wait_after_an_answer),
         TEST(test_cancel_reaches_all_replicas_also_at_the_limit),
+        TEST(test_a_host_is_lost_only_while_another_one_answers),
+        TEST(test_a_replica_without_new_readers_is_frozen_only_if_it_takes_no_connection),
         TEST(test_a_successor_continues_every_kind_of_session),
         TEST(test_a_parcel_stays_whole_until_it_is_discarded),
     };
