@@ -15,7 +15,7 @@ CLUSTER = {  # the first row that begins a path names its folders in tests/clust
     "pgctl/subscribers/": "slots", "pgctl/op/": "failover members", "pgctl/": "settings failover",
     "model/": "failover members", "orchestrator/": "failover members", "raft/": "failover members", "guard/": "failover",
     "daemon/": "failover members", "config/": "settings", "api/": "monitoring", "publish/": "clients", "net/": "security",
-    "docs/": "docs", "README.md": "docs",
+    "router/": "router", "docs/": "docs", "README.md": "docs",
 }
 ALSO_TESTED_IN = {"model": ("orchestrator",), "publish": ("api",), "systemd": ("daemon",)}
 SLOW_UNITS = {"test_pgctl_failures"}  # takes minutes; it runs here only if it has changed itself
