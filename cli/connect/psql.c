@@ -167,7 +167,7 @@ static status fill_from_router(struct command_line *line, const struct router_st
              : given.standby ? forms.read_port
                              : forms.port);
     snprintf(line->role, sizeof line->role, "%s", given.user != NULL ? given.user : forms.user);
-    if (named == NULL)
+    if (named == NULL && strcmp(line->host, forms.address) != 0)
         setenv("PGHOSTADDR", forms.address, 1);
     if (given.standby) /* the port for reads can fall back to the primary */
         setenv("PGTARGETSESSIONATTRS", "standby", 1);

@@ -175,7 +175,8 @@ def test_clients_verify_through_a_router(pair):
                 assert host.type(f"{client} -Atc 'SELECT ssl FROM pg_stat_ssl WHERE pid = pg_backend_pid()'") == "t\n"
             assert shell(pair, node) == "connected\n"
             (pair.directory / "Client.java").write_text(JAVA_CLIENT, encoding="utf-8")
-            assert shell(pair, f"{variables} echo 127.0.0.1 localhost other >hosts; java -XX:TieredStopAtLevel=1 -Djdk.net.hosts.file=hosts "
+            assert shell(pair, f"{variables} echo 127.0.0.1 localhost other >hosts; "
+                               "java -XX:TieredStopAtLevel=1 -Djdk.net.hosts.file=hosts "
                                '-cp /usr/share/java/postgresql.jar Client.java "$TTORCH_JDBC_WRITE_URL" '
                                '"${TTORCH_JDBC_WRITE_URL/localhost/other}"') == "connected\nwrong name\n"
 
