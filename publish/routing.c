@@ -18,7 +18,8 @@ static bool add_server(Routes *routes, const struct view *view, const Member *me
     if (address[0] != '\0' && host_is_numeric(address))
         COPY_TEXT(server->address, address);
     server->reads = view_check_reader(view, member, NULL) == OK;
-    server->drains = seen != NULL && seen->draining;
+    /* A primary that was started hidden rejects clients until a moment after its epoch has opened. */
+    server->drains = seen != NULL && (seen->draining || seen->hidden);
     return server->reads;
 }
 

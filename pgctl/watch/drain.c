@@ -3,6 +3,7 @@
  * This file looks at the sessions often enough to close them in that pause. */
 #include "pgctl/watch/drain.h"
 
+#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
@@ -11,15 +12,18 @@
 #include "net/row.h"
 #include "pgctl/state/internal.h"
 
-#define QUESTION_MS     1000
+#define QUESTION_MS     20000 /* the core ends each phase before that */
 #define WAIT_LOOK_MS    10
 #define END_LOOK_MS     2
 #define LONG_MS         500  /* a transaction that is so old would keep held clients waiting noticeably */
 #define ROUTERS_KNOW_MS 10   /* near routers have heard the announcement by then */
 #define SESSIONS_MS     100  /* so have all others: a later session has come past the routers */
-#define TRANSACTIONS_MS 150  /* a transaction that begins later is of a client that was never idle */
+#define PATIENCE_MS     150  /* for sessions that were never seen between two requests */
+#define PATIENCE_LOOKS  40   /* on a busy host these take longer, */
+#define PATIENCE_MAX_MS 600  /* up to this time */
 #define LOGIN_MS        1000 /* a process that is older does not log in any more */
 
+#define WALL_MS    "to_timestamp(%" PRIu64 " / 1000.0)"
 #define OF_CLIENTS "backend_type = 'client backend' AND application_name NOT LIKE '" SESSION_NAME "%%'"
 
 /* Matches what pools send to check a connection, and drivers after a login. The client's real work follows that. */
@@ -28,25 +32,26 @@
 /* The last column makes the session compile the pattern before time matters. */
 #define WAIT_SQL                                                                                         \
     "SELECT count(*) AS open, '' ~* " CHECK " FROM pg_stat_get_activity(NULL) WHERE " OF_CLIENTS " AND " \
-    "xact_start < now() - interval '%d ms'"
+    "xact_start <= greatest(" WALL_MS ", now() - interval '%d ms')"
 
-/* In the first 2 ms a client still reads its answer. Around 10 ms the router passes its check on, which could succeed
- * between this look and the signal. */
-#define IS_BETWEEN_REQUESTS                                                                                       \
-    "state = 'idle' AND (idle > interval '50 ms' OR idle > interval '2 ms' AND idle NOT BETWEEN interval '8 ms' " \
-    "AND interval '13 ms' AND query !~* " CHECK ")"
+/* In the first 2 ms a client still reads its answer. After 10 ms the router passes its check on, which could succeed
+ * before the signal arrives. `idle` is by the clock, because this statement can be interrupted after its look. */
+#define IS_BETWEEN_REQUESTS                                           \
+    "state = 'idle' AND (state_change < now() - interval '50 ms' OR " \
+    "idle BETWEEN interval '2 ms' AND interval '8 ms' AND query !~* " CHECK ")"
 
 /* A transaction is late if it has had its time. It is aborted if the drain lasts, because other transactions can wait
  * for its locks, and PgBouncer's PAUSE for its end. By then its client cannot come back with a session that counts. A
  * commit that waits for standbys is left alone, because other sessions would see it at once. */
 #define END_SQL                                                                                                     \
     "SELECT count(*) FILTER (WHERE counts AND NOT closed AND NOT late) AS sessions, "                               \
-    "count(*) FILTER (WHERE counts AND NOT late AND xact_start < now() - interval '%d ms') AS open, "               \
+    "count(*) FILTER (WHERE counts AND NOT late AND xact_start < " WALL_MS ") AS open, "                            \
     "bool_or(counts AND late) AS has_late, string_agg(pid::text, ' ') AS pids "                                     \
     "FROM (SELECT pid, xact_start, counts, late, CASE WHEN counts AND (" IS_BETWEEN_REQUESTS " OR late AND %s AND " \
     "wait_event IS DISTINCT FROM 'SyncRep') THEN pg_terminate_backend(pid) IS NOT NULL ELSE false END AS closed "   \
-    "FROM (SELECT *, clock_timestamp() - state_change AS idle, " OF_CLIENTS " AND backend_start < now() - "         \
-    "interval '%d ms' AS counts, coalesce(xact_start < now() - interval '%u ms', false) AS late "                   \
+    "FROM (SELECT *, clock_timestamp() - state_change AS idle, " OF_CLIENTS " AND backend_start < " WALL_MS         \
+    " AS counts, "                                                                                                  \
+    "coalesce(xact_start < now() - interval '%u ms', false) AS late "                                               \
     "FROM pg_stat_get_activity(NULL)) seen) judged"
 
 /* ---- clients that are logging in: pg_stat_activity does not show them yet ---- */
@@ -86,6 +91,12 @@ static void look(uv_timer_t *timer);
 
 static int find_elapsed_ms(const struct drain_watch *drain) { return (int)msec_between(drain->since, drain->asked_at); }
 
+/* Afterwards, a transaction that begins is not waited for. */
+static bool is_patient(const struct drain_watch *drain) {
+    int elapsed_ms = find_elapsed_ms(drain);
+    return elapsed_ms < PATIENCE_MS || (drain->looks < PATIENCE_LOOKS && elapsed_ms < PATIENCE_MAX_MS);
+}
+
 static void tell_drained(struct pgctl *pgctl) {
     if (pgctl->facts.drained == pgctl->drain.order.serial)
         return;
@@ -110,7 +121,7 @@ static void on_transactions_seen(void *user, const PGresult *result, const struc
 
 static bool is_drained(const struct pgctl *pgctl, const PGresult *result) {
     int elapsed_ms = find_elapsed_ms(&pgctl->drain);
-    if (elapsed_ms >= TRANSACTIONS_MS)
+    if (!is_patient(&pgctl->drain))
         return row_number(result, 0, "open") == 0;
     return row_number(result, 0, "sessions") == 0 && (elapsed_ms >= SESSIONS_MS || !has_logins(pgctl, result));
 }
@@ -138,13 +149,16 @@ static void look(uv_timer_t *timer) {
     struct drain_watch *drain = &pgctl->drain;
     char sql[sizeof END_SQL + 64];
     bool waits = drain->order.phase == DRAIN_WAITS;
+    if (is_patient(drain))
+        drain->patient_wall_ms = time_wall_ms();
     drain->asked_at = time_now();
-    int elapsed_ms = find_elapsed_ms(drain);
+    drain->looks++;
     if (waits)
-        snprintf(sql, sizeof sql, WAIT_SQL, elapsed_ms < LONG_MS ? elapsed_ms : LONG_MS);
+        snprintf(sql, sizeof sql, WAIT_SQL, drain->since_wall_ms + 1, LONG_MS);
     else
-        snprintf(sql, sizeof sql, END_SQL, elapsed_ms - TRANSACTIONS_MS, elapsed_ms > SESSIONS_MS ? "true" : "false",
-                 elapsed_ms - SESSIONS_MS, drain->order.timeout_ms);
+        snprintf(sql, sizeof sql, END_SQL, drain->patient_wall_ms,
+                 find_elapsed_ms(drain) > SESSIONS_MS ? "true" : "false", drain->since_wall_ms + SESSIONS_MS,
+                 drain->order.timeout_ms);
     session_ask(drain->session, sql, QUESTION_MS, waits ? on_transactions_seen : on_sessions_seen, pgctl);
 }
 
@@ -157,7 +171,9 @@ void drain_obey(struct pgctl *pgctl, const struct drain_order *order) {
     if (order->phase != DRAIN_ENDS || session_asking(drain->session))
         session_drop(drain->session);
     drain->order = *order;
-    drain->since = time_now();
+    drain->since_wall_ms = time_wall_ms();
+    drain->since = drain->asked_at = time_now();
+    drain->looks = 0;
     drain->has_told_late = false;
     if (order->phase == DRAIN_WAITS || order->phase == DRAIN_ENDS)
         uv_timer_start(&drain->tick, look, order->phase == DRAIN_ENDS ? ROUTERS_KNOW_MS : 0, 0);

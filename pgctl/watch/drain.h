@@ -7,9 +7,12 @@ struct pgctl;
 
 struct drain_watch {
     struct drain_order order;
-    nsec since;         /* the order came */
-    nsec asked_at;      /* the last look began */
-    bool has_told_late; /* the log says that some transactions are not waited for */
+    nsec since;               /* the order came */
+    uint64_t since_wall_ms;   /* the same, to compare with the times of pg_stat_activity */
+    nsec asked_at;            /* the last look began */
+    unsigned looks;           /* in this phase */
+    uint64_t patient_wall_ms; /* transactions that began before this are waited for */
+    bool has_told_late;       /* the log says that some transactions are not waited for */
     struct session *session;
     uv_timer_t tick;
 };

@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "base/file.h"
+#include "base/str.h"
 #include "tests/unit/pgctl_world.h"
 
 static Position base;
@@ -336,6 +337,69 @@ static void an_operation_that_takes_too_long_ends(void) {
     must(&a, simple(OP_CHECKPOINT));
 }
 
+/* ---- the drain ---- */
+
+static uint64_t drain_serial;
+static int watched_pid;
+static bool is_drained(const struct host *host) { return host->facts.drained == drain_serial; }
+static bool session_has_ended(const struct host *host) {
+    return strcmp(sql(host, STR_FORMAT("SELECT count(*) FROM pg_stat_activity WHERE pid = %d", watched_pid)), "0") == 0;
+}
+
+static void drain(enum drain_phase phase, uint32_t timeout_ms) {
+    pgctl_thread_drain(a.pgctl, &(struct drain_order){phase, ++drain_serial, timeout_ms});
+}
+
+static void must_answer(PGconn *client, const char *statement) {
+    PGresult *result = PQexec(client, statement);
+    if (PQresultStatus(result) != PGRES_COMMAND_OK && PQresultStatus(result) != PGRES_TUPLES_OK)
+        fail_msg("%s: %s", statement, PQerrorMessage(client));
+    PQclear(result);
+}
+
+static void must_be_closed(PGconn *client) {
+    watched_pid = PQbackendPID(client);
+    until(session_has_ended, &a, "the drain leaves a session open");
+    PQfinish(client);
+}
+
+static void a_drain_closes_sessions_only_between_transactions(void) {
+    PGconn *idle = client_of(&a), *checked = client_of(&a), *busy = client_of(&a);
+    must_answer(busy, "BEGIN");
+    drain(DRAIN_WAITS, 600000);
+    run_loop(100);
+    assert_false(is_drained(&a));
+    must_answer(idle, "SELECT 2");
+    must_answer(busy, "COMMIT");
+    until(is_drained, &a, "the drain waits for no transaction");
+
+    must_answer(checked, "SELECT 1");
+    must_answer(busy, "BEGIN");
+    drain(DRAIN_ENDS, 600000);
+    must_be_closed(idle);
+    must_be_closed(checked);
+    run_loop(200);
+    assert_false(is_drained(&a));
+    must_answer(busy, "COMMIT");
+    must_be_closed(busy);
+    until(is_drained, &a, "the drain waits for no session");
+    drain(DRAIN_NONE, 0);
+}
+
+/* A client that comes later has passed no router, and would only come again. */
+static void a_drain_aborts_late_transactions_and_spares_later_sessions(void) {
+    PGconn *late = client_of(&a);
+    must_answer(late, "BEGIN");
+    drain(DRAIN_ENDS, 1);
+    must_be_closed(late);
+    until(is_drained, &a, "the drain waits for a late transaction");
+    PGconn *later = client_of(&a);
+    run_loop(100);
+    must_answer(later, "SELECT 2");
+    PQfinish(later);
+    drain(DRAIN_NONE, 0);
+}
+
 /* Each operation says which file it was, and succeeds once that can be written. */
 static void files_that_cannot_be_written(void) {
     assert_int_equal(chmod(b.state, 0500), 0);
@@ -466,6 +530,7 @@ static void closed(void) {
                                              "PostgreSQL must restart for max_connections",
                                              "could not search the database postgres", /* it was stopped meanwhile */
                                              "a: reverted synchronous_commit = 'off' (ALTER SYSTEM)",
+                                             "drain: the stop does not wait for transactions that are older than 1 ms",
                                              "a: reverted fsync = 'off' (extra.conf, line 1)",
                                              "a: reverted synchronous_commit = 'local' (ALTER SYSTEM)",
                                              "a: reverted synchronous_standby_names = '' (ALTER SYSTEM)", NULL});
@@ -494,6 +559,8 @@ int main(void) {
         LIFE(a_server_of_somebody_else_is_left_alone),
         LIFE(an_old_lock_file_is_no_obstacle),
         LIFE(an_operation_that_takes_too_long_ends),
+        LIFE(a_drain_closes_sessions_only_between_transactions),
+        LIFE(a_drain_aborts_late_transactions_and_spares_later_sessions),
         LIFE(files_that_cannot_be_written),
         LIFE(a_commit_that_waits_is_told),
         LIFE(a_stop_waits_for_its_standby),

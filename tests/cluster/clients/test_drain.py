@@ -1,0 +1,93 @@
+"""A planned stop lets the transactions of a router's clients finish."""
+from concurrent.futures import ThreadPoolExecutor
+
+import psycopg2
+import pytest
+import sqlalchemy
+
+from cluster import Cluster
+from routers import Router, ask
+
+WAITS = "drain: open transactions get"
+ANNOUNCES = "drain: routers send no new clients here"
+
+
+@pytest.fixture
+def routed(of_file, limit):
+    """A cluster whose planned stops wait for as long as they can, and its router."""
+    cluster = of_file(lambda: Cluster(3), Cluster.bootstrap)
+    cluster.wait_redundant()
+    set_timeout(cluster, "10s")
+    with Router(cluster, hold="60s") as router:
+        for member in cluster.members:
+            cluster.wait(lambda member=member: "up to 10 s to finish" in plan_of(member), 20, f"{member} plans to wait")
+        yield cluster, router
+
+
+def set_timeout(cluster, value):
+    cluster.primary().ttorch("config", "set", f"drain_timeout={value}", "--yes")
+
+
+def plan_of(member):
+    return member.get("/v1/jobs/plan?kind=restart")["text"]
+
+
+def watch_log(member):
+    """Returns a function that waits until the member logs a text, from now on."""
+    known = len(member.log())
+    return lambda text: member.cluster.wait(lambda: text in member.log()[known:], 30, f"{member} logs {text!r}")
+
+
+def test_a_switchover_waits_for_a_transaction_and_a_pool_sees_no_error(routed):
+    cluster, router = routed
+    old = cluster.primary()
+    router.query("CREATE TABLE orders (number int)")
+    pool = sqlalchemy.create_engine(f"postgresql://postgres@127.0.0.1:{router.port}/postgres", pool_pre_ping=True)
+    wait_for_log = watch_log(old)
+    with ThreadPoolExecutor() as threads:
+        with pool.begin() as transaction:
+            transaction.execute(sqlalchemy.text("INSERT INTO orders VALUES (1)"))
+            switchover = threads.submit(old.ttorch, "switchover", "--yes")
+            wait_for_log(WAITS)
+            router.query("INSERT INTO orders VALUES (2)")  # others are served meanwhile
+            transaction.execute(sqlalchemy.text("INSERT INTO orders VALUES (3)"))
+        wait_for_log(ANNOUNCES)
+        wait_for_log("stop done")
+        with pool.begin() as transaction:
+            transaction.execute(sqlalchemy.text("INSERT INTO orders VALUES (4)"))
+        switchover.result()
+    pool.dispose()
+    assert cluster.wait_new_primary(old).query("SELECT array_agg(number ORDER BY number) FROM orders") == [1, 2, 3, 4]
+
+
+def test_a_cancelled_restart_leaves_the_readers_alone(routed):
+    cluster, router = routed
+    reader = router.connect(reads=True)
+    standby = router.member_of(reader)
+    ask(reader, "BEGIN")
+    wait_for_log = watch_log(standby)
+    with ThreadPoolExecutor() as threads:
+        restart = threads.submit(standby.ttorch, "restart", standby.name, "--yes", check=False)
+        wait_for_log(WAITS)
+        cluster.primary().ttorch("cancel")
+        wait_for_log("drain: the stop is called off")
+        assert restart.result().returncode == 1
+    ask(reader, "COMMIT")
+    assert router.member_of(reader) is standby
+    reader.close()
+
+
+def test_a_transaction_that_outlasts_the_timeout_is_aborted(routed):
+    cluster, router = routed
+    reader = router.connect(reads=True)
+    standby = router.member_of(reader)
+    set_timeout(cluster, "200ms")
+    cluster.wait(lambda: "up to 0.2 s to finish" in plan_of(standby), 20, f"{standby} has the new timeout")
+    ask(reader, "BEGIN")
+    wait_for_log = watch_log(standby)
+    standby.ttorch("restart", standby.name, "--yes")
+    wait_for_log(ANNOUNCES)
+    with pytest.raises(psycopg2.Error):
+        ask(reader, "COMMIT")
+    cluster.wait_redundant()
+    router.wait_routes()
