@@ -145,6 +145,17 @@ static void put_primary_last(struct cluster_status *cluster) {
         }
 }
 
+/* A lost host costs each new connection connect_timeout, if it comes before the server that the client wants. */
+static void put_silent_last(struct cluster_status *cluster) {
+    for (struct member_status *end = cluster->members_end; end > cluster->members; end--)
+        for (struct member_status *member = cluster->members; member + 1 < end; member++)
+            if (member_is_silent(member) && !member_is_silent(member + 1)) {
+                struct member_status silent = *member;
+                member[0] = member[1];
+                member[1] = silent;
+            }
+}
+
 /* The router chooses the server, and holds a connection during a failover: so this has neither target_session_attrs nor
  * connect_timeout. */
 static int print_for_router(void) {
@@ -186,6 +197,8 @@ static int run(void) {
     if (given.read) {
         given.dsn.name = READER_NAME;
         order_for_readers(cluster);
+    } else {
+        put_silent_last(cluster);
     }
     if (dsn_text(cluster, &given.dsn, &text, &error) != OK)
         return cli_failed(&error);

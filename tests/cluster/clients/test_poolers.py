@@ -179,7 +179,9 @@ def test_failover_and_sessions_that_hang(pooled):
 
 @pytest.mark.limit(120)
 def test_sessions_with_a_lost_replica_end(pooled):
-    bouncer = pooled.poolers[pooled.primary().name]
+    """And a new connection string does not make clients wait for it."""
+    primary = pooled.primary()
+    bouncer = pooled.poolers[primary.name]
     pooled.wait(lambda: int(bouncer.database("postgres-read")["port"]) in {member.port for member in pooled.standbys()}, 20,
                 "readers go to a replica")
     hanging = Question(bouncer, "SELECT pg_sleep(302)", "postgres-read")
@@ -187,6 +189,7 @@ def test_sessions_with_a_lost_replica_end(pooled):
         "SELECT count(*) FROM pg_stat_activity WHERE query = 'SELECT pg_sleep(302)'")), None), 20, "a replica runs the query")
     with lost.frozen():
         assert hanging.result() is not None and hanging.error
+        pooled.wait(lambda: f",{lost.port} " in primary.ttorch("dsn"), 20, f"{lost} comes last")
     pooled.wait(lambda: Question(bouncer, "SELECT 5", "postgres-read").result() == 5, 30, "readers resume")
 
 
