@@ -7,7 +7,9 @@
 #include "base/subprocess.h"
 #include "cli/common/cli.h"
 #include "cli/common/text.h"
+#include "cli/router_host/local.h"
 #include "config/client_tls.h"
+#include "config/client_url.h"
 #include "config/config.h"
 
 #define PREPARES_FROM 121 /* PgBouncer 1.21 is the first that keeps prepared statements in transaction mode */
@@ -33,7 +35,7 @@ static const char common[] =
     "query_wait_timeout = 60\n";
 
 static struct {
-    const char *listen; /* address, "*" = all */
+    const char *listen; /* address, "*" = all; NULL: all on a member, and only this host in front of a router */
     unsigned port;
     const char *include;   /* NULL: publish.pgbouncer_file of the daemon that answered */
     const char *admin;     /* role that may use the console */
@@ -42,15 +44,17 @@ static struct {
     const char *log;
     const char *cert, *key; /* for its clients; NULL: see print_client_tls */
     const char *mode;       /* NULL: the best one in which prepared statements work */
-} given = {.listen = "*",
-           .port = 6432,
+    bool router;
+} given = {.port = 6432,
            .admin = "pgbouncer",
            .directory = "/var/run/postgresql",
            .users = "/etc/pgbouncer/userlist.txt",
            .log = "/var/log/postgresql/pgbouncer.log"};
 
 static const struct option options[] = {
-    {"--listen", OPTION_TEXT, "ADDRESS", "address to listen on; * means all", &given.listen},
+    {"--router", OPTION_FLAG, NULL, "lead to this host's router, also if the host is a member", &given.router},
+    {"--listen", OPTION_TEXT, "ADDRESS", "address to listen on (default: * for all; 127.0.0.1 with a router)",
+     &given.listen},
     {"--port", OPTION_NUMBER, "PORT", "port to listen on", &given.port, .minimum = 1, .maximum = 65535},
     {"--include", OPTION_TEXT, "FILE", "file with its databases (default: publish.pgbouncer_file)", &given.include},
     {"--admin", OPTION_TEXT, "ROLE", "role that can use its console", &given.admin},
@@ -77,7 +81,12 @@ static unsigned long read_version(void) {
     return 0;
 }
 
-static void print_pool(unsigned long version, bool by_transaction) {
+static bool pools_transactions(unsigned long version) {
+    return given.mode != NULL ? strcmp(given.mode, "transaction") == 0 : version >= PREPARES_FROM;
+}
+
+static void print_pool(unsigned long version) {
+    bool by_transaction = pools_transactions(version);
     if (given.mode == NULL && !by_transaction)
         fprintf(stderr, "ttorch: using session mode, because this host has no PgBouncer 1.21 or later\n"
                         "hint: If your drivers prepare no statements, add --pool-mode transaction.\n");
@@ -156,9 +165,19 @@ static void print_server_tls(const char *tls_options, const char *usual_mode) {
             printf("server_tls_%s_file = %s\n", key + strlen("ssl"), value);
 }
 
-static int run(void) {
-    if (given.key != NULL && given.cert == NULL)
-        return program_complain(&verb_pgbouncer_config, "--tls-key requires --tls-cert");
+/* Prints the section [pgbouncer] up to the settings that depend on what is behind it. */
+static void print_settings(const char *usual_listen, unsigned long version) {
+    printf("\n[pgbouncer]\nlisten_addr = %s\nlisten_port = %u\nunix_socket_dir = %s\npidfile = %s/pgbouncer-%u.pid\n"
+           "logfile = %s\nauth_type = scram-sha-256\nauth_file = %s\n"
+           "; For a PgBouncer in pgbouncer.poolers, ttorchd logs in as this role to pause and resume clients.\n"
+           "admin_users = %s\n\n",
+           given.listen != NULL ? given.listen : usual_listen, given.port, given.directory, given.directory, given.port,
+           given.log, given.users, given.admin);
+    print_pool(version);
+    fputs(common, stdout);
+}
+
+static int print_for_members(void) {
     auto_status *cluster = cli_status();
     if (cluster == NULL)
         return EXIT_FAILED;
@@ -166,22 +185,15 @@ static int run(void) {
     const char *include = given.include != NULL ? given.include : row != NULL ? text_of(row, "where") : NULL;
     if (include == NULL)
         return cli_failed(&(struct error){.text = "PgBouncer needs the list of databases that ttorchd writes",
-                                          .hint = "Set publish.pgbouncer_file, or name the file with --include."});
-    printf("; PgBouncer for the cluster %s. Only ttorchd writes its list of databases.\n"
-           "[databases]\n%%include %s\n\n"
-           "[pgbouncer]\nlisten_addr = %s\nlisten_port = %u\nunix_socket_dir = %s\npidfile = %s/pgbouncer-%u.pid\n"
-           "logfile = %s\n"
-           "auth_type = scram-sha-256\nauth_file = %s\n"
-           "; ttorchd logs in as this role (pgbouncer.user) to pause and resume clients.\n"
-           "admin_users = %s\n\n",
-           cluster->cluster, include, given.listen, given.port, given.directory, given.directory, given.port, given.log,
-           given.users, given.admin);
+                                          .hint = "Set publish.pgbouncer_file, or name the file with --include. If "
+                                                  "this host has a router, you can use --router instead."});
     unsigned long version = read_version();
-    bool by_transaction = given.mode != NULL ? strcmp(given.mode, "transaction") == 0 : version >= PREPARES_FROM;
-    print_pool(version, by_transaction);
-    printf("%sserver_connect_timeout = 3\n", common);
+    printf("; PgBouncer for the cluster %s. Only ttorchd writes its list of databases.\n[databases]\n%%include %s\n",
+           cluster->cluster, include);
+    print_settings("*", version);
+    puts("server_connect_timeout = 3");
     /* With TLS, each RELOAD of an old PgBouncer ends its logins, which would fail clients that wait in a switchover. */
-    print_server_tls(cluster->tls_options, by_transaction && version < PREPARES_FROM ? "" : "prefer");
+    print_server_tls(cluster->tls_options, pools_transactions(version) && version < PREPARES_FROM ? "" : "prefer");
     if (can_crash(version, cluster->tls_options))
         warn_of_crash();
     if (!can_crash(version, cluster->tls_options) || given.cert != NULL)
@@ -189,12 +201,55 @@ static int run(void) {
     return EXIT_DONE;
 }
 
+/* PgBouncer compares the members' certificates with the host that it is given. */
+static void print_routed_databases(const struct router_forms *forms) {
+    char name[64];
+    const char *host = client_tls_read(forms->options).checks_name ? router_forms_host(forms) : forms->address;
+    pgbouncer_name(forms->database, name, sizeof name);
+    printf("[databases]\n%s = host=%s", name, host);
+    pgbouncer_end_line(stdout, forms->port, forms->database);
+    printf("%s" PGBOUNCER_READ_SUFFIX " = host=%s", name, host);
+    pgbouncer_end_line(stdout, forms->read_port, forms->database);
+    printf("* = host=%s port=%u\n", host, forms->port);
+}
+
+static int print_for_router(void) {
+    static struct router_state state;
+    struct error error;
+    bool runs;
+    if (given.include != NULL)
+        return program_complain(&verb_pgbouncer_config, "--include is for a member; a router's ports never change");
+    if (given.router && cli_names_daemon())
+        return program_complain(&verb_pgbouncer_config,
+                                "--router means this host's router, so omit --url and --socket");
+    if (local_router_read_routes(&state, &runs, &error) != OK)
+        return cli_failed(&error);
+    if (given.port == state.port || given.port == state.read_port)
+        return cli_fail("Choose another port for PgBouncer with --port.", "port %u belongs to the router", given.port);
+    const struct router_forms forms = router_files_forms(&state);
+    printf("; PgBouncer for the cluster %s. The router of this host follows each failover.\n",
+           state.routes.cluster_name);
+    print_routed_databases(&forms);
+    print_settings("127.0.0.1", read_version());
+    puts("; The router holds a new connection for up to 15 s while there is no primary.\nserver_connect_timeout = 20");
+    print_server_tls(forms.options, "prefer");
+    print_client_tls();
+    return EXIT_DONE;
+}
+
+static int run(void) {
+    if (given.key != NULL && given.cert == NULL)
+        return program_complain(&verb_pgbouncer_config, "--tls-key requires --tls-cert");
+    return given.router || local_router_is_alone() ? print_for_router() : print_for_members();
+}
+
 const struct program verb_pgbouncer_config = {
     .name = "ttorch pgbouncer-config",
     .summary = "Print a configuration of PgBouncer for this cluster.",
-    .details = "ttorch pgbouncer-config >/etc/pgbouncer/pgbouncer.ini\n\nRun it on a host whose ttorchd writes "
-               "publish.pgbouncer_file. Changes of the members are in that file. Print the configuration again if you "
-               "change the TLS parameters in publish.options.",
+    .details = "ttorch pgbouncer-config >/etc/pgbouncer/pgbouncer.ini\n\nRun it on PgBouncer's host, after you have "
+               "installed PgBouncer. On a host with a router, PgBouncer leads to that router. On a member, it reads "
+               "publish.pgbouncer_file, which has the changes of the members. Print the configuration again if you "
+               "upgrade PgBouncer, or change the TLS parameters in publish.options.",
     .options = options,
     ASKS_DAEMON,
     .run = run,

@@ -19,6 +19,7 @@ START_NO_CLIENT = {  # Every other file that starts a program must ask sql_progr
     "cli/config/config_text.c": "the user's editor",
     "cli/demo/cluster.c": "ttorchd",
     "cli/restore/keeper.c": "a restored server",
+    "cli/connect/pgbouncer_config.c": "pgbouncer --version",
     "cli/connect/psql.c": "the user's own psql",
     "cli/adopt/running.c": "pg_lsclusters",
     "guard/client.c": "the guard",

@@ -99,7 +99,7 @@ class Server:
 
 class PgBouncer(Server):
     def __init__(self, member, port, name=None, options=("--pool-mode", "transaction")):
-        """`member` prints its configuration."""
+        """`member` prints its configuration; it can also be a `Router`."""
         super().__init__(member.cluster, f"pgbouncer-{name or member}")
         self.port = port
         users = self.write("users", USERS)

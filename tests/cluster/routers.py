@@ -7,6 +7,7 @@
 import contextlib
 import itertools
 import json
+import os
 import re
 import shutil
 import signal
@@ -106,6 +107,11 @@ class Router:
     def state(self):
         """Its router.json."""
         return json.loads((self.directory / "router.json").read_text(encoding="utf-8"))
+
+    def ttorch(self, *words):
+        """Runs the command-line tool as on a host that has only this router. Returns what it printed."""
+        return subprocess.run(as_user([self.cluster.program("ttorch"), *words]), stdout=subprocess.PIPE, text=True, timeout=60, check=True,
+                              env={**os.environ, "TTORCH_ROUTER_DIRECTORY": str(self.directory)}, cwd=self.directory).stdout
 
     def wait(self, predicate, what, timeout=20):
         def look():
