@@ -10,6 +10,8 @@ import time
 
 from cluster import BUILD, postgres_programs
 
+BY_HAND = re.compile(r"^\|[^|\n]*† \|.*\n", re.MULTILINE)
+
 
 def spread(values):
     """(median, least, most)"""
@@ -112,13 +114,14 @@ def as_markdown(run):
 
 def fill_page(page, runs):
     """Puts what was measured between the page's marks `<!-- run VERB -->` and `<!-- end -->`; behind `<!-- table VERB -->`
-    without the notes. The further tables of a run go behind `<!-- table NAME -->`."""
+    without the notes. The further tables of a run go behind `<!-- table NAME -->`. Rows with a † were measured by hand, and stay."""
     text = page.read_text(encoding="utf-8")
     for run in runs:
         tables = {run["verb"]: run, **run.get("tables", {})}
         parts = {f"run {run['verb']}": as_markdown(run),
                  **{f"table {name}": markdown_table(table) for name, table in tables.items() if table["rows"]}}
         for mark, part in parts.items():
-            text = re.sub(rf"(<!-- {mark} -->\n).*?(<!-- end -->)",
-                          lambda match, part=part: match[1] + part + "\n" + match[2], text, flags=re.DOTALL)
+            text = re.sub(rf"(<!-- {mark} -->\n)(.*?)(<!-- end -->)",
+                          lambda match, part=part: match[1] + part + "\n" + "".join(BY_HAND.findall(match[2])) + match[3],
+                          text, flags=re.DOTALL)
     page.write_text(text, encoding="utf-8")

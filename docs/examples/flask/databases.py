@@ -1,28 +1,25 @@
-"""Writes go to the primary, reads to a standby that has what the reader has written."""
+"""Writes go to the router's port for writes. Reads go to its port for reads, if that shows what the reader has written."""
 import logging
-import random
 import time
 
 from sqlalchemy import create_engine, text
-from sqlalchemy.engine import make_url
 from sqlalchemy.exc import DBAPIError
 from sqlalchemy.orm import Session
 
-PATIENCE = 10  # seconds that a request waits for a primary
-AGAIN = 0.1  # before the same primary is tried again
-CATCH_UP = 0.1  # seconds that a read waits for a standby to replay
+PATIENCE = 10  # seconds for which a request is tried again
+AGAIN = 0.1  # seconds between two tries
+CATCH_UP = 0.1  # seconds that a read waits for a replica to replay
 LOOK = 0.01  # between two looks at what it has replayed: PostgreSQL wakes nobody for that
 
-# A host that is gone without a word is given up in about 4 seconds.
-CONNECTION = {"connect_timeout": 3, "tcp_user_timeout": 4000,
-              "keepalives_idle": 1, "keepalives_interval": 1, "keepalives_count": 3}
+# pool_pre_ping replaces connections that the router has closed. pool_recycle spreads readers over a replica that has returned.
+POOL = {"pool_size": 20, "max_overflow": 10, "pool_recycle": 300, "pool_pre_ping": True}
 
 # Going down or coming up, not the primary, in conflict with replay or with another transaction.
 PASSING = ("57P", "25006", "40001", "40P01")
 
-
-# How a server refuses a login for now. It names no code then.
-REFUSED_FOR_NOW = ("the database system is", "too many", "remaining connection slots", "terminating connection")
+# How a server or the router refuses a login for now. The driver reports no code then.
+REFUSED_FOR_NOW = ("the database system is", "too many", "remaining connection slots", "terminating connection",
+                   "pg_hba.conf rejects connection", "ttorch-router")
 
 
 class Unavailable(Exception):
@@ -35,11 +32,6 @@ def refuses_login(error):
     return error.orig.pgcode is None and "FATAL: " in reason and not any(words in reason for words in REFUSED_FOR_NOW)
 
 
-def is_closed(error):
-    """A member that becomes the primary lets nobody in before it is open."""
-    return "pg_hba.conf rejects connection" in str(error.orig)
-
-
 def passes(error):
     """Another try, maybe on another server, may succeed."""
     if refuses_login(error):
@@ -48,13 +40,12 @@ def passes(error):
 
 
 class Databases:
-    def __init__(self, follower, url):
-        """`url` names driver, role and database; host and port come from the follower."""
-        self._follower, self._url, self._engines = follower, make_url(url), {}
+    def __init__(self, write_url, read_url):
+        self._primary, self._replicas = create_engine(write_url, **POOL), create_engine(read_url, **POOL)
 
     def write(self, work):
         """Runs work(session) in a transaction on the primary. Returns its result, and the position in the WAL that a
-        standby must have replayed to show it.
+        replica must have replayed to show it.
 
         If the connection breaks, be it in COMMIT, whose outcome is then unknown, work is run again on whoever is the
         primary by then. So it must do no harm when run twice."""
@@ -64,45 +55,36 @@ class Databases:
             session.commit()
             return result, session.scalar(text("SELECT pg_current_wal_flush_lsn()"))
 
-        return self._on_primary(commit)[0]
+        return self._on_primary(commit)
 
     def read(self, work, lsn=None):
-        """Runs work(session) on a standby that has replayed up to lsn, or else on the primary. Returns its result, and
-        the name of the member that gave it."""
-        standbys = self._follower.now.standbys
-        for standby in random.sample(standbys, len(standbys)):
-            try:
-                with self._session(standby) as session:
-                    if has_replayed(session, lsn):
-                        return work(session), standby.name
-            except DBAPIError as error:
-                if refuses_login(error):
-                    logging.error("%s refuses readers: %s", standby.name, error.orig)
-                elif not passes(error):
-                    raise
-        return self._on_primary(work)
+        """Runs work(session) on a replica that has replayed up to lsn, or else on the primary. Returns its result, and
+        who gave it: "replica" or "primary"."""
+        try:
+            with Session(self._replicas, expire_on_commit=False) as session:
+                if not session.scalar(text("SELECT pg_is_in_recovery()")):
+                    session.invalidate()  # it was promoted, or there is no replica: the next connection can reach one
+                elif has_replayed(session, lsn):
+                    return work(session), "replica"
+        except DBAPIError as error:
+            if refuses_login(error):
+                logging.error("a replica refuses readers: %s", error.orig)
+            elif not passes(error):
+                raise
+        return self._on_primary(work), "primary"
 
     def _on_primary(self, work):
+        """The router holds a new connection until there is a primary, so the second try usually succeeds."""
         deadline = time.monotonic() + PATIENCE
-        while (left := deadline - time.monotonic()) > 0 and self._follower.wait(lambda now: now.primary, left):
-            primary = self._follower.now.primary
-            if primary is None:  # gone again
-                continue
+        while time.monotonic() < deadline:
             try:
-                with self._session(primary) as session:
-                    return work(session), primary.name
+                with Session(self._primary, expire_on_commit=False) as session:
+                    return work(session)
             except DBAPIError as error:
-                if not passes(error) and not is_closed(error):
+                if not passes(error):
                     raise
-            self._follower.wait(lambda now, failed=primary: now.primary != failed, AGAIN)
+            time.sleep(AGAIN)
         raise Unavailable()
-
-    def _session(self, server):
-        """Of the server's pool, in which connections that have died meanwhile are replaced (pool_pre_ping)."""
-        if server not in self._engines:
-            url = self._url.set(host=server.host, port=server.port)
-            self._engines[server] = create_engine(url, pool_pre_ping=True, connect_args=CONNECTION)
-        return Session(self._engines[server], expire_on_commit=False)
 
 
 def has_replayed(session, lsn):

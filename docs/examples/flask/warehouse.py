@@ -6,12 +6,10 @@ from sqlalchemy.exc import IntegrityError
 
 import models
 from databases import Databases, Unavailable
-from topology import Follower
 
 app = flask.Flask(__name__)
 app.secret_key = os.environ["SECRET_KEY"]  # signs the cookie, which holds what its owner has written last
-follower = Follower(os.environ["TTORCH_MEMBERS"].split(","))
-databases = Databases(follower, os.environ["DATABASE_URL"])
+databases = Databases(os.environ["PRODUCTION_DATABASE_URL"], os.environ["READ_REPLICA_POOL_URL"])
 
 
 def write(work):

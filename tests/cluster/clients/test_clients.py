@@ -16,10 +16,13 @@ import psycopg
 import pytest
 
 from cluster import SOURCE, free_ports, give
+from poolers import PgBouncer, Question, check_prepared_statements
+from routers import Router
 
 GOPATH = os.environ.get("GOPATH", "/usr/share/gocode")
 NODE_PATH = SOURCE / "build/node/node_modules"  # where ./dev puts `pg` when Debian's is not to be had
-RUN = "/run/ttorch"
+PUBLISHED = "/var/lib/ttorch-router"
+DIRECT = "-direct"  # behind a name: that program has the files of a member instead of those of the router
 
 
 def version_of(module):
@@ -59,6 +62,8 @@ PAGES = {
 UNTRIED = {} if shutil.which("go") and os.path.isdir(f"{GOPATH}/src/github.com/jackc/pgx/v5") else {
     "go": "Go and pgx are not installed, half a gigabyte; the page says that it is not tried"}
 TRIED = set(PAGES) - set(UNTRIED)
+ONE_HOST = {"node"}  # these need a router
+ALSO_DIRECT = [name + DIRECT for name in ("psql", "psycopg", "jdbc")]
 
 
 def parameters(names):
@@ -74,18 +79,18 @@ class Program:
     """It runs as an application does: with what was published when it started."""
 
     def __init__(self, cluster, name, directory, change=lambda text: text):
-        self.name, page, member = name, PAGES[name], cluster.members[0]
+        self.name, page, member = name, PAGES[name.removesuffix(DIRECT)], cluster.members[0]
         self.directory = directory / name
         self.directory.mkdir()
-        program = page.program().replace(RUN, str(self.directory))
+        source = member.directory / "run" if name.endswith(DIRECT) else cluster.router.directory
+        program = page.program().replace(PUBLISHED, str(self.directory))
         (self.directory / page.file).write_text(program, encoding="utf-8")
         for published in ("database.env", "pg_service.conf"):
-            text = (member.directory / "run" / published).read_text(encoding="utf-8")
+            text = (source / published).read_text(encoding="utf-8")
             (self.directory / published).write_text(change(text), encoding="utf-8")
-        members = ",".join(f"http://127.0.0.1:{member.http_port}" for member in cluster.members)
         environment = {
             "GOPATH": GOPATH, **os.environ, "GO111MODULE": "off", "LC_ALL": "C.UTF-8", "HOME": str(self.directory),
-            "NODE_PATH": f"/usr/share/nodejs:{NODE_PATH}", "TTORCH_MEMBERS": change(members)}
+            "NODE_PATH": f"/usr/share/nodejs:{NODE_PATH}"}
         self.process = subprocess.Popen(
             ["bash", "-euc", 'set -a; . ./database.env; set +a; exec "$@" 2>stderr', "bash", *page.command],
             cwd=self.directory, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True, start_new_session=True,
@@ -161,12 +166,11 @@ class Busy:
 @pytest.fixture(scope="module")
 def cluster(clusters):
     three = clusters.make(3)
-    for member, port in zip(three.members, free_ports(3)):
-        member.http_port, run = port, member.directory / "run"
+    for member in three.members:
+        run = member.directory / "run"
         run.mkdir()
         give(run)
-        member.write_config(http={"listen": "127.0.0.1", "port": port}, publish={
-            "user": "postgres", "env_file": f"{run}/database.env", "service_file": f"{run}/pg_service.conf"})
+        member.write_config(publish={"user": "postgres", "env_file": f"{run}/database.env", "service_file": f"{run}/pg_service.conf"})
     three.bootstrap()
     first = three.members[0].directory / "run"
     three.wait(lambda: (first / "database.env").exists() and "READ_REPLICA_2_URL" in (first / "database.env").read_text(),
@@ -175,7 +179,13 @@ def cluster(clusters):
                "the service file, which is written later, has them too")
     three.primary().query("CREATE TABLE note (id uuid PRIMARY KEY, text text)")
     three.wait(lambda: all(member.query("SELECT to_regclass('note')") for member in three.members), 20, "the standbys have the table")
+    three.router = Router(three).start()
+    three.router.wait_routes()
+    three.router.wait(lambda: all((three.router.directory / name).exists() for name in ("database.env", "pg_service.conf"))
+                      and three.router.state().get("routes"),
+                      "it has published its files")
     yield three
+    three.router.stop()
     clusters.close_own()
 
 
@@ -195,7 +205,7 @@ def running(cluster, tmp_path_factory, names, change=lambda text: text):
 @pytest.fixture(scope="module")
 def storm(cluster, tmp_path_factory):
     """All programs, after a failover and a switchover."""
-    with running(cluster, tmp_path_factory, TRIED) as busy:
+    with running(cluster, tmp_path_factory, [*TRIED, *ALSO_DIRECT]) as busy:
         for one in busy.values():
             one.goes_on(cluster)
         for change in ("failover", "switchover"):
@@ -214,7 +224,7 @@ def storm(cluster, tmp_path_factory):
 
 
 @pytest.mark.limit(300)
-@pytest.mark.parametrize("name", parameters(PAGES))
+@pytest.mark.parametrize("name", parameters([*PAGES, *ALSO_DIRECT]))
 def test_through_failover_and_switchover(cluster, storm, name):
     """Each line that was acknowledged is there, once; and it read on standbys in the end."""
     busy = storm[name]
@@ -236,20 +246,81 @@ def held_up(cluster, tmp_path_factory):
             text = re.sub(r"\?host=", "?host=127.0.0.1,", text)
             text = re.sub(r"&port=", f"&port={silent},", text)
             text = re.sub(r"^port=", f"port={silent},", text, flags=re.MULTILINE)
-            text = re.sub(r"^host=", "host=127.0.0.1,", text, flags=re.MULTILINE)
-            return re.sub(r"^http:", f"http://127.0.0.1:{silent},http:", text)
+            return re.sub(r"^host=", "host=127.0.0.1,", text, flags=re.MULTILINE)
 
-        with running(cluster, tmp_path_factory, TRIED - ONE_TIMEOUT_FOR_ALL, add_silent) as busy:
+        with running(cluster, tmp_path_factory, [name + DIRECT for name in TRIED - ONE_TIMEOUT_FOR_ALL - ONE_HOST], add_silent) as busy:
             yield busy
 
 
 @pytest.mark.limit(180)
-@pytest.mark.parametrize("name", parameters(name for name in PAGES if name not in ONE_TIMEOUT_FOR_ALL))
+@pytest.mark.parametrize("name", parameters(name for name in PAGES if name not in ONE_TIMEOUT_FOR_ALL | ONE_HOST))
 def test_first_host_is_silent(cluster, held_up, name):
     """It costs time, and nothing else."""
-    busy = held_up[name]
+    busy = held_up[name + DIRECT]
     cluster.wait(lambda: busy.trouble or busy.program.lines, 90, f"{name} has stored a line")
     assert busy.trouble is None, busy.trouble
+
+
+def test_psycopg_gets_past_a_host_without_power(cluster, limit):
+    """With the function of its page, also before 3.1.13. A socket whose queue is full drops packets as such a host does."""
+    names = {"psycopg": psycopg}
+    exec(dataclasses.replace(PAGES["psycopg"], having="SILENCE").program(), names)  # pylint: disable=exec-used
+    cluster.wait_redundant(60)
+    port = cluster.primary().port
+    with socket.create_server(("127.0.0.1", 0), backlog=0) as lost, socket.create_connection(lost.getsockname()):
+        url = f"postgresql:///postgres?host=127.0.0.1,127.0.0.1&port={lost.getsockname()[1]},{port}&user=postgres&connect_timeout=30"
+        with names["connect"](url) as connection:
+            assert connection.info.port == port
+
+
+CONNECT = """
+public class Connect {
+    public static void main(String[] urls) {
+        for (String url : urls)
+            try {
+                java.sql.DriverManager.getConnection(url, "postgres", "");
+                System.out.println("connected");
+            } catch (java.sql.SQLException error) {
+                System.out.println("refused");
+            }
+    }
+}
+"""
+
+
+def test_the_urls_for_dns_refuse_a_former_primary(cluster, tmp_path, limit):
+    """A program can have the old address in its cache. Its pool must not fill up there."""
+    cluster.wait_redundant(60)
+    page = (SOURCE / "docs/DNS.md").read_text(encoding="utf-8")
+    libpq, jdbc = ([url.replace("primary.db.example.org/shop", f"127.0.0.1:{member.port}/postgres")
+                    for member in (cluster.standbys()[0], cluster.primary())] for url in re.findall(r"`(\S*postgresql://\S+)`", page))
+    with pytest.raises(psycopg.OperationalError, match="read-only"):
+        psycopg.connect(libpq[0], user="postgres", connect_timeout=30)
+    psycopg.connect(libpq[1], user="postgres", connect_timeout=30).close()
+    (tmp_path / "Connect.java").write_text(CONNECT, encoding="utf-8")
+    done = subprocess.run(["java", *FAST_JAVA, "-cp", "/usr/share/java/postgresql.jar", "Connect.java", *jdbc], cwd=tmp_path,
+                          capture_output=True, text=True, timeout=60, check=True)
+    assert done.stdout.split() == ["refused", "connected"]
+
+
+@pytest.mark.limit(120)
+def test_pgbouncer_in_front_of_the_router(cluster, limit):
+    """No member knows of it. It has the configuration that `ttorch` prints on a host with nothing but a router."""
+    cluster.wait_redundant(60)
+    cluster.router.wait_routes()
+    bouncer = PgBouncer(cluster.router, free_ports(1)[0], "routed", options=()).start()
+    try:
+        check_prepared_statements(bouncer)
+        assert Question(bouncer, "SELECT pg_is_in_recovery()", "postgres-read").result() is True
+        assert Question(bouncer, "SELECT pg_is_in_recovery()", "template1").result() is False
+        old, hanging = cluster.primary(), Question(bouncer, "SELECT pg_sleep(300)")
+        cluster.wait(lambda: old.query("SELECT count(*) FROM pg_stat_activity WHERE query = 'SELECT pg_sleep(300)'"), 20, "it runs")
+        with old.frozen():
+            assert hanging.result() is not None and hanging.error
+            new = cluster.wait_new_primary(old, 30)
+            cluster.wait(lambda: Question(bouncer, "SELECT inet_server_port()").result() == new.port, 20, "it leads to the new primary")
+    finally:
+        bouncer.stop()
 
 
 RESOLVE = """

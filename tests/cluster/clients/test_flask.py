@@ -4,7 +4,6 @@ import http.cookiejar
 import json
 import os
 import re
-import shutil
 import signal
 import subprocess
 import sys
@@ -13,11 +12,11 @@ import time
 import urllib.error
 import urllib.request
 import uuid
-from types import SimpleNamespace
 
 import pytest
 
 from cluster import SOURCE, Cluster, free_ports
+from routers import Router
 
 EXAMPLE = SOURCE / "docs/examples/flask"
 SETUP, USE = re.findall(r"^```sh\n(.*?)^```$", (EXAMPLE / "README.md").read_text(encoding="utf-8"), re.MULTILINE | re.DOTALL)
@@ -32,7 +31,7 @@ class User:
         self.opener = urllib.request.build_opener(urllib.request.HTTPCookieProcessor(self.jar))
 
     def send(self, method, path, body=None):
-        """Status, JSON, and which member was read."""
+        """Status, JSON, and whether a replica or the primary was read."""
         request = urllib.request.Request(self.url + path, json.dumps(body).encode() if body else None,
                                          {"Content-Type": "application/json"}, method=method)
         try:
@@ -56,10 +55,10 @@ class User:
         return path
 
     def places(self, bag):
-        """Of the bag's scans, and which member told."""
-        status, body, member = self.send("GET", bag)
+        """Of the bag's scans, and who told."""
+        status, body, server = self.send("GET", bag)
         assert status == 200, f"{bag}: {status} {body}"
-        return [scan["place"] for scan in body["scans"]], member
+        return [scan["place"] for scan in body["scans"]], server
 
 
 class Warehouse:
@@ -78,8 +77,8 @@ class Warehouse:
         self.user = User(self.url)
 
     def as_here(self, text):
-        members = ",".join(f"http://127.0.0.1:{member.http_port}" for member in self.cluster.members)
-        text = re.sub(r"(?<=TTORCH_MEMBERS=)\S+", members, text)
+        router = self.cluster.router
+        text = text.replace(":5432/", f":{router.port}/").replace(":5433/", f":{router.read_port}/")
         return text.replace("--port 5000", f"--port {self.port}").replace("127.0.0.1:5000", f"127.0.0.1:{self.port}")
 
     def answers(self):
@@ -97,21 +96,22 @@ class Warehouse:
 
 
 class Served(Cluster):
-    """Three members, and the application beside them."""
+    """Three members, and the application with its router beside them."""
 
-    warehouse = None
+    warehouse = router = None
 
     def begin(self):
-        for member, port in zip(self.members, free_ports(3)):
-            member.http_port = port
-            member.write_config(http={"listen": "127.0.0.1", "port": port})
         self.bootstrap()
+        self.router = Router(self).start()
+        self.router.wait_routes()
         self.warehouse = Warehouse(self)
         self.wait(self.warehouse.answers, 30, "the application answers")
 
     def close(self):
         if self.warehouse is not None:
             self.warehouse.close()
+        if self.router is not None:
+            self.router.stop()
         super().close()
 
 
@@ -136,7 +136,7 @@ class Busy:
     """A user who scans one bag all the time, and looks after each scan whether it is there."""
 
     def __init__(self, user):
-        self.user, self.bag, self.count, self.members = user, user.bag(), 0, []
+        self.user, self.bag, self.count, self.servers = user, user.bag(), 0, []
         self.trouble = None
         self._stop = threading.Event()
         self._thread = threading.Thread(target=self._run, daemon=True)
@@ -147,22 +147,21 @@ class Busy:
             while not self._stop.is_set():
                 self.user.scan(self.bag, str(self.count))
                 self.count += 1
-                places, member = self.user.places(self.bag)
+                places, server = self.user.places(self.bag)
                 assert places == [str(number) for number in range(self.count)], "reads its own writes, each once"
-                self.members.append(member)
+                self.servers.append(server)
         except (AssertionError, OSError, http.client.HTTPException) as trouble:
             self.trouble = trouble
 
     def goes_on(self, cluster, rounds=5):
         """Waits for some more rounds."""
-        wanted = len(self.members) + rounds
-        cluster.wait(lambda: self.trouble or len(self.members) >= wanted, 60, "the user goes on")
+        wanted = len(self.servers) + rounds
+        cluster.wait(lambda: self.trouble or len(self.servers) >= wanted, 60, "the user goes on")
         assert not self.trouble, self.trouble
 
-    def reads_from(self, cluster, members):
-        """Waits until it has read from each of them."""
-        seen, names = len(self.members), {member.name for member in members}
-        cluster.wait(lambda: self.trouble or names <= set(self.members[seen:]), 60, f"{members} are read from")
+    def reads_on_a_replica(self, cluster):
+        seen = len(self.servers)
+        cluster.wait(lambda: self.trouble or "replica" in self.servers[seen:], 60, "a replica is read")
 
     def stop(self):
         self._stop.set()
@@ -183,38 +182,31 @@ def test_the_primary_changes(cluster, user, how):
         cluster.wait_new_epoch(epoch, 60)
         busy.goes_on(cluster)
         cluster.wait_redundant(60)
-        busy.reads_from(cluster, cluster.standbys())
+        busy.reads_on_a_replica(cluster)
     finally:
         busy.stop()
 
 
-def test_a_standby_that_replays_nothing(cluster, user):
-    """It serves nobody who has written what it lacks, and everybody else; with no better one the primary serves."""
+def test_standbys_that_replay_nothing(cluster, user):
+    """They serve nobody who has written what they lack, and everybody else."""
     bag, standbys = user.bag(), cluster.standbys()
-    stuck, good = standbys
-    cluster.wait(lambda: stuck.query("SELECT count(*) FROM bag WHERE id = %s", bag.removeprefix("/bags/")), 20, f"{stuck} has the bag")
-    stuck.query("SELECT pg_wal_replay_pause()")
+    for standby in standbys:
+        cluster.wait(lambda s=standby: s.query("SELECT count(*) FROM bag WHERE id = %s", bag.removeprefix("/bags/")), 20, "it has the bag")
     try:
-        cluster.wait(lambda: stuck.query("SELECT pg_get_wal_replay_pause_state()") == "paused", 20, "it is paused")
-        for i in range(8):
-            user.scan(bag, str(i))
-            places, member = user.places(bag)
-            assert places == [str(number) for number in range(i + 1)] and member != stuck.name
-        cluster.wait(lambda: user.places(bag)[1] == good.name, 20, "the other one serves")
-        stranger = User(user.url)
-        cluster.wait(lambda: stranger.send("GET", bag)[2] == stuck.name, 20, "who has written nothing reads anywhere")
-        good.query("SELECT pg_wal_replay_pause()")
+        for standby in standbys:
+            standby.query("SELECT pg_wal_replay_pause()")
+            cluster.wait(lambda s=standby: s.query("SELECT pg_get_wal_replay_pause_state()") == "paused", 20, "it is paused")
         user.scan(bag, "last")
-        places, member = user.places(bag)
-        assert places[-1] == "last" and member == cluster.primary().name
+        assert user.places(bag) == (["last"], "primary")
+        cluster.wait(lambda: User(user.url).places(bag) == ([], "replica"), 5, "a user who has written nothing reads on a standby")
     finally:
         for standby in standbys:  # ttorch ends the sessions of a standby that is too old, so this can take another try
             cluster.wait(lambda s=standby: s.query("SELECT true FROM pg_wal_replay_resume()"), 10, f"{standby} replays again")
-    cluster.wait(lambda: user.places(bag)[1] == stuck.name, 20, "it serves again")
+    cluster.wait(lambda: user.places(bag) == (["last"], "replica"), 20, "they serve again")
 
 
 def test_a_member_is_gone(cluster, user):
-    """With its HTTP, too: the others tell where to write when the primary fails meanwhile."""
+    """The others tell the router where to write when the primary fails meanwhile."""
     busy, epoch, old, lost = Busy(user), cluster.epoch(), cluster.primary(), cluster.standbys()[0]
     try:
         lost.kill_everything()
@@ -224,7 +216,7 @@ def test_a_member_is_gone(cluster, user):
         busy.goes_on(cluster)
         lost.start()
         cluster.wait_redundant(60)
-        busy.reads_from(cluster, cluster.standbys())
+        busy.reads_on_a_replica(cluster)
     finally:
         busy.stop()
 
@@ -235,7 +227,7 @@ def test_readme(cluster, warehouse, user):
                           capture_output=True, text=True, timeout=60, check=False)
     assert done.returncode == 0, done.stderr
     assert re.search(r'"place": ?"gate 4"', done.stdout)
-    assert re.search(r"^X-Served-By: m\d", done.stdout, re.MULTILINE)
+    assert re.search(r"^X-Served-By: (replica|primary)", done.stdout, re.MULTILINE)
 
 
 def test_mistakes_are_told(user):
@@ -244,17 +236,15 @@ def test_mistakes_are_told(user):
 
 
 def test_a_refused_login_is_told(cluster, user, monkeypatch, caplog):
-    """At once, and of each standby, though the primary could answer instead."""
+    """The log names the refusal of a standby, though the primary could answer instead. That of the primary is not tried again."""
     monkeypatch.syspath_prepend(EXAMPLE)
     monkeypatch.setattr(sys, "dont_write_bytecode", True)
     databases = pytest.importorskip("databases")
-    from topology import Server
-    servers = [Server(member.name, member.address, member.port) for member in cluster.data_members]
-    now = SimpleNamespace(primary=servers[0], standbys=servers[1:])
-    follower = SimpleNamespace(now=now, wait=lambda predicate, timeout: predicate(now))
-    began = time.monotonic()
+    wrong, right = (f"postgresql://{role}@127.0.0.1:{cluster.router.port}/postgres" for role in ("nobody", "postgres"))
+
+    def ask(session):
+        return session.scalar(databases.text("SELECT 1"))
+    assert databases.Databases(right, wrong).read(ask) == (1, "primary")
     with pytest.raises(databases.DBAPIError, match="nobody"):
-        databases.Databases(follower, "postgresql+psycopg2://nobody@/postgres").read(
-            lambda session: session.scalar(databases.text("SELECT 1")))
-    assert time.monotonic() - began < databases.PATIENCE / 2
-    assert [server.name in caplog.text for server in servers] == [False, True, True]
+        databases.Databases(wrong, wrong).read(ask)
+    assert "a replica refuses readers" in caplog.text
