@@ -24,6 +24,7 @@ ALLOWED = {
     "daemon/inbox.c": "the history",
     "pgctl/op/diverged.c": "names and lists of diverged WAL",
     "pgctl/watch/certificate.c": "whether PostgreSQL's certificate runs out",
+    "pgctl/watch/drain.c": "against the times in pg_stat_activity; the core limits each phase by its own clock",
     "guard/say.c": "the time of a line",
     "pgctl/op/op.c": "against pg_conf_load_time(), beside the value itself: after a jump it asks again",
     "cli/common/job.c": "when an operator wants something to begin",

@@ -9,7 +9,6 @@
 #include <unistd.h>
 
 #include "base/file.h"
-#include "base/str.h"
 #include "tests/unit/pgctl_world.h"
 
 static Position base;
@@ -342,8 +341,10 @@ static void an_operation_that_takes_too_long_ends(void) {
 static uint64_t drain_serial;
 static int watched_pid;
 static bool is_drained(const struct host *host) { return host->facts.drained == drain_serial; }
+/* A session that asked PostgreSQL would be drained too. */
 static bool session_has_ended(const struct host *host) {
-    return strcmp(sql(host, STR_FORMAT("SELECT count(*) FROM pg_stat_activity WHERE pid = %d", watched_pid)), "0") == 0;
+    (void)host;
+    return kill(watched_pid, 0) != 0;
 }
 
 static void drain(enum drain_phase phase, uint32_t timeout_ms) {
