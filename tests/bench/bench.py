@@ -26,6 +26,7 @@ import publishing  # noqa: E402
 import read  # noqa: E402
 import report  # noqa: E402
 import rolling  # noqa: E402
+import routers  # noqa: E402
 import serve  # noqa: E402
 import simulate  # noqa: E402
 
@@ -65,6 +66,10 @@ VERBS = [
     Verb("proxy", "what the router and HAProxy add to queries and to COPY; the router's memory", proxy.run_proxy,
          seconds_of(120, "after which no new round begins"),
          ("--connections", {"type": int, "default": 10000, "metavar": "N", "help": "idle ones, for the router's memory (10000)"})),
+    Verb("routers", "what many routers cost ttorchd, its lease and a switchover", routers.run_routers,
+         ("--routers", {"type": int, "default": 1000, "metavar": "N", "help": "that follow each member (1000)"}),
+         ("--rounds", {"type": int, "default": 3, "metavar": "N", "help": "switchovers with one router, and with all (3)"}),
+         seconds_of(10, "of measuring")),
     Verb("failover", "how long writes stop, event by event", failover.run_failover, ROUNDS, LEASE,
          ("--browsers", {"type": int, "default": 0, "metavar": "N", "help": "that have the dashboard open meanwhile (0)"}),
          only(failover.ROWS, "ROW")),

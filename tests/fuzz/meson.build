@@ -10,6 +10,7 @@ fuzz_targets = {
   'dns': [dns_zone_sources, [model_dep, uv_dep, ldns_dep]],
   'peer': [[peer_sources, peer_pb, consensus_pb], [base_dep, raft_dep, nanopb_dep]],
   'router': [[router_packet_sources, router_config_sources], [routes_dep, jansson_dep]],
+  'links': [[files('../../net/router_token.c', '../../net/routes.c', '../../model/routers.c')], [routes_dep, model_dep]],
   'state': [[model_sources, ttorch_pb], [base_dep, nanopb_dep]],
 }
 fuzz_arguments = ['-fsanitize=fuzzer,address,undefined', '-fno-sanitize-recover=all']

@@ -116,6 +116,8 @@ unit_tests = {
                                                             '../../daemon/saved_settings.c'))],
   'daemon/test_clients_again': [api_dep, scripted_session_dep, declare_dependency(link_args: '-Wl,--wrap=getaddrinfo')],
   'net/test_certificate': [net_dep],
+  'net/test_router_links': [routes_dep, declare_dependency(sources: files('../../router/follow.c'), include_directories: root)],
+  'api/test_routers': [publish_world_dep],
   'net/test_pem': [net_dep],
   'net/test_knock': [net_dep],
   'net/test_channel': [net_dep, certificates_dep, gnutls_dep],
