@@ -814,7 +814,7 @@ components:
         host: {type: string, description: where clients reach its PostgreSQL; empty for a witness}
         hostaddr: {type: string, description: "its address, while no name server answers for `host`; else empty"}
         port: {type: integer}
-        duty: {type: string, enum: ["-", primary, standby, witness]}
+        duty: {type: string, enum: ["-", primary, standby, witness, observer]}
         state: {$ref: "#/components/schemas/MemberState"}
         lag_bytes: {$ref: "#/components/schemas/CountIfKnown"}
         lag_ms: {$ref: "#/components/schemas/CountIfKnown"}

@@ -1,6 +1,7 @@
 """Who can follow a cluster as a router, and what operators see of routers. The tests share one cluster."""
 import json
 import re
+import signal
 
 import pytest
 
@@ -110,12 +111,12 @@ def test_members_come_move_and_go(shop):
         wait_heard(shop, followers)
         newcomer = shop.join("m5", "--witness")
         wait_heard(shop, followers)
-        m3 = shop["m3"]
-        m3.stop()
-        m3.peer_port = free_ports(1)[0]
-        m3.write_config()
-        m3.start()
-        shop.wait(lambda: f"m3:{m3.peer_port}," in followers.heard().get("m3", {}).get("sources", ""), 60, "it follows m3 there")
+        newcomer.stop()
+        former, newcomer.peer_port = newcomer.peer_port, free_ports(1)[0]
+        settings = newcomer.config.read_text(encoding="utf-8")
+        newcomer.config.write_text(settings.replace(f":{former}", f":{newcomer.peer_port}"), encoding="utf-8")
+        newcomer.start()
+        shop.wait(lambda: f"m5:{newcomer.peer_port}," in followers.heard().get("m5", {}).get("sources", ""), 60, "it follows m5 there")
         shop.remove(newcomer)
         shop.wait(lambda: "m5" not in followers.heard()["m1"]["sources"], 30, "m5 is no source any more")
         wait_heard(shop, followers)
@@ -161,3 +162,5 @@ def test_the_token_outlives_keys_snapshots_and_the_majority(clusters, shop):
         survivor.ttorch("recover", "--yes")
         shop.wait(lambda: (routes := followers.heard().get(survivor.name)) and routes["primary"] == survivor.name and
                   int(routes["epoch"]) > epoch + 100, 60, "the router learns of the new cluster")
+        survivor.signal(signal.SIGTERM)
+        assert survivor.wait_exit() == 0
