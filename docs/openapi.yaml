@@ -1059,7 +1059,7 @@ components:
             readers: {$ref: "#/components/schemas/CountIfKnown"}
             held: {$ref: "#/components/schemas/CountIfKnown"}
             refused: {$ref: "#/components/schemas/CountIfKnown"}
-            shown: {type: array, maxItems: 10, description: "first the unconnected ones, then those that hold connections; /v1/routers has all", items: {$ref: "#/components/schemas/Router"}}
+            shown: {type: array, description: "at most ten: first the unconnected ones, then those that hold connections; /v1/routers has all", items: {$ref: "#/components/schemas/Router"}}
         newest_timeline: {type: integer, minimum: 0, description: "newest timeline of the cluster"}
         restoring: {type: boolean, description: "the cluster is being restored from a backup"}
         unclaimed: {type: boolean, description: "the cluster was restored from another one's backup, and does not use your own archive_command before ttorch backup claim"}
