@@ -132,7 +132,7 @@ def test_the_token_outlives_keys_snapshots_and_the_majority(clusters, shop):
             add_router(m1, f"more{number}")
         count = m1.status()["routers"]["count"]
         status = m1.ttorch("status")
-        assert re.search(rf"^all {count} .* not connected to m1$", status, re.MULTILINE) and "more9" not in status
+        assert re.search(rf"^all {count} .* not connected to m1$", status, re.MULTILINE) and "\napp " not in status
         observer.kill_daemon()
         shop.wait(lambda: observer.status()["routers"]["count"] == count, 60, "the observer gets the list in a snapshot")
 
