@@ -156,6 +156,12 @@ static status make_password(const struct config *config, struct error *error) {
         return OK;
     if (config_load_keys(config, &keys, error) != OK)
         return FAILED;
+    /* A reload has brought certificates, and replication.password_file waits for a restart. There is no key now, so
+     * the password of the former one stays. */
+    if (keys.certificate != NULL) {
+        tls_leave(keys.certificate);
+        return OK;
+    }
     key_password(&keys.list[0], text);
     strcat(text, "\n");
     config_password_path(config, path, sizeof path);

@@ -107,7 +107,9 @@ def test_members_come_move_and_go(shop):
     added = add_router(shop["m1"], "mover")
     with Followers(shop, added["host"], added["token"]) as followers:
         wait_heard(shop, followers)
+        shop.members.sort(key=lambda member: member.name != "m3")  # with m1's file, `ttorch join` would wait for m1's PostgreSQL
         newcomer = shop.join("m5", "--witness")
+        shop.members.sort(key=lambda member: member.name)
         wait_heard(shop, followers)
         newcomer.stop()
         former, newcomer.peer_port = newcomer.peer_port, free_ports(1)[0]
@@ -150,6 +152,8 @@ def test_the_token_outlives_keys_snapshots_and_the_majority(clusters, shop):
         Certified(shop)
         for member in shop.voters:
             reload(member)
+        kept, = (m1.directory / "ttorch").glob("*password*")
+        assert kept.read_text(encoding="utf-8") == password, "certificates have no key of which to make another one"
         restart_daemon(shop, m3, followers)
 
         survivor = shop.wait(shop.primary, 60, "a primary")
