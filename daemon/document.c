@@ -12,7 +12,7 @@
 #include "daemon/propose.h"
 #include "daemon/saved_settings.h"
 #include "model/jobs.h"
-#include "orchestrator/quick/suspicion.h"
+#include "orchestrator/suspicion.h"
 
 #define AGAIN_AFTER (1 * NSEC_PER_SEC) /* a full disk may have room again */
 

@@ -16,12 +16,12 @@
 #include "orchestrator/jobs.h"
 #include "orchestrator/pause.h"
 #include "orchestrator/proof.h"
-#include "orchestrator/quick/suspicion.h"
 #include "orchestrator/reach.h"
 #include "orchestrator/slots.h"
 #include "orchestrator/state/rule.h"
 #include "orchestrator/state/voter.h"
 #include "orchestrator/state/votes.h"
+#include "orchestrator/suspicion.h"
 #include "orchestrator/trace.h"
 
 #define OPEN_DEADLINE     msec(10000) /* an epoch that has not opened by then is sealed */

@@ -8,7 +8,7 @@
 #include "model/jobs.h"
 #include "model/pause.h"
 #include "orchestrator/pause.h"
-#include "orchestrator/quick/suspicion.h"
+#include "orchestrator/suspicion.h"
 
 /* ---- refusals ---- */
 

@@ -14,7 +14,6 @@
 #include "orchestrator/pause.h"
 #include "orchestrator/primary.h"
 #include "orchestrator/quick/silence.h"
-#include "orchestrator/quick/suspicion.h"
 #include "orchestrator/reconcile.h"
 #include "orchestrator/request.h"
 #include "orchestrator/room.h"
@@ -23,6 +22,7 @@
 #include "orchestrator/state/lease.h"
 #include "orchestrator/state/restart.h"
 #include "orchestrator/state/voter.h"
+#include "orchestrator/suspicion.h"
 #include "orchestrator/unreplicated.h"
 
 /* ---- the replicated state ---- */

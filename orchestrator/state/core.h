@@ -51,7 +51,7 @@ struct silence {
     } hosts[MEMBERS_MAX]; /* by member_place */
 };
 
-/* ---- quick/suspicion.c: a majority has found the primary's host silent ---- */
+/* ---- suspicion.c: a majority has found the primary's host silent ---- */
 
 struct suspicion {
     uint32_t epoch; /* 0 = there is no suspicion */

@@ -1,4 +1,4 @@
-#include "orchestrator/quick/suspicion.h"
+#include "orchestrator/suspicion.h"
 
 #include "model/quick.h"
 #include "model/takeover.h"

@@ -1,6 +1,6 @@
-/* What follows when a majority finds the primary's host silent (silence.h). With `failover: quick` the coordinator
- * seals the epoch. With both settings it records a false alarm if the primary is heard again before its lease would
- * have ended, so that operators can choose the setting by evidence. */
+/* What follows when a majority finds the primary's host silent (quick/silence.h). With `failover: quick` the
+ * coordinator seals the epoch. With both settings it records a false alarm if the primary is heard again before its
+ * lease would have ended, so that operators can choose the setting by evidence. */
 #pragma once
 #include "base/error.h"
 #include "orchestrator/state/core.h"
