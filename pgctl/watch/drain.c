@@ -36,9 +36,13 @@
 
 /* In the first 2 ms a client still reads its answer. After 10 ms the router passes its check on, which could succeed
  * before the signal arrives. `idle` is by the clock, because this statement can be interrupted after its look. */
-#define IS_BETWEEN_REQUESTS                                           \
-    "state = 'idle' AND (state_change < now() - interval '50 ms' OR " \
+#define IS_BETWEEN_REQUESTS                                                            \
+    "state = 'idle' AND (state_change < now() - interval '50 ms' AND " IS_FRESH " OR " \
     "idle BETWEEN interval '2 ms' AND interval '8 ms' AND query !~* " CHECK ")"
+
+/* Each process that gets the signal can take the processor, and meanwhile other idle sessions begin to work. So the
+ * first looks close sessions only for a moment after they have closed the first one. */
+#define IS_FRESH "clock_timestamp() < (SELECT clock_timestamp()) + interval '%d ms'"
 
 /* A transaction is late if it has had its time. It is aborted if the drain lasts, because other transactions can wait
  * for its locks, and PgBouncer's PAUSE for its end. By then its client cannot come back with a session that counts. A
@@ -156,7 +160,7 @@ static void look(uv_timer_t *timer) {
     if (waits)
         snprintf(sql, sizeof sql, WAIT_SQL, drain->since_wall_ms + 1, LONG_MS);
     else
-        snprintf(sql, sizeof sql, END_SQL, drain->patient_wall_ms,
+        snprintf(sql, sizeof sql, END_SQL, drain->patient_wall_ms, drain->looks <= PATIENCE_LOOKS / 2 ? 1 : QUESTION_MS,
                  find_elapsed_ms(drain) > SESSIONS_MS ? "true" : "false", drain->since_wall_ms + SESSIONS_MS,
                  drain->order.timeout_ms);
     session_ask(drain->session, sql, QUESTION_MS, waits ? on_transactions_seen : on_sessions_seen, pgctl);

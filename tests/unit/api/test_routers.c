@@ -109,6 +109,9 @@ static void test_routes(void **state) {
     world.seen[0].draining = world.seen[2].draining = true;
     assert_routes("m1 writes drains; m2 reads; m3 reads drains; m1:7432 ");
     world.seen[0].draining = false;
+    world.seen[0].hidden = true; /* it still rejects clients */
+    assert_routes("m1 writes drains; m2 reads; m3 reads drains; m1:7432 ");
+    world.seen[0].hidden = false;
     world.view.members[1].age_ms = world.view.members[2].age_ms = 60000;
     assert_routes("m1 writes reads; m2; m3; m1:7432 ");
     world.view.reading.waits = true;
