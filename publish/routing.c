@@ -5,7 +5,7 @@
 
 #include "base/names.h"
 
-#define COPY_TEXT(field, text) snprintf(field, sizeof field, "%s", text)
+#define COPY_TEXT(field, text) snprintf(field, sizeof(field), "%s", text)
 
 /* Returns whether readers can go there. */
 static bool add_server(Routes *routes, const struct view *view, const Member *member) {

@@ -18,6 +18,7 @@ import backup  # noqa: E402
 import commit  # noqa: E402
 import cost  # noqa: E402
 import failover  # noqa: E402
+import fleet  # noqa: E402
 import idle  # noqa: E402
 import lease  # noqa: E402
 import peers  # noqa: E402
@@ -26,7 +27,6 @@ import publishing  # noqa: E402
 import read  # noqa: E402
 import report  # noqa: E402
 import rolling  # noqa: E402
-import routers  # noqa: E402
 import serve  # noqa: E402
 import simulate  # noqa: E402
 
@@ -66,7 +66,7 @@ VERBS = [
     Verb("proxy", "what the router and HAProxy add to queries and to COPY; the router's memory", proxy.run_proxy,
          seconds_of(120, "after which no new round begins"),
          ("--connections", {"type": int, "default": 10000, "metavar": "N", "help": "idle ones, for the router's memory (10000)"})),
-    Verb("routers", "what many routers cost ttorchd, its lease and a switchover", routers.run_routers,
+    Verb("routers", "what many routers cost ttorchd, its lease and a switchover", fleet.run_routers,
          ("--routers", {"type": int, "default": 1000, "metavar": "N", "help": "that follow each member (1000)"}),
          ("--rounds", {"type": int, "default": 3, "metavar": "N", "help": "switchovers with one router, and with all (3)"}),
          seconds_of(10, "of measuring")),
