@@ -1,12 +1,11 @@
 """What many routers cost a cluster: processor time of ttorchd, its lease, and the time of a switchover.
 
-One process stands for all routers, and shares this machine with the members. So it is slower to read the news than
-routers on hosts of their own.
+One process stands for all routers, and shares this machine with the members. So it is slower to connect than routers on
+hosts of their own.
 """
 import argparse
 import contextlib
 import pathlib
-import re
 import signal
 import statistics
 import threading
@@ -20,7 +19,7 @@ from report import Report
 from usage import memory_mb
 
 COLUMNS = [("phase", "routers"), ("loop", "main thread, % of a core"), ("thread", "routers' thread, %"), ("memory", "MB"),
-           ("left", "least lease left, ms"), ("switchover", "switchover, ms"), ("news", "first to last router, ms"),
+           ("left", "least lease left, ms"), ("switchover", "switchover, ms"),
            ("connected", "all connected after, s")]
 
 
@@ -44,13 +43,16 @@ def measure(cluster: Cluster, work: Callable[[], object]) -> dict[str, Optional[
     return {"loop": loop, "thread": thread, "memory": memory_mb([primary.daemon.pid]), "left": min(left.samples, default=None)}
 
 
-def switch_over(cluster: Cluster, rounds: int) -> float:
-    """The median of the longest waits of a client that writes."""
+def switch_over(cluster: Cluster, followers: Followers, rounds: int) -> float:
+    """The median of the longest waits of a client that writes. The members send all their news, but the routers read it
+    afterwards: on hosts of their own they would not take the members' processors."""
     gaps = []
     for _ in range(rounds):
         ledger = cluster.ledger()
+        followers.process.send_signal(signal.SIGSTOP)
         cluster.primary().ttorch("switchover", "--yes")
         cluster.check_ledger(ledger)
+        followers.process.send_signal(signal.SIGCONT)
         ledger.stop()
         times = [when for _, when in ledger.acknowledged]
         gaps.append(1000 * max(later - earlier for earlier, later in zip(times, times[1:])))
@@ -82,12 +84,10 @@ def measure_routers(report: Report, cluster: Cluster, added: dict[str, str], opt
             began = time.monotonic()
             used = measure(cluster, work)
             if count > 1:
-                report.add(phase=f"{count} {name}", **used, switchover=None, news=None, connected=time.monotonic() - began)
+                report.add(phase=f"{count} {name}", **used, switchover=None, connected=time.monotonic() - began)
         cluster.wait_redundant()
         used = measure(cluster, lambda: threading.Event().wait(options.seconds))
-        gap = switch_over(cluster, options.rounds)
-        news = [float(ms) for ms in re.findall(r"^epoch \d+ (\S+)$", followers.log(), re.MULTILINE)[1:]]
-        report.add(phase=str(count), **used, switchover=gap, news=statistics.median(news), connected=None)
+        report.add(phase=str(count), **used, switchover=switch_over(cluster, followers, options.rounds), connected=None)
 
 
 def run_routers(options: argparse.Namespace) -> Report:

@@ -2,8 +2,8 @@
  *
  * usage: router_load MEMBERS COUNT, with the token in TTORCH_ROUTER_TOKEN
  *
- * It prints "links N" when the number of members that its routers hear has changed, and "epoch E MS" when all of them
- * know the primary of that epoch, MS after the first one. The first router also prints all that it is told. */
+ * It prints "links N" when the number of members that its routers hear has changed. The first router also prints all
+ * that it is told. */
 #include <stdlib.h>
 #include <sys/resource.h>
 #include <unistd.h>
@@ -17,18 +17,12 @@
 
 struct router {
     struct follow *follow;
-    uint32_t epoch;
     uint64_t index;
     char heard[VOTERS_MAX][NAME_MAX_LENGTH + 1];
 };
 
 static struct router *routers;
 static unsigned count, links, links_printed;
-static struct {
-    uint32_t epoch;
-    unsigned routers;
-    nsec first_at;
-} newest;
 
 static char *find_heard(struct router *router, const char *member) {
     for (unsigned i = 0; i < VOTERS_MAX; i++)
@@ -48,13 +42,6 @@ static void print_routes(const Routes *routes) {
            routes->primary, reads, sources);
 }
 
-static void count_epoch(uint32_t epoch) {
-    if (epoch > newest.epoch)
-        newest = (typeof(newest)){.epoch = epoch, .first_at = time_now()};
-    if (epoch == newest.epoch && ++newest.routers == count)
-        printf("epoch %u %.1f\n", epoch, (double)(time_now() - newest.first_at) / NSEC_PER_MSEC);
-}
-
 static void on_routes(void *user, const Routes *routes) {
     struct router *router = user;
     if (router == routers)
@@ -62,10 +49,6 @@ static void on_routes(void *user, const Routes *routes) {
     if (find_heard(router, routes->member) == NULL) {
         strcpy(find_heard(router, ""), routes->member);
         links++;
-    }
-    if (routes->primary[0] != '\0' && routes->epoch > router->epoch) {
-        router->epoch = routes->epoch;
-        count_epoch(routes->epoch);
     }
     if (routes->fresh && routes->index > router->index) {
         router->index = routes->index;

@@ -20,6 +20,7 @@ ALLOWED = {
     "daemon/daemon.c": "whether a certificate runs out",
     "daemon/document.c": "the history",
     "daemon/events.c": "the history",
+    "daemon/routers.c": "the history",
     "daemon/former.c": "a name that no other file has",
     "daemon/inbox.c": "the history",
     "pgctl/op/diverged.c": "names and lists of diverged WAL",
