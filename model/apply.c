@@ -63,6 +63,11 @@ static bool voters_are_full_members(const Topology *topology, const Rule *rule) 
     return voters == rule->voters_count;
 }
 
+/* The coordinator has made this rule before the cluster changed to `strict`, or to the protocol that has `waits`. */
+static bool rule_is_too_weak(const Topology *topology, const Rule *rule) {
+    return rule->needed == 0 && !rule->waits && topology_requires_standby(topology);
+}
+
 /* ---- one function for each command ---- */
 
 static void begin_protocol(Topology *topology, const struct applying *applying, uint32_t protocol) {
@@ -157,6 +162,9 @@ static enum applied apply_assign(Topology *topology, const struct applying *appl
             ? !voters_are_full_members(topology, &assign->rule)
             : !rules_have_the_same_voters(&assign->rule, rule_newest(topology)))
         return void_because(why, "decided on other voters");
+    bool is_adopted = topology->epoch == 0 && assign->base.timeline == 0;
+    if (rule_is_too_weak(topology, &assign->rule) && !is_adopted)
+        return void_because(why, "durability is strict now, and its rule waits for no standby");
     if (assign->quick && !quick_is_allowed(topology))
         return void_because(why, "the next epoch has to wait for the lease now");
     if (topology->rules_count == RULES_MAX)
@@ -228,6 +236,8 @@ static enum applied apply_rule_begin(Topology *topology, const struct applying *
         return void_because(why, "its rule is not one for this primary");
     if (topology_is_paused(topology) && !rules_have_the_same_voters(rule, rule_newest(topology)))
         return void_because(why, "votes do not change while the cluster is paused");
+    if (rule_is_too_weak(topology, rule) && !topology_is_being_taken_over(topology))
+        return void_because(why, "durability is strict now, and its rule waits for no standby");
     if (planted(JOINT))
         topology->rules_count = 0;
     rules_append(topology, rule);

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/str.h"
+#include "model/planted.h"
 
 /* The generated bounds and ours must be one and the same. */
 _Static_assert(sizeof(((Topology *)0)->members) / sizeof(Member) == MEMBERS_MAX, "members");
@@ -253,6 +254,18 @@ bool topology_is_weakened(const Topology *topology) {
         if (newest->needed > 0 && topology->rules[i].needed == 0 && topology->rules[i].epoch == newest->epoch)
             return true;
     return false;
+}
+
+bool topology_requires_standby(const Topology *topology) {
+    return topology->settings.durability == DURABILITY_STRICT && topology->protocol >= PROTOCOL_OF_GRANTS &&
+           !planted(LAX);
+}
+
+bool topology_is_being_taken_over(const Topology *topology) {
+    for (unsigned i = 0; i < topology->members_count; i++)
+        if (topology->members[i].id != topology->primary.member && topology->members[i].held_data_id != 0)
+            return false;
+    return topology->epoch == 1 && topology->epochs[0].base.timeline == 0;
 }
 
 void rule_text(const Topology *topology, const Rule *rule, char *buffer, size_t size) {

@@ -96,6 +96,10 @@ void rule_text(const Topology *topology, const Rule *rule, char *buffer, size_t 
 /* The newest rule asks for acknowledgements, but an older rule of the same epoch that asks for none still stands: the
  * last acknowledged commits may be on the primary's disk only. */
 bool topology_is_weakened(const Topology *topology);
+/* With `strict`, commits wait also while there is no standby to wait for. */
+bool topology_requires_standby(const Topology *topology);
+/* A production server that ttorch adopted while it ran must keep serving until the first standby has its data. */
+bool topology_is_being_taken_over(const Topology *topology);
 
 /* ---- lineage: the timelines that the history of an epoch's primary went through ---- */
 

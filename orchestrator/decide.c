@@ -96,12 +96,6 @@ static uint32_t first_primary(struct core *core) {
     return holder != 0 ? holder : empty;
 }
 
-/* With `strict`, commits wait also while there is no standby to wait for. */
-static bool must_wait_for_any(const Topology *topology) {
-    return topology->settings.durability == DURABILITY_STRICT && topology->protocol >= PROTOCOL_OF_GRANTS &&
-           !planted(LAX);
-}
-
 static void assign(struct core *core, Command *command, const struct choice *choice) {
     Topology *topology = &core->topology;
     Assign *body = &command->body.assign;
@@ -155,7 +149,7 @@ static bool decide_first_primary(struct core *core, struct actions *actions) {
     if (command != NULL) {
         struct choice choice = {.member = id, .base = seen->position, .data_id = seen->data_id, .runs = runs};
         assign(core, command, &choice);
-        command->body.assign.rule.waits = must_wait_for_any(&core->topology) && !runs;
+        command->body.assign.rule.waits = topology_requires_standby(&core->topology) && !runs;
         command_set_reason(command, "%s becomes the first primary%s", member->name, runs ? ", as it was before" : "");
     }
     return true;
@@ -517,7 +511,7 @@ static bool decide_assign(struct core *core, struct actions *actions) {
             was_acknowledged_by_standbys(&core->topology))
             rule_of_everyone(core, body);
         body->rule.needed = rule_needed(&core->topology, body->rule.standbys_count);
-        body->rule.waits = body->rule.needed == 0 && must_wait_for_any(&core->topology);
+        body->rule.waits = body->rule.needed == 0 && topology_requires_standby(&core->topology);
     }
     body->quick = choice.is_quick;
     command_set_reason(command, "%s becomes primary%s: %.140s", core_member_name(core, choice.member),
@@ -564,14 +558,6 @@ static bool stays_in_rule(struct core *core, const Member *member, bool blocking
            core->heard_at[member_place(core->topology.primary.member)] < leaves_at;
 }
 
-/* A production server that ttorch adopted while it ran must keep serving until the first standby has its data. */
-static bool is_being_taken_over(const Topology *topology) {
-    for (unsigned i = 0; i < topology->members_count; i++)
-        if (topology->members[i].id != topology->primary.member && topology->members[i].held_data_id != 0)
-            return false;
-    return topology->epoch == 1 && topology->epochs[0].base.timeline == 0;
-}
-
 /* The rule as it should be now: standbys that stream join, and those that have been absent leave. */
 static void wanted_rule(struct core *core, const Rule *newest, Rule *ret_rule) {
     const Topology *topology = &core->topology;
@@ -599,7 +585,8 @@ static void wanted_rule(struct core *core, const Rule *newest, Rule *ret_rule) {
     }
     ret_rule->needed = rule_needed(topology, ret_rule->standbys_count);
     reach_narrow_rule(core, ret_rule);
-    ret_rule->waits = ret_rule->needed == 0 && must_wait_for_any(topology) && !is_being_taken_over(topology);
+    ret_rule->waits =
+        ret_rule->needed == 0 && topology_requires_standby(topology) && !topology_is_being_taken_over(topology);
 }
 
 static bool asks_the_same(const Rule *a, const Rule *b) {

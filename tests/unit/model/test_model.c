@@ -361,6 +361,51 @@ static void test_why_a_command_is_void(void **state) {
     must_refuse(recover, "the cluster never had a primary, so there is nothing to recover");
 }
 
+static Command rule_without_standbys(void) {
+    Command command = rule_command(topology.generation + 1, 2);
+    command.body.rule_begin.rule.standbys_count = 0;
+    command.body.rule_begin.rule.needed = 0;
+    return command;
+}
+
+/* An operator's change to `strict` overtakes what the coordinator has decided before. */
+static void test_strict_voids_a_late_rule_without_standbys(void **state) {
+    (void)state;
+    const char *too_weak = "durability is strict now, and its rule waits for no standby";
+    to_epoch_one();
+    assert_int_equal(apply(simple(Command_open_tag)), APPLIED);
+    topology.settings.durability = DURABILITY_STRICT;
+    assert_int_equal(apply(rule_without_standbys()), APPLIED); /* as older releases apply it */
+    topology.protocol = PROTOCOL_OF_GRANTS;
+    assert_int_equal(apply(rule_command(topology.generation + 1, 2)), APPLIED);
+    Command rule = rule_without_standbys();
+    must_refuse(rule, too_weak);
+    rule.body.rule_begin.rule.waits = true;
+    assert_int_equal(apply(rule), APPLIED);
+
+    assert_int_equal(apply(simple(Command_seal_tag)), APPLIED);
+    Command assign = assign_command(2, 2);
+    must_refuse(assign, too_weak);
+    assign.body.assign.rule.waits = true;
+    assert_int_equal(apply(assign), APPLIED);
+}
+
+static void test_strict_lets_an_adopted_server_commit_alone(void **state) {
+    (void)state;
+    memset(&topology, 0, sizeof topology);
+    assert_int_equal(apply(bootstrap_command()), APPLIED);
+    assert_int_equal(apply((Command){.which_body = Command_new_data_id_tag, .body.new_data_id.member = 1}), APPLIED);
+    topology.members[0].held_data_id = 1;
+    topology.settings.durability = DURABILITY_STRICT;
+    topology.protocol = PROTOCOL_OF_GRANTS;
+    Command assign = assign_command(1, 1);
+    must_refuse(assign, "durability is strict now, and its rule waits for no standby");
+    assign.body.assign.base.timeline = 0; /* it runs already */
+    assert_int_equal(apply(assign), APPLIED);
+    assert_int_equal(apply(simple(Command_open_tag)), APPLIED);
+    assert_int_equal(apply(rule_without_standbys()), APPLIED);
+}
+
 /* Members that lost their state come back under new raft ids. A rule that names the former ones gives nobody a lease.
  */
 static void test_an_epoch_may_begin_with_new_voters(void **state) {
@@ -1434,6 +1479,8 @@ int main(void) {
         cmocka_unit_test(test_votes_stay_when_a_voter_is_gone),
         cmocka_unit_test(test_protocol_in_use),
         cmocka_unit_test(test_why_a_command_is_void),
+        cmocka_unit_test(test_strict_voids_a_late_rule_without_standbys),
+        cmocka_unit_test(test_strict_lets_an_adopted_server_commit_alone),
         cmocka_unit_test(test_an_epoch_may_begin_with_new_voters),
         cmocka_unit_test(test_weakened),
         cmocka_unit_test(test_failing_epochs_are_bounded),
