@@ -168,11 +168,11 @@ static void roll_busy(uint64_t *dice, struct plan *plan) {
     }
 }
 
-/* The first faults come while the cluster begins. */
+/* The first faults come while the cluster begins. If the first one has a cue, others can be due long before it. */
 static void strike_early(uint64_t *dice, struct plan *plan) {
     nsec sooner = plan->faults[0].at - NSEC_PER_SEC - roll(dice, msec(400));
     for (unsigned i = 0; i < plan->faults_count; i++)
-        plan->faults[i].at -= sooner;
+        plan->faults[i].at = plan->faults[i].at >= sooner ? plan->faults[i].at - sooner : 0;
 }
 
 bool plans_are_quick;
