@@ -192,7 +192,7 @@ static void test_settings_are_recorded_whole_or_not_at_all(void **state) {
     Settings strict = {.durability = DURABILITY_STRICT};
     Command add = {.which_body = Command_change_document_tag, .body.change_document = {.draft = 7}}, record = add;
     record.body.change_document.step = DOCUMENT_RECORD;
-    record.body.change_document.settings = settings_ask(&core.topology, &strict, true, false);
+    record.body.change_document.settings = settings_ask(&core.topology, &strict, true, false, false);
     apply(add);
     add.body.change_document.draft = 8; /* another user's */
     apply(add);
