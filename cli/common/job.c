@@ -43,11 +43,14 @@ json_t *job_find_end(const struct client *client, int64_t number, struct error *
     return json_incref(found);
 }
 
-/* Only the result "done" is a success. */
-static int print_outcome(const struct client *client, int64_t number) {
+/* Only the result "done" is a success. A ttorchd of 0.3.0 reports no results; `is_shown_done` says that its status
+ * shows what the job has asked for. */
+static int print_outcome(const struct client *client, int64_t number, bool is_shown_done) {
     struct error error = {"it is not among the last results"};
     json_auto_t *end = job_find_end(client, number, &error);
     const char *result = text_of(end, "result");
+    if (end == NULL && is_shown_done)
+        return EXIT_DONE;
     if (end == NULL)
         return cli_fail("See \"ttorch history\" and \"ttorch status\".",
                         "the request has ended, but its result is not known: %s", error.text);
@@ -98,7 +101,7 @@ static void wait_while_hidden(const struct client *client, struct cluster_status
             return;
 }
 
-int job_follow(const struct client *client, int64_t number, double timeout) {
+static int follow_to_end(const struct client *client, int64_t number, double timeout, bool is_pause) {
     struct follower follower = {client, time_now(), timeout};
     struct wait wait = {.told = false};
     json_auto_t *told = json_object();
@@ -108,7 +111,7 @@ int job_follow(const struct client *client, int64_t number, double timeout) {
         print_progress(job, told);
         if (job == NULL && cluster->index >= number) {
             wait_while_hidden(client, &cluster);
-            return print_outcome(client, number);
+            return print_outcome(client, number, is_pause && cluster->paused != NULL);
         }
         print_wait(cluster, &wait);
     }
@@ -116,17 +119,22 @@ int job_follow(const struct client *client, int64_t number, double timeout) {
                     "not finished after %g s; it continues in the background", timeout);
 }
 
+int job_follow(const struct client *client, int64_t number, double timeout) {
+    return follow_to_end(client, number, timeout, false);
+}
+
 int job_run(const struct client *client, json_t *body, double timeout) {
     struct error error;
     json_auto_t *answer = NULL;
     int64_t at_ms = number_of(body, "at_ms");
+    bool is_pause = strcmp(text_of(body, "kind"), "pause") == 0;
     status result = client_post(client, "/v1/jobs", body, &answer, &error);
     json_decref(body);
     if (result != OK)
         return cli_failed(&error);
     int64_t number = number_of(answer, "number");
     if (at_ms <= 0)
-        return job_follow(client, number, timeout);
+        return follow_to_end(client, number, timeout, is_pause);
     char when[TEXT_MAX];
     printf("Recorded for %s. To cancel it: ttorch cancel --number %lld\n",
            text_time(at_ms, (int64_t)time_wall_ms(), when), (long long)number);

@@ -989,6 +989,20 @@ static const struct {
      EXIT_DONE,
      "m2      standby  streaming",
      ""},
+    {"pause", /* a ttorchd of release 0.3 */
+     {{"POST /v1/jobs ", "202 Accepted", "{'number':71}"},
+      {STATUS, "200 OK", ALONE(PAUSED, RUNS)},
+      {"GET /v1/jobs/results ", "404 Not Found", "{'error':'no such path'}"}},
+     EXIT_DONE,
+     "Paused for",
+     ""},
+    {"pause", /* it has dropped the request */
+     {{"POST /v1/jobs ", "202 Accepted", "{'number':71}"},
+      {STATUS, "200 OK", ALONE("", RUNS)},
+      {"GET /v1/jobs/results ", "404 Not Found", "{'error':'no such path'}"}},
+     EXIT_FAILED,
+     "",
+     "its result is not known"},
     {"pause", /* as every job */
      {{"POST /v1/jobs ", "202 Accepted", "{'number':71}"},
       {STATUS, "200 OK", ALONE("", HIDDEN)},
