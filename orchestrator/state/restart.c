@@ -49,11 +49,15 @@ void restart_granted(struct core *core, struct actions *actions, const RestartGr
     action->arm.deadline = granted_until(grant->sent_at);
 }
 
-/* The daemon stays until the guard reports the later deadline. */
+/* The daemon stays until the guard reports the later deadline. While a pause ends, each renewal takes any late deadline
+ * from the guard, so only a grant from after the pause counts. */
 static void exit_when_safe(struct core *core, struct actions *actions) {
-    bool lacks_grant = needs_grant(core);
+    bool pause_ends = holds_epoch(core) && core->topology.pause.ends && !lease_is_endless(core);
+    bool lacks_grant = pause_ends || needs_grant(core);
+    if (pause_ends)
+        core->restart.is_granted = false;
     if (lacks_grant && !core_due(core, core->restart.since + GRANT_WAIT)) {
-        if (!core->restart.is_granted)
+        if (!core->restart.is_granted && !pause_ends)
             propose_grant(core, actions);
         return;
     }

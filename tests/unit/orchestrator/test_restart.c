@@ -66,6 +66,21 @@ static void test_it_exits_without_a_majority(void **state) {
     assert_true(exits_and_keeps_postgres());
 }
 
+static void test_it_asks_after_a_pause_that_ends(void **state) {
+    (void)state;
+    primary_writes(PROTOCOL_OF_GRANTS);
+    replicated.topology.pause = (Pause){.number = 45, .duration_s = 3600, .until_ms = 9000000, .ends = true};
+    snapshot_comes();
+    guard_has_deadline(core.now + msec(3000000));
+    daemon_is_told_to_restart();
+    assert_null(did(ACTION_EXIT));
+    guard_has_deadline(core.now + msec(1900));
+    assert_null(proposed(Command_restart_grant_tag));
+    replicated.topology.pause = (Pause){0};
+    snapshot_comes();
+    assert_non_null(proposed(Command_restart_grant_tag));
+}
+
 static void test_who_needs_no_grant(void **state) {
     (void)state;
     primary_writes(PROTOCOL_OF_JOBS);
@@ -178,6 +193,7 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_it_exits_when_the_guard_has_the_grant),
         cmocka_unit_test(test_it_exits_without_a_majority),
+        cmocka_unit_test(test_it_asks_after_a_pause_that_ends),
         cmocka_unit_test(test_who_needs_no_grant),
         cmocka_unit_test(test_no_grant_after_a_seal),
         cmocka_unit_test(test_the_grant_ends_after_the_guard_has_given_it_up),
