@@ -13,7 +13,7 @@ const char *quick_find_ban(const Topology *topology) {
     if (topology_is_paused(topology))
         return "the cluster is paused";
     if (topology->restart_grant != 0) /* the primary may run for longer than a lease */
-        return "ttorchd restarts on the primary's host";
+        return "ttorchd restarts on the primary's host, which extends the lease";
     if (topology->intent.kind == INTENT_RELEASE)
         return "the cluster is released";
     if (topology->intent.kind == INTENT_FAILOVER && !planted(ACCEPTED))

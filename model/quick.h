@@ -6,6 +6,10 @@
 #pragma once
 #include "model/applying.h"
 
+/* The length of a restart grant (orchestrator/state/restart.h). All members must agree on it, so it belongs to the
+ * protocol. */
+#define RESTART_GRANT_MS 10000
+
 #define KNOCK_AFTER_MS 250 /* without a sign of the primary, whose daemon speaks every 200 ms */
 #define KNOCK_ROUND_MS 50  /* a host must answer within this time */
 #define SILENT_ROUNDS  4   /* so many rounds without an answer make a host silent */

@@ -170,6 +170,12 @@ static const Observation *find_recent(const struct view *view, uint32_t member) 
     return is_recent ? view_observation(view, member) : NULL;
 }
 
+/* A standby that drains before its stop still streams, but it may stop without an answer to the seal. */
+static const Observation *find_staying(const struct view *view, uint32_t member) {
+    const Observation *seen = find_recent(view, member);
+    return seen != NULL && !seen->leaving && !seen->draining ? seen : NULL;
+}
+
 /* The voter watches the primary's host, and a majority would answer its rounds: orchestrator/quick/silence.h. */
 static bool would_find_silence(const struct view *view, const Observation *seen) {
     const Topology *topology = view->topology;
@@ -208,6 +214,8 @@ static bool successor_is_ready(const struct view *view, struct takeover *takeove
     const Observation *seen = find_recent(view, by->id);
     if (seen == NULL)
         return not_quick(takeover, "%s does not answer", by->name);
+    if (find_staying(view, by->id) == NULL)
+        return not_quick(takeover, "%s is being stopped", by->name);
     if (!takeover->time_known || takeover->time_ms > view->topology->settings.lease_ms)
         return not_quick(takeover, "%s has much WAL to replay", by->name);
     if (successor_drawback(seen, view_last_observation(view, view_primary(view))) != NULL)
@@ -231,7 +239,7 @@ static bool judge_quick(const struct view *view, struct takeover *takeover) {
             return not_quick(takeover, "%s may have WAL from outside of ttorch", member->name);
     }
     for (const Rule *rule = topology->rules; rule < topology->rules + topology->rules_count; rule++) {
-        unsigned reports = count_reports(view, rule, find_recent);
+        unsigned reports = count_reports(view, rule, find_staying);
         if (reports + rule->needed <= rule->standbys_count && rule->needed > 0)
             return not_quick(takeover, "too few standbys answer");
         if (reports < 2 && topology->settings.durability == DURABILITY_STRICT)
@@ -271,8 +279,11 @@ bool takeover_forecast(const struct view *view, struct takeover *ret_takeover) {
     if (ret_takeover->by == NULL)
         return nobody(ret_takeover, "no eligible standby follows it");
     ret_takeover->may_be_quick = judge_quick(view, ret_takeover);
+    uint32_t lease_ms = topology->settings.lease_ms;
+    if (topology->restart_grant != 0 && lease_ms < RESTART_GRANT_MS)
+        lease_ms = RESTART_GRANT_MS;
     ret_takeover->time_ms +=
-        ret_takeover->may_be_quick && quick_is_enabled(topology) ? QUICK_MS : topology->settings.lease_ms + TAKEOVER_MS;
+        ret_takeover->may_be_quick && quick_is_enabled(topology) ? QUICK_MS : lease_ms + TAKEOVER_MS;
     return async ? forecast_async(view, ret_takeover) : true;
 }
 

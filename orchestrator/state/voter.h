@@ -1,10 +1,7 @@
 /* A voter grants the primary its lease: it promises that no other epoch begins before the grant has run out. */
 #pragma once
+#include "model/quick.h"
 #include "orchestrator/state/core.h"
-
-/* The length of a restart grant (orchestrator/state/restart.h). All members must agree on it, so it belongs to the
- * protocol. */
-#define RESTART_GRANT_MS 10000
 
 /* Notes when this member learns of a restart grant, by a command or by a snapshot. */
 void voter_learn_restart_grant(struct core *core);

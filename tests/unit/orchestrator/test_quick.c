@@ -224,6 +224,8 @@ static void is_strict_with_one_standby(void) {
     replicated.topology.rules[0].standbys_count = 1;
 }
 static void a_standby_is_down(void) { says[3].server = SERVER_DOWN; }
+static void a_standby_leaves(void) { says[3].leaving = true; }
+static void a_standby_drains(void) { says[3].draining = true; }
 static void a_standby_is_doubted(void) { says[3].doubted = true; }
 static void nobody_may_succeed(void) {
     replicated.topology.members[1].priority = replicated.topology.members[2].priority = 0;
@@ -242,6 +244,14 @@ static void a_slot_is_not_ready(void) {
     says[1].slots_ready = 1;
 }
 
+static void test_the_forecast_includes_a_restart_grant(void **state) {
+    (void)state;
+    cluster_runs(FAILOVER_QUICK);
+    daemon_restarts();
+    snapshot_comes();
+    assert_int_equal(forecast().time_ms, 10300);
+}
+
 static void test_the_primary_keeps_its_lease(void **state) {
     (void)state;
     static const struct {
@@ -249,10 +259,12 @@ static void test_the_primary_keeps_its_lease(void **state) {
         const char *why; /* "" = no member would take over at all */
     } rows[] = {{is_async, "durability is async"},
                 {is_paused, "the cluster is paused"},
-                {daemon_restarts, "ttorchd restarts on the primary's host"},
+                {daemon_restarts, "ttorchd restarts on the primary's host, which extends the lease"},
                 {is_weakened, ""},
                 {is_strict_with_one_standby, "durability is strict, and no standby would be left to confirm commits"},
                 {a_standby_is_down, ""},
+                {a_standby_leaves, "too few standbys answer"},
+                {a_standby_drains, "too few standbys answer"},
                 {a_standby_is_doubted, "m3 may have WAL from outside of ttorch"},
                 {nobody_may_succeed, ""},
                 {standbys_are_barred, ""},
@@ -384,6 +396,7 @@ int main(void) {
         cmocka_unit_test(test_a_host_behind_a_firewall_keeps_its_lease),
         cmocka_unit_test(test_quick_is_refused),
         cmocka_unit_test(test_a_silent_host_is_replaced_before_its_lease_ends),
+        cmocka_unit_test(test_the_forecast_includes_a_restart_grant),
         cmocka_unit_test(test_the_primary_keeps_its_lease),
         cmocka_unit_test(test_a_late_quick_seal_is_void),
         cmocka_unit_test(test_the_assignment_waits_for_the_lease),
