@@ -14,6 +14,7 @@
 #include "cli/adopt/host.h"
 #include "cli/common/cli.h"
 #include "cli/common/run.h"
+#include "cli/common/text.h"
 #include "config/marks.h"
 #include "model/backup_access.h"
 
@@ -40,6 +41,12 @@ static int release_cluster(const struct client *client, const struct cluster_sta
             printf(
                 "%s does not answer, and cannot be released later. Start it first, or keep its ttorchd off for good.\n",
                 member->name);
+    long long routers = number_of(json_object_get(own->json, "routers"), "count");
+    if (routers > 0)
+        printf("The cluster has %lld router%s; \"ttorch router list\" names them. A router keeps its last routes, and "
+               "follows no later change of the primary. A new cluster does not know it: run \"ttorch leave\" on its "
+               "host, then \"ttorch router add\" and \"ttorch join\" again.\n",
+               routers, plural((unsigned long long)routers));
     printf("Every PostgreSQL of %s keeps running without ttorch, and its standbys keep streaming. There is no "
            "automatic failover any more, and commits wait for no standby. PostgreSQL's own files get the parameters "
            "and access rules; alerts, publishing and tokens end. ",
