@@ -195,6 +195,43 @@ const char *primary_trouble(struct core *core) {
     return NULL;
 }
 
+/* ---- a standby that is lost during the drain ---- */
+
+static bool is_lost(const struct core *core, uint32_t member, nsec silence) {
+    return !core_has_heard(core, member, silence) || !core_observation(core, member)->streaming;
+}
+
+/* Returns the member that is to take over, or one that commits wait for, if it is lost; else 0. The rule keeps its last
+ * standby during a switchover, so commits would wait until the drain is over. */
+static uint32_t find_lost_standby(const struct core *core, nsec silence) {
+    const Rule *rule = rule_newest(&core->topology);
+    uint32_t to = core->topology.intent.to, lost = 0;
+    if (!wants_switchover(core) || !drain_is_under_way(core))
+        return 0;
+    if (to != 0 && to != core->self && is_lost(core, to, silence))
+        return to;
+    for (unsigned i = 0; i < rule->standbys_count && rule->needed > 0; i++) {
+        lost = rule->standbys[i].member;
+        if (!is_lost(core, lost, silence))
+            return 0;
+    }
+    return lost;
+}
+
+/* A standby gets a lease to answer again, so that a short stall fails no switchover. */
+void primary_propose_calling_off(struct core *core, struct actions *actions) {
+    nsec lease = msec(core->topology.settings.lease_ms);
+    uint32_t lost = find_lost_standby(core, lease > HEARD_AGE ? lease : HEARD_AGE);
+    if (lost == 0 || core->handover.stopping || core->topology.sealed)
+        return;
+    Command *command = core_propose(core, actions, PROPOSER_MEMBER, Command_end_intent_tag);
+    if (command == NULL)
+        return;
+    command->body.end_intent.number = core->topology.intent.number;
+    command_set_reason(command, "the switchover was given up: %s has stopped %s", core_member_name(core, lost),
+                       core_has_heard(core, lost, HEARD_AGE) ? "streaming" : "answering");
+}
+
 /* ---- the next operation ---- */
 
 static struct next_op op_for_rule(const struct core *core) {
@@ -204,12 +241,18 @@ static struct next_op op_for_rule(const struct core *core) {
     return is_due ? next_op(OP_RULE, "the required standbys have changed") : no_op();
 }
 
-/* The drain leaves the stop its time. With a full disk there is none, because PostgreSQL can crash at any moment. */
+/* The drain leaves the stop its time. With a full disk there is none, because PostgreSQL can crash at any moment.
+ * While a standby seems lost, the drain goes no further until it is back or the switchover is called off. A daemon that
+ * stops cannot call it off, and so ends the drain. */
 static enum drain_phase find_drain_phase(struct core *core) {
+    if (room_told(core) == ROOM_NONE)
+        return DRAIN_NONE;
+    if (find_lost_standby(core, HEARD_AGE) != 0)
+        return core->handover.stopping ? DRAIN_OVER : core->drain.order.phase;
     nsec limit = core->primary.prepared_since + SWITCHOVER_DEADLINE - TIME_FOR_STOP;
     if (core->handover.stopping && core->handover.since + HANDOVER_DRAIN < limit)
         limit = core->handover.since + HANDOVER_DRAIN;
-    return room_told(core) == ROOM_NONE ? DRAIN_NONE : drain_find_phase(core, limit);
+    return drain_find_phase(core, limit);
 }
 
 /* Clients would wait while the last checkpoint writes what has changed during the wait for transactions. */

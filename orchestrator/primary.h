@@ -9,6 +9,8 @@ struct next_op primary_op_when_assigned(struct core *core); /* it is a standby t
 /* Why a primary that runs does not serve; NULL if it does. */
 const char *primary_trouble(struct core *core);
 uint32_t primary_timeline(const struct core *core); /* that belongs to the standing epoch */
+/* Ends a switchover that still drains, if its target or the last standby of the rule is lost. */
+void primary_propose_calling_off(struct core *core, struct actions *actions);
 
 /* ---- whether it is the primary, and who has its commits ---- */
 

@@ -411,6 +411,7 @@ static void propose(struct core *core, struct actions *actions) {
     hand_propose(core, actions);
     claim_propose(core, actions);
     primary_propose_weakened(core, actions);
+    primary_propose_calling_off(core, actions);
     handover_propose(core, actions);
     propose_note(core, actions);
 }

@@ -19,13 +19,17 @@ static void nothing_is_left(void) {
     pgctl_looks();
 }
 
-static void switchover_is_recorded(void) {
+static void switchover_is_recorded_to(uint32_t to) {
     Command command = {.epoch = 3, .which_body = Command_set_intent_tag};
-    command.body.set_intent.intent = (Intent){.kind = INTENT_SWITCHOVER, .from = 1, .epoch = 3};
+    command.body.set_intent.intent = (Intent){.kind = INTENT_SWITCHOVER, .from = 1, .to = to, .epoch = 3};
     primary_serves();
+    member_streams(2);
+    member_streams(3);
     assert_int_equal(command_is_applied(&command), APPLIED);
     assert_int_equal(operation(), OP_CHECKPOINT);
 }
+
+static void switchover_is_recorded(void) { switchover_is_recorded_to(0); }
 
 static void primary_drains(void) {
     member_with_routers_starts(1);
@@ -146,6 +150,49 @@ static void test_a_switchover_that_is_given_up_releases_clients(void **state) {
     assert_int_equal(did(ACTION_DRAIN)->drain.phase, DRAIN_NONE);
 }
 
+static void test_a_lost_target_calls_the_switchover_off(void **state) {
+    (void)state;
+    member_with_routers_starts(1);
+    switchover_is_recorded_to(2);
+    operation_is_done();
+    member_falls_silent(2);
+    time_passes(1500);
+    nothing_is_left();
+    assert_state(DRAIN_WAITS, false, OP_NONE);
+    assert_null(proposed(Command_end_intent_tag));
+    time_passes(800);
+    assert_non_null(proposed(Command_end_intent_tag));
+    assert_string_equal(proposed(Command_end_intent_tag)->reason,
+                        "the switchover was given up: m2 has stopped answering");
+    proposals_are_applied();
+    assert_state(DRAIN_NONE, false, OP_NONE);
+}
+
+static void test_only_the_last_standby_calls_it_off(void **state) {
+    (void)state;
+    primary_drains();
+    nothing_is_left();
+    says[2].streaming = says[3].streaming = false;
+    member_is_heard(2);
+    assert_null(proposed(Command_end_intent_tag));
+    member_is_heard(3);
+    nothing_is_left();
+    assert_state(DRAIN_ENDS, true, OP_NONE);
+    proposals_are_applied();
+    assert_state(DRAIN_NONE, false, OP_NONE);
+}
+
+static void test_a_stopping_daemon_does_not_drain_without_standbys(void **state) {
+    (void)state;
+    primary_drains();
+    daemon_is_told_to_stop();
+    assert_state(DRAIN_WAITS, false, OP_NONE);
+    says[2].streaming = says[3].streaming = false;
+    time_passes(500);
+    assert_null(proposed(Command_end_intent_tag));
+    assert_int_equal(operation(), OP_STOP);
+}
+
 static void test_a_seal_does_not_wait(void **state) {
     (void)state;
     primary_drains();
@@ -213,6 +260,9 @@ int main(void) {
         cmocka_unit_test(test_a_stopping_daemon_limits_the_drain),
         cmocka_unit_test(test_poolers_and_routers_hold_clients_together),
         cmocka_unit_test(test_a_switchover_that_is_given_up_releases_clients),
+        cmocka_unit_test(test_a_lost_target_calls_the_switchover_off),
+        cmocka_unit_test(test_only_the_last_standby_calls_it_off),
+        cmocka_unit_test(test_a_stopping_daemon_does_not_drain_without_standbys),
         cmocka_unit_test(test_a_seal_does_not_wait),
         cmocka_unit_test(test_a_new_rule_does_not_wait),
         cmocka_unit_test(test_a_standby_is_announced_until_it_runs_again),
