@@ -4,6 +4,11 @@
  * router delays the next request until so long after an answer. */
 #define DRAIN_DELAY_MS 10
 
+/* The router cannot see where a transaction ends, and one with many statements must still finish in time. So each delay
+ * adds to a debt of its session, which time pays off. That allows about 23 delays in a row, and then ten a second. */
+#define DELAY_COST_MS     100
+#define DELAY_DEBT_MAX_MS 2000
+
 static void watch_both(struct session *session) {
     bool reads_client = !session->to_server.is_blocked && !session->client_has_ended && session->resume_at_ms == 0;
     watch_want(session->client, (reads_client ? UV_READABLE : 0) | (session->to_client.is_blocked ? UV_WRITABLE : 0));
@@ -57,6 +62,11 @@ static bool delay_request(struct session *session) {
     uint64_t resume_at_ms = session->answered_at_ms + DRAIN_DELAY_MS + 1; /* the clock counts whole milliseconds */
     if (session->server == NULL || !session->server->route.drains || uv_now(all->loop) >= resume_at_ms)
         return false;
+    if (session->debt_until_ms < uv_now(all->loop))
+        session->debt_until_ms = uv_now(all->loop);
+    if (session->debt_until_ms - uv_now(all->loop) > DELAY_DEBT_MAX_MS)
+        return false;
+    session->debt_until_ms += DELAY_COST_MS;
     if (TAILQ_EMPTY(&all->delayed))
         uv_timer_start(&all->delay_timer, on_delay_over, 1, 1);
     session->resume_at_ms = resume_at_ms;

@@ -32,6 +32,7 @@ struct session {
     struct request request;
     uint64_t answered_at_ms; /* when the server last sent bytes */
     uint64_t resume_at_ms;   /* 0 = its client's bytes are not delayed */
+    uint64_t debt_until_ms;  /* limits how often they are delayed */
     enum session_state state;
     bool reads;            /* it came to the port for reads */
     bool client_has_ended; /* the server was told so */

@@ -93,7 +93,8 @@ static void print_pool(unsigned long version) {
     printf("max_client_conn = %d\n", CLIENTS_MAX);
     if (!by_transaction) {
         printf("; Each client has a session of its own, so only PostgreSQL's max_connections limits them.\n"
-               "pool_mode = session\ndefault_pool_size = %d\n",
+               "pool_mode = session\ndefault_pool_size = %d\n"
+               "; Give unused sessions back to PostgreSQL after 5 s instead of 10 minutes.\nserver_idle_timeout = 5\n",
                CLIENTS_MAX);
         return;
     }
@@ -230,7 +231,14 @@ static int print_for_router(void) {
     printf("; PgBouncer for the cluster %s. The router of this host follows each failover.\n",
            state.routes.cluster_name);
     print_routed_databases(&forms);
-    print_settings("127.0.0.1", read_version());
+    unsigned long version = read_version();
+    print_settings("127.0.0.1", version);
+    puts("; Readers that went to the primary return to a replica after a minute instead of an hour.\n"
+         "server_lifetime = 60");
+    if (pools_transactions(version))
+        puts("; Check a session before each transaction, because a switchover closes it between two of them.\n"
+             "; This costs one round trip. Without it, busy clients get errors in a switchover.\n"
+             "server_check_delay = 0\nserver_check_query = select 1");
     puts("; The router holds a new connection for up to 15 s while there is no primary.\nserver_connect_timeout = 20");
     print_server_tls(forms.options, "prefer");
     print_client_tls();

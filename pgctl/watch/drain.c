@@ -26,8 +26,9 @@
 #define WALL_MS    "to_timestamp(%" PRIu64 " / 1000.0)"
 #define OF_CLIENTS "backend_type = 'client backend' AND application_name NOT LIKE '" SESSION_NAME "%%'"
 
-/* Matches what pools send to check a connection, and drivers after a login. The client's real work follows that. */
-#define CHECK "'^(\\s|;|--[^\\n]*|/\\*[^*]*\\*/|select\\s+1|(set|show)\\s.*)*$'"
+/* Matches what pools send to check a connection, and drivers after a login. The client's real work follows that.
+ * SQLAlchemy's check for asyncpg ends with ROLLBACK. That must not match, because many real requests end so too. */
+#define CHECK "'^(\\s|;|--[^\\n]*|/\\*[^*]*\\*/|select\\s+(1|null)|(set|show)\\s.*)*$'"
 
 /* The last column makes the session compile the pattern before time matters. */
 #define WAIT_SQL                                                                                         \
@@ -44,19 +45,27 @@
  * first looks close sessions only for a moment after they have closed the first one. */
 #define IS_FRESH "clock_timestamp() < (SELECT clock_timestamp()) + interval '%d ms'"
 
+/* An advisory lock can guard work in another session, which could still commit. So its holder is left to the stop.
+ * The argument is always NULL. It makes PostgreSQL read the locks first, so that the look at the sessions is fresh. A
+ * session that has been idle since before now() cannot have taken a lock in between. */
+#define HOLDERS_AND_SESSIONS                                                                                        \
+    "(SELECT ARRAY(SELECT pid FROM pg_lock_status() WHERE locktype = 'advisory' AND granted) AS holders OFFSET 0) " \
+    "locks, pg_stat_get_activity(CASE WHEN holders IS NULL THEN 0 END)"
+
 /* A transaction is late if it has had its time. It is aborted if the drain lasts, because other transactions can wait
  * for its locks, and PgBouncer's PAUSE for its end. By then its client cannot come back with a session that counts. A
  * commit that waits for standbys is left alone, because other sessions would see it at once. */
-#define END_SQL                                                                                                     \
-    "SELECT count(*) FILTER (WHERE counts AND NOT closed AND NOT late) AS sessions, "                               \
-    "count(*) FILTER (WHERE counts AND NOT late AND xact_start < " WALL_MS ") AS open, "                            \
-    "bool_or(counts AND late) AS has_late, string_agg(pid::text, ' ') AS pids "                                     \
-    "FROM (SELECT pid, xact_start, counts, late, CASE WHEN counts AND (" IS_BETWEEN_REQUESTS " OR late AND %s AND " \
-    "wait_event IS DISTINCT FROM 'SyncRep') THEN pg_terminate_backend(pid) IS NOT NULL ELSE false END AS closed "   \
-    "FROM (SELECT *, clock_timestamp() - state_change AS idle, " OF_CLIENTS " AND backend_start < " WALL_MS         \
-    " AS counts, "                                                                                                  \
-    "coalesce(xact_start < now() - interval '%u ms', false) AS late "                                               \
-    "FROM pg_stat_get_activity(NULL)) seen) judged"
+#define END_SQL                                                                                                   \
+    "SELECT count(*) FILTER (WHERE counts AND NOT closed AND NOT late AND NOT (holds AND state = 'idle')) "       \
+    "AS sessions, count(*) FILTER (WHERE counts AND NOT late AND xact_start < " WALL_MS ") AS open, "             \
+    "bool_or(counts AND late) AS has_late, string_agg(pid::text, ' ') AS pids "                                   \
+    "FROM (SELECT pid, state, xact_start, counts, late, holds, CASE WHEN counts AND NOT holds AND "               \
+    "(state_change < now() AND (" IS_BETWEEN_REQUESTS ") OR late AND %s AND "                                     \
+    "wait_event IS DISTINCT FROM 'SyncRep') THEN pg_terminate_backend(pid) IS NOT NULL ELSE false END AS closed " \
+    "FROM (SELECT *, clock_timestamp() - state_change AS idle, " OF_CLIENTS " AND backend_start < " WALL_MS       \
+    " AS counts, (pid = ANY (holders)) IS TRUE AS holds, "                                                        \
+    "coalesce(xact_start < now() - interval '%u ms', false) AS late "                                             \
+    "FROM " HOLDERS_AND_SESSIONS ") seen) judged"
 
 /* ---- clients that are logging in: pg_stat_activity does not show them yet ---- */
 

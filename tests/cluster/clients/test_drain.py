@@ -1,4 +1,5 @@
 """A planned stop lets the transactions of a router's clients finish."""
+import contextlib
 from concurrent.futures import ThreadPoolExecutor
 
 import psycopg2
@@ -58,6 +59,28 @@ def test_a_switchover_waits_for_a_transaction_and_a_pool_sees_no_error(routed):
         switchover.result()
     pool.dispose()
     assert cluster.wait_new_primary(old).query("SELECT array_agg(number ORDER BY number) FROM orders") == [1, 2, 3, 4]
+
+
+def test_an_advisory_lock_is_held_until_the_stop(routed):
+    cluster, router = routed
+    old = cluster.primary()
+    holder, idle, worker = (router.connect() for _ in range(3))
+    ask(holder, "SELECT pg_advisory_lock(1)")
+    idle_pid = ask(idle, "SELECT pg_backend_pid()")
+    ask(worker, "BEGIN")
+    wait_for_log = watch_log(old)
+    with ThreadPoolExecutor() as threads:
+        switchover = threads.submit(old.ttorch, "switchover", "--yes")
+        wait_for_log(WAITS)
+        # The next transaction is too young for the first step, so the second one waits for it.
+        ask(worker, "COMMIT AND CHAIN")
+        is_closed = f"SELECT pg_stat_clear_snapshot() IS NOT NULL AND {idle_pid} NOT IN (SELECT pid FROM pg_stat_activity)"
+        # After a stall of this test, the stop can come first.
+        with contextlib.closing(worker), contextlib.suppress(psycopg2.OperationalError, psycopg2.InterfaceError):
+            cluster.wait(lambda: ask(worker, is_closed), 30, "the drain closes the idle session")
+            assert not ask(worker, "SELECT pg_try_advisory_xact_lock(1)")
+        switchover.result()
+    cluster.wait_new_primary(old)
 
 
 def test_a_cancelled_restart_leaves_the_readers_alone(routed):

@@ -284,6 +284,24 @@ static void test_requests_to_a_draining_server_wait_after_an_answer(void **state
     assert_true(time_now() - before >= msec(9));
 }
 
+/* A stall of this process pays off some of the debt, so the test only looks for one prompt request without a delay. */
+static void test_a_drain_does_not_delay_every_request(void **state) {
+    (void)state;
+    int client = call(settings.port, BYTES(STARTUP)), backend = answer(0, client);
+    routes.servers[0].drains = true;
+    tell(1, "a");
+    bool was_delayed = true;
+    for (unsigned i = 0; i < 400 && was_delayed; i++) {
+        nsec before = time_now();
+        say(backend, BYTES("Z"));
+        expect(client, BYTES("Z"));
+        say(client, BYTES("Q"));
+        expect(backend, BYTES("Q"));
+        was_delayed = time_now() - before >= msec(9);
+    }
+    assert_false(was_delayed);
+}
+
 static void test_cancel_reaches_all_replicas_also_at_the_limit(void **state) {
     (void)state;
     routes.servers[0].reads = routes.servers[1].reads = true;
@@ -436,6 +454,7 @@ int main(void) {
         TEST(test_a_held_connection_ends_with_its_client_or_the_hold_time),
         TEST(test_the_end_of_an_epoch_passes_the_last_bytes_on),
         TEST(test_requests_to_a_draining_server_wait_after_an_answer),
+        TEST(test_a_drain_does_not_delay_every_request),
         TEST(test_cancel_reaches_all_replicas_also_at_the_limit),
         TEST(test_a_host_is_lost_only_while_another_one_answers),
         TEST(test_a_replica_without_new_readers_is_frozen_only_if_it_takes_no_connection),
