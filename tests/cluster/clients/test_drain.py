@@ -83,6 +83,12 @@ def test_an_advisory_lock_is_held_until_the_stop(routed):
     cluster.wait_new_primary(old)
 
 
+@pytest.mark.parametrize("mode, line", [("transaction", "server_check_delay = 0"), ("session", "server_idle_timeout = 5")])
+def test_pgbouncer_is_told_to_check_and_renew_its_sessions(routed, mode, line):
+    _, router = routed
+    assert {line, "server_lifetime = 60"} <= set(router.ttorch("pgbouncer-config", "--pool-mode", mode).splitlines())
+
+
 def test_a_cancelled_restart_leaves_the_readers_alone(routed):
     cluster, router = routed
     reader = router.connect(reads=True)
