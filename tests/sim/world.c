@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/panic.h"
+#include "orchestrator/state/voter.h"
 
 #define LOSS_PER_MILLE 200
 
@@ -376,7 +377,11 @@ void host_pause(struct world *world, unsigned member, bool paused) {
     if (self->pauses > 0)
         return;
     self->clock_offset -= unpaused_time(world, member) - self->paused_local;
-    self->clock_wrong_until = world->now + msec(2 * world->topology.longest_lease_ms) +
+    /* A restart grant is a longer lease. The guard can still have its deadline after the epoch has ended. */
+    nsec lease = msec(world->topology.longest_lease_ms), deadline = self->postgres.guard_deadline;
+    if (world->topology.restart_grant != 0 || (deadline != NSEC_NEVER && deadline > self->paused_local + lease))
+        lease += msec(RESTART_GRANT_MS);
+    self->clock_wrong_until = world->now + 2 * lease +
                               2 * (nsec)world->topology.pause.duration_s * NSEC_PER_SEC;
 }
 
