@@ -21,6 +21,7 @@
 #define LOOK_IDLE_MS     190 /* members tell each other what they see every 200 ms */
 #define LOOK_CHANGING_MS 20
 #define LOOK_HASTY_MS    10
+#define LOOK_SETTLED_MS  50
 #define LOOK_STARTING_MS 100 /* PostgreSQL logs each try before it answers */
 /* and how long for an answer */
 #define ANSWER_SLOW_MS 100      /* then the facts say that there is none yet */
@@ -115,6 +116,21 @@ static bool is_changing(const struct pgctl *pgctl) {
     return facts->server == SERVER_PRIMARY && !all_senders_stream(facts);
 }
 
+static bool all_senders_have_durable_write(const struct facts *facts) {
+    for (unsigned i = 0; i < facts->senders_count; i++)
+        if (facts->senders[i].flush_lsn < facts->durable_lsn)
+            return false;
+    return facts->durable_seen && facts->senders_count > 0;
+}
+
+/* The change has probably ended. Now all clients log in at once, and they need the processors more than the probe. */
+static bool has_settled(const struct pgctl *pgctl) {
+    const struct facts *facts = &pgctl->facts;
+    if (pgctl_is_busy(pgctl) || is_changing(pgctl))
+        return false;
+    return facts->server == SERVER_PRIMARY ? all_senders_have_durable_write(facts) : facts->streaming;
+}
+
 /* A server that was told to stop lets nobody in. Each try would cost a process, while clients may be waiting for the
  * next primary. The operation tells how far it is. */
 static bool is_stopping(const struct pgctl *pgctl) {
@@ -127,7 +143,7 @@ static unsigned pause_ms(const struct pgctl *pgctl) {
     if (!pgctl->probe.answered)
         return LOOK_STARTING_MS;
     if (time_now() < pgctl->probe.hasty_until)
-        return LOOK_HASTY_MS;
+        return has_settled(pgctl) ? LOOK_SETTLED_MS : LOOK_HASTY_MS;
     return is_changing(pgctl) ? LOOK_CHANGING_MS : LOOK_IDLE_MS;
 }
 
