@@ -23,17 +23,37 @@ static void print_parameters(FILE *out, const char *scope, const struct config_p
         print_of_file(out, scope, parameters->list[i].name, parameters->list[i].value);
 }
 
-/* `config` has the cluster's values too, so only the file's text shows what the file itself sets. */
-static void print_own_settings(FILE *out, const struct config *config) {
-    char value[3000], *file = file_read(config->file);
-    for (unsigned i = 0; file != NULL && i < settings_count; i++) {
+static char *list_own_settings(const char *file) {
+    char value[3000], *lines = NULL;
+    size_t length;
+    FILE *out = open_memstream(&lines, &length);
+    require(out != NULL);
+    for (unsigned i = 0; i < settings_count; i++) {
         const char *name = settings[i].path;
         if (settings[i].of_cluster && settings_look(file, name, value, sizeof value))
             print_of_file(out, "all", name, value);
         else if (str_starts_with(name, "http.") && settings_look(file, name, value, sizeof value))
             fprintf(out, SAVED_HOST " %s\n", name);
     }
-    free(file);
+    fclose(out);
+    require(lines != NULL);
+    return lines;
+}
+
+/* `config` has the cluster's values too, so only the file's text shows what the file itself sets. Looking up each
+ * setting takes milliseconds, and this runs after each step of a failover. So the lines stay until the text changes. */
+static void print_own_settings(FILE *out, const struct config *config) {
+    static char *known_file, *known_lines;
+    char *file = file_read(config->file);
+    if (file == NULL)
+        return;
+    if (known_file == NULL || strcmp(file, known_file) != 0) {
+        free(known_lines);
+        known_lines = list_own_settings(file);
+    }
+    free(known_file);
+    known_file = file;
+    fputs(known_lines, out);
 }
 
 static void print_tokens(FILE *out, const Topology *topology) {
