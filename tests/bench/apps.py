@@ -14,6 +14,7 @@ import app_figures
 from app_figures import CALM, EVENTS, LONG
 from app_host import POOL_USERS, RATE, SCHEMA, STATEMENTS, AppHost, Application, LongQuery, as_conninfo, compile_java, list_programs
 from cluster import BUILD
+from failover import RATE as WRITER_RATE
 from failover import Ground, say
 from faults import FAULTS
 from limit import WaitedTooLong
@@ -34,7 +35,8 @@ READERS = "FROM pg_stat_activity WHERE usename = 'reader'"
 class Stage(Ground):
     """A cluster, a way into it, and the applications. They last for many rounds."""
 
-    writer_count = 1  # It measures the cluster's own time.
+    # This writer measures the cluster's own time. While it is served, it writes as often as an application.
+    writer_count, calm_turns = 1, WRITER_RATE // RATE
 
     def __init__(self, way_type, patience):
         super().__init__(way_type.shape, way_type.hosts_type)

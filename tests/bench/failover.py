@@ -55,7 +55,7 @@ class Round:
 class Ground:
     """A cluster on hosts, with the writers."""
 
-    writer_count = WRITERS
+    writer_count, calm_turns = WRITERS, 1
 
     def __init__(self, shape, hosts_type=SwiftHosts):
         parameters = {"checkpoint_completion_target": "0"}  # a rewind waits for the first checkpoint
@@ -63,7 +63,7 @@ class Ground:
         try:
             self.hosts.wait_redundant(60)
             self.hosts.primary().query("CREATE TABLE IF NOT EXISTS ledger (number bigint)")
-            self.writers = self.hosts.clients = Writers(self.hosts.data_members, self.writer_count, RATE).start()
+            self.writers = self.hosts.clients = Writers(self.hosts.data_members, self.writer_count, RATE, self.calm_turns).start()
         except BaseException:
             self.hosts.close()
             raise

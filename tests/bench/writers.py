@@ -65,8 +65,8 @@ class Line:
 
 
 class Writer:
-    def __init__(self, lines, period, first):
-        self.lines, self.period, self.due = lines, period, first
+    def __init__(self, lines, period, first, calm_turns):
+        self.lines, self.period, self.due, self.calm_turns = lines, period, first, calm_turns
         self.favourite = lines[0]
         self.rows = 0
 
@@ -76,7 +76,8 @@ class Writer:
         self.rows += 1
         favourite = self.favourite
         if favourite.ready and favourite.row is None:
-            favourite.send(self.rows, now)
+            if self.rows % self.calm_turns == 0:
+                favourite.send(self.rows, now)
         elif not favourite.ready or now > favourite.since + HEDGE:
             for line in self.lines:
                 if line.ready and line.row is None:
@@ -84,13 +85,14 @@ class Writer:
 
 
 class Writers(Clients):
-    def __init__(self, servers, writers=4, rate=100):
+    def __init__(self, servers, writers=4, rate=100, calm_turns=1):
+        """While its server answers, a writer uses only one of `calm_turns` turns."""
         self.servers = servers
         self.times = []  # of all acknowledgements, in order
         self.failed = 0  # rows that were sent to a primary and may be lost
         period, start = 1 / rate, time.monotonic()
         self._writers = [Writer([Line(server, i * len(servers) + j) for j, server in enumerate(servers)], period,
-                                start + i * period / writers) for i in range(writers)]
+                                start + i * period / writers, calm_turns) for i in range(writers)]
         self.each = [line for writer in self._writers for line in writer.lines]
         self._stop = threading.Event()
         self._thread = threading.Thread(target=self._run, daemon=True)
