@@ -35,6 +35,7 @@ static const struct row rows[] = {
     {"READ_PORT", KIND_NUMBER, FIELD(read_port), "5433", "port for reads", 65535},
     {"MAX_CONNECTIONS", KIND_NUMBER, FIELD(max_connections), "20000", "limit for both ports together", 50000},
     {"HOLD", KIND_DURATION, FIELD(hold_ms), "15s", "how long a connection waits for a server", 3600},
+    {"READ_SILENCE", KIND_DURATION, FIELD(read_silence_ms), "500ms", "how long a replica's host may be silent", 3600},
     {"DIRECTORY", KIND_TEXT, FIELD(directory), NULL, "where to store the routes (default: $STATE_DIRECTORY)"},
 };
 #define ROWS (sizeof rows / sizeof *rows)
@@ -48,6 +49,15 @@ static char *trim_value(char *value) {
     bool is_quoted = length >= 2 && (value[0] == '"' || value[0] == '\'') && value[length - 1] == value[0];
     value[length - is_quoted] = '\0';
     return value + is_quoted;
+}
+
+/* systemd passes a comment behind a value on, which a shell drops. After a quote, it drops only the blank. */
+static void cut_comment(char *value, enum kind kind) {
+    for (char *mark = strchr(value, '#'); mark != NULL; mark = strchr(mark + 1, '#'))
+        if (kind != KIND_TEXT || mark[1] == ' ' || (mark > value && isblank((unsigned char)mark[-1]))) {
+            *mark = '\0';
+            return;
+        }
 }
 
 static status add_address(struct router_listen *listen, const char *address, struct error *error) {
@@ -87,6 +97,7 @@ static status read_value(struct router_settings *settings, const struct row *row
     if (strlen(given) >= sizeof copy)
         return error_set(error, "is longer than %zu bytes", (row->kind == KIND_TEXT ? row->size : sizeof copy) - 1);
     snprintf(copy, sizeof copy, "%s", given);
+    cut_comment(copy, row->kind);
     char *value = trim_value(copy);
     if (value[0] == '\0')
         return OK;

@@ -8,6 +8,9 @@
 
 #define ROUTER_LISTEN_MAX 8 /* addresses */
 
+/* `ttorch join` begins a login as this role, which only a line of pg_hba.conf for all roles admits. */
+#define ROUTER_TRIAL_ROLE "ttorch_router_check"
+
 struct router_listen {
     char addresses[ROUTER_LISTEN_MAX][INET6_ADDRSTRLEN]; /* numeric */
     unsigned count;
@@ -20,7 +23,7 @@ struct router_settings {
     struct router_listen listen; /* none = 127.0.0.1, and ::1 if the host has it */
     unsigned port, read_port;
     unsigned max_connections;
-    uint64_t hold_ms;
+    uint64_t hold_ms, read_silence_ms;
     char directory[PATH_MAX_LENGTH + 1]; /* "" = the router stores nothing */
 };
 

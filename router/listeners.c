@@ -71,12 +71,14 @@ static void hand_out(int fd, struct wanted *wanted, unsigned count) {
     close(fd);
 }
 
-static int bind_socket(const struct sockaddr_storage *address) {
+static int bind_socket(const struct sockaddr_storage *address, bool is_missing) {
     const int on = 1;
     int fd = socket(address->ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
     if (fd < 0)
         return -1;
     setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
+    if (is_missing) /* this option serves IPv6 too */
+        setsockopt(fd, IPPROTO_IP, IP_FREEBIND, &on, sizeof on);
     if (address->ss_family == AF_INET6)
         setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &on, sizeof on);
     if (bind(fd, (const struct sockaddr *)address, address_length(address)) == 0)
@@ -102,9 +104,15 @@ static status explain_failure(const struct wanted *wanted, struct error *error) 
 
 static status open_one(struct listeners *listeners, const struct wanted *wanted, struct error *error) {
     struct listener *listener = &listeners->each[listeners->count];
-    int fd = wanted->fd >= 0 ? wanted->fd : bind_socket(&wanted->address);
+    int fd = wanted->fd >= 0 ? wanted->fd : bind_socket(&wanted->address, false);
     if (fd < 0 && wanted->is_optional && (errno == EAFNOSUPPORT || errno == EADDRNOTAVAIL))
         return OK;
+    if (fd < 0 && errno == EADDRNOTAVAIL) { /* a bridge for containers appears late in the boot */
+        if (!wanted->reads)
+            log_warning("%s is not an address of this host; clients can use it once it is (TTORCH_ROUTER_LISTEN)",
+                        wanted->host);
+        fd = bind_socket(&wanted->address, true);
+    }
     if (fd >= 0)
         socket_tune(fd);
     if (fd < 0 || listen(fd, BACKLOG) != 0)

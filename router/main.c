@@ -151,20 +151,20 @@ static void discard_parcel(int *parcel) {
     if (*parcel < 0)
         return;
     parcel_discard(*parcel);
-    fd_store_clear();
     *parcel = -1;
 }
 
 static status start(uv_loop_t *loop, int parcel, const struct router_token *token, struct error *error) {
     static struct handover handover;
+    if (parcel >= 0) /* if this process crashes, the sockets must close with it */
+        fd_store_clear();
     if (parcel >= 0 && handover_read(&handover, parcel, error) != OK) {
         log_error("the connections of the previous process are lost: %s", error->text);
         discard_parcel(&parcel);
     }
-    if (router_open(&router, loop, &settings, token, &handover, error) != OK)
-        return FAILED;
-    discard_parcel(&parcel);
-    return OK;
+    status opened = router_open(&router, loop, &settings, token, &handover, error);
+    discard_parcel(&parcel); /* also after a failure, or clients would wait in sockets that nobody serves */
+    return opened;
 }
 
 static status read_settings(struct router_token *ret_token, struct error *error) {
@@ -204,7 +204,11 @@ static int run(void) {
     uv_loop_t *loop = uv_default_loop();
     if (loop == NULL)
         (void)error_set(&error, "could not make an event loop");
-    if (loop == NULL || take_signals(loop, &error) != OK || start(loop, parcel, &token, &error) != OK)
+    if (loop == NULL || take_signals(loop, &error) != OK) {
+        discard_parcel(&parcel);
+        leave(fail(&error, EXIT_FAILURE));
+    }
+    if (start(loop, parcel, &token, &error) != OK)
         leave(fail(&error, EXIT_FAILURE));
     notify_ready();
     return uv_run(loop, UV_RUN_DEFAULT);

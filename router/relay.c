@@ -114,11 +114,11 @@ void relay_end_former_epochs(struct sessions *all) {
     }
 }
 
-unsigned relay_end_readers(struct sessions *all, const struct server *server) {
+unsigned relay_end_sessions(struct sessions *all, const struct server *server, bool writers_too) {
     struct session *session;
     unsigned count = 0;
     TAILQ_FOREACH(session, &all->relaying, link) {
-        if (session->reads && session->server == server) {
+        if ((session->reads || writers_too) && session->server == server) {
             cut_off(session);
             count++;
         }

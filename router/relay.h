@@ -6,5 +6,5 @@
 void relay_begin(struct session *session);
 /* Ends the sessions of an epoch that is over. Their clients still get what the server has sent. */
 void relay_end_former_epochs(struct sessions *all);
-/* Ends the readers of a lost server in the same way, and returns how many they were. */
-unsigned relay_end_readers(struct sessions *all, const struct server *server);
+/* Ends the readers of a lost server, or all its sessions, in the same way. Returns how many they were. */
+unsigned relay_end_sessions(struct sessions *all, const struct server *server, bool writers_too);

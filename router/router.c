@@ -156,11 +156,14 @@ static void on_member_lost(void *user, const char *member, const char *why) {
 
 static void on_silence(void *user, struct server *server, enum finding finding) {
     struct router *router = user;
-    unsigned closed = finding != FOUND_BACK ? relay_end_readers(&router->sessions, server) : 0;
+    unsigned closed = finding != FOUND_BACK ? relay_end_sessions(&router->sessions, server, finding == FOUND_GONE) : 0;
     admit_review(&router->sessions);
     if (finding == FOUND_BACK)
         log_notice("the host of %s answers again", server->route.name);
-    else
+    else if (finding == FOUND_GONE && closed > 0)
+        log_warning("the host of %s has not answered for %g s; closed %u connection%s", server->route.name,
+                    (double)router->silence.gone_ms / 1000, closed, plural(closed));
+    else if (finding != FOUND_GONE)
         log_warning("%s %s does not answer; closed %u connection%s of readers",
                     finding == FOUND_LOST ? "the host of" : "PostgreSQL on", server->route.name, closed,
                     plural(closed));
@@ -243,6 +246,7 @@ status router_open(struct router **ret_router, uv_loop_t *loop, const struct rou
         return error_set(error, "could not get random bytes");
     servers_init(&router.servers);
     silence_start(&router.silence, loop, &router.servers, on_silence, &router);
+    silence_set_times(&router.silence, settings->read_silence_ms, settings->hold_ms);
     sessions_init(&router.sessions, loop, &router.servers, &router.silence);
     router.sessions.limit = settings->max_connections;
     router.sessions.hold_ms = settings->hold_ms;

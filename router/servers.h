@@ -7,7 +7,7 @@
 #include "net/router.pb.h"
 #include "router/watch.h"
 
-#define KNOCK_ROUNDS 5 /* a host that answers none of so many knocks is lost */
+#define KNOCK_ROUNDS 5 /* a host that answers none of so many knocks can be lost */
 
 /* A reader that has spoken last, or connects. */
 struct request {
@@ -38,6 +38,7 @@ struct server {
     } knocks[KNOCK_ROUNDS];
     unsigned rounds, witnessed_rounds; /* begun since the last sign; of them, ended with an answer of another host */
     uint64_t round_at_ms;
+    uint64_t silent_ms; /* for which it has answered no knock */
     bool is_lost;
     uint64_t answered_at_ms; /* when a session last got bytes */
     struct watch *probe;

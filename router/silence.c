@@ -7,6 +7,8 @@
 #define QUIET_MS      150 /* the tick adds up to 50 ms */
 #define ROUND_MS      100
 #define IN_USE_MS     60000 /* so long after the last reader, a lost replica is still found before the next one comes */
+#define GONE_MS_MIN   5000
+#define GONE_MS_MAX   50000
 #define PROBE_TICKS   (2000 / ALERT_TICK_MS)
 
 /* ---- a lost host ---- */
@@ -15,6 +17,7 @@ static void end_rounds(struct server *server) {
     for (unsigned i = 0; i < KNOCK_ROUNDS; i++)
         watch_close(&server->knocks[i].watch);
     server->rounds = server->witnessed_rounds = 0;
+    server->silent_ms = 0;
 }
 
 static void on_knock(void *owner, int events) {
@@ -48,7 +51,10 @@ static void begin_round(struct silence *silence, struct server *server, uint64_t
         return;
     }
     watch_want(knock->watch, UV_WRITABLE);
-    server->rounds++;
+    if (server->rounds++ > 0) { /* a stall of the router counts as one tick */
+        uint64_t waited_ms = now_ms - server->round_at_ms;
+        server->silent_ms += waited_ms < CALM_TICK_MS ? waited_ms : CALM_TICK_MS;
+    }
     server->round_at_ms = now_ms;
 }
 
@@ -77,7 +83,7 @@ static void set_lost(struct silence *silence, struct server *server, bool is_los
 static void end_round(struct silence *silence, struct server *server, uint64_t now_ms) {
     server->witnessed_rounds += is_witnessed(silence->servers, server);
     /* Nobody else is asked in the first round, because nearly all knocks are answered. */
-    if (server->rounds >= KNOCK_ROUNDS && server->witnessed_rounds >= KNOCK_ROUNDS - 1) {
+    if (server->rounds >= silence->lost_rounds && server->witnessed_rounds >= silence->lost_rounds - 1) {
         set_lost(silence, server, true);
         return;
     }
@@ -86,7 +92,7 @@ static void end_round(struct silence *silence, struct server *server, uint64_t n
 }
 
 static bool is_in_use(const struct servers *servers, const struct server *server, uint64_t now_ms) {
-    return server->readers > 0 ||
+    return server->writers + server->readers > 0 ||
            (server->route.reads && servers->read_at_ms != 0 && now_ms - servers->read_at_ms < IN_USE_MS);
 }
 
@@ -104,6 +110,10 @@ static void check_host(struct silence *silence, struct server *server, uint64_t 
         end_rounds(server);
         if (server->is_lost)
             set_lost(silence, server, false);
+    }
+    if (server->silent_ms >= silence->gone_ms) {
+        server->silent_ms = 0;
+        silence->found(silence->user, server, FOUND_GONE);
     }
     if (server->is_lost) {
         if (now_ms - server->round_at_ms < CALM_TICK_MS)
@@ -180,9 +190,15 @@ void silence_alert(struct silence *silence) {
         uv_timer_start(&silence->timer, on_tick, ALERT_TICK_MS, 0);
 }
 
+void silence_set_times(struct silence *silence, uint64_t lost_ms, uint64_t gone_ms) {
+    silence->lost_rounds = lost_ms / ROUND_MS > KNOCK_ROUNDS ? (unsigned)(lost_ms / ROUND_MS) : KNOCK_ROUNDS;
+    silence->gone_ms = gone_ms < GONE_MS_MIN ? GONE_MS_MIN : gone_ms > GONE_MS_MAX ? GONE_MS_MAX : gone_ms;
+}
+
 void silence_start(struct silence *silence, uv_loop_t *loop, struct servers *servers, silence_callback *found,
                    void *user) {
     *silence = (struct silence){.servers = servers, .found = found, .user = user};
+    silence_set_times(silence, 0, GONE_MS_MAX);
     uv_timer_init(loop, &silence->timer);
     silence->timer.data = silence;
     uv_timer_start(&silence->timer, on_tick, CALM_TICK_MS, 0);

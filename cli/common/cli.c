@@ -78,7 +78,7 @@ status cli_connect_by(const char *file, struct client *ret_client) {
             stderr,
             "ttorch: this host is not a member of a cluster: settings file \"%s\" does not exist\n"
             "hint: To ask another host, add --url http://HOST:8008. To make this host a member, run \"ttorch init\" "
-            "for a new cluster, or \"ttorch join\".\n",
+            "for a new cluster, or \"ttorch join\". For a router, run \"ttorch router add NAME\" on a member.\n",
             file);
         return FAILED;
     }

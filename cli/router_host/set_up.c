@@ -1,5 +1,6 @@
 /* Sets up the router of an application's host. Every step can be repeated: all checks come first, then the settings
- * file, which is replaced as a whole, and then a restart, which ends no connection. */
+ * file, which is replaced as a whole, and then a restart, which keeps the connections. If the new router does not
+ * start, they end, and the former settings come back. */
 #include "cli/router_host/set_up.h"
 
 #include <errno.h>
@@ -31,7 +32,7 @@ struct set_up {
     const struct router_request *request;
     const char *file;
     bool has_unit;
-    struct variables variables;
+    struct variables variables, former;
     struct router_settings before, settings; /* `before` is all zero unless the file had valid ones */
     Routes routes;                           /* of the member that was asked */
     struct router_state state;               /* all zero unless a router has written one */
@@ -152,21 +153,26 @@ static status make_directories(const struct set_up *job, struct error *error) {
     return OK;
 }
 
-static status refuse_start(struct error *error) {
+static status restart_unit(void) {
+    return run_program((const char *const[]){"systemctl", "restart", ROUTER_UNIT, NULL}, NULL);
+}
+
+static status refuse_start(const struct set_up *job, struct error *error) {
     (void)!run_program(
         (const char *const[]){"journalctl", "--no-pager", "--output=cat", "--lines=5", "--unit", ROUTER_UNIT, NULL},
         NULL);
-    return error_set_hint(error, "Fix this, then run the same command again.", "the router could not start");
+    bool is_back = job->runs && job->former.lines[0] != NULL && variables_save(&job->former, job->file, NULL) == OK &&
+                   restart_unit() == OK;
+    return error_set_hint(error, "Fix this, then run the same command again.", "the router could not start%s",
+                          is_back ? "; its connections have ended, and it runs with its former settings again" : "");
 }
 
 /* An interrupted run can have changed the file without a restart, so each run restarts the router. */
-static status start_unit(struct error *error) {
+static status start_unit(const struct set_up *job, struct error *error) {
     fflush(stdout);
     if (run_program((const char *const[]){"systemctl", "--quiet", "enable", ROUTER_UNIT, NULL}, NULL) == FAILED)
         return error_set_hint(error, "Fix this, then run the same command again.", "could not enable " ROUTER_UNIT);
-    if (run_program((const char *const[]){"systemctl", "restart", ROUTER_UNIT, NULL}, NULL) == FAILED)
-        return refuse_start(error);
-    return OK;
+    return restart_unit() == OK ? OK : refuse_start(job, error);
 }
 
 /* Whether the router that runs has these settings. */
@@ -218,7 +224,7 @@ static void foresee_state(struct set_up *job) {
 }
 
 static status start(struct set_up *job, struct error *error) {
-    if (job->has_unit && start_unit(error) == FAILED)
+    if (job->has_unit && start_unit(job, error) == FAILED)
         return FAILED;
     if (job->has_unit || (job->runs && has_settings(job)))
         return wait_for_routes(job, error);
@@ -281,7 +287,8 @@ static void print_result(const struct set_up *job) {
 static status prepare(struct set_up *job, struct error *error) {
     const struct router_request *request = job->request;
     char place[HOST_PLACE_MAX];
-    if (variables_load(&job->variables, job->file, error) == FAILED)
+    if (variables_load(&job->variables, job->file, error) == FAILED ||
+        variables_load(&job->former, job->file, error) == FAILED)
         return FAILED;
     (void)!router_settings_read(&job->before, job->variables.lines, NULL); /* this run can correct them */
     host_place(place, sizeof place, request->host, request->peer_port);
@@ -314,5 +321,6 @@ int router_set_up(const struct router_request *request) {
     job.has_unit = router_has_unit(job.file);
     status result = prepare(&job, &error) == OK ? carry_out(&job, &error) : FAILED;
     variables_free(&job.variables);
+    variables_free(&job.former);
     return result == OK ? EXIT_DONE : cli_failed(&error);
 }

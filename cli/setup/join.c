@@ -41,7 +41,7 @@ static const struct option options[] = {
     {"--address", OPTION_TEXT, "HOST", "address of this host for other members (default: detected)", &given.address},
     {"--port", OPTION_NUMBER, "PORT", "PostgreSQL port, or a router's port for writes (default: 5432)", &given.port,
      .minimum = 1, .maximum = 65535},
-    {"--read-port", OPTION_NUMBER, "PORT", "a router's port for reads (default: the one after --port)",
+    {"--read-port", OPTION_NUMBER, "PORT", "a router's port for reads (default: as before, or --port + 1)",
      &given.read_port, .minimum = 1, .maximum = 65535},
     {"--listen", OPTION_TEXT, "ADDRESSES", "a router's IP addresses, or * for all (default: 127.0.0.1,::1)",
      &given.listen},

@@ -11,6 +11,7 @@
 #include "base/path.h"
 #include "base/redact.h"
 #include "base/str.h"
+#include "config/router_settings.h"
 #include "model/view.h"
 #include "net/row.h"
 #include "pgctl/repair/server_log.h"
@@ -33,6 +34,7 @@ static void count_refusal(struct clients_counts *counts, const char *message, co
     char english[400];
     log_language_to_english(language, message, english, sizeof english);
     if (strstr(english, STR_FORMAT("user \"%s\"", replication_role)) != NULL ||
+        strstr(english, "\"" ROUTER_TRIAL_ROLE "\"") != NULL ||
         !refusal_read(english, counts->remedy, sizeof counts->remedy))
         return;
     counts->refused++;

@@ -120,31 +120,38 @@ def receive_parcel(manager):
             return parcel
 
 
-def test_systemd_keeps_the_connections_while_a_start_fails(cluster, router):
+def test_systemd_keeps_the_connections_unless_the_start_fails(cluster, router):
     router.stop()
-    with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as manager, socket.create_server(("127.0.0.1", free_ports(1)[0])) as other:
+    with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as manager, socket.create_server(("127.0.0.1", free_ports(1)[0])) as other, \
+            contextlib.ExitStack() as stack:
         manager.bind(str(router.directory / "notify"))
         give(router.directory / "notify")
-        router.start(variables={"NOTIFY_SOCKET": manager.getsockname()})
-        with contextlib.closing(router.connect()) as session:
-            ask(session, "BEGIN; CREATE TEMPORARY TABLE kept AS SELECT 7")
+
+        def park():
+            """Returns how the next process is started."""
             router.process.send_signal(signal.SIGUSR1)
             parcel = receive_parcel(manager)
+            stack.callback(os.close, parcel)
             assert router.process.wait(30) == 0
-            inherit = {"before": ["bash", "-c", f'LISTEN_PID=$$ exec "$@" 3<&{parcel}', "bash"], "pass_fds": [parcel],
-                       "variables": {"LISTEN_FDS": "1", "LISTEN_FDNAMES": "parcel"}}
-            router.settings["port"] = other.getsockname()[1]
-            router.spawn(**inherit)
-            assert router.process.wait(30) == 1
-            assert "Address already in use\nhint: Stop the program that has this port, or set TTORCH_ROUTER_PORT" in router.log()
-            other.close()
-            router.start(**inherit)
-            assert ask(session, "TABLE kept") == 7
-            assert router.query("SELECT pg_is_in_recovery()") is False
-            router.stop()
-            with pytest.raises(psycopg2.OperationalError):
-                ask(session, "COMMIT")
-            os.close(parcel)
+            return {"before": ["bash", "-c", f'LISTEN_PID=$$ exec "$@" 3<&{parcel}', "bash"], "pass_fds": [parcel],
+                    "variables": {"LISTEN_FDS": "1", "LISTEN_FDNAMES": "parcel", "NOTIFY_SOCKET": manager.getsockname()}}
+        router.start(variables={"NOTIFY_SOCKET": manager.getsockname()})
+        session = stack.enter_context(contextlib.closing(router.connect()))
+        ask(session, "BEGIN; CREATE TEMPORARY TABLE kept AS SELECT 7")
+        router.start(**park())
+        assert ask(session, "TABLE kept") == 7
+        assert router.query("SELECT pg_is_in_recovery()") is False
+
+        inherit = park()
+        router.settings["read_port"] = other.getsockname()[1]
+        router.spawn(**inherit)
+        assert router.process.wait(30) == 1
+        assert "Address already in use\nhint: Stop the program that has this port, or set TTORCH_ROUTER_READ_PORT" in router.log()
+        assert select.select([session], [], [], 30)[0], "the session hangs"
+        with pytest.raises(psycopg2.OperationalError):
+            ask(session, "COMMIT")
+        with pytest.raises(psycopg2.OperationalError, match="Connection refused"):
+            router.connect(connect_timeout=30)
 
 
 def test_refusals_say_why(cluster):

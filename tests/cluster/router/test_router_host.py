@@ -50,7 +50,7 @@ def test_from_join_to_leave(host):
     assert urls in printed and "warning" not in printed and host.token not in printed
     assert host.settings.stat().st_mode & 0o777 == 0o600
     assert "is not running" in host.type("ttorch dsn", 1)
-    host.type(chapter("Settings")[0])
+    host.type(re.sub(r"setpriv .*--init-groups ", "", chapter("Settings")[0]))  # this user is the router's
     host.start_as_printed(printed)
     wait_for_replica(host)
     assert [host.type(line) for line in chapter("Connect applications")] == ["f\n", "t\n", "f\n", "t\n", "f\n"]
@@ -67,6 +67,9 @@ def test_from_join_to_leave(host):
     before = host.settings.read_text(encoding="utf-8")
     again = host.join()
     assert urls in again and "Start" not in again and "Stop" not in again and "warning" not in again
+    assert "192.0.2.1 is not an address of this host" in host.join("--listen 127.0.0.1,192.0.2.1", 1)
+    with socket.create_server(("127.0.0.2", host.port)):
+        assert "is in use by another program" in host.join("--listen 127.0.0.1,127.0.0.2", 1)
     assert host.settings.read_text(encoding="utf-8") == before
     assert "is running" in host.type("ttorch leave --file router.env --yes", 1)
 

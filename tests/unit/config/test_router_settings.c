@@ -33,6 +33,11 @@ static void test_values_as_people_save_them(void **state) {
     assert_true(settings.port == 6432 && settings.hold_ms == 60000 && settings.listen.count == 2);
     assert_string_equal(settings.listen.addresses[1], "::1");
     assert_string_equal(settings.directory, "/mine");
+    assert_int_equal(READ(NEEDED, "TTORCH_ROUTER_HOLD=30s # slow", "TTORCH_ROUTER_PORT=6432#ours",
+                          "TTORCH_ROUTER_DIRECTORY=/a#b #ours"),
+                     OK);
+    assert_true(settings.hold_ms == 30000 && settings.port == 6432);
+    assert_string_equal(settings.directory, "/a#b");
 }
 
 static void test_variables_of_a_kubernetes_service_are_skipped(void **state) {

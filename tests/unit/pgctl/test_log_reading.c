@@ -26,6 +26,7 @@ static void test_each_format_is_counted(void **state) {
         unsigned refused, errors;
     } rows[] = {
         {LOG_FORMAT_TEXT, "FATAL:  " REFUSED "\n", "ERROR:  divi", .refused = 1},
+        {LOG_FORMAT_TEXT, "FATAL:  role \"ttorch_router_check\" does not exist\n", ""},
         {LOG_FORMAT_TEXT, "07:30:  :[1]FATAL:  28000: " REFUSED "\n", "", .refused = 1},
         {LOG_FORMAT_TEXT, "[1] LOG:  statement: SELECT 'ERROR:  x'\n[1] STATEMENT:  FATAL:  " REFUSED "\n", ""},
         {LOG_FORMAT_TEXT, "[1] ERROR:  no such type \"FATAL:  x\"\n\tERROR:  y\n", "", .errors = 1},

@@ -29,7 +29,7 @@ static struct listeners listeners;
 static struct router_settings settings = {.listen = {{"127.0.0.1"}, 1}};
 static Routes routes;
 static int postmasters[2], opened[64];
-static unsigned opened_count, findings[3];
+static unsigned opened_count, findings[FOUND_GONE + 1];
 static struct error error;
 
 static void turn(void) {
@@ -121,8 +121,10 @@ static bool is_held(void) {
 }
 
 static void count_finding(void *user, struct server *server, enum finding finding) {
-    (void)user, (void)server;
+    (void)user;
     findings[finding]++;
+    if (finding == FOUND_GONE)
+        relay_end_sessions(&sessions, server, true);
 }
 
 static void start_router(const struct handover *handover) {
@@ -346,6 +348,39 @@ static void test_a_host_is_lost_only_while_another_one_answers(void **state) {
     assert_true(findings[FOUND_LOST] == 1 && findings[FOUND_BACK] == 1);
 }
 
+static void test_a_short_silence_can_be_allowed(void **state) {
+    (void)state;
+    silence_set_times(&silence, 3600000, 3600000);
+    const struct server *replica = begin_long_query();
+    fall_silent(1);
+    AWAIT(replica->witnessed_rounds > KNOCK_ROUNDS || replica->is_lost);
+    assert_false(replica->is_lost);
+}
+
+static void test_writers_end_only_if_their_host_stays_silent(void **state) {
+    (void)state;
+    silence.gone_ms = 300;
+    int client = call(settings.port, BYTES(STARTUP));
+    answer(0, client);
+    say(client, BYTES("Q"));
+    uint64_t asked_at_ms = uv_now(&loop);
+    AWAIT(servers.primary->sign_at_ms > asked_at_ms + 2 * silence.gone_ms); /* it reads nothing, but answers knocks */
+    assert_int_equal(findings[FOUND_GONE], 0);
+    fall_silent(1);
+    fall_silent(0);
+    expect_end(client);
+}
+
+static void test_it_listens_on_an_address_that_comes_later(void **state) {
+    (void)state;
+    stop_router();
+    settings.listen = (struct router_listen){{"192.0.2.1", "127.0.0.1"}, 2};
+    start_router(&(struct handover){0});
+    settings.listen = (struct router_listen){{"127.0.0.1"}, 1};
+    assert_int_equal(listeners.count, 4);
+    answer(0, call(settings.port, BYTES(STARTUP)));
+}
+
 static void test_a_replica_without_new_readers_is_frozen_only_if_it_takes_no_connection(void **state) {
     (void)state;
     const struct server *replica = begin_long_query();
@@ -457,6 +492,9 @@ int main(void) {
         TEST(test_a_drain_does_not_delay_every_request),
         TEST(test_cancel_reaches_all_replicas_also_at_the_limit),
         TEST(test_a_host_is_lost_only_while_another_one_answers),
+        TEST(test_a_short_silence_can_be_allowed),
+        TEST(test_writers_end_only_if_their_host_stays_silent),
+        TEST(test_it_listens_on_an_address_that_comes_later),
         TEST(test_a_replica_without_new_readers_is_frozen_only_if_it_takes_no_connection),
         TEST(test_a_successor_continues_every_kind_of_session),
         TEST(test_a_parcel_stays_whole_until_it_is_discarded),
