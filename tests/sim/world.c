@@ -381,8 +381,7 @@ void host_pause(struct world *world, unsigned member, bool paused) {
     nsec lease = msec(world->topology.longest_lease_ms), deadline = self->postgres.guard_deadline;
     if (world->topology.restart_grant != 0 || (deadline != NSEC_NEVER && deadline > self->paused_local + lease))
         lease += msec(RESTART_GRANT_MS);
-    self->clock_wrong_until = world->now + 2 * lease +
-                              2 * (nsec)world->topology.pause.duration_s * NSEC_PER_SEC;
+    self->clock_wrong_until = world->now + 2 * lease + 2 * (nsec)world->topology.pause.duration_s * NSEC_PER_SEC;
 }
 
 /* ---- one event ---- */
