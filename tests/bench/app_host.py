@@ -90,6 +90,17 @@ class AppHost:
             return server
         return None
 
+    def can_reach(self, keywords, wanted, attempts):
+        """Returns whether one of so many new connections reaches this address. They stay open meanwhile, because the router
+        sends encrypted connections to a replica with a long query until that one has a few more sessions than the others."""
+        with contextlib.suppress(psycopg2.Error), contextlib.ExitStack() as opened:
+            for _ in range(attempts):
+                connection, server = self.connect(keywords)
+                opened.callback(connection.close)
+                if server == wanted:
+                    return True
+        return False
+
     def close(self):
         for process in self.processes[::-1]:
             self.stop(process)

@@ -125,7 +125,7 @@ class Stage(Ground):
         primary, deadline = hosts.primary(), time.monotonic() + 30
         for standby in hosts.standbys() if self.way.spreads else ():
             hosts.wait(lambda: standby.query(f"SELECT count(*) {READERS}") or time.sleep(POLL)
-                       or self.host.find_server(self.way.keywords("reader")) == standby.address, 20, f"readers reach {standby}")
+                       or self.host.can_reach(self.way.keywords("reader"), standby.address, ATTEMPTS), 20, f"readers reach {standby}")
         while time.monotonic() < deadline:
             moved = primary.query(f"SELECT count(pg_terminate_backend(pid, 1000)) {READERS}")
             self.start_long_queries()

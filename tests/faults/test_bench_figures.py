@@ -1,6 +1,7 @@
 """The evaluation of `./dev bench apps`, with requests whose figures are known."""
 import json
 import sys
+import types
 
 import pytest
 
@@ -10,6 +11,7 @@ sys.path.append(str(SOURCE / "tests/bench"))
 
 import app_figures  # noqa: E402
 from app_figures import Request, evaluate, is_calm  # noqa: E402
+from app_host import AppHost  # noqa: E402
 from report import fill_page  # noqa: E402
 
 
@@ -87,3 +89,22 @@ def test_tables_state_rounds_and_hangs(tmp_path):
     assert page.read_text(encoding="utf-8").splitlines() == [
         "<!-- table ways -->", "| way in | primary's host lost | rounds |", "|---|---|---|", "| router | 2.20 / 2.60 s, 3 failed | 3 |",
         "| `ttorch dsn` | >30 / >30 s, 0 failed, 1 hung | 1 |", "<!-- end -->"]
+
+
+class HostWithLongQuery(AppHost):
+    """Its connections are placed as by the router while m2 has one reader with a long query, and m3 has none."""
+
+    def __init__(self):
+        self.sessions = ["m2"]
+
+    def connect(self, keywords):
+        server = "m2" if self.sessions.count("m2") <= self.sessions.count("m3") + 3 else "m3"
+        self.sessions.append(server)
+        return types.SimpleNamespace(close=lambda: self.sessions.remove(server)), server
+
+
+def test_preparation_reaches_an_idle_replica_beside_a_long_query():
+    host = HostWithLongQuery()
+    assert host.can_reach({}, "m3", attempts=10)
+    assert not host.can_reach({}, "m1", attempts=10)
+    assert host.sessions == ["m2"]
