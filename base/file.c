@@ -73,7 +73,7 @@ char *file_read(const char *path) {
 /* ---- writing ---- */
 
 static void temporary_path(char ret_path[PATH_MAX], const char *path) {
-    snprintf(ret_path, PATH_MAX, "%s.ttorch-new", path);
+    snprintf(ret_path, PATH_MAX, "%s" FILE_TEMPORARY_SUFFIX, path);
 }
 
 static bool write_all(int fd, const char *text) {

@@ -6,6 +6,8 @@
 
 #include "base/error.h"
 
+#define FILE_TEMPORARY_SUFFIX ".ttorch-new" /* a process that ends during a write leaves such a file */
+
 /* The text of a file, to be freed; NULL with errno if it cannot be read. Files over FILE_TEXT_MAX bytes are EFBIG. A
  * pipe is read until its last writer closes it. */
 #define FILE_TEXT_MAX (4 << 20)

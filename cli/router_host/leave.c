@@ -66,7 +66,8 @@ static status remove_router(const char *directory, struct error *error) {
         run_program((const char *const[]){"systemctl", "--quiet", "disable", "--now", ROUTER_UNIT, NULL}, NULL) != OK)
         return error_set(error, "could not stop " ROUTER_UNIT);
     for (unsigned i = 0; i < sizeof files / sizeof *files; i++)
-        if (path_remove(STR_FORMAT("%s/%s", directory, files[i]), error) == FAILED)
+        if (path_remove(STR_FORMAT("%s/%s", directory, files[i]), error) == FAILED ||
+            path_remove(STR_FORMAT("%s/%s" FILE_TEMPORARY_SUFFIX, directory, files[i]), error) == FAILED)
             return FAILED;
     if (strcmp(directory, ROUTER_DEFAULT_DIRECTORY) == 0)
         (void)rmdir(directory);

@@ -74,6 +74,7 @@ def test_from_join_to_leave(host):
     assert "is running" in host.type("ttorch leave --file router.env --yes", 1)
 
     host.stop()
+    host.type("touch router/router.json.ttorch-new")  # as after a kill during a write
     assert "is not running" in host.type("ttorch status", 1) and "is not running" in host.type("ttorch psql", 1)
     assert json.loads(host.type("! ttorch status --json 2>/dev/null")) == {"router": "stopped"}
     assert f"port={host.port}\n" in (stale := host.type("ttorch dsn")) and "warning" in stale
