@@ -22,7 +22,7 @@ def installed():
 
 def test_every_program_is_installed(installed):
     found = {path.name for path in installed.glob("*bin/*")}
-    assert found == {pathlib.Path(program).name for program in PROGRAMS}
+    assert found == {pathlib.Path(program).name for program in PROGRAMS} | {"ttorch-router"}
 
 
 def test_the_demo_runs_from_there(installed, limit):
