@@ -120,10 +120,16 @@ class Router:
         return self.cluster.wait(look, timeout, f"{self.name}: {what}")
 
     def wait_routes(self):
-        """Waits until it sends writes to the present primary, and reads to all members that stream."""
+        """Waits until it sends writes to the present primary, and reads to all members that stream. The router follows the voter
+        that spoke last, and each voter learns a replica's age at its own time. The router's files come after its log."""
+        def is_offered(names, voter):
+            return all(row["serves_readers"] for row in voter.status()["members"] if row["name"] in names)
+
         def agrees():
             status = self.cluster.status()
             streaming = sorted(row["name"] for row in status["members"] if row["state"] == "streaming")
+            if not all(is_offered(streaming, voter) for voter in self.cluster.voters if voter.runs()) or "routes" not in self.state():
+                return False
             said = re.findall(r"writes (?:wait|go to (\S+)); reads (?:wait|go to )(.*)", self.log().rpartition(" listens on ")[2])
             return said and said[-1][0] == status["primary"] and (not streaming or sorted(said[-1][1].split(", ")) == streaming)
         self.wait(agrees, "it knows the primary and the replicas")

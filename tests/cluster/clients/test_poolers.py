@@ -219,9 +219,14 @@ def test_a_reload_of_haproxy_leaves_no_session_unwatched(pooled):
 def test_haproxy_holds_clients_while_no_primary_answers(pooled):
     """The checks go to a closed port. A client that HAProxy refused would have its error at once."""
     proxy = HAProxy(pooled.members[0], "haproxy-blind", "--check-port", str(free_ports(1)[0])).start()
+
+    def holds():
+        """All servers begin as UP, so `hold` can be DOWN from the first check of no_primary until the second."""
+        said = proxy.output.read_text(encoding="utf-8")
+        return (all(f" {backend}/{member} is DOWN" in said for backend in ("primary", "answering_primary") for member in pooled.members)
+                and said.count(" primary/hold is DOWN") == said.count(" primary/hold is UP"))
     try:
-        pooled.wait(lambda: all(f"primary/{member} is DOWN" in proxy.output.read_text(encoding="utf-8") for member in pooled.members),
-                    20, "no member answers")
+        pooled.wait(holds, 20, "no member answers")
         with pytest.raises(psycopg2.OperationalError, match="timeout expired"):
             psycopg2.connect(f"{proxy.conninfo()} connect_timeout=2")
     finally:
