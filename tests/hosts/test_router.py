@@ -88,6 +88,9 @@ def test_router_on_an_applications_host(hosts, application_host):
     assert "has only a router" in host.type("ttorch switchover", fails=True)
 
     check, restart = documented("ROUTER.md", "Settings")
+    host.type("echo 'TTORCH_ROUTER_PORT = many' >>/etc/ttorch/router.env")  # systemd reads this line, but a shell skips it
+    assert "must be a number" in host.type(check, fails=True)
+    host.type("sed -i '$d' /etc/ttorch/router.env")
     host.type(check)
     check_restarts(host, restart, "apt-get install -y --reinstall ./ttorch_*.deb", join)
     with transaction(host) as ask:

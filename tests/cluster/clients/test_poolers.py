@@ -254,12 +254,12 @@ def test_the_manual(pooled):
         text = re.sub(r"(?<=[ =>])/(etc|var|run)/", rf"{here}/\1/", text).replace("6432", str(port))
         return re.sub(r"^ttorch ", f"{pooled.program('ttorch')} --config {member.config} ", text, flags=re.MULTILINE)
 
-    settings, printed, looked, proxy = [as_here(block) for block in blocks("sh")]
+    settings, printed, looked, proxy, installed = [as_here(block) for block in blocks("sh")]
     shutil.copy(pooled.directory / "password", here / "etc/ttorch/pgbouncer.password")
     give(here / "etc/ttorch/pgbouncer.password")
 
     def run(commands):
-        done = subprocess.run(["bash", "-euc", commands], capture_output=True, text=True, timeout=60, check=False,
+        done = subprocess.run(["bash", "-euc", commands], capture_output=True, text=True, timeout=60, check=False, cwd=here,
                               env={"PATH": f"{neighbour('')}:/usr/bin:/bin:/usr/sbin:/sbin", "PGPASSWORD": PASSWORD})
         assert done.returncode == 0, f"{commands}\n{done.stdout}{done.stderr}"
         return done.stdout
@@ -278,4 +278,6 @@ def test_the_manual(pooled):
     bouncer.start()
     pooled.wait_drives()
     assert pooled.primary().address in run(looked)
-    run(proxy)
+    run(proxy.replace("user haproxy", "user nobody").replace("group haproxy", "group nogroup") + installed)
+    text = (here / "etc/haproxy/haproxy.cfg").read_text(encoding="utf-8")
+    assert "bind 127.0.0.1:5000" in text and "user nobody" in text
