@@ -1,6 +1,9 @@
-/* A pool that checks a connection before it uses it sees no error, if that connection is closed after a transaction and
+/* A pool that checks a connection before it uses it sees no error, if that connection is closed after one use and
  * before the next check. While a server drains, routers keep each client's next message back for 10 ms after an answer.
- * This file looks at the sessions often enough to close them in that pause. */
+ * This file looks at the sessions often enough to close them in that pause.
+ *
+ * It closes only idle sessions that hold nothing. A lock can guard work in another session, which could still commit.
+ * So transactions and locks are left to the stop, which ends all sessions together. */
 #include "pgctl/watch/drain.h"
 
 #include <inttypes.h>
@@ -21,6 +24,7 @@
 #define PATIENCE_MS     150  /* for sessions that were never seen between two requests */
 #define PATIENCE_LOOKS  40   /* on a busy host these take longer, */
 #define PATIENCE_MAX_MS 600  /* up to this time */
+#define FRESH_MS        10   /* a look closes sessions for so long at most */
 #define LOGIN_MS        1000 /* a process that is older does not log in any more */
 
 #define WALL_MS    "to_timestamp(%" PRIu64 " / 1000.0)"
@@ -30,10 +34,17 @@
  * SQLAlchemy's check for asyncpg ends with ROLLBACK. That must not match, because many real requests end so too. */
 #define CHECK "'^(\\s|;|--[^\\n]*|/\\*[^*]*\\*/|select\\s+(1|null)|(set|show)\\s.*)*$'"
 
+/* PostgreSQL shows a session as idle between the two phases of a commit, so only its last statement tells. The setting
+ * saves most servers the search. */
+#define IS_IN_TWO_PHASES                                                                                   \
+    "((SELECT current_setting('max_prepared_transactions') <> '0') AND query ~* CASE WHEN state = 'idle' " \
+    "THEN '\\mprepare\\s+transaction\\M' ELSE '\\m(prepare\\s+transaction|(commit|rollback)\\s+prepared)\\M' END)"
+#define OPEN_SINCE "coalesce(xact_start, CASE WHEN " IS_IN_TWO_PHASES " THEN state_change END)"
+
 /* The last column makes the session compile the pattern before time matters. */
-#define WAIT_SQL                                                                                         \
-    "SELECT count(*) AS open, '' ~* " CHECK " FROM pg_stat_get_activity(NULL) WHERE " OF_CLIENTS " AND " \
-    "xact_start <= greatest(" WALL_MS ", now() - interval '%d ms')"
+#define WAIT_SQL                                                                                                    \
+    "SELECT count(*) AS open, '' ~* " CHECK " FROM pg_stat_get_activity(NULL) WHERE " OF_CLIENTS " AND " OPEN_SINCE \
+    " <= greatest(" WALL_MS ", now() - interval '%d ms')"
 
 /* In the first 2 ms a client still reads its answer. After 10 ms the router passes its check on, which could succeed
  * before the signal arrives. `idle` is by the clock, because this statement can be interrupted after its look. */
@@ -41,31 +52,30 @@
     "state = 'idle' AND (state_change < now() - interval '50 ms' AND " IS_FRESH " OR " \
     "idle BETWEEN interval '2 ms' AND interval '8 ms' AND query !~* " CHECK ")"
 
-/* Each process that gets the signal can take the processor, and meanwhile other idle sessions begin to work. So the
- * first looks close sessions only for a moment after they have closed the first one. */
+/* Each process that gets the signal can take the processor, and meanwhile other idle sessions begin to work. So a
+ * look closes sessions only for a moment after it has closed the first one. The first looks are the shortest. */
 #define IS_FRESH "clock_timestamp() < (SELECT clock_timestamp()) + interval '%d ms'"
 
-/* An advisory lock can guard work in another session, which could still commit. So its holder is left to the stop.
+/* Advisory locks are the only ones that an idle session can hold.
  * The argument is always NULL. It makes PostgreSQL read the locks first, so that the look at the sessions is fresh. A
  * session that has been idle since before now() cannot have taken a lock in between. */
 #define HOLDERS_AND_SESSIONS                                                                                        \
     "(SELECT ARRAY(SELECT pid FROM pg_lock_status() WHERE locktype = 'advisory' AND granted) AS holders OFFSET 0) " \
     "locks, pg_stat_get_activity(CASE WHEN holders IS NULL THEN 0 END)"
 
-/* A transaction is late if it has had its time. It is aborted if the drain lasts, because other transactions can wait
- * for its locks, and PgBouncer's PAUSE for its end. By then its client cannot come back with a session that counts. A
- * commit that waits for standbys is left alone, because other sessions would see it at once. */
+/* A transaction is late if it has had its time. The stop does not wait for it. A commit in two phases is waited for
+ * whenever it began, because the stop would leave its prepared transaction behind. */
 #define END_SQL                                                                                                   \
-    "SELECT count(*) FILTER (WHERE counts AND NOT closed AND NOT late AND NOT (holds AND state = 'idle')) "       \
-    "AS sessions, count(*) FILTER (WHERE counts AND NOT late AND xact_start < " WALL_MS ") AS open, "             \
-    "bool_or(counts AND late) AS has_late, string_agg(pid::text, ' ') AS pids "                                   \
-    "FROM (SELECT pid, state, xact_start, counts, late, holds, CASE WHEN counts AND NOT holds AND "               \
-    "(state_change < now() AND (" IS_BETWEEN_REQUESTS ") OR late AND %s AND "                                     \
-    "wait_event IS DISTINCT FROM 'SyncRep') THEN pg_terminate_backend(pid) IS NOT NULL ELSE false END AS closed " \
+    "SELECT count(*) FILTER (WHERE counts AND NOT closed AND NOT late AND NOT (holds AND open_since IS NULL)) "   \
+    "AS sessions, count(*) FILTER (WHERE counts AND NOT late AND (in_two_phases OR open_since < " WALL_MS ")) "   \
+    "AS open, bool_or(counts AND late) AS has_late, string_agg(pid::text, ' ') AS pids "                          \
+    "FROM (SELECT pid, open_since, in_two_phases, counts, holds, "                                                \
+    "coalesce(open_since < now() - interval '%u ms', false) AS late, "                                            \
+    "CASE WHEN counts AND NOT holds AND open_since IS NULL AND state_change < now() AND " IS_BETWEEN_REQUESTS " " \
+    "THEN pg_terminate_backend(pid) IS NOT NULL ELSE false END AS closed "                                        \
     "FROM (SELECT *, clock_timestamp() - state_change AS idle, " OF_CLIENTS " AND backend_start < " WALL_MS       \
-    " AS counts, (pid = ANY (holders)) IS TRUE AS holds, "                                                        \
-    "coalesce(xact_start < now() - interval '%u ms', false) AS late "                                             \
-    "FROM " HOLDERS_AND_SESSIONS ") seen) judged"
+    " AS counts, (pid = ANY (holders)) IS TRUE AS holds, " OPEN_SINCE " AS open_since, " IS_IN_TWO_PHASES         \
+    " AS in_two_phases FROM " HOLDERS_AND_SESSIONS ") seen) judged"
 
 /* ---- clients that are logging in: pg_stat_activity does not show them yet ---- */
 
@@ -169,9 +179,8 @@ static void look(uv_timer_t *timer) {
     if (waits)
         snprintf(sql, sizeof sql, WAIT_SQL, drain->since_wall_ms + 1, LONG_MS);
     else
-        snprintf(sql, sizeof sql, END_SQL, drain->patient_wall_ms, drain->looks <= PATIENCE_LOOKS / 2 ? 1 : QUESTION_MS,
-                 find_elapsed_ms(drain) > SESSIONS_MS ? "true" : "false", drain->since_wall_ms + SESSIONS_MS,
-                 drain->order.timeout_ms);
+        snprintf(sql, sizeof sql, END_SQL, drain->patient_wall_ms, drain->order.timeout_ms,
+                 drain->looks <= PATIENCE_LOOKS / 2 ? 1 : FRESH_MS, drain->since_wall_ms + SESSIONS_MS);
     session_ask(drain->session, sql, QUESTION_MS, waits ? on_transactions_seen : on_sessions_seen, pgctl);
 }
 

@@ -120,6 +120,8 @@ void add_parameter(struct config_parameters *parameters, const char *name, const
     snprintf(parameter->value, sizeof parameter->value, "%s", value);
 }
 
+bool allows_two_phases;
+
 /* Valid until the next call. */
 struct config *config_of(const struct host *host) {
     static struct config config;
@@ -143,6 +145,8 @@ struct config *config_of(const struct host *host) {
     add_parameter(&config.postgresql.all, "work_mem", "5MB");
     add_parameter(&config.postgresql.all, "restart_after_crash", "on");
     add_parameter(&config.postgresql.all, "max_connections", "30");
+    if (allows_two_phases)
+        add_parameter(&config.postgresql.all, "max_prepared_transactions", "2");
     add_parameter(&config.postgresql.primary, "maintenance_work_mem", "17MB");
     add_parameter(&config.postgresql.standby, "maintenance_work_mem", "18MB");
     config.replication.tls = true;

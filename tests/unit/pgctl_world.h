@@ -68,6 +68,7 @@ const char *host_try_open(struct host *host); /* NULL, or why it ended at once *
 void host_close(struct host *host, bool keep);
 struct config *config_of(const struct host *host); /* valid until the next call */
 void add_parameter(struct config_parameters *parameters, const char *name, const char *value);
+extern bool allows_two_phases; /* for hosts that are opened afterwards */
 void keep_slot_of(struct host *host, const struct host *peer, uint64_t slot_lsn);
 /* Runs the loop until `holds`, or fails with `what`. */
 void until(bool (*holds)(const struct host *host), const struct host *host, const char *what);

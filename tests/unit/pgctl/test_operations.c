@@ -387,17 +387,43 @@ static void a_drain_closes_sessions_only_between_transactions(void) {
     drain(DRAIN_NONE, 0);
 }
 
-/* A client that comes later has passed no router, and would only come again. */
-static void a_drain_aborts_late_transactions_and_spares_later_sessions(void) {
-    PGconn *late = client_of(&a);
+/* Others could take the locks of an aborted transaction, and commit. A client that comes later has passed no router,
+ * and would only come again. */
+static void a_drain_spares_late_transactions_and_later_sessions(void) {
+    PGconn *late = client_of(&a), *idle = client_of(&a);
     must_answer(late, "BEGIN");
     drain(DRAIN_ENDS, 1);
-    must_be_closed(late);
+    must_be_closed(idle);
     until(is_drained, &a, "the drain waits for a late transaction");
+    run_loop(200);
+    must_answer(late, "COMMIT");
+    must_be_closed(late);
     PGconn *later = client_of(&a);
     run_loop(100);
     must_answer(later, "SELECT 2");
     PQfinish(later);
+    drain(DRAIN_NONE, 0);
+}
+
+static void a_drain_waits_between_the_two_phases_of_a_commit(void) {
+    PGconn *prepared = client_of(&a), *idle = client_of(&a);
+    must_answer(prepared, "BEGIN; PREPARE TRANSACTION 'first'");
+    drain(DRAIN_WAITS, 600000);
+    run_loop(100);
+    assert_false(is_drained(&a));
+    must_answer(prepared, "COMMIT PREPARED 'first'");
+    until(is_drained, &a, "the drain waits for no transaction");
+
+    must_answer(prepared, "BEGIN");
+    drain(DRAIN_ENDS, 600000);
+    must_be_closed(idle);
+    run_loop(700); /* transactions that begin after this are not waited for */
+    must_answer(prepared, "/* second */ prepare transaction 'second'");
+    run_loop(200);
+    assert_false(is_drained(&a));
+    must_answer(prepared, "COMMIT PREPARED 'second'");
+    must_be_closed(prepared);
+    until(is_drained, &a, "the drain waits for no session");
     drain(DRAIN_NONE, 0);
 }
 
@@ -561,7 +587,8 @@ int main(void) {
         LIFE(an_old_lock_file_is_no_obstacle),
         LIFE(an_operation_that_takes_too_long_ends),
         LIFE(a_drain_closes_sessions_only_between_transactions),
-        LIFE(a_drain_aborts_late_transactions_and_spares_later_sessions),
+        LIFE(a_drain_spares_late_transactions_and_later_sessions),
+        LIFE(a_drain_waits_between_the_two_phases_of_a_commit),
         LIFE(files_that_cannot_be_written),
         LIFE(a_commit_that_waits_is_told),
         LIFE(a_stop_waits_for_its_standby),
@@ -570,5 +597,6 @@ int main(void) {
         LIFE(a_slow_clone_says_how_long_it_takes),
         LIFE(closed),
     };
+    allows_two_phases = true;
     return world_make() ? cmocka_run_group_tests(tests, world_begin, world_end) : 1;
 }
