@@ -197,39 +197,61 @@ const char *primary_trouble(struct core *core) {
 
 /* ---- a standby that is lost during the drain ---- */
 
-static bool is_lost(const struct core *core, uint32_t member, nsec silence) {
-    return !core_has_heard(core, member, silence) || !core_observation(core, member)->streaming;
+static bool seems_lost(const struct core *core, uint32_t member) {
+    return !core_has_heard(core, member, HEARD_AGE) || !core_observation(core, member)->streaming;
+}
+
+static bool is_silent_for_a_lease(const struct core *core, uint32_t member) {
+    return !core_has_heard(core, member, msec(core->topology.settings.lease_ms));
 }
 
 /* Returns the member that is to take over, or one that commits wait for, if it is lost; else 0. The rule keeps its last
  * standby during a switchover, so commits would wait until the drain is over. */
-static uint32_t find_lost_standby(const struct core *core, nsec silence) {
+static uint32_t find_lost_standby(const struct core *core, bool (*is_lost)(const struct core *, uint32_t)) {
     const Rule *rule = rule_newest(&core->topology);
     uint32_t to = core->topology.intent.to, lost = 0;
     if (!wants_switchover(core) || !drain_is_under_way(core))
         return 0;
-    if (to != 0 && to != core->self && is_lost(core, to, silence))
+    if (to != 0 && to != core->self && is_lost(core, to))
         return to;
     for (unsigned i = 0; i < rule->standbys_count && rule->needed > 0; i++) {
         lost = rule->standbys[i].member;
-        if (!is_lost(core, lost, silence))
+        if (!is_lost(core, lost))
             return 0;
     }
     return lost;
 }
 
-/* A standby gets a lease to answer again, so that a short stall fails no switchover. */
+static bool is_called_off(const struct core *core) {
+    return wants_switchover(core) && core->primary.called_off.intent == core->topology.intent.number;
+}
+
+/* A standby gets a lease to answer and stream again, so that neither a short stall nor a restart of its daemon fails a
+ * switchover. The decision is final, because a proposal can still be applied after the standby is back. */
+static void judge_lost_standby(struct core *core) {
+    struct primary *primary = &core->primary;
+    uint32_t lost = find_lost_standby(core, seems_lost);
+    core_since(core, &primary->standby_lost_since, lost != 0);
+    if (lost == 0 || is_called_off(core))
+        return;
+    if (!core_has_lasted(core, primary->standby_lost_since, msec(core->topology.settings.lease_ms)))
+        lost = find_lost_standby(core, is_silent_for_a_lease);
+    if (lost != 0)
+        primary->called_off =
+            (struct called_off){core->topology.intent.number, lost, core_has_heard(core, lost, HEARD_AGE)};
+}
+
 void primary_propose_calling_off(struct core *core, struct actions *actions) {
-    nsec lease = msec(core->topology.settings.lease_ms);
-    uint32_t lost = find_lost_standby(core, lease > HEARD_AGE ? lease : HEARD_AGE);
-    if (lost == 0 || core->handover.stopping || core->topology.sealed)
+    const struct called_off *called_off = &core->primary.called_off;
+    judge_lost_standby(core);
+    if (!is_called_off(core) || core->handover.stopping || core->topology.sealed)
         return;
     Command *command = core_propose(core, actions, PROPOSER_MEMBER, Command_end_intent_tag);
     if (command == NULL)
         return;
-    command->body.end_intent.number = core->topology.intent.number;
-    command_set_reason(command, "the switchover was given up: %s has stopped %s", core_member_name(core, lost),
-                       core_has_heard(core, lost, HEARD_AGE) ? "streaming" : "answering");
+    command->body.end_intent.number = called_off->intent;
+    command_set_reason(command, "the switchover was given up: %s has stopped %s",
+                       core_member_name(core, called_off->lost), called_off->was_heard ? "streaming" : "answering");
 }
 
 /* ---- the next operation ---- */
@@ -247,7 +269,7 @@ static struct next_op op_for_rule(const struct core *core) {
 static enum drain_phase find_drain_phase(struct core *core) {
     if (room_told(core) == ROOM_NONE)
         return DRAIN_NONE;
-    if (find_lost_standby(core, HEARD_AGE) != 0)
+    if (is_called_off(core) || find_lost_standby(core, seems_lost) != 0)
         return core->handover.stopping ? DRAIN_OVER : core->drain.order.phase;
     nsec limit = core->primary.prepared_since + SWITCHOVER_DEADLINE - TIME_FOR_STOP;
     if (core->handover.stopping && core->handover.since + HANDOVER_DRAIN < limit)

@@ -220,6 +220,12 @@ struct primary {
     nsec prepared_since;          /* the first checkpoint for that intent began */
     nsec checkpointed_at;         /* the last one ended */
     uint64_t paused_intent;       /* number of the intent for which we paused the poolers */
+    nsec standby_lost_since;      /* a standby that the drain needs seems lost; 0 = none does */
+    struct called_off {
+        uint64_t intent; /* number of the switchover that we have given up; 0 = none */
+        uint32_t lost;   /* the standby that was the reason */
+        bool was_heard;  /* it answered, but did not stream */
+    } called_off;
 };
 
 #define SWITCHOVER_DEADLINE msec(30000) /* then the coordinator gives a switchover up */

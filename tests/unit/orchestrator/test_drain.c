@@ -172,12 +172,59 @@ static void test_only_the_last_standby_calls_it_off(void **state) {
     (void)state;
     primary_drains();
     nothing_is_left();
-    says[2].streaming = says[3].streaming = false;
+    says[2].streaming = false;
     member_is_heard(2);
+    time_passes(core.topology.settings.lease_ms);
     assert_null(proposed(Command_end_intent_tag));
+    says[3].streaming = false;
     member_is_heard(3);
     nothing_is_left();
+    time_passes(core.topology.settings.lease_ms);
     assert_state(DRAIN_ENDS, true, OP_NONE);
+    proposals_are_applied();
+    assert_state(DRAIN_NONE, false, OP_NONE);
+}
+
+static void member_says_streaming(uint32_t id, bool streaming) {
+    says[id].streaming = streaming;
+    member_is_heard(id);
+}
+
+/* A new daemon says that it does not stream until it has looked at its PostgreSQL. */
+static void test_a_restart_of_the_targets_daemon_only_delays_it(void **state) {
+    (void)state;
+    member_with_routers_starts(1);
+    switchover_is_recorded_to(2);
+    operation_is_done();
+    nothing_is_left();
+    for (int restarts = 0; restarts < 2; restarts++) {
+        member_says_streaming(2, false);
+        time_passes(core.topology.settings.lease_ms * 3 / 5);
+        assert_null(proposed(Command_end_intent_tag));
+        member_says_streaming(2, true);
+    }
+    nothing_is_left();
+    assert_state(DRAIN_OVER, true, OP_STOP);
+}
+
+static void test_calling_off_is_final_though_the_target_returns(void **state) {
+    (void)state;
+    member_with_routers_starts(1);
+    switchover_is_recorded_to(2);
+    operation_is_done();
+    nothing_is_left();
+    member_says_streaming(2, false);
+    nothing_is_left();
+    time_passes(core.topology.settings.lease_ms);
+    assert_non_null(proposed(Command_end_intent_tag));
+    member_says_streaming(2, true);
+    assert_state(DRAIN_ENDS, true, OP_NONE);
+    proposals_are_lost();
+    time_passes(100);
+    assert_state(DRAIN_ENDS, true, OP_NONE);
+    assert_non_null(proposed(Command_end_intent_tag));
+    assert_string_equal(proposed(Command_end_intent_tag)->reason,
+                        "the switchover was given up: m2 has stopped streaming");
     proposals_are_applied();
     assert_state(DRAIN_NONE, false, OP_NONE);
 }
@@ -262,6 +309,8 @@ int main(void) {
         cmocka_unit_test(test_a_switchover_that_is_given_up_releases_clients),
         cmocka_unit_test(test_a_lost_target_calls_the_switchover_off),
         cmocka_unit_test(test_only_the_last_standby_calls_it_off),
+        cmocka_unit_test(test_a_restart_of_the_targets_daemon_only_delays_it),
+        cmocka_unit_test(test_calling_off_is_final_though_the_target_returns),
         cmocka_unit_test(test_a_stopping_daemon_does_not_drain_without_standbys),
         cmocka_unit_test(test_a_seal_does_not_wait),
         cmocka_unit_test(test_a_new_rule_does_not_wait),
