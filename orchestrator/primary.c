@@ -38,13 +38,20 @@ static bool wants_switchover(const struct core *core) {
     return intent->kind == INTENT_SWITCHOVER && intent->from == core->self && intent->epoch == core->topology.epoch;
 }
 
+/* An operator can have replaced its WAL by other WAL that ends at the same position. The first epoch has no earlier
+ * commits to lose, and an adopted data directory is always doubted. */
+static bool is_doubted_since_choice(const struct core *core) {
+    const Epoch *epoch = topology_epoch(&core->topology, core->topology.epoch);
+    return epoch != NULL && epoch->epoch > 1 && !epoch->doubted_base && core->facts.doubted && !planted(BYHAND);
+}
+
 /* It has exactly the WAL that it was chosen for. */
 static bool is_at_base(const struct core *core) {
     const Epoch *epoch = topology_epoch(&core->topology, core->topology.epoch);
     if (planted(BASECHK))
         return true;
     return epoch != NULL && core->facts.data_id == epoch->primary.data_id &&
-           position_compare(core->standby.detached.position, epoch->base) == 0;
+           position_compare(core->standby.detached.position, epoch->base) == 0 && !is_doubted_since_choice(core);
 }
 
 /* An operator's older copy of the data can end exactly at the base. A promotion that has failed is killed first. */
@@ -87,6 +94,8 @@ static void judge_primacy(struct core *core, struct actions *actions) {
         relinquish(core, actions, "PostgreSQL was restarted as a standby");
     else if (is_standby && core->standby.detached.valid && !core->op.running && was_promoted(core))
         relinquish(core, actions, "its data directory was set back to a state before its promotion");
+    else if (is_standby && core->standby.detached.valid && !core->op.running && is_doubted_since_choice(core))
+        relinquish(core, actions, "its WAL may have been changed outside of ttorch since it was chosen");
     else if (is_standby && core->standby.detached.valid && !core->op.running && !is_at_base(core))
         relinquish(core, actions,
                    topology_epoch(&core->topology, core->topology.epoch) == NULL

@@ -260,6 +260,11 @@ static void it_is_one_byte_short(void) {
     it_is_assigned();
     standby_detaches((Position){3, 4999});
 }
+static void it_ran_by_hand_up_to_the_base(void) {
+    it_is_assigned();
+    facts.doubted = true;
+    standby_detaches((Position){3, 5000});
+}
 static void it_has_another_data_directory(void) {
     replicated.topology.members[0].data_id = 2;
     facts.data_id = 2;
@@ -308,6 +313,7 @@ static void test_assigned(void **state) {
         {"its lease is nearly over", its_lease_is_nearly_over, OP_NONE, false},
         {"it has not claimed its data directory", it_has_not_claimed_its_data, OP_NONE, false},
         {"it is one byte short", it_is_one_byte_short, OP_NONE, true},
+        {"it ran by hand up to the base", it_ran_by_hand_up_to_the_base, OP_NONE, true},
         {"it has another data directory", it_has_another_data_directory, OP_NONE, true},
         {"it has pledged never to write in it", it_has_pledged_not_to, OP_NONE, false},
         {"nobody knows what it has pledged", nobody_knows_what_it_has_pledged, OP_NONE, true},
