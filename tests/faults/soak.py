@@ -352,13 +352,17 @@ class FalseAlarms(Soak):
 
     load = None
 
+    def wait_primary(self):
+        """A fault can cost the lease just after it has ended."""
+        return self.cluster.wait(self.cluster.primary, TAKES_OVER, "a primary")
+
     def disturb(self, number, rng):
         cluster = self.cluster
         quick.wait_possible(cluster)
-        primary, begun = cluster.primary(), time.monotonic()
-        index = primary.status()["index"]
+        primary, begun = self.wait_primary(), time.monotonic()
+        index = cluster.wait(primary.status, TAKES_OVER, "the primary's status")["index"]
         blow = Blow(rng.choice(list(quick.HARMLESS)), "", 0, rng.uniform(0.3, 1.5) if rng.random() < 0.9 else rng.uniform(1.5, 4))
-        blow.host = primary if rng.random() < 0.75 else rng.choice(cluster.standbys())
+        blow.host = primary if rng.random() < 0.75 else rng.choice([host for host in cluster.members if host is not primary])
         blow.duty = "primary" if blow.host is primary else "standby"
         heal = quick.HARMLESS[blow.name](blow.host)
         time.sleep(blow.hold)  # the fault lasts
@@ -366,7 +370,7 @@ class FalseAlarms(Soak):
             heal()
         cluster.wait_writes(TAKES_OVER)
         self.report(number, "write load", [blow] if heal else [], self.heal(), cluster.clients.outage(begun))
-        for entry in quick.quick_entries(cluster.primary(), index):
+        for entry in quick.quick_entries(self.wait_primary(), index):
             if entry["kind"] == "sealed":
                 self.violated(number, f"a false alarm after {blow.name}: {entry['reason']}")
         if number % ROUNDS_A_CLUSTER == 0:

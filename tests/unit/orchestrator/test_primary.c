@@ -270,6 +270,10 @@ static void it_has_another_data_directory(void) {
     facts.data_id = 2;
     it_is_where_the_epoch_begins();
 }
+static void it_was_chosen_with_doubted_wal(void) {
+    replicated.topology.epochs[replicated.topology.epochs_count - 1].doubted_base = true;
+    it_ran_by_hand_up_to_the_base();
+}
 static void it_is_not_detached(void) {
     it_is_assigned();
     facts.server = SERVER_STANDBY;
@@ -315,6 +319,7 @@ static void test_assigned(void **state) {
         {"it is one byte short", it_is_one_byte_short, OP_NONE, true},
         {"it ran by hand up to the base", it_ran_by_hand_up_to_the_base, OP_NONE, true},
         {"it has another data directory", it_has_another_data_directory, OP_NONE, true},
+        {"it was chosen with doubted WAL", it_was_chosen_with_doubted_wal, OP_PROMOTE, false},
         {"it has pledged never to write in it", it_has_pledged_not_to, OP_NONE, false},
         {"nobody knows what it has pledged", nobody_knows_what_it_has_pledged, OP_NONE, true},
         {"its guard takes no lease", its_guard_takes_no_lease, OP_NONE, true},
