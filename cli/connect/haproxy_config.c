@@ -73,6 +73,23 @@ static const char common[] =
     "    srvtcpka-idle 60s\n"
     "    default-server inter 200ms fastinter 100ms downinter 200ms rise 1 init-addr last,libc,none\n";
 
+/* HAProxy uses only the first backup server that is UP. After a quick failover that can still be the lost primary,
+ * while its successor already answers. So clients may leave "hold" only if that first server answers.
+ * The conditions have names because HAProxy allows only 64 words in a line. */
+static void print_end_of_hold(FILE *out, const struct cluster_status *cluster) {
+    unsigned number = 0;
+    for (const struct member_status *member = cluster->members; member < cluster->members_end; member++) {
+        if (!holds_data(member))
+            continue;
+        number++;
+        fprintf(out, "    acl up%u srv_is_up(primary/%s)\n", number, member->name);
+        fprintf(out, "    monitor fail if { srv_is_up(answering_primary/%s) } up%u", member->name, number);
+        for (unsigned earlier = 1; earlier < number; earlier++)
+            fprintf(out, " !up%u", earlier);
+        fputc('\n', out);
+    }
+}
+
 /* HAProxy's shutdown-sessions also ends the clients that are still connecting to the server. So these must have left
  * before it counts as down: a stricter check of the same members activates "hold", which comes before all backup
  * servers. HAProxy cannot negate a check, but it can check itself. */
@@ -85,11 +102,12 @@ static void print_primary(FILE *out, const struct cluster_status *cluster, const
     fputs("\nbackend answering_primary\n", out);
     print_servers(out, cluster, checks, "/primary", "fall 1");
     fprintf(out,
-            "\n# This server, and \"hold\" above, are DOWN while a primary answers.\nlisten no_primary\n    mode "
-            "http\n    bind abns@ttorch-%s-%u\n    monitor-uri /\n"
-            "    monitor fail if { nbsrv(answering_primary) gt 0 }\n    option httpchk\n"
-            "    server self abns@ttorch-%s-%u check inter 50ms downinter 50ms fall 1\n",
-            cluster->cluster_id, given.port, cluster->cluster_id, given.port);
+            "\n# This server, and \"hold\" above, are DOWN while the member that would get new connections answers.\n"
+            "listen no_primary\n    mode http\n    bind abns@ttorch-%s-%u\n    monitor-uri /\n",
+            cluster->cluster_id, given.port);
+    print_end_of_hold(out, cluster);
+    fprintf(out, "    option httpchk\n    server self abns@ttorch-%s-%u check inter 50ms downinter 50ms fall 1\n",
+            cluster->cluster_id, given.port);
 }
 
 static void print_standbys(FILE *out, const struct cluster_status *cluster, const struct checks *checks,

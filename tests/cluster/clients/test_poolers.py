@@ -1,7 +1,10 @@
 """PgBouncers that ttorch drives, HAProxy that asks it: both from configurations as printed, through changes of primary."""
+import contextlib
+import http.server
 import re
 import shutil
 import signal
+import socketserver
 import subprocess
 import threading
 
@@ -231,6 +234,56 @@ def test_haproxy_holds_clients_while_no_primary_answers(pooled):
             psycopg2.connect(f"{proxy.conninfo()} connect_timeout=2")
     finally:
         proxy.stop()
+
+
+@contextlib.contextmanager
+def answer_checks(host, port, passing):
+    """Answers HAProxy's checks in place of a member. A check passes if `passing` has its host and path."""
+    class Check(http.server.BaseHTTPRequestHandler):
+        def do_OPTIONS(self):  # pylint: disable=invalid-name
+            with contextlib.suppress(OSError):
+                self.send_response_only(200 if (host, self.path) in passing else 503)
+                self.end_headers()
+
+    with socketserver.ThreadingTCPServer((host, port), Check) as server:
+        threading.Thread(target=server.serve_forever, args=(0.05,), daemon=True).start()
+        try:
+            yield
+        finally:
+            server.shutdown()
+
+
+def test_haproxy_holds_clients_until_it_has_given_up_the_former_primary(pooled):
+    """After a quick failover, the new primary answers before the fourth check of the lost one has failed.
+    The stricter check gets its own path here, so that this state lasts."""
+    port = free_ports(1)[0]
+    proxy = HAProxy(pooled.members[0], "haproxy-quick", "--check-port", str(port))
+    lenient, strict = proxy.config.read_text(encoding="utf-8").split("backend answering_primary")
+    proxy.config.write_text(f"{lenient}backend answering_primary{strict.replace('OPTIONS /primary', 'OPTIONS /strict')}", encoding="utf-8")
+    (_, former), (name, successor) = re.findall(r"server (\S+) (\S+):\d+ check", lenient)[:2]
+    passing = {(former, "/primary"), (former, "/strict")}
+
+    def is_up(server):
+        return re.findall(rf" {server} is (UP|DOWN)", proxy.output.read_text(encoding="utf-8"))[-1:] != ["DOWN"]
+
+    def leads_to(host):
+        return (proxy.leads_to(proxy.port) or [None])[0] == host
+
+    successors = (f"primary/{name}", f"answering_primary/{name}")
+    with answer_checks(former, port, passing), answer_checks(successor, port, passing):
+        proxy.start()
+        try:
+            pooled.wait(lambda: not any(map(is_up, successors)) and leads_to(former), 20, "HAProxy leads to the first member")
+            passing.remove((former, "/strict"))
+            pooled.wait(lambda: is_up("primary/hold"), 20, "clients wait")
+            passing.update({(successor, "/primary"), (successor, "/strict")})
+            pooled.wait(lambda: all(map(is_up, successors)), 20, "the successor answers")
+            with pytest.raises(psycopg2.OperationalError, match="timeout expired"):
+                psycopg2.connect(f"{proxy.conninfo()} connect_timeout=2")
+            passing.remove((former, "/primary"))
+            pooled.wait(lambda: leads_to(successor), 20, "HAProxy leads to the successor")
+        finally:
+            proxy.stop()
 
 
 MANUAL = (SOURCE / "docs/POOLERS.md").read_text(encoding="utf-8")
