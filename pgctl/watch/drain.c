@@ -77,7 +77,7 @@
     " AS counts, (pid = ANY (holders)) IS TRUE AS holds, " OPEN_SINCE " AS open_since, " IS_IN_TWO_PHASES         \
     " AS in_two_phases FROM " HOLDERS_AND_SESSIONS ") seen) judged"
 
-/* ---- clients that are logging in: pg_stat_activity does not show them yet ---- */
+/* ---- clients that are logging in: before PostgreSQL 18, pg_stat_activity does not show them yet ---- */
 
 struct logins {
     pid_t postmaster;
