@@ -50,7 +50,7 @@ def test_from_join_to_leave(host):
     assert urls in printed and "warning" not in printed and host.token not in printed
     assert host.settings.stat().st_mode & 0o777 == 0o600
     assert "is not running" in host.type("ttorch dsn", 1)
-    host.type(re.sub(r"setpriv .*--init-groups ", "", chapter("Settings")[0]))  # this user is the router's
+    host.type("set -a; . ./router.env; ttorch-router --check")  # hosts/test_router.py types the form that needs systemd
     host.start_as_printed(printed)
     wait_for_replica(host)
     assert [host.type(line) for line in chapter("Connect applications")] == ["f\n", "t\n", "f\n", "t\n", "f\n"]
