@@ -67,7 +67,7 @@ void routers_apply(struct router_list *routers, const ChangeRouter *change) {
     RouterKey *place = &routers->list[at];
     if (change->removes) {
         memmove(place, place + 1, (--routers->count - at) * sizeof *place);
-        explicit_bzero(&routers->list[routers->count], sizeof *place);
+        memset(&routers->list[routers->count], 0, sizeof *place);
     } else {
         memmove(place + 1, place, (routers->count++ - at) * sizeof *place);
         *place = change->router;
