@@ -35,7 +35,8 @@ TINY = {
 }
 # `backup` takes minutes, however little there is to back up: tests/cluster/backup/test_backup.py has the same steps.
 # `apps` and `proxy` need a machine that does nothing else; test_bench_figures.py tests the evaluation of `apps`.
-SLOW = ["apps", "proxy", "backup"]
+# So does `routers`; tests/cluster/security/test_router_links.py runs its program.
+SLOW = ["apps", "proxy", "routers", "backup"]
 
 
 def bench(*words, isolated=True):
