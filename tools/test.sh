@@ -72,7 +72,7 @@ test_cluster() { # most tests wait for servers, so two processes share the files
 test_what_computes() (
     local kind failed=0
     renice -n 19 -p $BASHPID >/dev/null
-    patience=4
+    patience=6
     for kind in lint model sim; do
         say "$kind tests"
         timed "$kind" "test_$kind" || failed=1
