@@ -328,7 +328,7 @@ static void review_attempt(struct session *session, uint64_t now_ms) {
         session->is_slow = true;
         server_note_slowness(session->server, now_ms);
     }
-    /* Linux repeats an unanswered SYN ever more rarely, and the name can have another address. */
+    /* The router connects again, because Linux repeats a SYN ever more slowly, and another address may answer. */
     if (session->state == SESSION_CONNECTING && attempt_ms >= SLOW_MS) {
         retry(session, "its host does not answer");
     } else if ((is_late && attempt_ms >= ATTEMPT_MS) ||

@@ -7,8 +7,8 @@
 void voter_learn_restart_grant(struct core *core);
 /* A new epoch was assigned, or this daemon has just started (`restarted`) and cannot know what it had granted. */
 void voter_reset(struct core *core, bool restarted);
-/* Releases no epoch for this time, for example as the lease has become shorter. A member that has not heard of that
- * names the primary for as long as the old one. */
+/* The voter releases no epoch for `lease_ms`. It needs this when the lease becomes shorter, because a member that has
+ * not heard of the change still names the primary for the length of the old lease. */
 void voter_keeps_longer_lease(struct core *core, uint32_t lease_ms);
 /* Grants what `renew` asks for; false if that is not allowed. */
 bool voter_grants(struct core *core, uint32_t from, const Renew *renew);
