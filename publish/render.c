@@ -9,7 +9,7 @@
 #include "base/str.h"
 #include "config/client_tls.h"
 #include "config/client_url.h"
-#include "config/router_forms.h"
+#include "config/router/forms.h"
 #include "model/takeover.h"
 #include "publish/json.h"
 

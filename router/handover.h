@@ -1,7 +1,7 @@
 /* Puts the listeners, the sessions and the routes into a parcel, and takes them out in the next process. So neither a
  * restart nor an upgrade ends a connection. */
 #pragma once
-#include "config/router_state.h"
+#include "config/router/state.h"
 #include "router/listeners.h"
 
 /* Changes nothing, so the router can go on if the parcel cannot be delivered. */

@@ -1,6 +1,6 @@
 /* The sockets on which clients connect. */
 #pragma once
-#include "config/router_settings.h"
+#include "config/router/settings.h"
 #include "router/session.h"
 
 #define LISTENERS_MAX (2 * ROUTER_LISTEN_MAX)

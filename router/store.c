@@ -7,7 +7,7 @@
 #include "base/file.h"
 #include "base/log.h"
 #include "base/str.h"
-#include "config/router_files.h"
+#include "config/router/files.h"
 
 status store_open(struct store *store, uv_loop_t *loop, const char *directory, struct error *error) {
     *store = (struct store){.loop = loop, .directory = directory, .work.data = store};

@@ -2,7 +2,7 @@
 #pragma once
 #include <uv.h>
 
-#include "config/router_state.h"
+#include "config/router/state.h"
 
 struct store {
     uv_loop_t *loop;

@@ -4,7 +4,7 @@
 
 #include "base/file.h"
 #include "base/str.h"
-#include "config/router_state.h"
+#include "config/router/state.h"
 
 const char *router_place_directory(void) {
     const char *named = getenv("TTORCH_ROUTER_DIRECTORY");

@@ -10,7 +10,7 @@
 #include "cli/common/run.h"
 #include "cli/router_host/set_up.h"
 #include "cli/router_host/variables.h"
-#include "config/router_files.h"
+#include "config/router/files.h"
 
 static struct {
     const char *file;

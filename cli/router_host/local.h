@@ -1,7 +1,7 @@
 /* This host's router, as `ttorch status`, `ttorch dsn` and `ttorch psql` see it. They read its state file, so they need
  * no privileges and no network. */
 #pragma once
-#include "config/router_files.h"
+#include "config/router/files.h"
 
 /* Whether this host has a router, and neither an option nor a settings file names a ttorchd. */
 bool local_router_is_alone(void);

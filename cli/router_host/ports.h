@@ -1,6 +1,6 @@
 /* Makes sure that a router gets its two ports, now and after the next boot. */
 #pragma once
-#include "config/router_state.h"
+#include "config/router/state.h"
 
 /* Fails if a member of this host or another program has one of the ports. Changes nothing. `present` is the state of
  * the router that runs here now, or NULL. */

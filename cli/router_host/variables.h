@@ -1,6 +1,6 @@
 /* The router's settings file: lines of NAME=VALUE, which systemd and a shell read in the same way. */
 #pragma once
-#include "config/router_settings.h"
+#include "config/router/settings.h"
 
 #define VARIABLES_LINES_MAX 200
 

@@ -11,7 +11,7 @@
 #include "base/path.h"
 #include "base/redact.h"
 #include "base/str.h"
-#include "config/router_settings.h"
+#include "config/router/settings.h"
 #include "model/view.h"
 #include "net/row.h"
 #include "pgctl/repair/server_log.h"

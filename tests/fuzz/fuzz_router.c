@@ -4,7 +4,7 @@
 
 #include "base/panic.h"
 #include "base/str.h"
-#include "config/router_state.h"
+#include "config/router/state.h"
 #include "router/packet.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t length);

@@ -8,7 +8,7 @@
 
 #include "base/file.h"
 #include "base/str.h"
-#include "config/router_state.h"
+#include "config/router/state.h"
 
 static struct router_settings settings;
 static struct error error;

@@ -1,7 +1,7 @@
 /* The file router.json, which ttorch-router keeps in its directory. `ttorch dsn` and `ttorch status` read it on that
  * host, and the router reads its last routes from it when it starts. It has no secret, and everybody may read it. */
 #pragma once
-#include "config/router_settings.h"
+#include "config/router/settings.h"
 #include "net/router.pb.h"
 #include "net/router_token.h"
 

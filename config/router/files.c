@@ -1,4 +1,4 @@
-#include "config/router_files.h"
+#include "config/router/files.h"
 
 #include <stdlib.h>
 

@@ -1,4 +1,4 @@
-#include "config/router_forms.h"
+#include "config/router/forms.h"
 
 #include "base/names.h"
 #include "base/str.h"

@@ -1,4 +1,4 @@
-#include "config/router_settings.h"
+#include "config/router/settings.h"
 
 #include <ctype.h>
 #include <stddef.h>

@@ -1,4 +1,4 @@
-#include "config/router_state.h"
+#include "config/router/state.h"
 
 #include <errno.h>
 #include <fcntl.h>

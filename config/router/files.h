@@ -1,7 +1,7 @@
 /* The files that a router publishes in its directory for the applications on its host. They contain no secret. */
 #pragma once
-#include "config/router_forms.h"
-#include "config/router_state.h"
+#include "config/router/forms.h"
+#include "config/router/state.h"
 
 #define ROUTER_ENV_FILE     "database.env"
 #define ROUTER_SERVICE_FILE "pg_service.conf"
