@@ -1,5 +1,8 @@
 #include "base/proc.h"
 
+#include <sys/syscall.h>
+#include <unistd.h>
+
 #include "base/str.h"
 
 size_t proc_read(pid_t pid, const char *name, char *ret_text, size_t size) {
@@ -19,3 +22,7 @@ bool proc_has_word(pid_t pid, const char *name, const char *word) {
             return true;
     return false;
 }
+
+int proc_open_pidfd(pid_t pid) { return (int)syscall(SYS_pidfd_open, pid, 0); }
+
+int proc_signal_pidfd(int pidfd, int signal) { return (int)syscall(SYS_pidfd_send_signal, pidfd, signal, NULL, 0); }

@@ -7,10 +7,10 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/prctl.h>
-#include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "base/proc.h"
 #include "base/time.h"
 
 enum { EXIT_NO_RIGHTS = 126, EXIT_NOT_FOUND = 127 };
@@ -136,7 +136,7 @@ static bool keep_text(const struct subprocess *subprocess, int fd, nsec deadline
 
 /* Without pidfd_open, which old kernels and some sandboxes lack, the deadline covers only the output. */
 static bool ends_in_time(pid_t child, nsec deadline) {
-    int fd = deadline != 0 ? (int)syscall(SYS_pidfd_open, child, 0) : -1;
+    int fd = deadline != 0 ? proc_open_pidfd(child) : -1;
     if (fd < 0)
         return true;
     bool is_in_time = becomes_readable(fd, deadline);

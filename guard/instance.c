@@ -6,13 +6,13 @@
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/pidfd.h>
 #include <sys/prctl.h>
 #include <sys/timerfd.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include "base/panic.h"
+#include "base/proc.h"
 #include "guard/instance_processes.h"
 #include "guard/say.h"
 
@@ -120,7 +120,7 @@ static void look_and_kill(struct instance *instance) {
     } else {
         /* A subscription that sees the postmaster's death confirms a commit that has waited for a standby in vain. */
         (void)takeover_signal(&instance->takeover, SIGSTOP);
-        pidfd_send_signal(instance->taken, SIGKILL, NULL, 0);
+        proc_signal_pidfd(instance->taken, SIGKILL);
         if (takeover_signal(&instance->takeover, SIGKILL) == 0) {
             all_ended(instance);
             return;
@@ -304,7 +304,7 @@ status instance_signal(struct instance *instance, int signal, struct error *erro
     if (signal <= 0 || signal >= SIGRTMIN)
         return error_set(error, "%d is not a signal to send", signal);
     if (instance->taken >= 0)
-        pidfd_send_signal(instance->taken, signal, NULL, 0);
+        proc_signal_pidfd(instance->taken, signal);
     else
         kill(instance->postmaster, signal);
     return OK;

@@ -8,10 +8,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/pidfd.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/proc.h"
 #include "guard/process.h"
 
 #define DESCENDANTS_MAX 16384 /* in one look; the others become children of the guard, and the next look finds them */
@@ -46,7 +46,7 @@ static void held_kill(struct descendants *found) {
     if (found->postmaster != 0)
         kill(found->postmaster, SIGKILL);
     for (size_t i = 0; i < found->held_count; i++)
-        pidfd_send_signal(found->held[i], SIGKILL, NULL, 0);
+        proc_signal_pidfd(found->held[i], SIGKILL);
     while (found->held_count > 0)
         close(found->held[--found->held_count]);
 }
@@ -55,10 +55,10 @@ static void held_kill(struct descendants *found) {
 static int process_hold(struct descendants *found, pid_t pid) {
     if (found->held_count == HELD_MAX)
         held_kill(found);
-    int fd = pidfd_open(pid, 0);
+    int fd = proc_open_pidfd(pid);
     if (fd < 0 && errno == EMFILE) {
         held_kill(found);
-        fd = pidfd_open(pid, 0);
+        fd = proc_open_pidfd(pid);
     }
     return fd;
 }
@@ -213,10 +213,10 @@ static void marked_visit(void *user, pid_t pid) {
     struct marked *marked = user;
     if (!is_marked(marked, pid))
         return;
-    int fd = pidfd_open(pid, 0);
+    int fd = proc_open_pidfd(pid);
     if (fd < 0)
         return;
-    if (!is_marked(marked, pid) || pidfd_send_signal(fd, SIGKILL, NULL, 0) != 0) {
+    if (!is_marked(marked, pid) || proc_signal_pidfd(fd, SIGKILL) != 0) {
         close(fd);
         return;
     }

@@ -1,10 +1,10 @@
 #include "guard/takeover.h"
 
 #include <stdio.h>
-#include <sys/pidfd.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/proc.h"
 #include "guard/permit.h"
 #include "guard/process.h"
 
@@ -27,13 +27,13 @@ static void server_visit(void *user, pid_t pid) {
     struct search *search = user;
     if (!works_in(pid, &search->directory))
         return;
-    int fd = pidfd_open(pid, 0);
+    int fd = proc_open_pidfd(pid);
     if (fd < 0)
         return;
     if (works_in(pid, &search->directory)) {
         search->count++;
         if (search->signal != 0)
-            pidfd_send_signal(fd, search->signal, NULL, 0);
+            proc_signal_pidfd(fd, search->signal);
     }
     close(fd);
 }
@@ -61,7 +61,7 @@ status takeover_find(const struct takeover *takeover, pid_t *ret_pid, int *ret_p
     pid_t pid = 0;
     if (access(takeover->permit, F_OK) != 0)
         return FAILED;
-    int fd = permit_read(takeover->permit, &pid, &started) == OK ? pidfd_open(pid, 0) : -1;
+    int fd = permit_read(takeover->permit, &pid, &started) == OK ? proc_open_pidfd(pid) : -1;
     if (fd >= 0 && process_started(pid) == started && stat(takeover->data_directory, &directory) == 0 &&
         works_in(pid, &directory)) {
         *ret_pid = pid;

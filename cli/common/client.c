@@ -1,6 +1,7 @@
 #include "cli/common/client.h"
 
 #include <arpa/inet.h>
+#define CURL_DISABLE_DEPRECATION /* CURLOPT_PROTOCOLS is the only way in libcurl 7.76 */
 #include <curl/curl.h>
 #include <errno.h>
 #include <stdio.h>
@@ -65,7 +66,8 @@ static void aim(CURL *curl, const struct client *client, const char *path, struc
     free(url);
     if (local)
         curl_easy_setopt(curl, CURLOPT_UNIX_SOCKET_PATH, client->socket_path);
-    curl_easy_setopt(curl, CURLOPT_PROTOCOLS_STR, "http,https");
+    /* libcurl before 7.85 would refuse CURLOPT_PROTOCOLS_STR, and then allow every protocol. */
+    curl_easy_setopt(curl, CURLOPT_PROTOCOLS, (long)(CURLPROTO_HTTP | CURLPROTO_HTTPS));
     curl_easy_setopt(curl, CURLOPT_NOPROXY, "*"); /* daemons are not asked through a proxy of the environment */
     curl_easy_setopt(curl, CURLOPT_NOSIGNAL, 1L);
     curl_easy_setopt(curl, CURLOPT_TIMEOUT_MS,

@@ -10,11 +10,11 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/pidfd.h>
 #include <sys/shm.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "base/proc.h"
 #include "base/str.h"
 
 extern char **environ;
@@ -155,10 +155,10 @@ void cluster_remove(struct cluster *cluster) {
 }
 
 static void kill_and_wait(pid_t pid) {
-    int fd = pidfd_open(pid, 0);
+    int fd = proc_open_pidfd(pid);
     if (fd < 0)
         return;
-    pidfd_send_signal(fd, SIGKILL, NULL, 0);
+    proc_signal_pidfd(fd, SIGKILL);
     poll(&(struct pollfd){.fd = fd, .events = POLLIN}, 1, 5000);
     close(fd);
 }

@@ -16,7 +16,6 @@
 #include <sys/prctl.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
-#include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -229,7 +228,7 @@ static _Noreturn void run_keeper(const struct keeper_config *config, int control
     pid_t server = fork();
     if (server == 0)
         run_server(config, CONTROL, link[1]);
-    int ended = server > 0 ? (int)syscall(SYS_pidfd_open, server, 0) : -1;
+    int ended = server > 0 ? proc_open_pidfd(server) : -1;
     if (ended < 0)
         fail_start(CONTROL, "could not start a process", strerror(errno));
     close(link[1]);
