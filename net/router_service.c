@@ -343,13 +343,15 @@ static void close_thread_handles(struct router_service *service) {
 static void on_thread_woken(uv_async_t *wake) {
     struct router_service *service = wake->data;
     int arrivals[ARRIVALS_MAX];
-    take_news(service);
     pthread_mutex_lock(&service->mutex);
     unsigned count = service->arrivals_count;
     bool ends = service->ends;
     memcpy(arrivals, service->arrivals, count * sizeof *arrivals);
     service->arrivals_count = 0;
     pthread_mutex_unlock(&service->mutex);
+    /* This follows the mutex. uv_async_send() wakes nobody if it sees a pending call, and on arm64 it can look before
+     * this thread sees has_news. */
+    take_news(service);
     for (unsigned i = 0; i < count; i++)
         add_guest(service, arrivals[i]);
     if (!ends)
