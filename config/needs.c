@@ -3,14 +3,17 @@
 
 #include <stdlib.h>
 #include <string.h>
+#include <sys/utsname.h>
 
 #include "base/str.h"
 
 #define FIELDS 6
 
-static const char *const words[NEED_KINDS] = {
-    [NEED_LIBC] = "libc",       [NEED_ICU] = "icu",         [NEED_LOCALE] = "locale", [NEED_DICTIONARY] = "dictionary",
-    [NEED_LIBRARY] = "library", [NEED_PRELOAD] = "preload", [NEED_FILE] = "file",     [NEED_SETTING] = "setting"};
+static const char *const words[NEED_KINDS] = {[NEED_LIBC] = "libc",          [NEED_ICU] = "icu",
+                                              [NEED_LOCALE] = "locale",      [NEED_DICTIONARY] = "dictionary",
+                                              [NEED_LIBRARY] = "library",    [NEED_PRELOAD] = "preload",
+                                              [NEED_FILE] = "file",          [NEED_SETTING] = "setting",
+                                              [NEED_PROCESSOR] = "processor"};
 
 enum need_kind need_kind_of(const char *word) {
     unsigned kind = 0;
@@ -35,6 +38,16 @@ const char *need_read(const char *list, struct need *ret_need) {
         return str_next_line(at);
     }
     return NULL;
+}
+
+const char *need_own_architecture(void) {
+    static _Thread_local struct utsname host;
+    (void)uname(&host); /* only a wrong address makes it fail */
+    return host.machine;
+}
+
+bool need_is_other_processor(const struct need *need) {
+    return need->kind == NEED_PROCESSOR && strcmp(need->state, need_own_architecture()) != 0;
 }
 
 static void print_field(FILE *out, const char *text, char end) {

@@ -17,6 +17,7 @@ enum need_kind {
     NEED_PRELOAD,    /* a library of the server's settings. Only for a new host: members check their own settings */
     NEED_FILE,       /* a file outside of the data directory that a setting names. The same */
     NEED_SETTING,    /* "timezone=US/Eastern": a time zone or locale of the server, a role, database or function */
+    NEED_PROCESSOR,  /* its architecture: x86_64 and aarch64 compare bytes differently, as in indexes of pg_trgm */
     NEED_KINDS
 };
 
@@ -25,7 +26,7 @@ struct need {
     char name[256];
     uint32_t database, object; /* the oids of one database and one object in it that need this; 0 = none */
     /* On the primary. Of a sort order: its version, a space, and a hash of sorted words. Of a library: the search path.
-     */
+     * Of the processor: its architecture. */
     char state[256];
     char user[100]; /* who needs it: "the database shop", or the name of a setting */
 };
@@ -34,5 +35,9 @@ struct need {
 enum need_kind need_kind_of(const char *word);
 /* Reads the next need of a list, and returns the rest. NULL: there is no more. */
 const char *need_read(const char *list, struct need *ret_need);
+/* This host's, as "uname -m" prints it. The text lasts until this thread's next call. */
+const char *need_own_architecture(void);
+/* True if this is the primary's processor, and this host has another architecture. */
+bool need_is_other_processor(const struct need *need);
 /* Writes one line. A control character in a text becomes a question mark. */
 void need_print(FILE *out, const struct need *need);

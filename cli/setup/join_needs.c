@@ -44,6 +44,9 @@ static status check_need(const struct need *need, const char *bin_directory, str
     bool is_library = need->kind == NEED_LIBRARY || need->kind == NEED_PRELOAD;
     if ((need->kind == NEED_LIBC || need->kind == NEED_LOCALE) && !has_locale(need->name))
         return error_set(error, "the locale %s for %s (see \"dpkg-reconfigure locales\")", need->name, need->user);
+    if (need_is_other_processor(need))
+        return error_set(error, "a processor of the architecture %.20s (this one is %.20s; see INSTALL.md)",
+                         need->state, need_own_architecture());
     if (is_library && bin_directory != NULL && !library_is_installed(bin_directory, need->state, need->name))
         return error_set(error, "the library %s for %s", need->name, need->user);
     return need->kind == NEED_FILE ? check_file(need, error) : OK;

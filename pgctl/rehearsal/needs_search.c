@@ -119,6 +119,7 @@ static char *gather(const struct pgctl *pgctl) {
     if (out == NULL)
         return NULL;
     char *stored = needs_load(pgctl);
+    need_print(out, &(struct need){.kind = NEED_PROCESSOR, .name = "architecture", .user = "the data"});
     for (unsigned i = 0; i < serving->databases_count; i++)
         fputs(serving->databases[i].needs != NULL ? serving->databases[i].needs : "", out);
     for (const char *at = stored; at != NULL && (at = need_read(at, &need)) != NULL;) {

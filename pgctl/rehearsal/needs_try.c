@@ -118,7 +118,8 @@ static void record(struct pgctl *pgctl, const char *stored) {
             memcpy(need.state, before.state, sizeof need.state);
         else
             continue;
-        if (is_sort_order(&need) && find_stored(stored, &need, &before) && strcmp(need.state, before.state) != 0)
+        if ((is_sort_order(&need) || need.kind == NEED_PROCESSOR) && find_stored(stored, &need, &before) &&
+            strcmp(need.state, before.state) != 0)
             has_changed = true;
         need_print(out, &need);
     }
@@ -152,10 +153,20 @@ static void report_order(struct problems *problems, const struct tried_need *tri
                 need->user);
 }
 
+/* PostgreSQL streams between x86_64 and aarch64 without a complaint, though it does not support that. */
+static void report_processor(struct problems *problems, const struct need *need) {
+    if (need_is_other_processor(need) && problem_of_kind(problems->list, problems->count, "sort_order") == NULL)
+        problem_add(
+            problems, "sort_order", PROBLEM_BARRED, "use hosts with one architecture: see INSTALL.md",
+            "its processor is %.20s, and the primary's is %.20s, so queries through an index can miss rows here",
+            need_own_architecture(), need->state);
+}
+
 /* A failover waits for one more try of a sort order that has no result. After that it chooses another standby. */
 static void judge_order(struct serving *serving, struct problems *problems) {
     serving->is_awaited = false;
     for (const struct tried_need *tried = serving->tried; tried < serving->tried + serving->tried_count; tried++) {
+        report_processor(problems, &tried->need);
         if (!is_sort_order(&tried->need))
             continue;
         report_order(problems, tried);
@@ -297,6 +308,11 @@ static void ask(struct pgctl *pgctl, const struct need *need) {
 static bool try_one(struct pgctl *pgctl, struct tried_need *tried) {
     struct rehearsal *rehearsal = &pgctl->rehearsal;
     const struct need *need = &tried->need;
+    if (need->kind == NEED_PROCESSOR) {
+        snprintf(tried->state, sizeof tried->state, "%s", need_own_architecture());
+        tried->is_known = true;
+        return false;
+    }
     if (need->kind == NEED_LIBRARY || need->kind == NEED_PRELOAD || need->kind == NEED_FILE) {
         bool is_there = need->kind != NEED_LIBRARY || library_is_installed(pgctl->config->postgresql.bin_directory,
                                                                            rehearsal->serving.library_path, need->name);

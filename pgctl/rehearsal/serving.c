@@ -281,7 +281,8 @@ void serving_expect(struct pgctl *pgctl) {
     char *list = needs_load(pgctl);
     serving->sort_changes = needs_sort_changes(list);
     for (const char *at = list; at != NULL && (at = need_read(at, &need)) != NULL;)
-        serving->is_awaited = serving->is_awaited || need.kind == NEED_LIBC || need.kind == NEED_ICU;
+        serving->is_awaited =
+            serving->is_awaited || need.kind == NEED_LIBC || need.kind == NEED_ICU || need_is_other_processor(&need);
     free(list);
 }
 

@@ -19,12 +19,14 @@ LOCALE = "shop.UTF-8"
 
 
 class Host(Member):
+    disguise = ()
+
     @property
     def locale(self):
         return self.cluster.directory / f"{self.name}-locales" / LOCALE
 
     def daemon_command(self):
-        return ["env", f"LOCPATH={self.locale.parent}", *super().daemon_command()]
+        return ["env", f"LOCPATH={self.locale.parent}", *self.disguise, *super().daemon_command()]
 
 
 class Hosts(Cluster):
@@ -232,6 +234,21 @@ def test_join_checks_the_host_first(cluster):
 
 
 @pytest.mark.limit(150)
+def test_a_standby_with_another_processor_is_passed_over(cluster):
+    """Under setarch, the kernel names another architecture."""
+    primary, (foreign, other) = cluster.primary(), cluster.standbys()
+    foreign.disguise = ("setarch", "linux32")
+    try:
+        restart(cluster, foreign)
+        assert f"the primary's is {os.uname().machine}" in wait_for_problem(cluster, foreign, "sort_order")
+        wait_for_successor(cluster, other)
+        assert "--accept-problems" in primary.ttorch("switchover", "--to", foreign.name, "--yes", check=False).stderr
+    finally:
+        foreign.disguise = ()
+    restart(cluster, foreign)
+    wait_until_solved(cluster, foreign, "sort_order")
+
+
 def test_damaged_pages_count_until_a_clone(cluster):
     primary, (damaged, other) = cluster.primary(), cluster.standbys()
     run(primary, "CREATE TABLE pages AS SELECT generate_series(1, 1000) AS n", "VACUUM FREEZE pages", "CHECKPOINT")

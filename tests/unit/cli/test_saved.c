@@ -12,6 +12,7 @@
 #include "cli/restore/inherited.h"
 #include "cli/setup/join_needs.h"
 #include "config/hba.h"
+#include "config/needs.h"
 
 static void test_only_what_was_in_force_is_restored(void **state) {
     struct saved saved;
@@ -194,6 +195,11 @@ static void test_a_restore_finds_what_the_host_lacks(void **state) {
     assert_non_null(strstr(lacks.missing, "no_WHERE"));
     join_find_lacks(&lacks, "libc\tC\t5\t100\t? abc\tshop\n", NULL, true);
     assert_true(lacks.other_glibc[0] == '\0' && lacks.missing[0] == '\0');
+    join_find_lacks(&lacks, "processor\tarchitecture\t0\t0\tvax\tthe data\n", NULL, true);
+    assert_non_null(strstr(lacks.missing, "the architecture vax"));
+    join_find_lacks(&lacks, STR_FORMAT("processor\tarchitecture\t0\t0\t%s\tthe data\n", need_own_architecture()), NULL,
+                    true);
+    assert_string_equal(lacks.missing, "");
 }
 
 int main(void) {

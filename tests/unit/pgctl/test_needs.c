@@ -17,6 +17,8 @@
     "library\t/nonexistent/gis\t16384\t0\t\t" \
     "the database shop\n"
 
+#define PROCESSOR(architecture) "processor\tarchitecture\t0\t0\t" architecture "\tthe data\n"
+
 static void stop_here(struct pgctl *ended) { pgctl_tell_facts(ended); }
 
 static const Problem *problem(const char *kind) {
@@ -105,7 +107,39 @@ static void test_a_primary_keeps_and_reports_what_it_lacks(void **state) {
     answer(COLLATION, NULL);
     assert_true(problem("library")->unfit);
     assert_non_null(strstr(problem("library")->text, "gis"));
-    assert_stored(ICU LIBRARY);
+    assert_stored(STR_FORMAT(PROCESSOR("%s") ICU LIBRARY, need_own_architecture()));
+}
+
+static void test_a_standby_with_another_processor_is_barred(void **state) {
+    (void)state;
+    start_with(STR_FORMAT(PROCESSOR("%s"), need_own_architecture()), false);
+    assert_false(pgctl->facts.sort_unchecked);
+    check("");
+    assert_int_equal(pgctl->facts.problems.count, 0);
+    start_with(PROCESSOR("vax"), false);
+    assert_true(pgctl->facts.sort_unchecked);
+    check("");
+    assert_false(pgctl->facts.sort_unchecked);
+    assert_true(problem("sort_order")->barred);
+    assert_non_null(strstr(problem("sort_order")->text, "the primary's is vax"));
+}
+
+static void test_another_processor_counts_without_an_answer(void **state) {
+    (void)state;
+    start_with(PROCESSOR("vax"), false);
+    check(NULL);
+    answer(SHARED, NULL);
+    assert_false(pgctl->facts.sort_unchecked);
+    assert_true(problem("sort_order")->barred);
+}
+
+/* A standby that is down learns of that change from the count. */
+static void test_a_new_primary_records_its_processor(void **state) {
+    (void)state;
+    start_with(PROCESSOR("vax"), true);
+    check("");
+    assert_null(problem("sort_order"));
+    assert_stored(STR_FORMAT(PROCESSOR("%s") "sort changes\t1\n", need_own_architecture()));
 }
 
 int main(void) {
@@ -115,6 +149,9 @@ int main(void) {
         scripted_test(test_a_dropped_database_is_not_awaited),
         scripted_test(test_the_version_of_glibc_counts_without_a_try),
         scripted_test(test_a_primary_keeps_and_reports_what_it_lacks),
+        scripted_test(test_a_standby_with_another_processor_is_barred),
+        scripted_test(test_another_processor_counts_without_an_answer),
+        scripted_test(test_a_new_primary_records_its_processor),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
