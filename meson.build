@@ -33,7 +33,6 @@ gnutls_dep = dependency('gnutls')
 jansson_dep = dependency('jansson')
 curl_dep = dependency('libcurl')
 seccomp_dep = dependency('libseccomp', version: '>=2.5')
-ldns_dep = dependency('ldns')
 # Debian 13 has nanopb's headers in a folder of their own, and no .pc file.
 nanopb_include = '-isystem/usr/include/nanopb'
 nanopb_dep = declare_dependency(compile_args: nanopb_include,
@@ -58,5 +57,6 @@ subdir('cli')
 subdir('docs')
 if get_option('tests')
   cmocka_dep = dependency('cmocka')
+  ldns_dep = dependency('ldns') # reads and signs DNS messages independently of our code
   subdir('tests')
 endif

@@ -9,6 +9,7 @@
 #include <stddef.h>
 
 #include "publish/dns/record.h"
+#include "publish/dns/tsig.h"
 
 struct dns_place {
     char zone[DNS_TEXT_MAX];   /* of the server */
@@ -31,8 +32,7 @@ const char *dns_mark_text(const struct dns_mark *mark, char text[DNS_MARK_TEXT])
 struct dns_message {
     uint8_t *bytes;
     size_t length;
-    uint8_t *signature;
-    size_t signature_length;
+    struct tsig_mac signature;
 };
 void dns_message_free(struct dns_message *message);
 

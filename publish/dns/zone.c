@@ -1,7 +1,6 @@
 #include "publish/dns/zone.h"
 
 #include <ctype.h>
-#include <ldns/ldns.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -13,6 +12,7 @@
 #define OPT_BYTES     11
 #define POINTER       0xC000u                     /* a name that stands elsewhere in the packet */
 #define ENTRIES_MAX   (2 * DATA_MEMBERS_MAX + 48) /* two for each member, and those of the groups and the apex */
+#define RECORD_BYTES  (2 * DNS_NAME_MAX + 32)     /* of the longest one, SOA, without its owner */
 #define RECORDS_MAX   32 /* that a query may carry behind its question; ours look for EDNS among them */
 
 struct name {
@@ -46,30 +46,15 @@ struct dns_zone {
     struct entry entries[ENTRIES_MAX];
 };
 
-/* ---- bytes ---- */
-
-static uint16_t get16(const uint8_t *at) { return (uint16_t)(at[0] << 8 | at[1]); }
-static void put16(uint8_t *at, size_t value) {
-    at[0] = (uint8_t)(value >> 8);
-    at[1] = (uint8_t)value;
-}
-
 /* ---- names ---- */
 
 static status name_from_text(struct name *ret_name, const char *text) {
-    ldns_rdf *dname = ldns_dname_new_frm_str(text);
-    if (dname == NULL)
-        return FAILED;
-    size_t length = ldns_rdf_size(dname);
-    bool fits = length <= DNS_NAME_MAX;
-    if (fits) {
-        ret_name->length = length;
-        memcpy(ret_name->bytes, ldns_rdf_data(dname), length);
-        for (size_t i = 0; i < length; i++)
-            ret_name->bytes[i] = (uint8_t)tolower(ret_name->bytes[i]);
-    }
-    ldns_rdf_deep_free(dname);
-    return fits ? OK : FAILED;
+    struct dns_writer writer = {.bytes = ret_name->bytes, .size = DNS_NAME_MAX};
+    dns_put_name(&writer, text);
+    ret_name->length = writer.length;
+    for (size_t i = 0; i < writer.length; i++)
+        ret_name->bytes[i] = (uint8_t)tolower(ret_name->bytes[i]);
+    return writer.has_failed ? FAILED : OK;
 }
 
 static bool name_equal(const struct name *a, const struct name *b) {
@@ -106,37 +91,29 @@ static bool name_read(struct name *ret_name, const uint8_t *bytes, size_t length
 
 /* ---- making the answers ---- */
 
-/* A record as on the wire, behind its owner. NULL if it cannot be made. */
-static uint8_t *record_tail(const char *text, size_t *ret_length) {
-    ldns_rr *rr = NULL;
-    uint8_t *wire = NULL, *tail = NULL;
-    size_t length;
-    if (ldns_rr_new_frm_str(&rr, text, 0, NULL, NULL) != LDNS_STATUS_OK)
-        return NULL;
-    size_t owner = ldns_rdf_size(ldns_rr_owner(rr));
-    if (ldns_rr2wire(&wire, rr, LDNS_SECTION_ANSWER, &length) == LDNS_STATUS_OK &&
-        (tail = malloc(length - owner)) != NULL) {
-        *ret_length = length - owner;
-        memcpy(tail, wire + owner, length - owner);
-    }
-    LDNS_FREE(wire);
-    ldns_rr_free(rr);
-    return tail;
-}
-
-/* The owner's pointer is put in when the record is sent, where it is not the name asked for. */
-static void body_add(struct body *body, const char *text) {
-    size_t length = 0;
-    uint8_t *tail = record_tail(text, &length);
-    uint8_t *bytes = tail != NULL ? realloc(body->bytes, body->length + 2 + length) : NULL;
+/* Adds a record that was written without its owner, unless that failed. The owner's pointer is put in when the record
+ * is sent, where it is not the name asked for. */
+static void body_add(struct body *body, const struct dns_writer *record) {
+    uint8_t *bytes = !record->has_failed ? realloc(body->bytes, body->length + 2 + record->length) : NULL;
     if (bytes != NULL) {
-        put16(bytes + body->length, POINTER | HEADER_BYTES);
-        memcpy(bytes + body->length + 2, tail, length);
+        dns_set16(bytes + body->length, POINTER | HEADER_BYTES);
+        memcpy(bytes + body->length + 2, record->bytes, record->length);
         body->bytes = bytes;
-        body->length += 2 + length;
+        body->length += 2 + record->length;
         body->count++;
     }
-    free(tail);
+}
+
+/* Returns false if the member has no record of this type. */
+static bool body_add_member(struct body *body, const struct dns_zone *zone, const struct dns_names *names,
+                            unsigned place, uint16_t type) {
+    uint8_t bytes[RECORD_BYTES];
+    struct dns_writer record = {.bytes = bytes, .size = sizeof bytes};
+    if (type != ns_t_srv && type != dns_host_type(names->hosts[place].host))
+        return false;
+    dns_put_member(&record, zone->text, zone->ttl_s, names, place, type);
+    body_add(body, &record);
+    return true;
 }
 
 static struct entry *entry_add(struct dns_zone *zone, const char *name, uint16_t type) {
@@ -158,14 +135,10 @@ static void entry_of_group(struct dns_zone *zone, const char *name, const struct
     struct entry *entry = NULL;
     for (unsigned v = 0; v < group->count; v++) {
         struct body body = {0};
-        char text[DNS_RECORD_TEXT];
-        if (!dns_record_text(zone->text, zone->ttl_s, name, names, group->members[v], type, text))
+        if (!body_add_member(&body, zone, names, group->members[v], type))
             continue;
-        body_add(&body, text);
         for (unsigned i = 1; has == ALL_RECORDS && i < group->count; i++)
-            if (dns_record_text(zone->text, zone->ttl_s, name, names, group->members[(v + i) % group->count], type,
-                                text))
-                body_add(&body, text);
+            body_add_member(&body, zone, names, group->members[(v + i) % group->count], type);
         if (entry == NULL)
             entry = entry_add(zone, name, type);
         if (entry == NULL || body.count == 0)
@@ -177,7 +150,7 @@ static void entry_of_group(struct dns_zone *zone, const char *name, const struct
 
 static bool has_address(const struct dns_names *names, const struct dns_group *group) {
     for (unsigned i = 0; i < group->count; i++)
-        if (dns_host_type(names->hosts[group->members[i]].host) != LDNS_RR_TYPE_CNAME)
+        if (dns_host_type(names->hosts[group->members[i]].host) != ns_t_cname)
             return true;
     return false;
 }
@@ -189,7 +162,7 @@ static void show_service(struct dns_zone *zone, const char *parent, const struct
     entry_add(zone, name, 0);
     snprintf(name, sizeof name, "_postgresql._tcp.%s", parent);
     entry_add(zone, name, 0);
-    entry_of_group(zone, name, names, group, LDNS_RR_TYPE_SRV, ALL_RECORDS);
+    entry_of_group(zone, name, names, group, ns_t_srv, ALL_RECORDS);
 }
 
 static void show_group(struct dns_zone *zone, const char *label, const struct dns_names *names,
@@ -198,11 +171,11 @@ static void show_group(struct dns_zone *zone, const char *label, const struct dn
     snprintf(name, sizeof name, "%s.%s", label, zone->text);
     if (group->count > 0 && !has_address(names, group)) {
         /* An alias excludes all else at its name: there is one at a time. */
-        entry_of_group(zone, name, names, group, LDNS_RR_TYPE_CNAME, ONE_RECORD);
+        entry_of_group(zone, name, names, group, ns_t_cname, ONE_RECORD);
     } else {
         entry_add(zone, name, 0);
-        entry_of_group(zone, name, names, group, LDNS_RR_TYPE_A, has);
-        entry_of_group(zone, name, names, group, LDNS_RR_TYPE_AAAA, has);
+        entry_of_group(zone, name, names, group, ns_t_a, has);
+        entry_of_group(zone, name, names, group, ns_t_aaaa, has);
     }
     show_service(zone, name, names, group);
 }
@@ -227,21 +200,41 @@ static const char *server_name(const struct dns_zone *zone, const struct dns_nam
 }
 
 /* Negative answers live as long as the others, and those that hold a copy of the zone are to ask again soon. */
+static void body_add_soa(struct body *body, const struct dns_zone *zone, const struct dns_names *names) {
+    const uint32_t numbers[] = {(uint32_t)names->index, 60, 10, 600, zone->ttl_s};
+    char name[DNS_TARGET_TEXT];
+    uint8_t bytes[RECORD_BYTES];
+    struct dns_writer record = {.bytes = bytes, .size = sizeof bytes};
+    size_t data_at = dns_begin_record(&record, ns_t_soa, ns_c_in, zone->ttl_s);
+    dns_put_name(&record, server_name(zone, names, 0, name));
+    snprintf(name, sizeof name, "hostmaster.%s", zone->text);
+    dns_put_name(&record, name);
+    for (unsigned i = 0; i < sizeof numbers / sizeof *numbers; i++)
+        dns_put32(&record, numbers[i]);
+    dns_end_record(&record, data_at);
+    body_add(body, &record);
+}
+
+static void body_add_server(struct body *body, const struct dns_zone *zone, const char *server) {
+    uint8_t bytes[RECORD_BYTES];
+    struct dns_writer record = {.bytes = bytes, .size = sizeof bytes};
+    size_t data_at = dns_begin_record(&record, ns_t_ns, ns_c_in, zone->ttl_s);
+    dns_put_name(&record, server);
+    dns_end_record(&record, data_at);
+    body_add(body, &record);
+}
+
 static void show_apex(struct dns_zone *zone, const struct dns_names *names) {
-    char text[DNS_RECORD_TEXT], server[DNS_TARGET_TEXT];
-    struct entry *soa = entry_add(zone, zone->text, LDNS_RR_TYPE_SOA);
-    struct entry *ns = entry_add(zone, zone->text, LDNS_RR_TYPE_NS);
+    char server[DNS_TARGET_TEXT];
+    struct entry *soa = entry_add(zone, zone->text, ns_t_soa);
+    struct entry *ns = entry_add(zone, zone->text, ns_t_ns);
     if (soa == NULL || ns == NULL || names->hosts_count == 0)
         return;
-    snprintf(text, sizeof text, "%s %u IN SOA %s hostmaster.%s %u %u %u %u %u", zone->text, zone->ttl_s,
-             server_name(zone, names, 0, server), zone->text, (uint32_t)names->index, 60, 10, 600, zone->ttl_s);
-    body_add(&zone->soa, text);
-    body_add(&soa->variants[0], text);
+    body_add_soa(&zone->soa, zone, names);
+    body_add_soa(&soa->variants[0], zone, names);
     soa->variants_count = 1;
-    for (unsigned i = 0; i < (zone->ns[0] == '\0' ? names->hosts_count : 1); i++) {
-        snprintf(text, sizeof text, "%s %u IN NS %s", zone->text, zone->ttl_s, server_name(zone, names, i, server));
-        body_add(&ns->variants[0], text);
-    }
+    for (unsigned i = 0; i < (zone->ns[0] == '\0' ? names->hosts_count : 1); i++)
+        body_add_server(&ns->variants[0], zone, server_name(zone, names, i, server));
     ns->variants_count = 1;
 }
 
@@ -301,30 +294,16 @@ struct query {
     bool edns;
     uint8_t edns_version;
     uint16_t udp_size;
-    int rcode; /* why it is not looked up; LDNS_RCODE_NOERROR if it is */
+    int rcode; /* why it is not looked up; ns_r_noerror if it is */
 };
-
-/* Where the name at `at` ends, pointers not followed; 0 if it does not. */
-static size_t skip_name(const uint8_t *bytes, size_t length, size_t at) {
-    while (at < length) {
-        if (bytes[at] == 0)
-            return at + 1;
-        if (bytes[at] >= 0xC0)
-            return at + 2;
-        if (bytes[at] >= DNS_LABEL_BYTES)
-            return 0;
-        at += 1u + bytes[at];
-    }
-    return 0;
-}
 
 static void read_edns(struct query *query, const uint8_t *fixed, bool at_root) {
     if (query->edns || !at_root) { /* RFC 6891: one, at the root */
-        query->rcode = LDNS_RCODE_FORMERR;
+        query->rcode = ns_r_formerr;
         return;
     }
     query->edns = true;
-    query->udp_size = get16(fixed + 2);
+    query->udp_size = dns_get16(fixed + 2);
     query->edns_version = fixed[5];
 }
 
@@ -333,12 +312,12 @@ static bool read_records(struct query *query, const uint8_t *bytes, size_t lengt
     if (count > RECORDS_MAX)
         return false;
     for (unsigned i = 0; i < count; i++) {
-        size_t fixed = skip_name(bytes, length, at);
-        if (fixed == 0 || fixed + 10 > length || fixed + 10 + get16(bytes + fixed + 8) > length)
+        size_t fixed = dns_skip_name(bytes, length, at);
+        if (fixed == 0 || fixed + 10 > length || fixed + 10 + dns_get16(bytes + fixed + 8) > length)
             return false;
-        if (get16(bytes + fixed) == LDNS_RR_TYPE_OPT)
+        if (dns_get16(bytes + fixed) == ns_t_opt)
             read_edns(query, bytes + fixed, fixed == at + 1);
-        at = fixed + 10 + get16(bytes + fixed + 8);
+        at = fixed + 10 + dns_get16(bytes + fixed + 8);
     }
     return true;
 }
@@ -347,21 +326,21 @@ static bool read_records(struct query *query, const uint8_t *bytes, size_t lengt
 static bool read_query(struct query *query, const uint8_t *bytes, size_t length) {
     if (length < HEADER_BYTES || length > DNS_QUERY_MAX || (bytes[2] & 0x80) != 0)
         return false;
-    *query = (struct query){.flags = bytes[2], .rcode = LDNS_RCODE_NOERROR};
-    if ((bytes[2] >> 3 & 15) != LDNS_PACKET_QUERY)
-        query->rcode = LDNS_RCODE_NOTIMPL;
-    else if (get16(bytes + 4) != 1)
-        query->rcode = LDNS_RCODE_FORMERR;
-    if (query->rcode != LDNS_RCODE_NOERROR)
+    *query = (struct query){.flags = bytes[2], .rcode = ns_r_noerror};
+    if ((bytes[2] >> 3 & 15) != ns_o_query)
+        query->rcode = ns_r_notimpl;
+    else if (dns_get16(bytes + 4) != 1)
+        query->rcode = ns_r_formerr;
+    if (query->rcode != ns_r_noerror)
         return true;
     if (!name_read(&query->name, bytes + HEADER_BYTES, length - HEADER_BYTES))
         return false;
     size_t at = HEADER_BYTES + query->name.length;
     if (at + QUESTION_TAIL > length)
         return false;
-    query->type = get16(bytes + at);
-    query->class = get16(bytes + at + 2);
-    unsigned records = get16(bytes + 6) + get16(bytes + 8) + get16(bytes + 10);
+    query->type = dns_get16(bytes + at);
+    query->class = dns_get16(bytes + at + 2);
+    unsigned records = dns_get16(bytes + 6) + dns_get16(bytes + 8) + dns_get16(bytes + 10);
     return read_records(query, bytes, length, at + QUESTION_TAIL, records);
 }
 
@@ -374,8 +353,8 @@ struct answer {
 };
 
 static bool is_wanted(const struct entry *entry, uint16_t type) {
-    return entry->type == type || entry->type == LDNS_RR_TYPE_CNAME ||
-           (type == LDNS_RR_TYPE_ANY && entry->type != 0); /* RFC 8482: one set is enough */
+    return entry->type == type || entry->type == ns_t_cname ||
+           (type == ns_t_any && entry->type != 0); /* RFC 8482: one set is enough */
 }
 
 static void look_up(struct dns_zone *zone, const struct query *query, struct answer *answer) {
@@ -390,19 +369,19 @@ static void look_up(struct dns_zone *zone, const struct query *query, struct ans
     }
     answer->authoritative = true;
     answer->authority = answer->answers == NULL ? &zone->soa : NULL;
-    answer->rcode = exists ? LDNS_RCODE_NOERROR : LDNS_RCODE_NXDOMAIN;
+    answer->rcode = exists ? ns_r_noerror : ns_r_nxdomain;
 }
 
-static bool is_transfer(uint16_t type) { return type == LDNS_RR_TYPE_AXFR || type == LDNS_RR_TYPE_IXFR; }
+static bool is_transfer(uint16_t type) { return type == ns_t_axfr || type == ns_t_ixfr; }
 
 static void decide(struct dns_zone *zone, const struct query *query, struct answer *answer) {
     answer->rcode = query->rcode;
-    if (query->rcode != LDNS_RCODE_NOERROR || query->edns_version > 0)
+    if (query->rcode != ns_r_noerror || query->edns_version > 0)
         return;
-    if (query->class != LDNS_RR_CLASS_IN || is_transfer(query->type) || !name_lies_in(&query->name, &zone->apex))
-        answer->rcode = LDNS_RCODE_REFUSED;
+    if (query->class != ns_c_in || is_transfer(query->type) || !name_lies_in(&query->name, &zone->apex))
+        answer->rcode = ns_r_refused;
     else if (!zone->fresh)
-        answer->rcode = LDNS_RCODE_SERVFAIL;
+        answer->rcode = ns_r_servfail;
     else
         look_up(zone, query, answer);
 }
@@ -425,14 +404,14 @@ static size_t put_body(uint8_t *at, const struct body *body) {
 /* With the zone as the owner: the end of the name asked for. */
 static size_t put_soa(const struct dns_zone *zone, const struct query *query, uint8_t *at) {
     size_t length = put_body(at, &zone->soa);
-    put16(at, POINTER | (HEADER_BYTES + query->name.length - zone->apex.length));
+    dns_set16(at, POINTER | (HEADER_BYTES + query->name.length - zone->apex.length));
     return length;
 }
 
 static size_t put_edns(const struct query *query, uint8_t *at) {
     memset(at, 0, OPT_BYTES);
-    put16(at + 1, LDNS_RR_TYPE_OPT);
-    put16(at + 3, DNS_UDP_MAX);
+    dns_set16(at + 1, ns_t_opt);
+    dns_set16(at + 3, DNS_UDP_MAX);
     at[5] = query->edns_version > 0; /* BADVERS, 16: the upper bits of the code stand here */
     return OPT_BYTES;
 }
@@ -440,10 +419,10 @@ static size_t put_edns(const struct query *query, uint8_t *at) {
 static void put_header(const struct query *query, const struct answer *answer, uint8_t *at) {
     at[2] = (uint8_t)(0x80 | (query->flags & 0x79) | (answer->authoritative ? 4 : 0) | (answer->truncated ? 2 : 0));
     at[3] = (uint8_t)answer->rcode;
-    put16(at + 4, query->name.length > 0);
-    put16(at + 6, answer->answers != NULL ? answer->answers->count : 0);
-    put16(at + 8, answer->authority != NULL ? answer->authority->count : 0);
-    put16(at + 10, query->edns);
+    dns_set16(at + 4, query->name.length > 0);
+    dns_set16(at + 6, answer->answers != NULL ? answer->answers->count : 0);
+    dns_set16(at + 8, answer->authority != NULL ? answer->authority->count : 0);
+    dns_set16(at + 10, query->edns);
 }
 
 static size_t body_length(const struct body *body) { return body != NULL ? body->length : 0; }

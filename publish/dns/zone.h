@@ -1,5 +1,5 @@
 /* The answers of the zone. They are made once for each change, so that a query costs only a look-up and a copy. Pure:
- * bytes in, bytes out. ldns makes the records; queries are read here, without allocating memory.
+ * bytes in, bytes out. Reading a query allocates no memory.
  *
  *   primary, standbys, any, each member's name    A or AAAA; CNAME if the member is given by a host name
  *   _postgresql._tcp, and below each of those     SRV: the primary first (priority 0), then the standbys (10)

@@ -29,8 +29,8 @@ LIBRARIES = {  # header: the folders that may know it
     r"libpq-fe\.h": {"net", "pgctl", "publish", "cli"},
     r"yaml\.h": {"config"},
     r"microhttpd\.h": {"api"},
-    r"gnutls/.*": {"net", "api"},
-    r"ldns/.*": {"publish"},
+    r"gnutls/.*": {"net", "publish", "api"},
+    r"ldns/.*|openssl/.*": set(),  # GnuTLS is the only TLS library, and ldns would bring OpenSSL
     r"curl/.*": {"cli"},
     r"systemd/.*": {"base", "systemd"},
     r"uv\.h|sys/socket\.h|pthread\.h|unistd\.h|time\.h": set(ARROWS) - {"model", "orchestrator"},

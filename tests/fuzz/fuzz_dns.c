@@ -1,10 +1,12 @@
 /* Any bytes as a DNS query. The first byte chooses the zone and the transport, the rest is the query: it gets no
- * answer, or one that is its answer, that ldns can read, and that is no longer than it may be. */
+ * answer, or one that is its answer, that ldns can read, and that is no longer than it may be. The same bytes also go
+ * to the reader of a name server's answers, which must refuse them: they lack the signature. */
 #include <ldns/ldns.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/panic.h"
+#include "publish/dns/message.h"
 #include "publish/dns/zone.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t length);
@@ -36,6 +38,13 @@ static void check_answer(const uint8_t *query, const uint8_t *answer, size_t siz
     ldns_pkt_free(packet);
 }
 
+static void check_refusal(const uint8_t *bytes, size_t length) {
+    static const struct dns_place place = {.key_name = "key.", .secret = "c2VjcmV0", .algorithm = "hmac-sha256"};
+    struct dns_reply reply;
+    struct error error;
+    require(dns_reply_read(&place, &(struct dns_message){0}, bytes, length, &reply, &error) == FAILED);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t length) {
     static struct dns_zone *zones[2];
     uint8_t answer[DNS_ANSWER_MAX];
@@ -45,6 +54,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t length) {
     }
     if (length == 0)
         return 0;
+    check_refusal(bytes + 1, length - 1);
     enum dns_transport transport = bytes[0] % 3;
     size_t size = dns_zone_answer(zones[bytes[0] / 3 % 2], transport, bytes + 1, length - 1, answer);
     if (size > 0)

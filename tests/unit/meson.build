@@ -147,8 +147,8 @@ unit_tests = {
   'cli/test_auto_conf': [verbs_dep, declare_dependency(link_args: '-Wl,--wrap=sql_connect,--wrap=PQresultErrorField')],
   'router/test_router_routes': [router_dep],
   'router/test_router_sessions': [router_dep, declare_dependency(sources: 'port.c')],
-  'publish/test_dns': [publish_dep],
-  'publish/test_dns_update': [publish_dep],
+  'publish/test_dns': [publish_dep, ldns_dep],
+  'publish/test_dns_update': [publish_dep, ldns_dep],
 }
 foreach path, dependencies : unit_tests
   name = path.split('/')[1]

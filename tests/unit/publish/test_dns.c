@@ -651,6 +651,30 @@ static void test_write(void **state) {
     assert_null(strstr(error.text, "no base64!")); /* never the secret */
 }
 
+/* ldns checks the signature, as a name server would. */
+static void test_signatures(void **state) {
+    (void)state;
+    static const struct {
+        const char *algorithm, *key_name;
+    } rows[] = {{"hmac-sha256", "key."}, {"hmac-sha512", "key."}, {"hmac-sha256", "Key.DB.example.org."}};
+    for (unsigned i = 0; i < sizeof rows / sizeof *rows; i++) {
+        struct dns_place signing = place;
+        struct dns_names names;
+        struct dns_message message;
+        struct error error;
+        ldns_pkt *packet;
+        signing.algorithm = rows[i].algorithm;
+        strcpy(signing.key_name, rows[i].key_name);
+        view_of_three(&names, "10.0.0.1 fd00::2 c.example.net");
+        assert_int_equal(dns_message_write(&signing, &names, NULL, &message, &error), OK);
+        assert_int_equal(ldns_wire2pkt(&packet, message.bytes, message.length), LDNS_STATUS_OK);
+        assert_true(
+            ldns_pkt_tsig_verify(packet, message.bytes, message.length, signing.key_name, signing.secret, NULL));
+        ldns_pkt_free(packet);
+        dns_message_free(&message);
+    }
+}
+
 /* What a server would answer: to a read with that text (NULL: none), signed with `secret` (NULL: not at all). */
 static size_t answer_of_server(const struct dns_message *message, int rcode, const char *text, bool authoritative,
                                const char *secret, uint8_t *ret_bytes) {
@@ -670,7 +694,8 @@ static size_t answer_of_server(const struct dns_message *message, int rcode, con
         assert_int_equal(ldns_rr_new_frm_str(&rr, record, 0, NULL, NULL), LDNS_STATUS_OK);
         ldns_pkt_push_rr(reply, LDNS_SECTION_ANSWER, rr);
     }
-    ldns_rdf *mac = ldns_rdf_new_frm_data(LDNS_RDF_TYPE_INT16_DATA, message->signature_length, message->signature);
+    ldns_rdf *mac =
+        ldns_rdf_new_frm_data(LDNS_RDF_TYPE_INT16_DATA, message->signature.length, message->signature.bytes);
     if (secret != NULL)
         assert_int_equal(ldns_pkt_tsig_sign(reply, "key.", secret, 300, "hmac-sha256.", mac), LDNS_STATUS_OK);
     assert_int_equal(ldns_pkt2wire(&wire, reply, &length), LDNS_STATUS_OK);
@@ -762,14 +787,23 @@ static void test_mutated_replies(void **state) {
 
 int main(void) {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_view),        cmocka_unit_test(test_answers),
-        cmocka_unit_test(test_host_names),  cmocka_unit_test(test_host_names_become_addresses),
-        cmocka_unit_test(test_rotation),    cmocka_unit_test(test_not_fresh),
-        cmocka_unit_test(test_no_primary),  cmocka_unit_test(test_own_server_name),
-        cmocka_unit_test(test_truncation),  cmocka_unit_test(test_sizes),
-        cmocka_unit_test(test_odd_queries), cmocka_unit_test(test_mutated),
-        cmocka_unit_test(test_limit),       cmocka_unit_test(test_write),
-        cmocka_unit_test(test_replies),     cmocka_unit_test(test_mutated_replies),
+        cmocka_unit_test(test_view),
+        cmocka_unit_test(test_answers),
+        cmocka_unit_test(test_host_names),
+        cmocka_unit_test(test_host_names_become_addresses),
+        cmocka_unit_test(test_rotation),
+        cmocka_unit_test(test_not_fresh),
+        cmocka_unit_test(test_no_primary),
+        cmocka_unit_test(test_own_server_name),
+        cmocka_unit_test(test_truncation),
+        cmocka_unit_test(test_sizes),
+        cmocka_unit_test(test_odd_queries),
+        cmocka_unit_test(test_mutated),
+        cmocka_unit_test(test_limit),
+        cmocka_unit_test(test_write),
+        cmocka_unit_test(test_signatures),
+        cmocka_unit_test(test_replies),
+        cmocka_unit_test(test_mutated_replies),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
