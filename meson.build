@@ -22,9 +22,6 @@ if not raft_dep.found()
         'bookworm-backports: run ./dev setup, which takes it from there without changing the apt sources')
 endif
 uv_dep = dependency('libuv', version: '>=1.44')
-if get_option('static_raft') # its .pc file does not tell what it needs then
-  raft_dep = declare_dependency(dependencies: [cc.find_library('raft', static: true), uv_dep, cc.find_library('lz4')])
-endif
 pq_dep = dependency('libpq')
 yaml_dep = dependency('yaml-0.1')
 systemd_dep = dependency('libsystemd')
@@ -37,6 +34,28 @@ seccomp_dep = dependency('libseccomp', version: '>=2.5')
 nanopb_include = '-isystem/usr/include/nanopb'
 nanopb_dep = declare_dependency(compile_args: nanopb_include,
   dependencies: cc.find_library('protobuf-nanopb', has_headers: ['pb.h'], header_args: nanopb_include))
+
+# packaging/build.sh makes the portable packages of this build. Hosts provide only the libraries that every distribution has.
+portable = get_option('portable')
+if portable
+  uv_dep = cc.find_library('uv_a', static: true)
+  yaml_dep = cc.find_library('yaml', static: true)
+  jansson_dep = cc.find_library('jansson', static: true)
+  seccomp_dep = cc.find_library('seccomp', static: true)
+  mhd_dep = declare_dependency(dependencies: [cc.find_library('microhttpd', static: true), gnutls_dep])
+  add_project_arguments('-D_FORTIFY_SOURCE=2', '-fstack-protector-strong', '-fstack-clash-protection', language: 'c')
+  add_project_link_arguments('-Wl,-z,relro,-z,now', '-Wl,--exclude-libs,ALL', '-Wl,-Map=%.map', language: 'c')
+  # Debian gives libcurl's symbols a version, and RHEL does not. A program that asks for none runs on both, so the linker gets
+  # a library that has only the names. Add a function here if libcurl 7.76 has it.
+  curl_names = configure_file(output: 'curl_names.c', capture: true, command: ['printf', 'void curl_%s(void) {} ',
+    'easy_cleanup', 'easy_escape', 'easy_getinfo', 'easy_init', 'easy_perform', 'easy_setopt', 'easy_strerror', 'free',
+    'global_init', 'slist_append', 'slist_free_all', 'url', 'url_cleanup', 'url_get', 'url_set'])
+  curl_dep = declare_dependency(link_with: shared_library('curl_names', curl_names, c_args: '-w', link_args: '-Wl,-soname,libcurl.so.4'))
+endif
+if portable or get_option('static_raft') # its .pc file does not tell what it needs then
+  raft_dep = declare_dependency(dependencies: [cc.find_library('raft', static: true), uv_dep,
+                                               portable ? cc.find_library('lz4', static: true) : cc.find_library('lz4')])
+endif
 
 root = include_directories('.')
 

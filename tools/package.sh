@@ -1,7 +1,8 @@
 # shellcheck shell=bash
-# A part of ./dev: the Debian package, and releases.
+# A part of ./dev: the Debian package, the portable packages, and releases.
 
 deb_packages=(debhelper fakeroot liblz4-dev mkdocs) # dpkg-buildpackage
+portable_packages=(rpm dpkg-dev liblz4-dev) # packaging/build.sh
 root_packages=(mmdebstrap) # a whole Debian in a directory, where packages are built
 releases=(bookworm trixie forky) # of Debian: there is a package for each
 
@@ -34,6 +35,48 @@ deb() { # into build/, from what git has and what is new; with the machine's own
     say "built $(echo build/ttorch_*.deb)"
 }
 
+# The static libraries of a later Debian need a later glibc.
+package_in_debian_12() (
+    source tests/hosts/root.sh
+    take_build_root bookworm
+    rm -rf "$root/portable"
+    mkdir -p "$root/portable" build
+    git ls-files -z --cached --others --exclude-standard | tar -c --null -T - | tar -x --touch -C "$root/portable"
+    # shellcheck disable=SC2016 # the root's shell expands them
+    quietly inside "$root" sh -ec 'cd /portable
+        apt-get -qq update
+        apt-get -qy build-dep --no-install-recommends ./
+        apt-get -qy install --no-install-recommends git "$@"
+        git init --quiet' package "${portable_packages[@]}"
+    quietly inside "$root" /portable/packaging/build.sh build-portable build/package "$@"
+    rm -rf build/package
+    cp -r "$root/portable/build/package" build/
+)
+package() { # package [--clean] [--sources]: into build/package/
+    local packages option options=() clean=
+    for option; do
+        case $option in
+        --clean) clean=yes ;;
+        --sources) options=(--sources) ;;
+        *) fail "package $option: the options are --clean and --sources" ;;
+        esac
+    done
+    if [ -z "$clean" ] && grep -qx VERSION_CODENAME=bookworm /etc/os-release; then
+        mapfile -t packages < <(missing "${build_packages[@]}" "${portable_packages[@]}")
+        [ ${#packages[@]} = 0 ] || install "${packages[@]}"
+        have_raft || install_raft
+        quietly packaging/build.sh build-portable build/package "${options[@]}"
+    else
+        need_root "a Debian 12 in a directory"
+        mapfile -t packages < <(missing "${root_packages[@]}")
+        [ ${#packages[@]} = 0 ] || install "${packages[@]}"
+        [ -n "$(debian_mirror "$(sed -n 's/^VERSION_CODENAME=//p' /etc/os-release)")" ] || quietly apt_get update
+        say "building in a clean Debian 12"
+        package_in_debian_12 "${options[@]}"
+    fi
+    say "built $(echo build/package/*)"
+}
+
 release() { # what main is becomes the version that debian/changelog names
     local version
     version=$(dpkg-parsechangelog --show-field Version)
@@ -45,6 +88,7 @@ release() { # what main is becomes the version that debian/changelog names
     lint
     run_tests
     deb --all
+    package --clean --sources
     git tag --annotate "v$version" --message "$(awk -v version="$version" '/^## / { here = $2 == version; next } here' CHANGELOG.md)"
     say "tagged v$version; git push origin main v$version makes it public"
 }

@@ -11,24 +11,7 @@ trixie) suffix=+deb13 ;;
 forky) suffix=+deb14 ;;
 *) echo "package.sh: there is bookworm, trixie and forky" >&2; exit 1 ;;
 esac
-root=$roots/$release-build
-exec 9>"$root.lock"
-flock 9
-
-if [ ! -e "$root/made" ]; then
-    rm -rf "$root"
-    # A mirror may lag behind what a release that still changes calls valid.
-    mmdebstrap --variant=buildd --skip=cleanup/apt/lists --dpkgopt=force-unsafe-io \
-        --aptopt='Acquire::Check-Valid-Until "false"' "$release" "$root" "deb $mirror $release main"
-    # Debian 12 has libraft 0.15, which can lose committed entries.
-    if [ "$release" = bookworm ]; then
-        echo "deb $mirror $release-backports main" >"$root/etc/apt/sources.list.d/backports.list"
-        printf 'Package: libraft-dev libraft0\nPin: release n=%s-backports\nPin-Priority: 990\n' "$release" \
-            >"$root/etc/apt/preferences.d/libraft"
-        inside "$root" apt-get -qq update
-    fi
-    touch "$root/made"
-fi
+take_build_root "$release"
 
 build() { # build DIRECTORY [COMMAND...]: there the source, beside it the package; the command changes the surroundings
     mkdir -p "$root$1"

@@ -18,3 +18,24 @@ inside() { # inside ROOT COMMAND...: as in a shell there, with this machine's ne
         mount --bind /dev "$root/dev"
         exec env -i PATH=/usr/sbin:/usr/bin:/sbin:/bin LC_ALL=C.UTF-8 DEBIAN_FRONTEND=noninteractive chroot "$root" "$@"' inside "$@"
 }
+
+take_build_root() { # take_build_root RELEASE: sets $root to a clean Debian with a compiler, which is the caller's until it ends
+    local release=$1
+    root=$roots/$release-build
+    exec 9>"$root.lock"
+    flock 9
+    if [ ! -e "$root/made" ]; then
+        rm -rf "$root"
+        # A mirror may lag behind what a release that still changes calls valid.
+        mmdebstrap --variant=buildd --skip=cleanup/apt/lists --dpkgopt=force-unsafe-io \
+            --aptopt='Acquire::Check-Valid-Until "false"' "$release" "$root" "deb $mirror $release main"
+        # Debian 12 has libraft 0.15, which can lose committed entries.
+        if [ "$release" = bookworm ]; then
+            echo "deb $mirror $release-backports main" >"$root/etc/apt/sources.list.d/backports.list"
+            printf 'Package: libraft-dev libraft0\nPin: release n=%s-backports\nPin-Priority: 990\n' "$release" \
+                >"$root/etc/apt/preferences.d/libraft"
+            inside "$root" apt-get -qq update
+        fi
+        touch "$root/made"
+    fi
+}
