@@ -1,5 +1,6 @@
-# Manual pages and the completion of bash, from the programs' own help. A build with sanitizers has other things to do.
-if get_option('b_sanitize') == 'none' and is_variable('ttorchd')
+# Manual pages and the completion of bash, from the programs' own help. A build with sanitizers has other things to do,
+# and one for another processor cannot run its programs.
+if get_option('b_sanitize') == 'none' and not meson.is_cross_build() and is_variable('ttorchd')
   man = get_option('prefix') / get_option('mandir')
   bash_completion = get_option('prefix') / get_option('datadir') / 'bash-completion/completions'
   foreach page, source : {

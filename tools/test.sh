@@ -150,7 +150,7 @@ use_postgres() { # use_postgres VERSION: the tests take that one
     export TTORCH_POSTGRES
 }
 
-run_tests() { # run_tests [lint|unit|checks|model|sim|releases|cluster|faults|hosts [--postgres VERSION] [ARGUMENT...]]
+run_tests() { # run_tests [lint|unit|checks|model|sim|releases|cluster|faults|hosts|arm64 [--postgres VERSION] [ARGUMENT...]]
     local kinds=(checks releases cluster) beside=(lint model sim unit) kind release results=() failed=0
     if [ "${2:-}" = --postgres ]; then
         use_postgres "${3:?--postgres wants a version}"
@@ -185,7 +185,8 @@ run_tests() { # run_tests [lint|unit|checks|model|sim|releases|cluster|faults|ho
             results+=("build/$kind.xml")
             ;;
         hosts) build_programs; for release in $(host_releases "${@:2}"); do results+=("build/hosts-$release.xml"); done ;;
-        *) fail "test $kind: there is quick, lint, unit, checks, model, sim, releases, cluster, faults and hosts" ;;
+        arm64) cross; results+=(build-arm64/arm64.xml) ;;
+        *) fail "test $kind: there is quick, lint, unit, checks, model, sim, releases, cluster, faults, hosts and arm64" ;;
         esac
     done
     trap - EXIT
