@@ -28,7 +28,7 @@ static struct {
     const char *action, *kind;
     const char *repository, *keep, *every, *settings, *stanza, *backup;
     struct restore_words restore;
-    bool latest, serve, full, yes, continues, claims, accepts_problems;
+    bool latest, serve, full, yes, continues, claims, accepts_problems, accepts_restart;
     unsigned timeline;
     double timeout;
 } given = {.timeout = 86400, .timeline = NO_TIMELINE};
@@ -56,6 +56,8 @@ static const struct option options[] = {
      &given.stanza},
     {"--claim", OPTION_FLAG, NULL,
      "enable: use a repository into which a copy of this cluster, or its origin, has written", &given.claims},
+    {"--accept-restart", OPTION_FLAG, NULL,
+     "enable: restart PostgreSQL without asking, but still ask before backups are lost", &given.accepts_restart},
     {"--full", OPTION_FLAG, NULL, "now: copy everything, not only changes since the last backup", &given.full},
     {"--to-time", OPTION_TEXT, "TIME", "restore: to this time, such as \"2026-12-20 09:12\"", &given.restore.to_time,
      .excludes = 1},
@@ -361,7 +363,7 @@ static bool is_confirmed(const struct client *client, struct cluster_status *own
         puts("PostgreSQL has to restart once before it can archive:");
         plan_print_restarts(client, own);
     }
-    return (!asks && !*ret_restarts) || given.yes || cli_confirmed();
+    return (!asks && (!*ret_restarts || given.accepts_restart)) || given.yes || cli_confirmed();
 }
 
 static bool has_running_job(const struct cluster_status *own) {

@@ -30,7 +30,8 @@ static struct {
 static const struct option options[] = {
     {"HOST", OPTION_TEXT, NULL, "any member, as HOST, or HOST:PORT if its ttorchd does not use port 7432", &given.host,
      .required = true},
-    {"TOKEN", OPTION_TEXT, NULL, "token from \"ttorch member add\" or \"ttorch router add\"", &given.token,
+    {"TOKEN", OPTION_TEXT, NULL,
+     "token from \"ttorch member add\" or \"ttorch router add\"; - reads it from standard input", &given.token,
      .required = true},
     {"--adopt", OPTION_TEXT, "VERSION/NAME", "adopt this running standby (default: the one on this host)", &given.adopt,
      .excludes = 1},
@@ -230,11 +231,24 @@ static void set_defaults_of_member(void) {
     given.timeout = given.timeout > 0 ? given.timeout : 3600;
 }
 
+/* Other users of the host can see the arguments of a process, but not its input. */
+static const char *read_token(void) {
+    static char line[256];
+    if (fgets(line, sizeof line, stdin) == NULL)
+        return "";
+    char *token = line + (str_skip_mark(line) - line);
+    token += strspn(token, " \t");
+    token[strcspn(token, " \t\r\n")] = '\0';
+    return token;
+}
+
 static int run(void) {
     struct key invitation;
     if (given.host == NULL || given.token == NULL)
         return program_complain(&verb_join, "HOST and TOKEN are required; to get the complete command, run \"ttorch "
                                             "member add NAME\" or \"ttorch router add NAME\" on a member");
+    if (strcmp(given.token, "-") == 0)
+        given.token = read_token();
     host_make_absolute(&given.file);
     host_make_absolute(&given.key_file);
     host_make_absolute(&given.state_directory);

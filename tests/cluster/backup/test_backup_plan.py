@@ -88,7 +88,7 @@ def test_existing_backups_stay(member, monkeypatch):
     subprocess.run(["cp", "-a", repository, second], check=True)
     theirs.write_text(f"[global]\nrepo1-path={repository}\nrepo1-retention-full=2\nrepo2-path={second}\n"
                       "repo2-retention-full=1\n[test]\n", encoding="utf-8")
-    asked = enable(member, None, "", check=False)
+    asked = enable(member, None, "", "--accept-restart", check=False)
     assert asked.returncode == 1 and before[0] in asked.stdout and before[1] not in asked.stdout, asked
     assert member.status()["backup"]["repository"] == str(repository) and full_backups(repository) == before
     enable(member, None, "", "--yes")

@@ -65,7 +65,7 @@ def test_from_join_to_leave(host):
     assert f",{host.cluster['m2'].port}" in host.type(f"ttorch dsn --config {host.cluster['m1'].config}")
 
     before = host.settings.read_text(encoding="utf-8")
-    again = host.join()
+    again = host.type("ttorch join 10.0.0.1 - --file router.env --state-directory router", answer=f"\ufeff {host.token}\r\n")
     assert urls in again and "Start" not in again and "Stop" not in again and "warning" not in again
     assert "192.0.2.1 is not an address of this host" in host.join("--listen 127.0.0.1,192.0.2.1", 1)
     with socket.create_server(("127.0.0.2", host.port)):
@@ -102,6 +102,7 @@ def test_refusals_write_nothing(host):
                               ("--port 6000 --read-port 6000", 1, "are both 6000"), ("--listen db1", 1, "not an IP address"),
                               ("--file /router.env", 1, "Run this command as root")]:
         assert words in host.join(more, code)
+    assert "incomplete token" in host.type("ttorch join 10.0.0.1 -", 2)
     token = host.token
     host.token = token[:-1]
     assert "token is damaged" in host.join(host.ports(), 2)

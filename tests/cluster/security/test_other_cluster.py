@@ -28,8 +28,8 @@ def test_a_command_does_not_mix_two_clusters(make_cluster):
     repository.mkdir()
     give(repository)
     rounded = here.ttorch("backup", "enable", "--repository", str(repository), "--keep", "36h", check=False)
-    assert "for 2 days" in rounded.stdout, rounded
-    here.ttorch("backup", "enable", "--yes", "--repository", str(repository), "--keep", "4 weeks", timeout=120)
+    assert "for 2 days" in rounded.stdout and rounded.returncode == 1, rounded
+    here.ttorch("backup", "enable", "--accept-restart", "--repository", str(repository), "--keep", "4 weeks", timeout=120)
     assert here.status()["backup"]["keep_days"] == 28
     for line in USE_THIS_HOST:
         done = here.ttorch("--socket", str(other.socket), *line.split(), check=False)
