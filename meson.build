@@ -15,25 +15,43 @@ if get_option('b_sanitize') != 'none'
   add_project_arguments(cc.get_supported_arguments('-Wno-format-truncation'), language: 'c')
 endif
 
-# libraft 0.15 (Debian 12 without backports) can overwrite a committed entry: two primaries. Never build with it.
-raft_dep = dependency('raft', version: '>=0.22.1', required: false)
-if not raft_dep.found()
-  error('ttorch needs libraft 0.22.1 or newer (0.15 can lose committed entries). On Debian 12 it is in ' +
-        'bookworm-backports: run ./dev setup, which takes it from there without changing the apt sources')
-endif
-uv_dep = dependency('libuv', version: '>=1.44')
-pq_dep = dependency('libpq')
-yaml_dep = dependency('yaml-0.1')
-systemd_dep = dependency('libsystemd')
-mhd_dep = dependency('libmicrohttpd')
-gnutls_dep = dependency('gnutls')
-jansson_dep = dependency('jansson')
-curl_dep = dependency('libcurl')
-seccomp_dep = dependency('libseccomp', version: '>=2.5')
+# One message names all that is missing, with Debian's packages. libuv 1.42 lacks uv_ip_name().
+absent = []
+foreach name, wanted : {
+  'uv': ['libuv', 'libuv1-dev', '>=1.43'],
+  'pq': ['libpq', 'libpq-dev', []],
+  'yaml': ['yaml-0.1', 'libyaml-dev', []],
+  'systemd': ['libsystemd', 'libsystemd-dev', []],
+  'mhd': ['libmicrohttpd', 'libmicrohttpd-dev', []],
+  'gnutls': ['gnutls', 'libgnutls28-dev', []],
+  'jansson': ['jansson', 'libjansson-dev', []],
+  'curl': ['libcurl', 'libcurl4-openssl-dev', []],
+  'seccomp': ['libseccomp', 'libseccomp-dev', '>=2.5']}
+  found = dependency(wanted[0], version: wanted[2], required: false)
+  set_variable(name + '_dep', found)
+  absent += found.found() ? [] : [' '.join([wanted[0], wanted[2]]) + ' (package @0@)'.format(wanted[1])]
+endforeach
 # Debian 13 has nanopb's headers in a folder of their own, and no .pc file.
 nanopb_include = '-isystem/usr/include/nanopb'
-nanopb_dep = declare_dependency(compile_args: nanopb_include,
-  dependencies: cc.find_library('protobuf-nanopb', has_headers: ['pb.h'], header_args: nanopb_include))
+nanopb_lib = cc.find_library('protobuf-nanopb', has_headers: ['pb.h'], header_args: nanopb_include, required: false)
+nanopb_dep = declare_dependency(compile_args: nanopb_include, dependencies: nanopb_lib)
+nanopb_generator = find_program('nanopb_generator.py', 'nanopb_generator', required: false)
+system_python = find_program('/usr/bin/python3')
+# libraft 0.15 (Debian 12 without backports) can overwrite a committed entry: two primaries. Never build with it.
+raft_dep = dependency('raft', version: '>=0.22.1', required: false)
+foreach what, is_there : {
+  'pkg-config (package pkgconf)': find_program('pkg-config', required: false).found(),
+  'the library of nanopb (package libnanopb-dev)': nanopb_lib.found(),
+  'the generator of nanopb (package nanopb)': nanopb_generator.found(),
+  'protoc (package protobuf-compiler)': find_program('protoc', required: false).found(),
+  'protobuf for /usr/bin/python3 (package python3-protobuf)':
+    run_command(system_python, '-c', 'import google.protobuf', check: false).returncode() == 0,
+  'libraft >=0.22.1 (package libraft-dev); 0.15 can lose committed entries, so see "libraft" in docs/INSTALL.md': raft_dep.found()}
+  absent += is_there ? [] : [what]
+endforeach
+if absent.length() > 0
+  error('this host lacks the following. The packages are those of Debian and Ubuntu.\n  ' + '\n  '.join(absent))
+endif
 
 # packaging/build.sh makes the portable packages of this build. Hosts provide only the libraries that every distribution has.
 portable = get_option('portable')
@@ -75,7 +93,11 @@ subdir('daemon')
 subdir('cli')
 subdir('docs')
 if get_option('tests')
-  cmocka_dep = dependency('cmocka')
-  ldns_dep = dependency('ldns') # reads and signs DNS messages independently of our code
-  subdir('tests')
+  cmocka_dep = dependency('cmocka', required: false)
+  ldns_dep = dependency('ldns', required: false) # reads and signs DNS messages independently of our code
+  if cmocka_dep.found() and ldns_dep.found()
+    subdir('tests')
+  else
+    message('The tests are not built: they need cmocka and ldns, which "./dev setup" installs. ttorch does not need them.')
+  endif
 endif

@@ -1,6 +1,4 @@
 # .proto files are the model: nanopb generates the structs that the whole program uses.
-nanopb_generator = find_program('nanopb_generator.py', 'nanopb_generator')
-system_python = find_program('/usr/bin/python3')
 ttorch_pb = custom_target('ttorch.pb',
   input: 'ttorch.proto',
   depend_files: files('ttorch.options'),

@@ -40,6 +40,9 @@ TYPED = {  # the test that types all commands of a page, or those in its blocks 
 ELSEWHERE = {  # commands that those tests leave out, on any page: the test that runs them with other values, or a reason
     r"^apt install|^ttorch (init|join|release)\b|^systemctl (start|stop) ttorchd@ttorch": "hosts/test_hosts.py",
     r"^sed -i .*ttorch\.yaml|^systemctl restart ttorchd@ttorch": "hosts/test_hosts.py",
+    r"^git clone URL|^meson |^ninja -C \S+ uninstall": "faults/test_source.py",
+    r"^systemctl disable --now ttorchd@": "it stops the services as `systemctl stop` does, which hosts/test_hosts.py types",
+    r"^git clone .*cowsql/raft|^\(cd raft ": "they need libraft's repository, which no test can reach",
     r"ansible": "hosts/test_ansible.py",
     r"^ttorch backup\b|^ttorch config set archive_command": "cluster/backup/test_backup.py",
     r"^ttorch (failover|recover|rejoin)\b": "cluster/members/test_wayout.py",
