@@ -77,7 +77,8 @@ static status check_news(const struct router_state *state, struct error *error) 
         return error_set(error, "the router is connected to no member%s%s", state->trouble[0] != '\0' ? ": " : "",
                          state->trouble);
     if (!state->has_routes || !state->routes.fresh)
-        return error_set(error, "no member that the router reaches has contact with the majority");
+        return error_set(error,
+                         "no member that the router reaches has contact with the majority, or the cluster is released");
     return OK;
 }
 
