@@ -41,8 +41,9 @@ static void print_url_head(FILE *out, const struct router_forms *forms, enum rou
     print_place(out, forms, use);
 }
 
-/* Prints "?key=value&...", or nothing if there is no parameter. */
-static void print_query(FILE *out, const struct router_forms *forms, const char *user, parameter_printer *print) {
+/* Prints "?key=value&...", or nothing if there is no parameter. `more` has further pairs, as "key=value ...". */
+static void print_query(FILE *out, const struct router_forms *forms, const char *user, const char *more,
+                        parameter_printer *print) {
     char options[CLIENT_TLS_MAX], query[8 * CLIENT_TLS_MAX] = "";
     FILE *list = fmemopen(query, sizeof query - 1, "w");
     if (list == NULL)
@@ -50,6 +51,7 @@ static void print_query(FILE *out, const struct router_forms *forms, const char 
     if (user[0] != '\0')
         print(list, "user", user);
     url_print_pairs(list, router_forms_options(forms, options), print);
+    url_print_pairs(list, more, print);
     fclose(list);
     if (query[0] != '\0')
         fprintf(out, "?%s", query + 1);
@@ -57,13 +59,14 @@ static void print_query(FILE *out, const struct router_forms *forms, const char 
 
 void router_print_url(FILE *out, const struct router_forms *forms, enum router_use use) {
     print_url_head(out, forms, use);
-    print_query(out, forms, "", url_print_parameter);
+    print_query(out, forms, "", "", url_print_parameter);
 }
 
+/* With its default limits, pgjdbc gives up after 5 s while the router holds its connection. */
 void router_print_jdbc_url(FILE *out, const struct router_forms *forms, enum router_use use) {
     fputs("jdbc:postgresql://", out);
     print_place(out, forms, use);
-    print_query(out, forms, forms->user, url_print_jdbc_parameter);
+    print_query(out, forms, forms->user, "connectTimeout=20 sslResponseTimeout=20000", url_print_jdbc_parameter);
 }
 
 static void print_plain_url(FILE *out, const struct router_forms *forms, enum router_use use) {

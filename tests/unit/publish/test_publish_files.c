@@ -90,6 +90,7 @@ static void one_port(struct world *w) {
 #define PLAIN_ALL          PLAIN("postgresql://10.0.0.1:5431/app", "postgresql://10.0.0.2:5432/app")
 #define READERS            "10.0.0.2:5432,10.0.0.3:5433,10.0.0.1:5431/app"
 #define WRITE              "&target_session_attrs=read-write&connect_timeout=3\"\n"
+#define JDBC_HOLD          "connectTimeout=20&sslResponseTimeout=20000\"\n"
 #define JDBC_OPTIONS       "&connectTimeout=3\"\n"
 #define JDBC_WRITE(at)     "TTORCH_JDBC_WRITE_URL=\"jdbc:postgresql://" at "?targetServerType=primary" JDBC_OPTIONS
 #define JDBC_READ(at)                              \
@@ -141,16 +142,18 @@ static const struct {
      HEAD("#") ENV("m1") "PRODUCTION_DATABASE_URL=\"postgresql://127.0.0.1:6432/app\"\n"
      "READ_REPLICA_1_URL=\"postgresql://127.0.0.1:6433/app\"\n"
      "READ_REPLICA_POOL_URL=\"postgresql://127.0.0.1:6433/app\"\n"
-     "TTORCH_JDBC_WRITE_URL=\"jdbc:postgresql://127.0.0.1:6432/app\"\n"
-     "TTORCH_JDBC_READ_URL=\"jdbc:postgresql://127.0.0.1:6433/app\"\n"
+     "TTORCH_JDBC_WRITE_URL=\"jdbc:postgresql://127.0.0.1:6432/app?" JDBC_HOLD
+     "TTORCH_JDBC_READ_URL=\"jdbc:postgresql://127.0.0.1:6433/app?" JDBC_HOLD
      PLAIN("postgresql://127.0.0.1:6432/app", "postgresql://127.0.0.1:6433/app")},
     {render_env, with_verified_router,
      HEAD("#") ENV("m1")
      "PRODUCTION_DATABASE_URL=\"postgresql://a%40b@localhost:6432/app?sslmode=verify-full&application_name=x\"\n"
      "READ_REPLICA_1_URL=\"postgresql://a%40b@localhost:6433/app?sslmode=verify-full&application_name=x\"\n"
      "READ_REPLICA_POOL_URL=\"postgresql://a%40b@localhost:6433/app?sslmode=verify-full&application_name=x\"\n"
-     "TTORCH_JDBC_WRITE_URL=\"jdbc:postgresql://localhost:6432/app?user=a%40b&sslmode=verify-full&ApplicationName=x\"\n"
-     "TTORCH_JDBC_READ_URL=\"jdbc:postgresql://localhost:6433/app?user=a%40b&sslmode=verify-full&ApplicationName=x\"\n"
+     "TTORCH_JDBC_WRITE_URL=\"jdbc:postgresql://localhost:6432/app?user=a%40b&sslmode=verify-full&ApplicationName=x&"
+     JDBC_HOLD
+     "TTORCH_JDBC_READ_URL=\"jdbc:postgresql://localhost:6433/app?user=a%40b&sslmode=verify-full&ApplicationName=x&"
+     JDBC_HOLD
      PLAIN("postgresql://a%40b@localhost:6432/app?sslmode=verify-full",
            "postgresql://a%40b@localhost:6433/app?sslmode=verify-full")},
     {render_service, with_named_router_and_waiting,
