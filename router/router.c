@@ -87,7 +87,7 @@ static void log_routes(struct router *router) {
         if (server->is_listed && server->route.reads && !server->route.drains && !server->is_lost)
             str_append(readers, sizeof readers, "%s%s", readers[0] != '\0' ? ", " : "", server->route.name);
     }
-    if (readers[0] == '\0' && has_primary && router->servers.read_primary)
+    if (readers[0] == '\0' && has_primary && !primary->is_lost && router->servers.read_primary)
         str_append(readers, sizeof readers, "%s", primary->route.name);
     str_append(summary, sizeof summary, "writes %s%s; reads %s%s%s", has_primary ? "go to " : "wait",
                has_primary ? primary->route.name : "", readers[0] != '\0' ? "go to " : "wait", readers,
