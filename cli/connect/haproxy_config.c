@@ -57,11 +57,6 @@ static const char common[] =
     "defaults\n"
     "    mode tcp\n"
     "    maxconn 2000\n"
-    "    # A new connection tries again for 15 s. It waits at the server \"hold\", a closed port, while there is no "
-    "other.\n"
-    "    timeout connect 250ms\n"
-    "    retries 60\n"
-    "    option redispatch 1\n"
     "    timeout check 2s\n"
     "    # A query or LISTEN can be silent for as long as HAProxy can count. Keepalives find clients that are gone.\n"
     "    timeout client 24d\n"
@@ -70,8 +65,22 @@ static const char common[] =
     "    option clitcpka\n"
     "    option srvtcpka\n"
     "    clitcpka-idle 60s\n"
-    "    srvtcpka-idle 60s\n"
-    "    default-server inter 200ms fastinter 100ms downinter 200ms rise 1 init-addr last,libc,none\n";
+    "    srvtcpka-idle 60s\n";
+
+#define HOLD_MS 15000U
+
+/* A check must connect within both `inter` and `timeout connect`, and HAProxy counts a TLS handshake as connecting. */
+static void print_times(FILE *out, const struct checks *checks) {
+    bool has_tls = checks->tls[0] != '\0';
+    unsigned connect_ms = has_tls ? 500 : 250, inter_ms = has_tls ? 500 : 200;
+    fprintf(
+        out,
+        "    # A new connection tries again for %u s. It waits at the server \"hold\", a closed port, while there is "
+        "no other.\n"
+        "    timeout connect %ums\n    retries %u\n    option redispatch 1\n"
+        "    default-server inter %ums fastinter 100ms downinter 200ms rise 1 init-addr last,libc,none\n",
+        HOLD_MS / 1000, connect_ms, HOLD_MS / connect_ms, inter_ms);
+}
 
 /* HAProxy uses only the first backup server that is UP. After a quick failover that can still be the lost primary,
  * while its successor already answers. So clients may leave "hold" only if that first server answers.
@@ -92,14 +101,15 @@ static void print_end_of_hold(FILE *out, const struct cluster_status *cluster) {
 
 /* HAProxy's shutdown-sessions also ends the clients that are still connecting to the server. So these must have left
  * before it counts as down: a stricter check of the same members activates "hold", which comes before all backup
- * servers. HAProxy cannot negate a check, but it can check itself. */
+ * servers. HAProxy cannot negate a check, but it can check itself.
+ * The stricter check must also fail first if the host is lost while that check waits for its answer. */
 static void print_primary(FILE *out, const struct cluster_status *cluster, const struct checks *checks) {
     fprintf(out,
             "\n# After one failed check, new connections wait. After four, the sessions with that member end.\n"
             "listen primary\n    bind %s:%u\n    server hold 127.0.0.1:1 track no_primary/self\n",
             given.bind, given.port);
     print_servers(out, cluster, checks, "/primary", "backup fall 4 on-marked-down shutdown-sessions");
-    fputs("\nbackend answering_primary\n", out);
+    fputs("\nbackend answering_primary\n    timeout check 500ms\n", out);
     print_servers(out, cluster, checks, "/primary", "fall 1");
     fprintf(out,
             "\n# This server, and \"hold\" above, are DOWN while the member that would get new connections answers.\n"
@@ -133,6 +143,7 @@ static status haproxy_config_print(FILE *out, const struct cluster_status *clust
     }
     fprintf(out, "# HAProxy for the cluster %s: port %u leads to its primary, port %u to its replicas.\n%s",
             cluster->cluster, given.port, given.read_port, common);
+    print_times(out, &checks);
     print_primary(out, cluster, &checks);
     print_standbys(out, cluster, &checks, replica);
     return OK;

@@ -7,6 +7,7 @@ import signal
 import socketserver
 import subprocess
 import threading
+import time
 
 import psycopg2
 import pytest
@@ -237,10 +238,13 @@ def test_haproxy_holds_clients_while_no_primary_answers(pooled):
 
 
 @contextlib.contextmanager
-def answer_checks(host, port, passing):
-    """Answers HAProxy's checks in place of a member. A check passes if `passing` has its host and path."""
+def answer_checks(host, port, passing, late):
+    """Answers HAProxy's checks in place of a member. A check passes if `passing` has its host and path.
+    If `late` has them, the answer takes a second."""
     class Check(http.server.BaseHTTPRequestHandler):
         def do_OPTIONS(self):  # pylint: disable=invalid-name
+            if (host, self.path) in late:
+                time.sleep(1)
             with contextlib.suppress(OSError):
                 self.send_response_only(200 if (host, self.path) in passing else 503)
                 self.end_headers()
@@ -255,13 +259,14 @@ def answer_checks(host, port, passing):
 
 def test_haproxy_holds_clients_until_it_has_given_up_the_former_primary(pooled):
     """After a quick failover, the new primary answers before the fourth check of the lost one has failed.
-    The stricter check gets its own path here, so that this state lasts."""
+    The stricter check gets its own path here, so that this state lasts. It must not wait for an answer
+    as long as four other checks need to fail, so a late answer counts as none."""
     port = free_ports(1)[0]
     proxy = HAProxy(pooled.members[0], "haproxy-quick", "--check-port", str(port))
     lenient, strict = proxy.config.read_text(encoding="utf-8").split("backend answering_primary")
     proxy.config.write_text(f"{lenient}backend answering_primary{strict.replace('OPTIONS /primary', 'OPTIONS /strict')}", encoding="utf-8")
     (_, former), (name, successor) = re.findall(r"server (\S+) (\S+):\d+ check", lenient)[:2]
-    passing = {(former, "/primary"), (former, "/strict")}
+    passing, late = {(former, "/primary"), (former, "/strict")}, set()
 
     def is_up(server):
         return re.findall(rf" {server} is (UP|DOWN)", proxy.output.read_text(encoding="utf-8"))[-1:] != ["DOWN"]
@@ -270,12 +275,13 @@ def test_haproxy_holds_clients_until_it_has_given_up_the_former_primary(pooled):
         return (proxy.leads_to(proxy.port) or [None])[0] == host
 
     successors = (f"primary/{name}", f"answering_primary/{name}")
-    with answer_checks(former, port, passing), answer_checks(successor, port, passing):
+    with answer_checks(former, port, passing, late), answer_checks(successor, port, passing, late):
         proxy.start()
         try:
             pooled.wait(lambda: not any(map(is_up, successors)) and leads_to(former), 20, "HAProxy leads to the first member")
-            passing.remove((former, "/strict"))
+            late.add((former, "/strict"))
             pooled.wait(lambda: is_up("primary/hold"), 20, "clients wait")
+            passing.remove((former, "/strict"))
             passing.update({(successor, "/primary"), (successor, "/strict")})
             pooled.wait(lambda: all(map(is_up, successors)), 20, "the successor answers")
             with pytest.raises(psycopg2.OperationalError, match="timeout expired"):

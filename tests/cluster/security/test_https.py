@@ -91,4 +91,5 @@ def test_clients_need_a_certificate(make_cluster):
     assert secured.ttorch("--ca", files["ca.pem"], "status", check=False).returncode == 1
     printed = secured.member.ttorch("haproxy-config", "--check-ca", files["ca.pem"], "--check-cert", "/both.pem")
     assert f"check port {secured.port} check-ssl verify required ca-file {files['ca.pem']} crt /both.pem" in printed
+    assert "timeout connect 500ms\n    retries 30\n" in printed and "default-server inter 500ms" in printed, "time for the handshake"
     assert "--check-cert" in secured.member.ttorch("haproxy-config", check=False).stderr
