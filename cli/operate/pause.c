@@ -339,21 +339,23 @@ static int run_cancel(void) {
     if (cluster == NULL || check_is_clear(cluster) != EXIT_DONE)
         return EXIT_FAILED;
     const json_t *job = find_request(cluster);
+    if (job == NULL && given.number == 0 && json_is_object(cluster->switchover))
+        return cli_fail("Follow it with \"ttorch status\".", "a switchover is under way, and cannot be cancelled");
     json_int_t number = job != NULL ? number_of(job, "number") : given.number;
     int code = cli_post(&client, "/v1/jobs/cancel", json_pack("{s:I}", "number", number));
     if (code == EXIT_DONE && strcmp(text_of(job, "kind"), "restore") == 0)
         printf("Cancelled: %s. It replaces no data.\n", text_of(job, "text"));
     else if (code == EXIT_DONE)
-        printf(
-            "Cancelled: %s. A restart that has begun still finishes, and so does a reclone whose copy is complete.\n",
-            text_of(job, "text"));
+        printf("Cancelled: %s. A restart or switchover that has begun still finishes, and so does a reclone whose copy "
+               "is complete.\n",
+               text_of(job, "text"));
     return code;
 }
 
 const struct program verb_cancel = {
     .name = "ttorch cancel",
     .synonyms = "abort",
-    .summary = "Cancel a restart, switchover or other request.",
+    .summary = "Cancel a scheduled request, or the further steps of one.",
     .options = cancel_options,
     ASKS_DAEMON,
     .run = run_cancel,

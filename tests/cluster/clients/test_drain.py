@@ -51,6 +51,7 @@ def test_a_switchover_waits_for_a_transaction_and_a_pool_sees_no_error(routed):
             switchover = threads.submit(old.ttorch, "switchover", "--yes")
             wait_for_log(WAITS)
             router.query("INSERT INTO orders VALUES (2)")  # others are served meanwhile
+            assert "a switchover is under way" in old.ttorch("cancel", check=False).stderr
             transaction.execute(sqlalchemy.text("INSERT INTO orders VALUES (3)"))
         wait_for_log(ANNOUNCES)
         wait_for_log("stop done")
