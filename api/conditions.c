@@ -346,7 +346,7 @@ static void find_problems(struct conditions *found, const Member *member, const 
 static void find_silent(struct conditions *found, const struct view *view, const Member *member,
                         const struct config *config) {
     char remedy[REMEDY_MAX];
-    cure_service(config, "start", remedy);
+    cure_silence(config, remedy);
     if (member_is_invited(member)) {
         snprintf(remedy, sizeof remedy, "ttorch member add %s", member->name);
         if (view->wall_ms > member->invited_until_ms)

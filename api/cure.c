@@ -4,20 +4,15 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/platform/service.h"
 #include "base/str.h"
 #include "model/jobs.h"
 #include "model/successor.h"
 
 #define REJOINS_MS 30000
-#define PACKAGED   "/etc/ttorch/" /* where the unit of the package finds the settings */
 
-void cure_service(const struct config *config, const char *verb, char ret_remedy[static REMEDY_MAX]) {
-    const char *name = str_starts_with(config->file, PACKAGED) ? config->file + strlen(PACKAGED) : "";
-    const char *end = strstr(name, ".yaml");
-    if (end != NULL && strchr(name, '/') == NULL)
-        snprintf(ret_remedy, REMEDY_MAX, "systemctl %s ttorchd@%.*s", verb, (int)(end - name), name);
-    else
-        snprintf(ret_remedy, REMEDY_MAX, "systemctl %s ttorchd@ttorch", verb);
+void cure_silence(const struct config *config, char ret_remedy[static REMEDY_MAX]) {
+    snprintf(ret_remedy, REMEDY_MAX, "%.*s", REMEDY_MAX - 1, service_advise_elsewhere("start", config->file).text);
 }
 
 __attribute__((format(printf, 3, 4))) static bool fill(struct cure *cure, const char *remedy, const char *format, ...) {
@@ -74,7 +69,7 @@ bool cure_member(const struct view *view, const Member *member, const struct con
     bool is_excluded = member_inclusion(view->topology, member, inclusion);
     bool is_maintained = topology_maintained(view->topology, member->id) != NULL;
     if (seen == NULL) {
-        cure_service(config, "start", remedy);
+        cure_silence(config, remedy);
         return fill(ret_cure, remedy, "%s %sdoes not answer", member->name,
                     is_maintained ? "is in maintenance, and " : "");
     }

@@ -11,8 +11,8 @@ struct cure {
     char remedy[REMEDY_MAX];         /* typed on the member's host if it is about a service */
 };
 
-/* "systemctl start ttorchd@shop": members of one cluster have settings files of the same name. */
-void cure_service(const struct config *config, const char *verb, char ret_remedy[static REMEDY_MAX]);
+/* How to start the ttorchd of a member that does not answer, and so cannot tell which service manager it has. */
+void cure_silence(const struct config *config, char ret_remedy[static REMEDY_MAX]);
 /* Why this member cannot stand in for the primary. False: nothing keeps it from that, or it heals by itself. */
 bool cure_member(const struct view *view, const Member *member, const struct config *config, struct cure *ret_cure);
 /* The same for the first member that needs something, the primary left out. But if a failover waits, the lost primary

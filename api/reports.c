@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "api/cure.h"
+#include "base/platform/service.h"
 #include "base/str.h"
 #include "net/certificate.h"
 
@@ -15,16 +16,15 @@
 
 static void find_expiring(struct problems *problems, const struct reports_input *input, const char *file,
                           uint64_t ends_s) {
-    char remedy[REMEDY_MAX];
     uint64_t now_s = input->wall_ms / 1000, days = ends_s > now_s ? (ends_s - now_s) / 86400 : 0;
     if (ends_s == 0 || ends_s >= now_s + CERTIFICATE_WARNING_S)
         return;
-    cure_service(input->config, "reload", remedy);
+    const struct words remedy = service_advise("reload", input->config->file);
     if (ends_s <= now_s)
-        problem_add(problems, "certificate", PROBLEM_CRITICAL, remedy, "the certificate %.120s has expired: renew it",
-                    file);
+        problem_add(problems, "certificate", PROBLEM_CRITICAL, remedy.text,
+                    "the certificate %.120s has expired: renew it", file);
     else
-        problem_add(problems, "certificate", PROBLEM_WARNING, remedy,
+        problem_add(problems, "certificate", PROBLEM_WARNING, remedy.text,
                     "the certificate %.120s expires in %u day%s: renew it", file, (unsigned)days, plural(days));
 }
 

@@ -6,6 +6,7 @@
 #include <fnmatch.h>
 #include <stdlib.h>
 
+#include "base/platform/service.h"
 #include "base/str.h"
 #include "publish/json.h"
 
@@ -68,7 +69,7 @@ static void add_line(char *text, size_t size, const char *cluster, const char *s
     str_append(text, size, "%s%s: %s%s", text[0] != '\0' ? "\n" : "", cluster, has_ended ? "solved: " : state,
                alert->text);
     /* Many other remedies are advice in words. */
-    bool is_command = str_starts_with(alert->remedy, "ttorch ") || str_starts_with(alert->remedy, "systemctl ");
+    bool is_command = str_starts_with(alert->remedy, "ttorch ") || service_is_command(alert->remedy);
     if (!has_ended && alert->remedy[0] != '\0')
         str_append(text, size, ". To solve this%s%s%s: %s", *host != '\0' ? " on " : "", host,
                    is_command ? ", run" : "", alert->remedy);

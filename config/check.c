@@ -11,13 +11,12 @@
 
 #include "base/names.h"
 #include "base/panic.h"
+#include "base/platform/layout.h"
 #include "base/secret.h"
 #include "base/str.h"
 #include "config/loader.h"
 #include "net/keys.h"
 #include "net/tls.h"
-
-#define PROGRAMS_PATTERN "/usr/lib/postgresql/*/bin/postgres"
 
 static struct given *given_path(struct loader *loader, const char *path) {
     const struct setting *setting = setting_find(path);
@@ -45,11 +44,11 @@ static void find_programs(struct loader *loader) {
     struct config *config = loader->config;
     if (!loader->outside || !own_member_known(loader) || has_no_data(config))
         return;
-    if (!programs_find(PROGRAMS_PATTERN, config->postgresql.data_directory, config->postgresql.bin_directory,
+    if (!programs_find(config->postgresql.data_directory, config->postgresql.bin_directory,
                        sizeof config->postgresql.bin_directory))
         complain_with_hint(loader, FILE_START,
-                           "Install PostgreSQL, or set postgresql.bin_directory, for example to /usr/pgsql-15/bin.",
-                           "postgresql.bin_directory: no PostgreSQL is installed in /usr/lib/postgresql");
+                           "Install PostgreSQL, or set postgresql.bin_directory to the directory of its initdb.",
+                           "postgresql.bin_directory: no PostgreSQL is installed in " LAYOUT_SEARCHED);
 }
 
 /* A default in data_directory is left out if that setting is wrong. */

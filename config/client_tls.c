@@ -1,6 +1,7 @@
 #include "config/client_tls.h"
 
 #include "base/nearest.h"
+#include "base/platform/layout.h"
 #include "base/str.h"
 
 const char *client_option_next(char **rest, const char **ret_value) {
@@ -27,7 +28,7 @@ struct client_tls client_tls_read(const char *options) {
             snprintf(tls.mode, sizeof tls.mode, "%s", value);
         if (strcmp(key, "sslrootcert") == 0) {
             is_system = strcmp(value, "system") == 0;
-            snprintf(tls.ca_file, sizeof tls.ca_file, "%s", is_system ? SYSTEM_CA_FILE : value);
+            snprintf(tls.ca_file, sizeof tls.ca_file, "%s", is_system ? layout_find_ca_file() : value);
         }
     }
     /* libpq verifies fully by default with the system's CAs, and checks the CA with "require" if it has one. */

@@ -6,12 +6,11 @@
 #include "base/error.h"
 
 #define CLIENT_TLS_MAX 256 /* as publish.options */
-#define SYSTEM_CA_FILE "/etc/ssl/certs/ca-certificates.crt"
 
 struct client_tls {
     char options[CLIENT_TLS_MAX]; /* "key=value key=value": the parameters of libpq that protect the connection */
     char mode[CLIENT_TLS_MAX];    /* sslmode; "" = the client's default */
-    char ca_file[CLIENT_TLS_MAX]; /* sslrootcert, with SYSTEM_CA_FILE for "system"; "" = each client has its own */
+    char ca_file[CLIENT_TLS_MAX]; /* sslrootcert, with this host's file for "system"; "" = each client has its own */
     bool is_required;             /* clients do not connect without TLS */
     bool checks_ca, checks_name;  /* of the server's certificate */
 };

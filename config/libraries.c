@@ -3,6 +3,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#include "base/platform/layout.h"
 #include "base/str.h"
 
 #define OWN     "$libdir"
@@ -14,8 +15,9 @@ static bool is_file(const char *path) {
 }
 
 static bool exists(const char *bin_directory, const char *name) {
-    const char *path =
-        str_starts_with(name, OWN "/") ? STR_FORMAT("%s/../lib%s", bin_directory, name + strlen(OWN)) : name;
+    char own[PATH_MAX];
+    layout_find_libraries(bin_directory, own);
+    const char *path = str_starts_with(name, OWN "/") ? STR_FORMAT("%s%s", own, name + strlen(OWN)) : name;
     return is_file(path) || is_file(STR_FORMAT("%s.so", path));
 }
 

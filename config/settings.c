@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/nearest.h"
+#include "base/platform/layout.h"
 #include "base/str.h"
 #include "config/client_url.h"
 
@@ -81,9 +82,9 @@ const struct setting settings[] = {
      .need = REQUIRED_OF_DATA,
      .help = "PostgreSQL's data directory (PGDATA). Its parent must be writable: a clone is made beside it and swapped in."},
     {"postgresql.bin_directory", &value_path, FIELD(postgresql.bin_directory), 0, 1, PATH_MAX_LENGTH, STANDARD_NEWEST,
-     .help = "Directory of PostgreSQL's programs. By default `/usr/lib/postgresql/*/bin` of the data directory's version, or of the newest one."},
+     .help = "Directory of PostgreSQL's programs. `ttorch init` and `ttorch join` set it. By default, those of the data directory's version, or the newest ones."},
     {"postgresql.socket_directory", &value_path, FIELD(postgresql.socket_directory), 0, 1, SOCKETS_MAX,
-     "/var/run/postgresql",
+     LAYOUT_SOCKET_DIRECTORY,
      .help = "Directory of PostgreSQL's unix socket."},
     {"postgresql.more_socket_directories", &value_paths, FIELD(postgresql.more_socket_directories), 0, 0, 511, "",
      .help = "Directories of additional sockets, such as `[/srv/app/run]` for a program that is confined to `/srv/app`."},

@@ -70,8 +70,8 @@ const char *setting_key(const struct setting *setting, const char *member, char 
 void *setting_base(const struct setting *setting, struct config *config, unsigned member);
 
 /* The PostgreSQL programs to use when nobody says: those of the version of the data directory if it exists, else the
- * newest. `pattern` is that of the server program, with one * for the version. False: none found. */
-bool programs_find(const char *pattern, const char *data_directory, char *ret_directory, size_t size);
+ * newest. False: none found. */
+bool programs_find(const char *data_directory, char *ret_directory, size_t size);
 
 /* "10.0.1.1:6432", "[fd00::1]:6432" or "/run/postgresql:6432": names would need DNS, which blocks. */
 bool pooler_address(const char *text, char ret_host[HOST_MAX_LENGTH + 1], uint16_t *ret_port);

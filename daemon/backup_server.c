@@ -9,6 +9,8 @@
 #include "base/companion.h"
 #include "base/file.h"
 #include "base/names.h"
+#include "base/panic.h"
+#include "base/platform/helper.h"
 #include "base/str.h"
 #include "config/restore_lock.h"
 #include "daemon/internal.h"
@@ -137,15 +139,18 @@ static status spawn(struct remote *remote, const struct daemon *daemon, const ch
         {.flags = UV_CREATE_PIPE | UV_READABLE_PIPE, .data.stream = (uv_stream_t *)&remote->input},
         {.flags = UV_CREATE_PIPE | UV_WRITABLE_PIPE, .data.stream = (uv_stream_t *)&remote->output},
         {.flags = UV_INHERIT_FD, .data.fd = 2}};
-    const uv_process_options_t options = {.file = argv[0],
-                                          .args = (char **)(uintptr_t)argv,
+    const char **bound = helper_bind(argv);
+    require(bound != NULL);
+    const uv_process_options_t options = {.file = bound[0],
+                                          .args = (char **)(uintptr_t)bound,
                                           .cwd = "/",
                                           .exit_cb = on_exit_status,
                                           .flags = UV_PROCESS_DETACHED,
                                           .stdio = stdio,
                                           .stdio_count = 3};
     int code = uv_spawn(daemon->loop, &remote->process, &options);
-    return code == 0 ? OK : error_set(error, "%s: %s", argv[0], uv_strerror(code));
+    free(bound);
+    return code == 0 ? OK : error_set(error, "could not start a program: %s", uv_strerror(code));
 }
 
 static status start(const struct daemon *daemon, struct connection *connection, const char *const argv[],
@@ -176,12 +181,7 @@ static status start_pgbackrest(const struct daemon *daemon, struct connection *c
                                const char *exec_id, const char *process, struct error *error) {
     const char *settings = STR_FORMAT("--config=%s/pgbackrest.conf", daemon->config->data_directory);
     const char *stanza = STR_FORMAT("--stanza=%s", daemon->core.history.backup.stanza);
-    const char *argv[] = {"/usr/bin/setpriv",
-                          "--pdeathsig",
-                          "KILL",
-                          "--",
-                          "/usr/bin/env",
-                          sql_program_variable("pgbackrest"),
+    const char *argv[] = {sql_program_variable("pgbackrest"),
                           "pgbackrest",
                           settings,
                           stanza,
@@ -200,8 +200,7 @@ static status start_pgbackrest(const struct daemon *daemon, struct connection *c
 static status start_ttorch(const struct daemon *daemon, struct connection *connection, const char *what,
                            struct error *error) {
     char program[PATH_MAX];
-    const char *const argv[] = {"/usr/bin/setpriv",   "--pdeathsig", "KILL", "--", program, "--config",
-                                daemon->config->file, "backup",      "run",  what, NULL};
+    const char *const argv[] = {program, "--config", daemon->config->file, "backup", "run", what, NULL};
     return companion_find_ttorch(program, sizeof program, error) == OK ? start(daemon, connection, argv, error)
                                                                        : FAILED;
 }

@@ -90,10 +90,10 @@ static status signals_block(int *ret_signals, struct error *error) {
     sigaddset(&taken, SIGCHLD);
     sigaddset(&taken, SIGTERM);
     sigaddset(&taken, SIGUSR1);
+    sigaddset(&taken, SIGINT);
+    sigaddset(&taken, SIGHUP);
     blocked = taken;
-    sigaddset(&blocked, SIGINT); /* these stay pending for ever */
-    sigaddset(&blocked, SIGHUP);
-    sigaddset(&blocked, SIGPIPE);
+    sigaddset(&blocked, SIGPIPE); /* it stays pending for ever */
     sigprocmask(SIG_SETMASK, &blocked, NULL);
     int fd = signalfd(-1, &taken, SFD_CLOEXEC | SFD_NONBLOCK);
     if (fd < 0)

@@ -34,6 +34,7 @@ struct server {
     struct client clients[CLIENTS_MAX]; /* oldest first */
     unsigned count;
     bool ending;
+    bool is_released;
 };
 
 /* ---- connections ---- */
@@ -208,6 +209,7 @@ static void terminate(struct server *server) {
 /* `ttorch release`: PostgreSQL goes on, and nobody ends it any more. Its parent has to stay until it has ended. */
 static void release(struct server *server) {
     instance_release(&server->instance);
+    server->is_released = true;
     server->ending = true;
     close(server->listener);
     server->listener = -1;
@@ -215,10 +217,19 @@ static void release(struct server *server) {
         client_drop(server, server->count - 1);
 }
 
+/* After a release the guard is the main process of PostgreSQL's unit, so it gets the signals for the postmaster. */
+static void pass_on(struct server *server, uint32_t signal) {
+    struct error none;
+    if (signal == SIGINT || signal == SIGTERM || signal == SIGHUP)
+        (void)!instance_signal(&server->instance, signal == SIGHUP ? SIGHUP : SIGINT, &none);
+}
+
 static void signals_take(struct server *server) {
     struct signalfd_siginfo info;
     while (read(server->signals, &info, sizeof info) == sizeof info)
-        if (info.ssi_signo == SIGTERM)
+        if (server->is_released)
+            pass_on(server, info.ssi_signo);
+        else if (info.ssi_signo == SIGTERM)
             terminate(server);
         else if (info.ssi_signo == SIGUSR1)
             release(server);

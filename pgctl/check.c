@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "base/lookalike.h"
+#include "base/platform/servers.h"
 #include "base/str.h"
 #include "base/subprocess.h"
 #include "config/hba.h"
@@ -143,8 +144,9 @@ void pgctl_check(const struct config *config, pgctl_complaint *complain_now, pgc
     check_hba(&checker);
     if (!guard_lives(&checker))
         check_strangers(&checker);
-    stranger_at_boot(at_boot, sizeof at_boot, "", config->postgresql.data_directory,
-                     config->postgresql.listen_addresses, config->postgresql.port, config->postgresql.socket_directory);
+    const struct server_place place = {config->postgresql.data_directory, config->postgresql.listen_addresses,
+                                       config->postgresql.socket_directory, config->postgresql.port};
+    servers_warn_of_boot(&place, true, at_boot, sizeof at_boot);
     if (at_boot[0] != '\0')
         warn(user, at_boot);
 }

@@ -8,6 +8,9 @@
 
 #include "base/panic.h"
 #include "base/path.h"
+#include "base/platform/helper.h"
+#include "base/platform/packages.h"
+#include "base/platform/servers.h"
 #include "base/str.h"
 #include "guard/process.h"
 #include "pgctl/repair/leftovers.h"
@@ -159,7 +162,8 @@ static void leave_out_faults(struct pgctl *pgctl) {
     memset(&pgctl->refused, 0, sizeof pgctl->refused);
     while (parameters_take_out_fault(pgctl->config, &fault)) {
         problem_add(&pgctl->refused, "parameter", PROBLEM_WARNING,
-                    STR_FORMAT("editor +%u %.60s; then systemctl reload 'ttorchd@*'", fault.line, pgctl->config->file),
+                    STR_FORMAT("%s +%u %.60s; then %s", packages_name_editor(), fault.line, pgctl->config->file,
+                               service_advise("reload", pgctl->config->file).text),
                     "ignoring parameter %.60s: %.120s", fault.name, fault.what);
     }
 }
@@ -198,18 +202,40 @@ static void free_pgctl(struct pgctl *pgctl) {
     free(pgctl);
 }
 
-/* Looks again and again until an operator has switched Debian's PostgreSQL off. */
+static void look_at_boot(uv_timer_t *timer);
+
+/* Looks again and again until an operator has switched the other PostgreSQL off. */
+static void tell_of_boot(struct pgctl *pgctl, const char *text) {
+    char before[sizeof pgctl->facts.stranger_at_boot];
+    memcpy(before, pgctl->facts.stranger_at_boot, sizeof before);
+    if (strcmp(STR_SET(pgctl->facts.stranger_at_boot, "%s", text), before) != 0 && text[0] != '\0')
+        pgctl_notice(pgctl, "%s", text);
+    if (text[0] != '\0')
+        uv_timer_start(&pgctl->boot_tick, look_at_boot, BOOT_LOOK_MS, 0);
+}
+
+static void on_boot_seen(void *user, const struct child_result *result) { tell_of_boot(user, result->output); }
+
+/* systemd can take long to answer, so a child asks it. */
 static void look_at_boot(uv_timer_t *timer) {
     struct pgctl *pgctl = timer->data;
     const struct config *config = pgctl->config;
-    char *told = pgctl->facts.stranger_at_boot, before[sizeof pgctl->facts.stranger_at_boot];
-    memcpy(before, told, sizeof before);
-    stranger_at_boot(told, sizeof pgctl->facts.stranger_at_boot, "", config->postgresql.data_directory,
-                     config->postgresql.listen_addresses, config->postgresql.port, config->postgresql.socket_directory);
-    if (told[0] != '\0' && strcmp(told, before) != 0)
-        pgctl_notice(pgctl, "%s", told);
-    if (told[0] != '\0')
-        uv_timer_start(timer, look_at_boot, BOOT_LOOK_MS, 0);
+    const struct server_place place = {config->postgresql.data_directory, config->postgresql.listen_addresses,
+                                       config->postgresql.socket_directory, config->postgresql.port};
+    const char *const argv[] = {HELPER,
+                                "look-at-boot",
+                                place.data_directory,
+                                place.listen_addresses,
+                                place.socket_directory,
+                                STR_FORMAT("%u", place.port),
+                                NULL};
+    const struct child_config child = {.argv = argv, .drops_errors = true, .ended = on_boot_seen, .user = pgctl};
+    char text[ERROR_TEXT_MAX];
+    if (service_of_settings(config->file).text[0] != '\0' &&
+        child_spawn(&pgctl->boot_looker, pgctl->loop, &child, NULL) == OK)
+        return;
+    servers_warn_of_boot(&place, false, text, sizeof text);
+    tell_of_boot(pgctl, text);
 }
 
 static void first_turn(uv_timer_t *timer) {
@@ -326,6 +352,7 @@ void pgctl_close(struct pgctl *pgctl, bool keep, void (*closed)(void *user), voi
     pgctl->closed = closed;
     pgctl->closed_user = user;
     uv_timer_stop(&pgctl->boot_tick);
+    child_cancel(&pgctl->boot_looker);
     child_cancel(&pgctl->remover); /* the next daemon will go on with it */
     child_cancel(&pgctl->address_checker);
     trial_close(pgctl);

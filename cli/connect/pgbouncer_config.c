@@ -3,6 +3,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/platform/layout.h"
 #include "base/str.h"
 #include "base/subprocess.h"
 #include "cli/common/cli.h"
@@ -15,8 +16,6 @@
 #define PREPARES_FROM 121 /* PgBouncer 1.21 is the first that keeps prepared statements in transaction mode */
 #define CRASHES_FROM  124 /* see can_crash */
 #define CLIENTS_MAX   1000
-#define SNAKEOIL_CERT "/etc/ssl/certs/ssl-cert-snakeoil.pem" /* Debian's own, which the user postgres can read */
-#define SNAKEOIL_KEY  "/etc/ssl/private/ssl-cert-snakeoil.key"
 
 /* Each line is there for a reason: what PgBouncer's own default would do is said beside it. */
 static const char common[] =
@@ -45,11 +44,7 @@ static struct {
     const char *cert, *key; /* for its clients; NULL: see print_client_tls */
     const char *mode;       /* NULL: the best one in which prepared statements work */
     bool router;
-} given = {.port = 6432,
-           .admin = "pgbouncer",
-           .directory = "/var/run/postgresql",
-           .users = "/etc/pgbouncer/userlist.txt",
-           .log = "/var/log/postgresql/pgbouncer.log"};
+} given = {.port = 6432, .admin = "pgbouncer", .users = "/etc/pgbouncer/userlist.txt"};
 
 static const struct option options[] = {
     {"--router", OPTION_FLAG, NULL, "lead to this host's router, also if the host is a member", &given.router},
@@ -58,9 +53,10 @@ static const struct option options[] = {
     {"--port", OPTION_NUMBER, "PORT", "port to listen on", &given.port, .minimum = 1, .maximum = 65535},
     {"--include", OPTION_TEXT, "FILE", "file with its databases (default: publish.pgbouncer_file)", &given.include},
     {"--admin", OPTION_TEXT, "ROLE", "role that can use its console", &given.admin},
-    {"--directory", OPTION_TEXT, "DIRECTORY", "directory of its socket and pid file", &given.directory},
+    {"--directory", OPTION_TEXT, "DIRECTORY", "directory of its socket and pid file (default: as in its package)",
+     &given.directory},
     {"--users", OPTION_TEXT, "FILE", "file with its users' passwords", &given.users},
-    {"--log", OPTION_TEXT, "FILE", "its log", &given.log},
+    {"--log", OPTION_TEXT, "FILE", "its log (default: as in its package)", &given.log},
     {"--pool-mode", OPTION_CHOICE, "MODE", "default: transaction if this host has PgBouncer 1.21 or later", &given.mode,
      .choices = (const char *const[]){"session", "transaction", NULL}},
     {"--tls-cert", OPTION_TEXT, "FILE", "its certificate; its clients must then use TLS", &given.cert},
@@ -134,12 +130,13 @@ static void warn_of_crash(void) {
 /* Without --tls-cert, PgBouncer offers TLS as a new cluster does: with a certificate that nobody can verify. */
 static void print_client_tls(void) {
     char own[PATH_MAX];
+    const struct pgbouncer_files packaged = layout_find_pgbouncer_files();
     const char *cert = given.cert, *key = given.key != NULL ? given.key : given.cert;
     if (cert == NULL && find_members_certificate(own)) {
         cert = key = own;
-    } else if (cert == NULL && access(SNAKEOIL_CERT, R_OK) == 0 && access(SNAKEOIL_KEY, R_OK) == 0) {
-        cert = SNAKEOIL_CERT;
-        key = SNAKEOIL_KEY;
+    } else if (cert == NULL && packaged.certificate != NULL) {
+        cert = packaged.certificate;
+        key = packaged.key;
     }
     if (cert != NULL)
         printf("client_tls_sslmode = %s\nclient_tls_cert_file = %s\nclient_tls_key_file = %s\n"
@@ -160,7 +157,7 @@ static void print_server_tls(const char *tls_options, const char *usual_mode) {
     if (mode[0] != '\0')
         printf("server_tls_sslmode = %s\n", mode);
     if (tls.checks_ca)
-        printf("server_tls_ca_file = %s\n", tls.ca_file[0] != '\0' ? tls.ca_file : SYSTEM_CA_FILE);
+        printf("server_tls_ca_file = %s\n", tls.ca_file[0] != '\0' ? tls.ca_file : layout_find_ca_file());
     for (const char *key, *value; (key = client_option_next(&rest, &value)) != NULL;)
         if (strcmp(key, "sslcert") == 0 || strcmp(key, "sslkey") == 0)
             printf("server_tls_%s_file = %s\n", key + strlen("ssl"), value);
@@ -168,12 +165,14 @@ static void print_server_tls(const char *tls_options, const char *usual_mode) {
 
 /* Prints the section [pgbouncer] up to the settings that depend on what is behind it. */
 static void print_settings(const char *usual_listen, unsigned long version) {
+    const struct pgbouncer_files packaged = layout_find_pgbouncer_files();
+    const char *directory = given.directory != NULL ? given.directory : packaged.directory;
     printf("\n[pgbouncer]\nlisten_addr = %s\nlisten_port = %u\nunix_socket_dir = %s\npidfile = %s/pgbouncer-%u.pid\n"
            "logfile = %s\nauth_type = scram-sha-256\nauth_file = %s\n"
            "; For a PgBouncer in pgbouncer.poolers, ttorchd logs in as this role to pause and resume clients.\n"
            "admin_users = %s\n\n",
-           given.listen != NULL ? given.listen : usual_listen, given.port, given.directory, given.directory, given.port,
-           given.log, given.users, given.admin);
+           given.listen != NULL ? given.listen : usual_listen, given.port, directory, directory, given.port,
+           given.log != NULL ? given.log : packaged.log, given.users, given.admin);
     print_pool(version);
     fputs(common, stdout);
 }

@@ -1,7 +1,6 @@
 /* Making the demo's cluster: programs, user, directory, ports, files. */
 #include <errno.h>
 #include <fcntl.h>
-#include <glob.h>
 #include <grp.h>
 #include <limits.h>
 #include <pwd.h>
@@ -17,6 +16,8 @@
 
 #include "base/companion.h"
 #include "base/path.h"
+#include "base/platform/layout.h"
+#include "base/platform/packages.h"
 #include "base/str.h"
 #include "cli/adopt/neighbours.h"
 #include "cli/demo/cluster.h"
@@ -61,32 +62,24 @@ static status find_guard(const char *ttorchd, char *ret_path, struct error *erro
 }
 
 static status newest_postgres(char *ret_bin, struct error *error) {
-    glob_t found;
-    long newest = 0;
     const char *given = getenv("PG_BIN");
     if (given) {
         snprintf(ret_bin, DEMO_PROGRAM_MAX, "%s", given);
         return OK;
     }
-    if (glob("/usr/lib/postgresql/*/bin/initdb", 0, NULL, &found) == 0) {
-        for (size_t i = 0; i < found.gl_pathc; i++) {
-            long version = strtol(found.gl_pathv[i] + strlen("/usr/lib/postgresql/"), NULL, 10);
-            if (version >= 14 && version <= 18 && version > newest)
-                newest = version;
-        }
-        globfree(&found);
-    }
-    snprintf(ret_bin, DEMO_PROGRAM_MAX, "/usr/lib/postgresql/%ld/bin", newest);
-    return newest ? OK
-                  : error_set(error, "found no PostgreSQL 14 to 18 in /usr/lib/postgresql; run "
-                                     "\"apt install postgresql\", or set PG_BIN to the directory of initdb");
+    if (layout_supports(layout_find_programs(0, ret_bin, DEMO_PROGRAM_MAX)))
+        return OK;
+    (void)error_set(error, "found no PostgreSQL %d to %d in " LAYOUT_SEARCHED, LAYOUT_OLDEST_MAJOR,
+                    LAYOUT_NEWEST_MAJOR);
+    return error_hint(error, "Set PG_BIN to the directory of initdb, or install one: %s",
+                      packages_install_server(0, "").text);
 }
 
 /* ---- user ---- */
 
 /* PostgreSQL refuses to run as root. */
 static const struct passwd *unprivileged_user(void) {
-    const struct passwd *user = getpwnam("postgres");
+    const struct passwd *user = getpwnam(LAYOUT_USER);
     return user ? user : getpwnam("nobody");
 }
 

@@ -7,6 +7,8 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
+#include "base/platform/helper.h"
+#include "base/str.h"
 #include "net/sql.h"
 
 struct child {
@@ -136,7 +138,7 @@ void child_cancel(struct child **place) {
 }
 
 /* The first line with an error names the cause: pg_basebackup goes on with what failed for that reason, and with what
- * it removes. Without an error, the last line. */
+ * it removes. Without an error, the last line; but initdb leaves the cause to the server. */
 static const char *telling_line(const char *output) {
     const char *telling = output;
     for (const char *line = output; *line != '\0';) {
@@ -148,7 +150,8 @@ static const char *telling_line(const char *output) {
             telling = line;
         line += length + strspn(line + length, "\r\n");
     }
-    return telling;
+    const char *fatal = str_starts_with(telling, "initdb: ") ? strstr(output, "FATAL:  ") : NULL;
+    return fatal != NULL ? fatal : telling;
 }
 
 status child_succeeded(const struct child_result *result, struct error *error) {
@@ -185,20 +188,6 @@ static char **environment(const char *program) {
     return copy;
 }
 
-/* The child dies with ttorchd. Otherwise it would write to files with which the next ttorchd works. */
-static const char **with_death_signal(const char *const argv[]) {
-    static const char *const prefix[] = {"/usr/bin/setpriv", "--pdeathsig", "KILL", "--"};
-    size_t prefix_count = sizeof prefix / sizeof *prefix, count = 0;
-    while (argv[count] != NULL)
-        count++;
-    const char **all = calloc(prefix_count + count + 1, sizeof *all);
-    if (all == NULL)
-        return NULL;
-    memcpy(all, prefix, sizeof prefix);
-    memcpy(all + prefix_count, argv, count * sizeof *argv);
-    return all;
-}
-
 /* A file in memory, which cannot block as a full pipe would. Returns -1 after an error. */
 static int open_input(const char *text) {
     int fd = memfd_create("input", MFD_CLOEXEC);
@@ -209,7 +198,8 @@ static int open_input(const char *text) {
 }
 
 static int spawn(struct child *child, uv_loop_t *loop, int input, int output_fd) {
-    const char **argv = with_death_signal(child->config.argv);
+    /* The child dies with ttorchd. Otherwise it would write to files with which the next ttorchd works. */
+    const char **argv = helper_bind(child->config.argv);
     uv_stdio_container_t stdio[3] = {
         {.flags = input >= 0 ? UV_INHERIT_FD : UV_IGNORE, .data.fd = input},
         {.flags = UV_INHERIT_FD, .data.fd = output_fd},

@@ -17,7 +17,7 @@ struct child_result {
 };
 
 struct child_config {
-    const char *const *argv;                    /* argv[0] is the path; ends with NULL */
+    const char *const *argv;                    /* argv[0] is the path, or HELPER; ends with NULL */
     const char *directory;                      /* in which it runs; NULL = "/" */
     const char *input;                          /* what it reads; NULL = nothing */
     bool drops_errors;                          /* its stderr is not part of the output */

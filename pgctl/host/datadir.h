@@ -74,7 +74,7 @@ bool datadir_is_gone(const char *path);
 bool datadir_was_removed(const char *path);
 /* Debian keeps postgresql.conf elsewhere. ttorch needs it in the data directory, so that clones have it, too. */
 #define DATADIR_LACKS_SETTINGS \
-    "has no postgresql.conf or pg_hba.conf: copy all from where they are (Debian: /etc/postgresql/...) into it"
+    "has no postgresql.conf or pg_hba.conf: copy all its settings files from where they are into it"
 bool datadir_has_settings(const char *path);
 status control_read(struct control *ret_control, const char *data_directory, struct error *error) must_check;
 /* Where recovery of a copied or rewound data directory begins. */

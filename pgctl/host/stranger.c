@@ -2,7 +2,6 @@
 
 #include <arpa/inet.h>
 #include <errno.h>
-#include <glob.h>
 #include <limits.h>
 #include <netdb.h>
 #include <pwd.h>
@@ -16,7 +15,7 @@
 
 #include "base/directory.h"
 #include "base/file.h"
-#include "base/path.h"
+#include "base/platform/servers.h"
 #include "base/str.h"
 #include "guard/process.h"
 #include "pgctl/host/listens.h"
@@ -24,30 +23,6 @@
 #define NEEDS_QUOTES " \t\n\"'\\$`&|;<>()*?[]{}!#~"
 
 /* ---- who it is ---- */
-
-void stranger_unit(char *ret_unit, size_t size, const char *control_groups) {
-    char line[1024];
-    ret_unit[0] = '\0';
-    FILE *groups = fopen(control_groups, "re");
-    while (groups != NULL && fgets(line, sizeof line, groups) != NULL) {
-        line[strcspn(line, "\n")] = '\0';
-        const char *name = strrchr(line, '/');
-        size_t length = name != NULL ? strlen(name) : 0;
-        if (length > strlen("/.service") && strcmp(name + length - strlen(".service"), ".service") == 0)
-            snprintf(ret_unit, size, "%s", name + 1);
-    }
-    if (groups != NULL)
-        fclose(groups);
-}
-
-/* A server that somebody started from a shell may run in the unit of sshd or cron. Nobody must be told to stop those.
- */
-static bool unit_is_of_postgres(const char *unit) {
-    return strstr(unit, "postgres") != NULL || strstr(unit, "pgsql") != NULL || strstr(unit, "patroni") != NULL;
-}
-
-/* A generator makes Debian's units anew at each boot, so `disable` does nothing to them. */
-static bool unit_is_debians(const char *unit) { return str_starts_with(unit, "postgresql@"); }
 
 /* pg_ctl refuses to run as root. False: the command would be too long for a message, or would need quotes. */
 static bool name_pg_ctl(struct stranger *stranger, const char *data_directory, const char *bin_directory) {
@@ -67,11 +42,10 @@ static void describe(struct stranger *stranger, pid_t pid, const char *data_dire
     *stranger = (struct stranger){.pid = pid};
     if (process_look(&process, pid) == OK)
         memcpy(stranger->name, process.name, sizeof stranger->name);
-    stranger_unit(stranger->unit, sizeof stranger->unit, STR_FORMAT("/proc/%d/cgroup", (int)pid));
-    if (unit_is_of_postgres(stranger->unit))
-        snprintf(stranger->command, sizeof stranger->command, "systemctl %s --now %.*s",
-                 unit_is_debians(stranger->unit) ? "mask" : "disable",
-                 (int)(strlen(stranger->unit) - strlen(".service")), stranger->unit);
+    STR_SET(stranger->unit, "%s", service_of_process(pid).text);
+    const struct words of_unit = servers_advise_for_unit(stranger->unit);
+    if (of_unit.text[0] != '\0')
+        STR_SET(stranger->command, "%s", of_unit.text);
     else if (data_directory == NULL || !name_pg_ctl(stranger, data_directory, bin_directory))
         snprintf(stranger->command, sizeof stranger->command, "kill -INT %d", (int)pid); /* a fast stop */
 }
@@ -259,7 +233,7 @@ static status taken(const char *what, pid_t pid, const char *bin_directory, stru
             "%s is in use by a process of another user; find it with \"ss -ltnp\", and stop it or use another port",
             what);
     describe(&stranger, pid, NULL, bin_directory);
-    const char *unit = unit_is_of_postgres(stranger.unit) ? "" : stranger.unit; /* the command must fit in a status */
+    const char *unit = service_is_command(stranger.command) ? "" : stranger.unit; /* the command must fit in a status */
     return error_set(error, "%s is in use by %s (process %d%s%s); run \"%s\", or use another port", what, stranger.name,
                      (int)pid, unit[0] != '\0' ? ", " : "", unit, stranger.command);
 }
@@ -272,84 +246,4 @@ status port_is_free(const char *listen_addresses, uint16_t port, const char *soc
     if (all_of(listen_addresses, address_is_free, &port))
         return OK;
     return taken(STR_FORMAT("port %u", port), listens_find_process(port), bin_directory, error);
-}
-
-/* ---- Debian's clusters ---- */
-
-/* The last line `name = value` of a postgresql.conf, without quotes. */
-static void setting_find(char *ret_value, size_t size, const char *text, const char *name, const char *standard) {
-    snprintf(ret_value, size, "%s", standard);
-    for (const char *line = text; *line != '\0'; line = str_next_line(line)) {
-        char word[64], value[1024] = "";
-        if (sscanf(line, " %63[a-z_] = '%1023[^'\n]", word, value) == 2 ||
-            sscanf(line, " %63[a-z_] = %1023[^ \t#'\n]", word, value) >= 1) {
-            if (strcmp(word, name) == 0)
-                snprintf(ret_value, size, "%s", value);
-        }
-    }
-}
-
-static bool starts_at_boot(const char *root, const char *directory, const char *version, const char *name) {
-    char target[32], word[32] = "auto", line[256];
-    struct stat link;
-    if (lstat(STR_FORMAT("%s/etc/systemd/system/multi-user.target.wants/postgresql.service", root), &link) != 0)
-        return false;
-    const char *unit = STR_FORMAT("%s/etc/systemd/system/postgresql@%s-%s.service", root, version, name);
-    if (path_read_link(unit, target, sizeof target) && strcmp(target, "/dev/null") == 0)
-        return false; /* masked */
-    FILE *file = fopen(STR_FORMAT("%s/start.conf", directory), "re");
-    while (file != NULL && fgets(line, sizeof line, file) != NULL)
-        (void)!sscanf(line, " %31[a-z]", word);
-    if (file != NULL)
-        fclose(file);
-    return strcmp(word, "auto") == 0;
-}
-
-static bool is_same_directory(const char *left, const char *right) {
-    return strcmp(left, right) == 0 || path_is_same(left, right);
-}
-
-static bool is_everywhere(const char *address) { return STR_IS_ONE_OF(address, "*", "0.0.0.0", "::"); }
-
-static bool differs_from_part(const void *user, const char *part) {
-    const char *address = user;
-    return !is_everywhere(address) && !is_everywhere(part) && strcmp(address, part) != 0;
-}
-
-static bool is_apart_from(const void *user, const char *part) { return all_of(user, differs_from_part, part); }
-
-static bool directory_differs(const void *user, const char *part) { return !is_same_directory(user, part); }
-
-void stranger_at_boot(char *ret_text, size_t size, const char *root, const char *data_directory,
-                      const char *listen_addresses, uint16_t port, const char *socket_directory) {
-    char directory[PATH_MAX], value[1024];
-    glob_t found;
-    ret_text[0] = '\0';
-    if (glob(STR_FORMAT("%s/etc/postgresql/*/*/postgresql.conf", root), 0, NULL, &found) != 0)
-        return;
-    for (size_t i = 0; i < found.gl_pathc && ret_text[0] == '\0'; i++) {
-        char version[32], name[96];
-        char *text = file_read(found.gl_pathv[i]);
-        snprintf(directory, sizeof directory, "%.*s", (int)(strrchr(found.gl_pathv[i], '/') - found.gl_pathv[i]),
-                 found.gl_pathv[i]);
-        if (text != NULL && sscanf(directory + strlen(root), "/etc/postgresql/%31[^/]/%95[^/]", version, name) == 2 &&
-            starts_at_boot(root, directory, version, name)) {
-            setting_find(value, sizeof value, text, "data_directory", "");
-            bool same_data = is_same_directory(value, data_directory);
-            setting_find(value, sizeof value, text, "port", "5432");
-            bool same_port = strtoul(value, NULL, 10) == port;
-            setting_find(value, sizeof value, text, "unix_socket_directories", "/var/run/postgresql");
-            bool same_socket = !all_of(value, directory_differs, socket_directory);
-            setting_find(value, sizeof value, text, "listen_addresses", "localhost");
-            bool same_address = !all_of(value, is_apart_from, listen_addresses);
-            if (same_data || (same_port && (same_socket || same_address)))
-                snprintf(
-                    ret_text, size,
-                    "Debian starts its cluster %s/%s at each boot, %s; to prevent it, run: echo %s >%s/start.conf%s",
-                    version, name, same_data ? "in our data directory" : "on our port",
-                    same_data ? "disabled" : "manual", directory, same_data ? "" : ", or another port");
-        }
-        free(text);
-    }
-    globfree(&found);
 }

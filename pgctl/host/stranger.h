@@ -1,5 +1,5 @@
-/* A PostgreSQL, or another program, that ttorch did not start, and that is in its way: in the data directory, on the
- * port, or about to be started there at the next boot. Nothing here ends such a process. An operator
+/* A PostgreSQL, or another program, that ttorch did not start, and that is in its way: in the data directory, or on the
+ * port. Nothing here ends such a process. An operator
  * is told who it is, and how to end it. To be called only while the PostgreSQL of ttorch is down. */
 #pragma once
 #include <stdint.h>
@@ -17,9 +17,6 @@ struct stranger {
     uint64_t started_ms; /* HAND_SERVER: by the wall clock, rounded down to a second */
 };
 
-/* The systemd unit in which a process runs, by its file /proc/PID/cgroup; "" = none, or a login's. */
-void stranger_unit(char *ret_unit, size_t size, const char *control_groups);
-
 /* Who runs PostgreSQL in `data_directory`. `thorough` looks at all processes: a server may have lost its lock file, or
  * its postmaster, and pg_checksums has none. `bin_directory` is where an operator finds pg_ctl. */
 void stranger_in_directory(struct stranger *ret_stranger, const char *data_directory, const char *bin_directory,
@@ -36,8 +33,3 @@ void lock_files_clear(const char *data_directory, const char *socket_directory, 
  * `listen_addresses` as in postgresql.conf; of names only localhost is looked at. */
 status port_is_free(const char *listen_addresses, uint16_t port, const char *socket_directory,
                     const char *bin_directory, struct error *error) must_check;
-
-/* Debian starts its clusters at each boot. "" unless one of them has the data directory or the port of this member.
- * `root` is "" outside of tests. */
-void stranger_at_boot(char *ret_text, size_t size, const char *root, const char *data_directory,
-                      const char *listen_addresses, uint16_t port, const char *socket_directory);

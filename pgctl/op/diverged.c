@@ -12,6 +12,7 @@
 #include "base/directory.h"
 #include "base/file.h"
 #include "base/path.h"
+#include "base/platform/helper.h"
 #include "base/str.h"
 #include "model/topology.h"
 #include "pgctl/op/op_programs.h"
@@ -153,9 +154,8 @@ static void choose(struct pgctl *pgctl, const struct segments *segments, const c
 }
 
 static void spawn_copy(struct pgctl *pgctl, const struct segments *segments, const char *wal) {
-    const char *argv[5 + SEGMENTS_MAX + 1] = {"/bin/cp", "--reflink=auto", "--target-directory",
-                                              pgctl->diverged.directory, "--"};
-    choose(pgctl, segments, argv + 5);
+    const char *argv[4 + SEGMENTS_MAX + 1] = {HELPER, "copy", pgctl->diverged.directory};
+    choose(pgctl, segments, argv + 4);
     op_run_program(pgctl, (struct child_config){.argv = argv, .directory = wal});
 }
 
@@ -219,7 +219,7 @@ void diverged_prune(struct pgctl *pgctl) {
     uint64_t bytes = 0;
     unsigned words = 3, gone = 0;
     unsigned count = kept_find(kept, PRUNED_MAX + 1, pgctl->diverged_directory);
-    const char *argv[PRUNED_MAX + 8] = {"/bin/rm", "-rf", "--"};
+    const char *argv[PRUNED_MAX + 8] = {HELPER, "remove"};
     for (unsigned i = 0; i < count; i++)
         bytes += kept[i].bytes;
     const char *newest = strrchr(pgctl->diverged.directory, '/') + 1;

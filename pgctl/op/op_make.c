@@ -7,6 +7,7 @@
 #include "base/companion.h"
 #include "base/file.h"
 #include "base/mounted.h"
+#include "base/platform/packages.h"
 #include "base/str.h"
 #include "config/hba_removed.h"
 #include "config/marks.h"
@@ -16,6 +17,7 @@
 #include "pgctl/host/waldir.h"
 #include "pgctl/repair/fetched_wal.h"
 #include "pgctl/repair/leftovers.h"
+#include "pgctl/repair/server_log.h"
 #include "pgctl/settings/hba.h"
 #include "pgctl/settings/main_conf.h"
 #include "pgctl/state/internal.h"
@@ -99,6 +101,8 @@ static status swap_in(struct pgctl *pgctl) {
                      pgctl->data.state == DATA_COMPLETE;
     char before[PATH_MAX];
     struct error error;
+    if (!keeps_old)
+        server_log_set_aside(pgctl);
     if (label_fresh(pgctl, &error) == FAILED || (keeps_old && set_aside(pgctl, before, &error) == FAILED) ||
         datadir_swap(pgctl->config->postgresql.data_directory, pgctl->fresh_directory, &error) == FAILED) {
         op_failed(pgctl, &error);
@@ -405,8 +409,9 @@ static void clone_tablespaces_listed(struct pgctl *pgctl, const struct child_res
     char *listing;
     unsigned theirs = (unsigned)strtoul(result->output, &listing, 10) / 10000, ours = pgctl->server_version / 10000;
     if (theirs != ours && theirs != 0) {
-        op_refuse(pgctl, "%s has PostgreSQL %u, but this host has %u; install postgresql-%u, and restart ttorchd",
-                  pgctl->op.operation.upstream.name, theirs, ours, theirs);
+        op_refuse(pgctl, "%s has PostgreSQL %u, but this host has %u; %s, and restart ttorchd",
+                  pgctl->op.operation.upstream.name, theirs, ours,
+                  packages_install_server(theirs, pgctl->config->postgresql.bin_directory).text);
         return;
     }
     snprintf(state(pgctl)->tablespaces, sizeof state(pgctl)->tablespaces, "%s", listing + strspn(listing, "\n"));

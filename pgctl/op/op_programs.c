@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "base/panic.h"
+#include "base/platform/helper.h"
 #include "base/str.h"
 #include "pgctl/settings/main_conf.h"
 #include "pgctl/state/internal.h"
@@ -58,12 +59,12 @@ static void run_with_entries(struct pgctl *pgctl, const char *const first[], siz
 }
 
 void op_sync_files(struct pgctl *pgctl, const char *directory) {
-    const char *const first[] = {"/bin/sync", "--", directory};
+    const char *const first[] = {HELPER, "sync", directory};
     run_with_entries(pgctl, first, sizeof first / sizeof *first, directory);
 }
 
 void op_sync_data(struct pgctl *pgctl) {
     const char *data = pgctl->config->postgresql.data_directory;
-    const char *const first[] = {"/bin/sync", "--file-system", "--", data, STR_FORMAT("%s/pg_wal", data)};
+    const char *const first[] = {HELPER, "sync-disks", data, STR_FORMAT("%s/pg_wal", data)};
     run_with_entries(pgctl, first, sizeof first / sizeof *first, STR_FORMAT("%s/pg_tblspc", data));
 }

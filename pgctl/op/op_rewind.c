@@ -27,6 +27,7 @@
 #include "pgctl/op/hints.h"
 #include "pgctl/op/op_programs.h"
 #include "pgctl/op/op_verify.h"
+#include "pgctl/repair/server_log.h"
 #include "pgctl/settings/password.h"
 #include "pgctl/state/internal.h"
 
@@ -272,8 +273,10 @@ static void rewind_run(struct pgctl *pgctl) {
         op_refuse(pgctl, "it ran outside of ttorch, and not all WAL of that time can be kept");
     else if (judge_hints(pgctl) != NULL)
         op_refuse(pgctl, "%s", judge_hints(pgctl));
-    else if (mark(pgctl, rewinding_mark) == OK)
+    else if (mark(pgctl, rewinding_mark) == OK) {
+        server_log_set_aside(pgctl);
         pg_rewind(pgctl, "--progress", rewind_progress);
+    }
 }
 
 /* pg_rewind has copied the label of the source. */

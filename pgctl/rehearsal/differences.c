@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/file.h"
+#include "base/platform/packages.h"
 #include "base/redact.h"
 #include "base/str.h"
 #include "net/row.h"
@@ -142,9 +143,10 @@ static void compare_rules(struct pgctl *pgctl, const char *theirs) {
         if (!read_rule(pgctl, at, rule) || has_rule(pgctl, ours, rule))
             continue;
         redact_hba_line(rule);
-        problem_add(&pgctl->rehearsal.differences, "settings_differ", PROBLEM_WARNING,
-                    STR_FORMAT("editor %.140s/pg_hba.conf", pgctl->config->postgresql.data_directory),
-                    "pg_hba.conf lacks a line that the primary has, so access differs after a failover: %.90s", rule);
+        problem_add(
+            &pgctl->rehearsal.differences, "settings_differ", PROBLEM_WARNING,
+            STR_FORMAT("%s %.140s/pg_hba.conf", packages_name_editor(), pgctl->config->postgresql.data_directory),
+            "pg_hba.conf lacks a line that the primary has, so access differs after a failover: %.90s", rule);
         break;
     }
     free(ours);

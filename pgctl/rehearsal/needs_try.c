@@ -8,6 +8,7 @@
 
 #include "base/file.h"
 #include "base/path.h"
+#include "base/platform/packages.h"
 #include "base/str.h"
 #include "config/libraries.h"
 #include "net/row.h"
@@ -181,22 +182,25 @@ static void judge_order(struct serving *serving, struct problems *problems) {
     }
 }
 
-static void report_lack(struct problems *found, const struct tried_need *tried, enum problem_weight weight) {
+static void report_lack(const struct pgctl *pgctl, struct problems *found, const struct tried_need *tried,
+                        enum problem_weight weight) {
     const struct need *need = &tried->need;
     const char *name =
         need->kind == NEED_SETTING && strchr(need->name, '=') != NULL ? strchr(need->name, '=') + 1 : need->name;
     struct problems one = {0};
     if (need->kind == NEED_LIBRARY)
-        problem_add(&one, "library", weight, "install the library's package on this host",
-                    "the library %.70s is not installed, and %s needs it", name, need->user);
+        problem_add(
+            &one, "library", weight,
+            packages_install_library(pgctl->server_version / 10000, pgctl->config->postgresql.bin_directory).text,
+            "the library %.70s is not installed, and %s needs it", name, need->user);
     else if (need->kind == NEED_DICTIONARY)
         problem_add(&one, "dictionary", weight, "copy its files from another host's directory tsearch_data",
                     "a text search dictionary of %.50s cannot be used: %s", need->user, tried->fault);
     else if (need->kind == NEED_SETTING && strncasecmp(need->name, "timezone", strlen("timezone")) == 0)
-        problem_add(&one, "time_zone", weight, "install the zone's file; on Debian 13: apt install tzdata-legacy",
+        problem_add(&one, "time_zone", weight, packages_install_time_zones().text,
                     "the time zone %.40s of %.50s cannot be used: %s", name, need->user, tried->fault);
     else
-        problem_add(&one, "locale", weight, "create it with \"dpkg-reconfigure locales\", then ttorch restart",
+        problem_add(&one, "locale", weight, STR_FORMAT("%s; then ttorch restart", packages_install_locale(name).text),
                     "the locale %.30s of %.50s cannot be used: %s", name, need->user, tried->fault);
     const Problem *same = problem_of_kind(found->list, found->count, one.list[0].kind);
     if (same == NULL || (one.list[0].unfit && !same->unfit))
@@ -226,9 +230,9 @@ static void conclude(struct pgctl *pgctl) {
         if (tried->fault[0] == '\0')
             continue;
         if (find_stored(stored, &tried->need, &before))
-            report_lack(&serving->found, tried, PROBLEM_UNFIT);
+            report_lack(pgctl, &serving->found, tried, PROBLEM_UNFIT);
         else if (!may_be_elsewhere(pgctl, &tried->need))
-            report_lack(&serving->found, tried, PROBLEM_WARNING);
+            report_lack(pgctl, &serving->found, tried, PROBLEM_WARNING);
     }
     free(stored);
     end_round(pgctl);

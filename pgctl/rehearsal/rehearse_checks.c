@@ -10,6 +10,8 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
+#include "base/platform/packages.h"
+#include "base/platform/service.h"
 #include "base/redact.h"
 #include "base/str.h"
 #include "net/row.h"
@@ -145,8 +147,9 @@ static void take_mistake(struct pgctl *pgctl, const PGresult *result, const char
     const char *name = strrchr(file, '/') != NULL ? strrchr(file, '/') + 1 : file;
     if (weight == PROBLEM_NO_TAKEOVER && unblock_is_possible(file)) /* a takeover makes that line a comment */
         weight = PROBLEM_CRITICAL;
-    problem_add(found(pgctl), "settings_file", weight, STR_FORMAT("editor +%.10s %.120s", line, file),
-                "%.40s, line %.10s: %.70s: %s", name, line, rest, consequence);
+    problem_add(found(pgctl), "settings_file", weight,
+                STR_FORMAT("%s +%.10s %.120s", packages_name_editor(), line, file), "%.40s, line %.10s: %.70s: %s",
+                name, line, rest, consequence);
 }
 
 /* After a takeover PostgreSQL goes on with the file that it was started with, outside of the data directory. ttorchd
@@ -342,6 +345,10 @@ static void check_wal_sender(struct pgctl *pgctl) {
 
 /* ---- PostgreSQL's programs ---- */
 
+static struct words advise_reinstall(const struct pgctl *pgctl) {
+    return packages_reinstall_server(pgctl->server_version / 10000, pgctl->config->postgresql.bin_directory);
+}
+
 static void on_version(void *user, const struct child_result *result) {
     struct pgctl *pgctl = user;
     unsigned version;
@@ -352,7 +359,7 @@ static void on_version(void *user, const struct child_result *result) {
         return;
     }
     if (version_parse(&version, result->output, &error) == FAILED || version / 10000 != pgctl->server_version / 10000)
-        problem_add(&pgctl->rehearsal.outdated, "programs", PROBLEM_CRITICAL, "apt install --reinstall postgresql",
+        problem_add(&pgctl->rehearsal.outdated, "programs", PROBLEM_CRITICAL, advise_reinstall(pgctl).text,
                     "the programs in %.60s do not belong to PostgreSQL %u: it cannot start again",
                     pgctl->config->postgresql.bin_directory, pgctl->server_version / 10000);
     problems_join(found(pgctl), &pgctl->rehearsal.outdated);
@@ -368,7 +375,7 @@ static uint64_t fingerprint(struct pgctl *pgctl) {
         if (stat(pgctl_program(pgctl, *name, path), &at) == 0 && access(path, X_OK) == 0)
             all = all * 31 + at.st_ino + (uint64_t)at.st_mtim.tv_sec;
         else
-            problem_add(found(pgctl), "programs", PROBLEM_CRITICAL, "apt install --reinstall postgresql",
+            problem_add(found(pgctl), "programs", PROBLEM_CRITICAL, advise_reinstall(pgctl).text,
                         "%.100s is missing: PostgreSQL could not start again", path);
     return all;
 }
@@ -438,8 +445,9 @@ static void check_disks(struct pgctl *pgctl) {
 
 static void refuse_peer(struct pgctl *pgctl, const struct slot *peer, const char *why, bool refused) {
     const char *words = strstr(why, "FATAL:  ");
-    const char *remedy = refused ? STR_FORMAT("on %s: systemctl reload 'ttorchd@*'", peer->member)
-                                 : STR_FORMAT("let this host reach TCP port %u of %.80s", peer->port, peer->host);
+    const char *remedy =
+        refused ? STR_FORMAT("on %s: %s", peer->member, service_advise_elsewhere("reload", pgctl->config->file).text)
+                : STR_FORMAT("let this host reach TCP port %u of %.80s", peer->port, peer->host);
     problem_add(found(pgctl), "standby_login", PROBLEM_CRITICAL, remedy,
                 "it cannot log in to %s as %.30s, so it could not follow it as primary: %.90s", peer->member,
                 pgctl->config->replication.user, words != NULL ? words + 8 : why);

@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "base/file.h"
+#include "base/platform/packages.h"
 #include "base/str.h"
 #include "config/libraries.h"
 #include "config/named_files.h"
@@ -116,7 +117,8 @@ static void check_preloaded(struct pgctl *pgctl, const char *name) {
     if (is_relative || library_is_installed(programs, serving->library_path, name) ||
         !library_is_installed(programs, NULL, "pgoutput") || has_found(serving, "library"))
         return;
-    problem_add(&serving->found, "library", PROBLEM_UNFIT, "install the library's package on this host",
+    problem_add(&serving->found, "library", PROBLEM_UNFIT,
+                packages_install_library(pgctl->server_version / 10000, programs).text,
                 "the library %.80s of shared_preload_libraries is not installed any more", name);
 }
 

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "base/file.h"
+#include "base/platform/helper.h"
 #include "base/proc.h"
 #include "guard/process.h"
 #include "pgctl/host/waldir.h"
@@ -50,10 +51,9 @@ void leftovers_removal(const struct pgctl *pgctl, struct removal *ret_removal) {
     const char **at = ret_removal->argv;
     struct paths *tablespaces = &ret_removal->tablespaces;
     tablespaces->count = 0;
-    *at++ = "/bin/rm";
-    *at++ = "-rf";
-    *at++ = "--one-file-system"; /* somebody may have mounted an archive in the data directory */
-    *at++ = "--";
+    *at++ = HELPER_PROGRAM;
+    *at++ = helper_option;
+    *at++ = "remove"; /* it spares an archive that somebody has mounted in the data directory */
     for (unsigned i = 0; i < count; i++)
         tablespaces_of_leftover(tablespaces, leftovers[i], pgctl->config->postgresql.data_directory,
                                 pgctl->config->member, pgctl->server_version / 10000);

@@ -1,5 +1,6 @@
 #include "pgctl/repair/server_log.h"
 
+#include <fcntl.h>
 #include <pwd.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -8,6 +9,7 @@
 #include <unistd.h>
 
 #include "base/file.h"
+#include "base/platform/subtree.h"
 #include "base/redact.h"
 #include "base/str.h"
 
@@ -34,9 +36,28 @@ bool server_log_find_collected(const struct pgctl *pgctl, const char *destinatio
     return is_named;
 }
 
+#define COLLECTED "%s/log"
+#define SET_ASIDE "%s.ttorch-log"
+
+/* If an earlier try has moved them, the directory has the source's logs now. */
+void server_log_set_aside(const struct pgctl *pgctl) {
+    const char *data = pgctl->config->postgresql.data_directory;
+    struct stat info;
+    if (lstat(STR_FORMAT(COLLECTED, data), &info) == 0 && S_ISDIR(info.st_mode))
+        (void)renameat2(AT_FDCWD, STR_FORMAT(COLLECTED, data), AT_FDCWD, STR_FORMAT(SET_ASIDE, data), RENAME_NOREPLACE);
+}
+
+static void put_back(struct pgctl *pgctl) {
+    const char *data = pgctl->config->postgresql.data_directory;
+    const char *own = STR_FORMAT(SET_ASIDE, data), *place = STR_FORMAT(COLLECTED, data);
+    if (file_exists(own) && (subtree_remove(place, NULL) == FAILED || rename(own, place) != 0))
+        pgctl_notice(pgctl, "PostgreSQL's earlier logs stay in %s", own);
+}
+
 void server_log_begin(struct pgctl *pgctl) {
     char list[PATH_MAX];
     struct stat log;
+    put_back(pgctl);
     pgctl->op.log_offset = stat(pgctl->log_path, &log) == 0 ? (long)log.st_size : 0;
     pgctl->op.logs_at = find_list(pgctl, list, &log) ? log.st_mtim : (struct timespec){0};
 }

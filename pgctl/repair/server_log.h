@@ -5,6 +5,9 @@
 
 /* The file to which the collector writes "stderr", "csvlog" or "jsonlog" now; "" = any of them. False: none. */
 bool server_log_find_collected(const struct pgctl *pgctl, const char *destination, char ret_path[static PATH_MAX]);
+/* The collector writes into "log" in the data directory by default. A rewind or a clone would put the source's logs in
+ * the place of this server's, which tell why it has failed. So this moves them out until the next start. */
+void server_log_set_aside(const struct pgctl *pgctl);
 /* Before a start. */
 void server_log_begin(struct pgctl *pgctl);
 /* The newest lines that the guard has kept have this text. */

@@ -98,6 +98,7 @@ struct pgctl {
     struct rehearsal rehearsal;
     struct fallback fallback;
 
+    struct child *boot_looker;     /* asks systemd what boot_tick wants to know */
     struct child *remover;         /* see leftovers.h */
     struct child *address_checker; /* see address.h */
     struct trial trial;
@@ -107,7 +108,7 @@ struct pgctl {
         nsec due;        /* the next look */
         uint64_t serial; /* of the operation that had ended before the last look; 0 = one was under way */
     } restored;
-    uv_timer_t boot_tick; /* looks whether Debian would start a PostgreSQL in our place; closed after all others */
+    uv_timer_t boot_tick; /* looks whether the host would start a PostgreSQL in our place; closed after all others */
     bool closing;
     void (*closed)(void *user);
     void *closed_user;

@@ -20,6 +20,7 @@
 #include <unistd.h>
 
 #include "base/file.h"
+#include "base/platform/helper.h"
 #include "base/redact.h"
 #include "base/str.h"
 #include "net/row.h"
@@ -135,7 +136,7 @@ static void synced(void *user, const struct child_result *result) {
 /* Syncs the files that PostgreSQL did not sync, and has it write a checkpoint, after which the WAL has whole pages
  * again. */
 static void sync_disks(struct pgctl *pgctl) {
-    const char *const argv[] = {"/bin/sync", "-f", pgctl->config->postgresql.data_directory, NULL};
+    const char *const argv[] = {HELPER, "sync-disks", pgctl->config->postgresql.data_directory, NULL};
     const struct child_config config = {.argv = argv, .ended = synced, .user = pgctl};
     struct error error;
     pgctl->slots.checkpointed = false;

@@ -16,6 +16,11 @@ USERS_COMMANDS = {"publish/hook.c"}
 START_NO_CLIENT = {  # Every other file that starts a program must ask sql_program_variable.
     "base/subprocess.c": "what its callers name",
     "base/subprocess.h": "what its callers name",
+    "base/platform/firewalld.c": "firewall-cmd",
+    "base/platform/helper.c": "what its callers name",
+    "base/platform/layout.c": "pg_config, and postgres --version",
+    "base/platform/service.c": "systemctl and journalctl",
+    "base/platform/units.c": "systemctl",
     "cli/config/config_text.c": "the user's editor",
     "cli/demo/cluster.c": "ttorchd",
     "cli/restore/keeper.c": "a restored server",

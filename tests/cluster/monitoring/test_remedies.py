@@ -38,7 +38,7 @@ def type_remedy(asked, row):
     host = cluster[row["remedy_host"]] if row["remedy_host"] else asked
     if remedy.startswith("on the primary: "):
         host, remedy = cluster.primary(), remedy.removeprefix("on the primary: ")
-    if remedy.startswith("systemctl start ttorchd@"):
+    if remedy.startswith("start ttorchd"):
         host.start()
     elif remedy.startswith("on the primary, as another superuser: "):
         session = cluster.primary().connect(user="another")

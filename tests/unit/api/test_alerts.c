@@ -15,6 +15,7 @@
 #include "api/incidents.h"
 #include "api/reports.h"
 #include "api/webhook.h"
+#include "base/platform/platform.h"
 #include "base/str.h"
 #include "tests/unit/twice.h"
 
@@ -35,6 +36,7 @@ static int begin(void **state) {
     memset(seen, 0, sizeof seen);
     clock_ms = 1000000;
     config = calloc(1, sizeof *config);
+    platform_root = "/nowhere"; /* a host without systemd */
     snprintf(config->file, sizeof config->file, "/etc/ttorch/shop.yaml");
     alerts.has_way[ALERT_BY_COMMAND] = true;
     config->publish.health.lag_warning_ms = 5000;
@@ -241,9 +243,9 @@ static void test_what_ends_an_alert(void **state) {
         void (*happens)(void);
         const char *kind, *remedy;
     } rows[] = {
-        {m3_is_off, "unreachable", "systemctl start ttorchd@shop"},
-        {m2_and_m3_are_off, "no_majority", "systemctl start ttorchd@shop"},
-        {m3_is_in_maintenance, "degraded", "systemctl start ttorchd@shop"},
+        {m3_is_off, "unreachable", "start ttorchd"},
+        {m2_and_m3_are_off, "no_majority", "start ttorchd"},
+        {m3_is_in_maintenance, "degraded", "start ttorchd"},
         {the_primary_does_not_start, "down", "ttorch why"}, /* it may have the only copy */
         {m3_does_not_start, "down", "ttorch reclone m3"},
         {m2_lags, "lag", "ttorch maintenance m2"},
@@ -254,7 +256,7 @@ static void test_what_ends_an_alert(void **state) {
         {m2_of_two_lags, "lag", "vmstat 1 5"},
         {m2_lags_and_m3_is_off, "lag", "vmstat 1 5"},
         {m2_has_a_long_query, "response", "SELECT pg_cancel_backend(7)"},
-        {commits_wait, "commits_wait", "systemctl start ttorchd@shop"},
+        {commits_wait, "commits_wait", "start ttorchd"},
         {a_clock_is_wrong, "clock", "timedatectl set-ntp true"},
     };
     for (unsigned i = 0; i < sizeof rows / sizeof *rows; i++) {

@@ -5,6 +5,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/platform/platform.h"
 #include "tests/unit/config_world.h"
 
 static char directory[] = "/tmp/ttorch-config.XXXXXX";
@@ -209,33 +210,37 @@ static void test_certificate_files(void **state) {
 
 static void make_program(const char *version) {
     char name[64];
-    snprintf(name, sizeof name, "lib/%s", version);
-    mkdir(path_of("lib"), 0755);
+    snprintf(name, sizeof name, "usr/lib/postgresql/%s", version);
     mkdir(path_of(name), 0755);
-    snprintf(name, sizeof name, "lib/%s/bin", version);
+    snprintf(name, sizeof name, "usr/lib/postgresql/%s/bin", version);
     mkdir(path_of(name), 0755);
-    snprintf(name, sizeof name, "lib/%s/bin/postgres", version);
+    snprintf(name, sizeof name, "usr/lib/postgresql/%s/bin/postgres", version);
     write_file(name, "", 0755);
 }
 
 static void test_programs(void **state) {
     (void)state;
-    char pattern[128], found[256], data[128];
-    snprintf(pattern, sizeof pattern, "%s", path_of("lib/*/bin/postgres"));
+    char found[256], data[128], *path = strdup(getenv("PATH"));
+    platform_root = directory;
+    setenv("PATH", "", 1);
+    assert_int_equal(system(STR_FORMAT("/bin/mkdir -p %s/usr/lib/postgresql", directory)), 0);
     snprintf(data, sizeof data, "%s", path_of("data"));
-    assert_false(programs_find(pattern, data, found, sizeof found));
+    assert_false(programs_find(data, found, sizeof found));
     make_program("9.6");
     make_program("15");
     make_program("14");
-    assert_true(programs_find(pattern, data, found, sizeof found));
-    assert_string_equal(found, path_of("lib/15/bin")); /* the newest, as a number */
+    assert_true(programs_find(data, found, sizeof found));
+    assert_string_equal(found, path_of("usr/lib/postgresql/15/bin")); /* the newest, as a number */
     assert_int_equal(mkdir(data, 0700), 0);
     write_file("data/PG_VERSION", "14\n", 0600);
-    assert_true(programs_find(pattern, data, found, sizeof found));
-    assert_string_equal(found, path_of("lib/14/bin")); /* that of the data directory */
+    assert_true(programs_find(data, found, sizeof found));
+    assert_string_equal(found, path_of("usr/lib/postgresql/14/bin")); /* that of the data directory */
     write_file("data/PG_VERSION", "13\n", 0600);
-    assert_true(programs_find(pattern, data, found, sizeof found));
-    assert_string_equal(found, path_of("lib/15/bin"));
+    assert_true(programs_find(data, found, sizeof found));
+    assert_string_equal(found, path_of("usr/lib/postgresql/15/bin"));
+    platform_root = "";
+    setenv("PATH", path, 1);
+    free(path);
 }
 
 /* A change for all members, tried by one whose own file has that setting. Another host may have none. */

@@ -14,6 +14,7 @@
 #include <unistd.h>
 
 #include "base/file.h"
+#include "base/platform/servers.h"
 #include "guard/process.h"
 #include "net/known_addresses.h"
 #include "net/resolve.h"
@@ -328,11 +329,13 @@ static void clusters_of_debian_are_seen(void **state) {
     };
     char root[128], text[REASON_MAX_LENGTH + 1];
     snprintf(root, sizeof root, "%s/root", top);
+    platform_root = root;
     put("etc/systemd/system/multi-user.target.wants/postgresql.service", "");
     for (unsigned i = 0; i < sizeof cases / sizeof *cases; i++) {
         put("etc/postgresql/15/main/postgresql.conf", cases[i].settings);
         put("etc/postgresql/15/main/start.conf", cases[i].start);
-        stranger_at_boot(text, sizeof text, root, "/data/shop", i < 5 ? "*" : "10.0.0.1", 5432, "/run/shop");
+        servers_warn_of_boot(&(struct server_place){"/data/shop", i < 5 ? "*" : "10.0.0.1", "/run/shop", 5432}, false,
+                             text, sizeof text);
         if (strstr(text, cases[i].found) == NULL || (cases[i].found[0] == '\0') != (text[0] == '\0'))
             fail_msg("case %u: \"%s\"", i, text);
     }
@@ -342,7 +345,8 @@ static void clusters_of_debian_are_seen(void **state) {
     snprintf(settings, sizeof settings, "data_directory = '%s'\nport = 5433\n", root);
     put("etc/postgresql/15/main/postgresql.conf", settings);
     put("etc/postgresql/15/main/start.conf", "auto\n");
-    stranger_at_boot(text, sizeof text, root, link, "*", 5432, "/run/shop");
+    servers_warn_of_boot(&(struct server_place){link, "*", "/run/shop", 5432}, false, text, sizeof text);
+    platform_root = "";
     assert_non_null(strstr(text, "disabled >"));
 }
 
@@ -357,18 +361,16 @@ static void the_unit_of_a_process_is_found(void **state) {
         {"0::/user.slice/user-0.slice/session-1.scope\n", ""},
         {"0::/.service\n", ""},
     };
-    char path[128], unit[96];
+    char path[128];
     struct error error;
     (void)state;
     snprintf(path, sizeof path, "%s/cgroup", top);
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         assert_int_equal(file_write(path, 0600, cases[i].groups, &error), OK);
-        stranger_unit(unit, sizeof unit, path);
-        assert_string_equal(unit, cases[i].unit);
+        assert_string_equal(service_read_unit(path).text, cases[i].unit);
     }
     unlink(path);
-    stranger_unit(unit, sizeof unit, path); /* the process has ended */
-    assert_string_equal(unit, "");
+    assert_string_equal(service_read_unit(path).text, ""); /* the process has ended */
 }
 
 /* Its daemon starts while no name server answers. */

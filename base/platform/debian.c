@@ -1,0 +1,118 @@
+#include "base/platform/debian.h"
+
+#include <errno.h>
+#include <glob.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+
+#include "base/file.h"
+#include "base/path.h"
+#include "base/platform/layout.h"
+
+#define CLUSTERS   "/etc/postgresql"
+#define START_CONF CLUSTERS "/%s/start.conf"
+#define WAS_AUTO   "manual # ttorch: was auto"
+
+/* ---- start.conf ---- */
+
+/* Finds the mode: the first word that is not in a comment. */
+static const char *find_mode(const char *text) {
+    const char *at = text + strspn(text, " \t\r\n");
+    while (*at == '#')
+        at = str_next_line(at), at += strspn(at, " \t\r\n");
+    return at;
+}
+
+static bool is_auto(const char *mode) { return str_starts_with(mode, "auto") && strchr(" \t\r\n#", mode[4]) != NULL; }
+
+/* A cluster without the file starts at boot. Returns NULL, with errno, if the file cannot be read. */
+static char *read_start_conf(const struct server *server) {
+    char *text = file_read(PLATFORM_PATH(START_CONF, server->name));
+    return text == NULL && errno == ENOENT ? strdup("auto\n") : text;
+}
+
+status debian_set_start(const struct server *server, enum debian_start start, struct error *error) {
+    const char *path = PLATFORM_PATH(START_CONF, server->name);
+    char *text = read_start_conf(server), *changed;
+    if (text == NULL)
+        return error_set(error, "%s: %s", path, strerror(errno));
+    const char *mode = find_mode(text);
+    bool is_ours = str_starts_with(mode, WAS_AUTO), exists = file_exists(path);
+    struct file_options options = file_options_of(exists ? path : PLATFORM_PATH(CLUSTERS "/%s", server->name));
+    options.mode = exists ? options.mode : 0644;
+    const char *const modes[] = {[DEBIAN_NEVER] = "manual", [DEBIAN_NOT_NOW] = WAS_AUTO, [DEBIAN_AS_BEFORE] = "auto"};
+    status result = OK;
+    if (is_ours || is_auto(mode)) {
+        if (asprintf(&changed, "%.*s%s%s", (int)(mode - text), text, modes[start],
+                     mode + strlen(is_ours ? WAS_AUTO : "auto")) < 0)
+            changed = NULL;
+        result = changed != NULL ? file_replace(path, &options, changed, error) : error_set(error, "out of memory");
+        free(changed);
+    }
+    free(text);
+    return result;
+}
+
+struct words debian_advise_start(const struct server *server, const char *mode) {
+    return words_format("echo %s >" START_CONF, mode, server->name);
+}
+
+/* ---- clusters ---- */
+
+/* postgresql.service starts those clusters whose mode is "auto". */
+static bool starts_at_boot(const struct server *server) {
+    char target[32];
+    struct stat link;
+    if (lstat(PLATFORM_PATH("%s", SERVICE_PERMANENT "/multi-user.target.wants/postgresql.service"), &link) != 0)
+        return false;
+    if (path_read_link(PLATFORM_PATH(SERVICE_PERMANENT "/%s", server->unit), target, sizeof target) &&
+        strcmp(target, "/dev/null") == 0)
+        return false;
+    char *text = read_start_conf(server);
+    bool starts = text != NULL && is_auto(find_mode(text));
+    free(text);
+    return starts;
+}
+
+static void describe(struct server *server, const char *version, const char *name) {
+    *server = (struct server){.is_debians = true};
+    STR_SET(server->name, "%s/%s", version, name);
+    STR_SET(server->unit, "postgresql@%s-%s.service", version, name);
+    STR_SET(server->config_file, CLUSTERS "/%s/postgresql.conf", server->name);
+    STR_SET(server->pid_file, LAYOUT_SOCKET_DIRECTORY "/%s-%s.pid", version, name);
+}
+
+void debian_visit_clusters(pid_t postmaster, server_visitor *visit, void *user) {
+    glob_t found;
+    const struct words unit = postmaster != 0 ? service_of_process(postmaster) : (struct words){""};
+    if (glob(PLATFORM_PATH("%s", CLUSTERS "/*/*/postgresql.conf"), 0, NULL, &found) != 0)
+        return;
+    for (size_t i = 0; i < found.gl_pathc; i++) {
+        struct server server;
+        char version[32], name[96], port[16] = "5432";
+        if (sscanf(found.gl_pathv[i] + strlen(platform_root), CLUSTERS "/%31[^/]/%95[^/]", version, name) != 2)
+            continue;
+        describe(&server, version, name);
+        platform_read_setting(server.config_file, "data_directory", server.data_directory,
+                              sizeof server.data_directory);
+        platform_read_setting(server.config_file, "port", port, sizeof port);
+        platform_read_setting(STR_FORMAT("%s/postgresql.auto.conf", server.data_directory), "port", port, sizeof port);
+        server.port = (unsigned)strtoul(port, NULL, 10);
+        server.starts_at_boot = starts_at_boot(&server);
+        server.runs = strcmp(unit.text, server.unit) == 0;
+        visit(user, &server);
+    }
+    globfree(&found);
+}
+
+bool debian_name_cluster(struct server *ret_server, const char *data_directory, const char *programs) {
+    if (layout_of(programs) != LAYOUT_DEBIAN || !file_exists(PLATFORM_PATH("%s", CLUSTERS)))
+        return false;
+    const char *version = STR_FORMAT("%u", layout_read_major(data_directory)), *name = strrchr(data_directory, '/') + 1;
+    describe(ret_server, version, STR_FORMAT("%.50s", name));
+    for (unsigned number = 2; file_exists(PLATFORM_PATH("%s", ret_server->config_file)); number++)
+        describe(ret_server, version, STR_FORMAT("%.50s%u", name, number));
+    STR_SET(ret_server->data_directory, "%s", data_directory);
+    ret_server->is_new = true;
+    return true;
+}

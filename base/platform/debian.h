@@ -1,0 +1,18 @@
+/* Debian's clusters in /etc/postgresql, as postgresql-common manages them. */
+#pragma once
+#include "base/platform/server.h"
+
+void debian_visit_clusters(pid_t postmaster, server_visitor *visit, void *user);
+/* Describes a cluster for a data directory that has none, under a name that is free. False: these programs, or this
+ * host, are not Debian's. */
+bool debian_name_cluster(struct server *ret_server, const char *data_directory, const char *programs);
+
+enum debian_start {
+    DEBIAN_NEVER,     /* it no longer starts at boot */
+    DEBIAN_NOT_NOW,   /* the same, until DEBIAN_AS_BEFORE */
+    DEBIAN_AS_BEFORE, /* also for a new cluster, which then starts at boot */
+};
+/* Changes its start.conf, unless an operator has chosen "manual" or "disabled" there. */
+status debian_set_start(const struct server *server, enum debian_start start, struct error *error) must_check;
+/* The command that writes this mode into its start.conf. */
+struct words debian_advise_start(const struct server *server, const char *mode);

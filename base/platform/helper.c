@@ -1,0 +1,161 @@
+#include "base/platform/helper.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <signal.h>
+#include <stdlib.h>
+#include <sys/prctl.h>
+#include <unistd.h>
+
+#include "base/platform/servers.h"
+#include "base/platform/subtree.h"
+
+enum { EXIT_NO_RIGHTS = 126, EXIT_NOT_FOUND = 127, OPTION_MAX = 32 };
+
+const char helper_option[] = "--helper";
+
+/* ---- the caller's side ---- */
+
+const char **helper_bind(const char *const argv[]) {
+    bool is_helper = strcmp(argv[0], HELPER_PROGRAM) == 0;
+    size_t count = 0;
+    while (argv[count] != NULL)
+        count++;
+    const char **all = calloc(1, (count + 4) * sizeof *all + OPTION_MAX);
+    if (all == NULL)
+        return NULL;
+    memcpy(all + (is_helper ? 0 : 3), argv, count * sizeof *argv);
+    char *option = (char *)(all + count + 4);
+    snprintf(option, OPTION_MAX, "%s=%d", helper_option, (int)getpid());
+    all[0] = HELPER_PROGRAM;
+    all[1] = option;
+    if (!is_helper)
+        all[2] = "run";
+    return all;
+}
+
+struct words helper_name_entering(void) {
+    return words_format("/proc/%d/exe %s enter", (int)getpid(), helper_option);
+}
+
+/* ---- chores ---- */
+
+static int report(status result, const struct error *error) {
+    if (result == FAILED)
+        fprintf(stderr, "%s\n", error->text);
+    return result == OK ? EXIT_SUCCESS : EXIT_FAILURE;
+}
+
+static int run_program(char **words) {
+    if (words[0][strcspn(words[0], "/=")] == '=' && words[1] != NULL)
+        putenv(*words++);
+    execvp(words[0], words);
+    int problem = errno;
+    fprintf(stderr, "could not run %s: %s\n", words[0], strerror(problem));
+    return problem == ENOENT ? EXIT_NOT_FOUND : EXIT_NO_RIGHTS;
+}
+
+static int remove_paths(char **words) {
+    struct error error;
+    int code = EXIT_SUCCESS;
+    for (; *words != NULL; words++)
+        code |= report(subtree_remove(*words, &error), &error);
+    return code;
+}
+
+static int copy_files(char **words) {
+    struct error error;
+    status result = OK;
+    for (char **file = words + 1; *file != NULL && result == OK; file++)
+        result = subtree_copy(*file, STR_FORMAT("%s/%s", words[0], *file), &error);
+    return report(result, &error);
+}
+
+static int copy_tree(char **words) {
+    struct error error;
+    return report(subtree_copy(words[0], words[1], &error), &error);
+}
+
+static int flush_paths(char **words, int (*flush)(int fd)) {
+    for (; *words != NULL; words++) {
+        int fd = open(*words, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+        if (fd < 0 || flush(fd) != 0) {
+            fprintf(stderr, "could not sync %s: %s\n", *words, strerror(errno));
+            return EXIT_FAILURE;
+        }
+        close(fd);
+    }
+    return EXIT_SUCCESS;
+}
+
+static int sync_files(char **words) { return flush_paths(words, fsync); }
+static int sync_disks(char **words) { return flush_paths(words, syncfs); }
+
+static int look_at_boot(char **words) {
+    char text[ERROR_TEXT_MAX];
+    const struct server_place place = {words[0], words[1], words[2], (unsigned)strtoul(words[3], NULL, 10)};
+    servers_warn_of_boot(&place, true, text, sizeof text);
+    return fputs(text, stdout) >= 0 && fflush(stdout) == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
+}
+
+/* The postmaster moves first, so each child is either in the list or starts in the new group. A child can have ended.
+ */
+static bool move_family(const char *group, char **words) {
+    int fd = open(STR_FORMAT("%s/cgroup.procs", group), O_WRONLY | O_CLOEXEC);
+    if (fd < 0)
+        return false;
+    bool has_moved = write(fd, words[0], strlen(words[0])) > 0 && write(fd, words[1], strlen(words[1])) > 0;
+    FILE *children = fopen(STR_FORMAT("/proc/%s/task/%s/children", words[0], words[0]), "re");
+    for (char child[16]; children != NULL && fscanf(children, "%15s", child) == 1;)
+        (void)!write(fd, child, strlen(child));
+    if (children != NULL)
+        fclose(children);
+    close(fd);
+    return has_moved;
+}
+
+/* systemd has its groups in cgroup v2, in a hierarchy of v1 with its name, or in both. */
+static int enter_own_group(char **words) {
+    char line[1024];
+    bool has_moved = false;
+    FILE *groups = fopen("/proc/self/cgroup", "re");
+    while (groups != NULL && fgets(line, sizeof line, groups) != NULL) {
+        line[strcspn(line, "\n")] = '\0';
+        const char *path = strchr(line, '/');
+        if (path != NULL && str_starts_with(line, "0::"))
+            has_moved |= move_family(STR_FORMAT("/sys/fs/cgroup%s", path), words) ||
+                         move_family(STR_FORMAT("/sys/fs/cgroup/unified%s", path), words);
+        else if (path != NULL && strstr(line, ":name=systemd:") != NULL)
+            has_moved |= move_family(STR_FORMAT("/sys/fs/cgroup/systemd%s", path), words);
+    }
+    if (groups != NULL)
+        fclose(groups);
+    if (!has_moved)
+        fprintf(stderr, "could not move process %s into this unit\n", words[0]);
+    return has_moved ? EXIT_SUCCESS : EXIT_FAILURE;
+}
+
+/* ---- the helper's process ---- */
+
+static const struct chore {
+    const char *name;
+    int fewest_words;
+    int (*run)(char **words);
+} chores[] = {{"run", 1, run_program},           {"remove", 0, remove_paths},  {"copy", 1, copy_files},
+              {"copy-tree", 2, copy_tree},       {"sync", 0, sync_files},      {"sync-disks", 0, sync_disks},
+              {"look-at-boot", 4, look_at_boot}, {"enter", 2, enter_own_group}};
+
+/* glibc passes the command line to constructors. So every program that links this file can be its helper, also a test.
+ */
+__attribute__((constructor)) static void become_helper(int argc, char **argv) {
+    if (argc < 3 || !str_starts_with(argv[0], "/proc/") || !str_starts_with(argv[1], helper_option))
+        return;
+    const char *parent = strchr(argv[1], '=');
+    /* The parent can have ended before the signal was set. */
+    if (parent != NULL && (prctl(PR_SET_PDEATHSIG, SIGKILL) != 0 || getppid() != strtol(parent + 1, NULL, 10)))
+        _exit(EXIT_FAILURE);
+    for (size_t i = 0; i < sizeof chores / sizeof *chores; i++)
+        if (strcmp(argv[2], chores[i].name) == 0 && argc - 3 >= chores[i].fewest_words)
+            _exit(chores[i].run(argv + 3));
+    _exit(EXIT_FAILURE);
+}

@@ -1,0 +1,24 @@
+/* Each program of ttorch is its own helper, so that it needs no setpriv, rm, cp or sync on the host. For work that must
+ * not block it, it starts itself again with a command line that HELPER begins. That process ends before main().
+ *
+ *   run [NAME=VALUE] PROGRAM WORD...   becomes that program
+ *   remove PATH...                     like rm -rf --one-file-system
+ *   copy DIRECTORY FILE...             copies the files into the directory
+ *   copy-tree FROM TO                  copies all that is in one directory into another one
+ *   sync PATH..., sync-disks PATH...   flushes these files, or their whole file systems
+ *   look-at-boot DATA ADDRESSES SOCKETS PORT   prints servers_warn_of_boot
+ */
+#pragma once
+#include "base/platform/platform.h"
+
+/* It is the running program, also after an upgrade has replaced its file. */
+#define HELPER_PROGRAM "/proc/self/exe"
+extern const char helper_option[];
+#define HELPER HELPER_PROGRAM, helper_option
+
+/* Returns a command line, to be freed, with which `argv` is killed when the calling thread ends. libuv's spawn has no
+ * hook for that. `argv` can be a command line of the helper. NULL: out of memory. */
+const char **helper_bind(const char *const argv[]);
+/* Returns the start of a command line for a unit. Followed by a postmaster and its parent, it moves both and the
+ * postmaster's children into that unit. It works while this process lives. */
+struct words helper_name_entering(void);

@@ -1,0 +1,76 @@
+#include "base/platform/packages.h"
+
+#include "base/platform/distribution.h"
+#include "base/platform/layout.h"
+
+static struct words choose(const char *on_debian, const char *on_rhel, const char *elsewhere) {
+    const char *const texts[] = {[FAMILY_DEBIAN] = on_debian, [FAMILY_RHEL] = on_rhel, [FAMILY_OTHER] = elsewhere};
+    return words_format("%s", texts[distribution_find_family()]);
+}
+
+/* PGDG's packages have the version in their names, and those of the distribution do not. */
+static struct words name_rpm(unsigned major, const char *programs) {
+    bool has_version = major != 0 && layout_of(programs) != LAYOUT_DISTRIBUTION;
+    return has_version ? words_format("postgresql%u", major) : words_format("postgresql");
+}
+
+struct words packages_install_server(unsigned major, const char *programs) {
+    if (major == 0)
+        return choose("apt install postgresql", "dnf install postgresql-server postgresql-contrib",
+                      "install PostgreSQL's server");
+    return choose(STR_FORMAT("apt install postgresql-%u", major),
+                  layout_of(programs) == LAYOUT_DISTRIBUTION
+                      ? STR_FORMAT("dnf module switch-to postgresql:%u", major)
+                      : STR_FORMAT("dnf install postgresql%u-server postgresql%u-contrib", major, major),
+                  STR_FORMAT("install PostgreSQL %u", major));
+}
+
+struct words packages_reinstall_server(unsigned major, const char *programs) {
+    const struct words rpm = name_rpm(major, programs);
+    const char *advice = STR_FORMAT("install PostgreSQL %u in that directory again", major);
+    if (layout_of(programs) == LAYOUT_OTHER)
+        return words_format("%s", advice);
+    return choose(STR_FORMAT("apt install --reinstall postgresql-%u postgresql-client-%u", major, major),
+                  STR_FORMAT("dnf reinstall %s %s-server", rpm.text, rpm.text), advice);
+}
+
+struct words packages_install_client(void) {
+    return choose("apt install postgresql-client", "dnf install postgresql", "install PostgreSQL's client programs");
+}
+
+/* Debian's server package includes the modules of contrib. */
+struct words packages_install_library(unsigned major, const char *programs) {
+    static const char advice[] = "install the library's package on this host";
+    if (layout_of(programs) == LAYOUT_OTHER)
+        return words_format("install the library on this host");
+    return choose(
+        STR_FORMAT("%s; to list them: apt list 'postgresql-%u-*'", advice, major),
+        STR_FORMAT("%s; for PostgreSQL's own modules: dnf install %s-contrib", advice, name_rpm(major, programs).text),
+        advice);
+}
+
+/* The name comes from a database, so only its language gets into the command. */
+struct words packages_install_locale(const char *locale) {
+    int length = (int)strspn(locale, "abcdefghijklmnopqrstuvwxyz");
+    return choose("dpkg-reconfigure locales",
+                  length == 2 || length == 3 ? STR_FORMAT("dnf install glibc-langpack-%.*s", length, locale)
+                                             : "dnf install glibc-all-langpacks",
+                  "create the locale with localedef");
+}
+
+struct words packages_install_time_zones(void) {
+    return choose("install the zone's file; old names need: apt install tzdata-legacy", "dnf upgrade tzdata",
+                  "install the zone's file");
+}
+
+struct words packages_advise_pgbackrest(void) {
+    const struct words command = choose("apt install pgbackrest", "dnf install pgbackrest", "");
+    return words_format("Install pgBackRest on every member.%s%s",
+                        command.text[0] != '\0' ? " On a system like this one: " : "", command.text);
+}
+
+struct words packages_add_user(void) {
+    return words_format("useradd --system --user-group --create-home --home-dir %s " LAYOUT_USER, layout_home(""));
+}
+
+const char *packages_name_editor(void) { return distribution_find_family() == FAMILY_DEBIAN ? "editor" : "vi"; }

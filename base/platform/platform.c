@@ -1,0 +1,79 @@
+#include "base/platform/platform.h"
+
+#include <glob.h>
+#include <stdlib.h>
+#include <strings.h>
+
+#include "base/file.h"
+
+#define INCLUDES_MAX 100 /* files that one search reads; a file can include itself */
+
+const char *platform_root = "";
+
+struct words words_format(const char *format, ...) {
+    struct words words;
+    va_list arguments;
+    va_start(arguments, format);
+    vsnprintf(words.text, sizeof words.text, format, arguments);
+    va_end(arguments);
+    return words;
+}
+
+/* Copies a value without its quotes. A value without quotes ends at one of `ends`. */
+static void copy_value(const char *at, const char *ends, char *ret_value, size_t size) {
+    bool is_quoted = *at == '"' || *at == '\'';
+    size_t length = strcspn(at + is_quoted, !is_quoted ? ends : *at == '"' ? "\"\n" : "'\n");
+    while (!is_quoted && length > 0 && strchr(" \t", at[length - 1]) != NULL)
+        length--;
+    snprintf(ret_value, size, "%.*s", (int)length, at + is_quoted);
+}
+
+void platform_read_variable(const char *path, const char *name, char *ret_value, size_t size) {
+    char *text = file_read(PLATFORM_PATH("%s", path));
+    for (const char *line = str_skip_mark(text != NULL ? text : ""); *line != '\0'; line = str_next_line(line)) {
+        const char *at = line + strspn(line, " \t");
+        if (!str_starts_with(at, name))
+            continue;
+        at += strlen(name);
+        at += strspn(at, " \t");
+        if (*at == '=')
+            copy_value(at + 1 + strspn(at + 1, " \t"), "\r\n", ret_value, size);
+    }
+    free(text);
+}
+
+struct search {
+    const char *name;
+    char *value;
+    size_t size;
+    unsigned files;
+};
+
+static void search_file(struct search *search, const char *path) {
+    char *text = search->files++ < INCLUDES_MAX ? file_read(PLATFORM_PATH("%s", path)) : NULL;
+    const char *slash = strrchr(path, '/');
+    for (const char *line = text != NULL ? text : ""; *line != '\0'; line = str_next_line(line)) {
+        char name[64], value[1024];
+        const char *at = line + strspn(line, " \t");
+        size_t length = strcspn(at, " \t='#\r\n");
+        STR_SET(name, "%.*s", (int)length, at);
+        copy_value(at + length + strspn(at + length, " \t="), " \t#\r\n", value, sizeof value);
+        if (strcasecmp(name, search->name) == 0)
+            snprintf(search->value, search->size, "%s", value);
+        if (strncasecmp(name, "include", strlen("include")) != 0 || slash == NULL)
+            continue;
+        glob_t found;
+        const char *pattern = PLATFORM_PATH("%.*s%s%s", value[0] == '/' ? 0 : (int)(slash + 1 - path), path, value,
+                                            strcasecmp(name, "include_dir") == 0 ? "/*.conf" : "");
+        if (glob(pattern, 0, NULL, &found) != 0)
+            continue;
+        for (size_t i = 0; i < found.gl_pathc; i++)
+            search_file(search, found.gl_pathv[i] + strlen(platform_root));
+        globfree(&found);
+    }
+    free(text);
+}
+
+void platform_read_setting(const char *path, const char *name, char *ret_value, size_t size) {
+    search_file(&(struct search){.name = name, .value = ret_value, .size = size}, path);
+}

@@ -1,0 +1,36 @@
+/* Finds the servers of server.h, and tells an operator how to start and stop them. */
+#pragma once
+#include <stdint.h>
+
+#include "base/platform/server.h"
+
+/* Visits those that start this data directory. `postmaster` is the one that runs there, or 0. */
+status servers_visit(const char *data_directory, pid_t postmaster, server_visitor *visit, void *user,
+                     struct error *error) must_check;
+/* Finds the one of these that runs it, has run it, or starts at boot. `ret_server->name` is "" if there is none. */
+status servers_find(struct server *ret_server, const char *data_directory, pid_t postmaster,
+                    struct error *error) must_check;
+/* Finds one by its name. The hint of the error lists the names. */
+status servers_find_named(struct server *ret_server, const char *name, struct error *error) must_check;
+/* Finds one that has a database, is stopped, and takes this port at the next boot. */
+bool servers_find_waiting(struct server *ret_server, unsigned port);
+
+/* Where a member's PostgreSQL is. `listen_addresses` is as in postgresql.conf. */
+struct server_place {
+    const char *data_directory, *listen_addresses, *socket_directory;
+    unsigned port;
+};
+/* Writes a warning, with its remedy, if another server starts in that place at boot; otherwise "". Without
+ * `asks_systemd` it looks only at Debian's clusters, and waits for no other process. */
+void servers_warn_of_boot(const struct server_place *place, bool asks_systemd, char *ret_text, size_t size);
+
+/* The command to "start" or "stop" it. */
+struct words servers_advise(const struct server *server, const char *verb);
+/* The command after which it no longer starts at boot. */
+struct words servers_advise_no_boot(const struct server *server);
+/* The command that gets it out of the way for good. */
+struct words servers_advise_removal(const struct server *server);
+/* The command that ends the PostgreSQL or Patroni of a unit for good; "" if the unit does not exist for them. */
+struct words servers_advise_for_unit(const char *unit);
+/* The program that upgrades a data directory to another major version. */
+const char *servers_name_upgrader(const char *programs);
