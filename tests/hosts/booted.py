@@ -146,8 +146,8 @@ class Host:
 
     def command(self, *words):
         return ["nsenter", f"--target={self.init()}", "--mount", "--uts", "--ipc", "--net", "--pid", "--cgroup",
-                "--wdns=/root", "env", "-i", "PATH=/usr/sbin:/usr/bin:/sbin:/bin", "LC_ALL=C.UTF-8", "TERM=dumb",
-                "HOME=/root", *map(str, words)]
+                "--wdns=/root", "env", "-i", "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin",
+                "LC_ALL=C.UTF-8", "TERM=dumb", "HOME=/root", *map(str, words)]
 
     def ask(self, *words, timeout=30):
         """What a program prints, whatever its exit status."""
@@ -194,12 +194,14 @@ class Host:
 class Hosts:
     """Three of them, off until `start`."""
 
+    host_type = Host
+
     def __init__(self, release, count=3):
         self.release = release
         self.base = ROOTS / f"{release}-bare"
         self.directory = pathlib.Path(tempfile.mkdtemp(prefix="ttorch-hosts-", dir="/var/tmp"))
         self.network = Network(outside=f"{NETWORK}.254")
-        self.hosts = [Host(self, number) for number in range(1, count + 1)]
+        self.hosts = [self.host_type(self, number) for number in range(1, count + 1)]
         self.ledger = None
         self.days_later = 0  # by their clocks
         self.left = None  # the host whose PostgreSQL goes on without ttorch

@@ -33,7 +33,7 @@ def begin(hosts):
 
 @pytest.fixture(scope="session")
 def shared():
-    one = Shared(lambda: Hosts(RELEASE), begin)
+    one = Shared(lambda count=3: Hosts(RELEASE, count), begin)
     yield one
     one.drop()
 

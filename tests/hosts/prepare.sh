@@ -26,9 +26,10 @@ else
     tests/hosts/package.sh "$release" --once
     package=$(echo build/"$release"/ttorch_*.deb)
 fi
+./dev package
 rm -f "$root"/root/ttorch_*.deb
 cp "$package" "$root/root/"
 inside "$root" sh -c 'fetch() {
-        apt-get -qy install --download-only /root/ttorch_*.deb patroni python3-etcd etcd-server etcd-client strace python3-apt; }
+        apt-get -qy install --download-only /root/ttorch_*.deb patroni python3-etcd etcd-server etcd-client strace python3-apt rpm; }
     fetch || { apt-get -qq update && fetch; }'
 rm -f "$root/etc/resolv.conf"
