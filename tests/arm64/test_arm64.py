@@ -36,11 +36,14 @@ class Guest:
     """A shell on its serial console. Its clock counts instructions, so a busy host makes no lease end."""
 
     def __init__(self, root, image, programs):
-        shell = "/bin/busybox stty -echo; echo ready; /bin/busybox cat | /bin/busybox sh"
+        # Behind a pipe, the shell prints no prompts. busybox's cat would keep that pipe locked while it waits.
+        shell = "/bin/busybox stty -echo; echo ready; /bin/busybox dd bs=4k | /bin/busybox sh"
+        # With fixed addresses, qemu translates each program only once.
+        kernel = "root=/dev/nvme0n1 rw rootwait console=ttyAMA0 quiet panic=-1 norandmaps mitigations=off"
         self.qemu = subprocess.Popen(
             ["qemu-system-aarch64", "-machine", "virt", "-cpu", "cortex-a72", "-m", "2G", "-icount", "shift=0", "-nodefaults",
              "-nic", "none", "-display", "none", "-serial", "stdio", "-no-reboot", "-kernel", max(root.glob("boot/vmlinuz-*")),
-             "-append", f'root=/dev/nvme0n1 rw rootwait console=ttyAMA0 quiet panic=-1 init=/bin/busybox -- sh -c "{shell}"',
+             "-append", f'{kernel} init=/bin/busybox -- sh -c "{shell}"',
              "-drive", f"file={image},format=raw,if=none,id=root,snapshot=on",
              "-drive", f"file={programs},format=raw,if=none,id=programs", "-device", "nvme,serial=guest",
              "-device", "nvme-ns,drive=root,nsid=1", "-device", "nvme-ns,drive=programs,nsid=2"],
