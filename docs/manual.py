@@ -11,6 +11,7 @@ import sys
 OPTION = re.compile(r"^  (--\S+|[A-Z_]+)( \[?[A-Z]+\]?)? +(.*)$")
 LISTS = re.compile(r"\n\n(Verbs|Options|Which daemon to ask)\n")
 LINK = re.compile(r"(See )?\[([^]]*)\]\(([^)#]*)(?:#[^)]*)?\)")
+MANUAL = r"Packages and the tarball have the manual in \fIshare/doc/ttorch/docs\fR below their prefix, the source in \fIdocs\fR."
 
 
 def say(*command):
@@ -86,9 +87,9 @@ def page_of_router(program: str, version: str) -> list[str]:
     return [*head("ttorch-router", 8, version, "route applications to the primary and the replicas"),
             ".SH SYNOPSIS", quote(usage), ".SH DESCRIPTION", *body(summary), ".PP",
             r"\fBttorch join\fR writes its settings to \fI/etc/ttorch/router.env\fR, and starts its unit.",
-            r"\fI/usr/share/doc/ttorch/docs/ROUTER.md\fR describes the set\-up, and what happens in a failover.", ".PP",
+            r"\fIROUTER.md\fR of the manual describes the set\-up, and what happens in a failover.", ".PP",
             *body(details), ".SH OPTIONS", *body(lists["Options"]),
-            ".SH SEE ALSO", r"\fBttorch\fR(1), \fBttorchd\fR(8)"]
+            ".SH SEE ALSO", r"\fBttorch\fR(1), \fBttorchd\fR(8)", ".PP", MANUAL]
 
 
 def refer(link):
@@ -102,7 +103,7 @@ def page_of_settings(program, version):
     lines += [".SH DESCRIPTION",
               "Each member of a cluster reads one YAML file. A dot in a name is a section:",
               r"\fBhttp.port\fR is \fBport\fR below \fBhttp\fR.",
-              r"\fI/usr/share/doc/ttorch/docs/CONFIGURATION.md\fR has examples, \fBttorchd \-\-check\fR tells every mistake.",
+              r"\fICONFIGURATION.md\fR of the manual has examples, \fBttorchd \-\-check\fR tells every mistake.",
               ".SH SETTINGS"]
     for row in say(program).splitlines()[2:]:
         name, kind, standard, bounds, shared, _, at_run_time, text = re.split(r"(?<!\\) \| ", row.strip("| \n") + " ")
@@ -110,7 +111,7 @@ def page_of_settings(program, version):
         facts = [kind, bounds, standard if standard.startswith("required") else f"default {standard}",
                  "the same on all members" if shared else "", "taken over at a reload" if at_run_time else ""]
         lines += [".TP", rf"\fB{quote(name)}\fR ({quote(', '.join(filter(None, facts)))})", quote(text.strip())]
-    return lines + [".SH SEE ALSO", r"\fBttorchd\fR(8), \fBttorch\fR(1)"]
+    return lines + [".SH SEE ALSO", r"\fBttorchd\fR(8), \fBttorch\fR(1)", ".PP", MANUAL]
 
 
 def completion(program, version):

@@ -15,7 +15,6 @@
 
 #define ANSWER_WITHIN_MS 5000
 #define NO_FILE          "/nonexistent"
-#define TLS_PAGE         "/usr/share/doc/ttorch/docs/TLS.md"
 
 static void warn(const char *text, const char *hint) {
     fflush(stdout);
@@ -108,7 +107,7 @@ static void check_certificate(const struct visit *visit, const struct router_for
         warn(STR_FORMAT("the certificate of %s is not valid for %s, so clients with sslmode=verify-full cannot reach "
                         "it through the router",
                         name, host),
-             "Give all members' certificates one common name, and set publish.router_host to it: see " TLS_PAGE ".");
+             "Give all members' certificates one common name, and set publish.router_host to it: see TLS.md.");
     else if (authorities != NULL && pem_verify(visit->chain, authorities, &error) == FAILED)
         warn(STR_FORMAT("on this host, the certificate of %s %s", name, error.text),
              STR_FORMAT("Compare %s with that file on a member.", tls.ca_file));

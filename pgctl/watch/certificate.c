@@ -19,7 +19,7 @@
 #define AGAIN_MS   10000 /* for an answer, after a failure, and between judgements while there are problems */
 #define JUDGE_MS   60000
 #define TRIES_MAX  3
-#define REMEDY_NEW "correct the files as /usr/share/doc/ttorch/docs/TLS.md describes; ttorchd loads them"
+#define REMEDY_NEW "correct the files as TLS.md describes; ttorchd loads them"
 
 /* ---- files ---- */
 
