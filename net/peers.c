@@ -223,6 +223,7 @@ static void let_in(struct connection *connection, struct peer *peer) {
     connection->peer = peer;
     peer->connection = connection;
     peer->greeted = true;
+    resolve_doubt(peer->address.host); /* it may have come back with another address */
     peer->refused = false;
     if (!connection->outbound)
         snprintf(connection->name + length, sizeof connection->name - length, " (%s)", peer->address.name);
@@ -413,6 +414,7 @@ static void dial(struct peer *peer, nsec now) {
     const struct peer_address *to = &peer->address;
     struct sockaddr_storage address;
     struct error error;
+    resolve_doubt(to->host);
     enum resolved resolved = resolve(&peer->resolver, to->host, to->port, &address);
     if (resolved == RESOLVED)
         peer->connection = connection_dial(&peers->connections, (struct sockaddr *)&address, peers->connect_timeout_ms,

@@ -25,6 +25,21 @@ struct lookup {
     unsigned count;
 };
 
+/* Names that share a counter only cause a needless lookup. */
+static atomic_uint *doubts_of(const char *host) {
+    static atomic_uint counters[256];
+    unsigned hash = 0;
+    for (; *host != '\0'; host++)
+        hash = hash * 31 + (unsigned char)*host;
+    return &counters[hash % 256];
+}
+
+void resolve_doubt(const char *host) { ++*doubts_of(host); }
+
+bool resolver_is_doubted(const struct resolver *resolver, const char *host) {
+    return resolver->doubts != *doubts_of(host);
+}
+
 static void lookup_release(struct lookup *lookup) {
     if (atomic_fetch_sub(&lookup->holders, 1) == 1)
         free(lookup);
@@ -59,6 +74,7 @@ static void lookup_start(struct resolver *resolver, const char *host) {
     }
     pthread_detach(thread);
     resolver->lookup = lookup;
+    resolver->doubts = *doubts_of(host);
     resolver->began_at = time_now();
 }
 
@@ -108,7 +124,8 @@ enum resolved resolve(struct resolver *resolver, const char *host, uint16_t port
         return RESOLVED;
     if (resolver->lookup != NULL && atomic_load(&resolver->lookup->done))
         lookup_finish(resolver);
-    nsec age_max = resolver->known ? ANSWER_AGE_MAX : NSEC_PER_SEC;
+    bool is_trusted = resolver->known && resolver->why[0] == '\0' && !resolver_is_doubted(resolver, host);
+    nsec age_max = is_trusted ? ANSWER_AGE_MAX : NSEC_PER_SEC;
     if (!resolver->known && resolver->lookup == NULL)
         recall(resolver, host);
     if (resolver->lookup == NULL && (resolver->asked_at == 0 || time_now() - resolver->asked_at > age_max))

@@ -16,16 +16,21 @@ struct resolver {
     struct sockaddr_storage addresses[RESOLVED_MAX]; /* all of the newest answer */
     unsigned count;
     bool known;
-    nsec asked_at; /* of the newest answer or failure */
-    nsec began_at; /* the newest lookup */
-    bool was_late; /* the last lookup took longer than clients should wait */
-    char why[128]; /* the last lookup failed; "" = it did not */
+    nsec asked_at;   /* of the newest answer or failure */
+    nsec began_at;   /* the newest lookup */
+    bool was_late;   /* the last lookup took longer than clients should wait */
+    unsigned doubts; /* of its name, when the newest lookup began */
+    char why[128];   /* the last lookup failed; "" = it did not */
 };
 
 enum resolved { RESOLVED, RESOLVING, UNRESOLVED };
 
 /* RESOLVED: `ret_address` is set, perhaps with an old answer while a newer one is sought. UNRESOLVED: see `why`. */
 enum resolved resolve(struct resolver *resolver, const char *host, uint16_t port, struct sockaddr_storage *ret_address);
+/* Tells all resolvers of this process that the host may have a new address, as a container has after each start. They
+ * then ask again when their answer is a second old, and not ten. */
+void resolve_doubt(const char *host);
+bool resolver_is_doubted(const struct resolver *resolver, const char *host);
 /* One of the `count` addresses of the newest answer. */
 struct sockaddr_storage resolver_address(const struct resolver *resolver, unsigned at, uint16_t port);
 /* The name server answers late or never, or knows no such name: a client that asks it has to wait, or fails. */

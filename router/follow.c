@@ -96,6 +96,7 @@ static void on_routes(struct router_call *call, const Routes *routes) {
     if (!source->is_heard) {
         source->is_heard = true;
         source->heard_since = time_now();
+        resolve_doubt(source->place.host); /* its PostgreSQL may have moved with it */
         source->told[0] = '\0';
         wake_soon(follow); /* a first source may not be needed any more */
     }
@@ -113,8 +114,9 @@ static void dial_source(struct source *source, nsec now) {
     struct resolver *resolver = &source->resolver;
     struct sockaddr_storage address;
     struct error error;
+    resolve_doubt(source->place.host);
     enum resolved resolved = resolve(resolver, source->place.host, (uint16_t)source->place.port, &address);
-    if (resolved == RESOLVING) {
+    if (resolved == RESOLVING || (resolved == RESOLVED && resolver->lookup != NULL && !resolver_is_silent(resolver))) {
         source->retry_at = now + msec(RESOLVING_MS);
         return;
     }

@@ -174,6 +174,7 @@ static void on_tick(uv_timer_t *timer) {
     struct router *router = timer->data;
     bool is_time = ++router->ticks % SAVE_TICKS == 0;
     router->awaits_news = false;
+    servers_look_up(&router->servers);
     if (apply_news(router) || is_time)
         save_state(router);
     if (is_time)

@@ -180,6 +180,15 @@ bool server_find_address(struct server *server, struct sockaddr_storage *ret_add
     return true;
 }
 
+void servers_look_up(struct servers *servers) {
+    struct sockaddr_storage address;
+    struct server *server;
+    TAILQ_FOREACH(server, &servers->list, link) {
+        if (resolver_is_doubted(&server->resolver, server->route.host))
+            (void)server_find_address(server, &address);
+    }
+}
+
 static void delay_retry(struct server *server, uint64_t now_ms) {
     uint64_t delay_ms = RETRY_MS_MIN + (now_ms - server->refusing_since_ms) / 8;
     server->retry_at_ms = now_ms + (delay_ms < RETRY_MS_MAX ? delay_ms : RETRY_MS_MAX);

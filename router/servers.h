@@ -75,6 +75,8 @@ struct server *servers_choose(const struct servers *servers, bool reads, bool ma
 bool servers_should_leave(const struct servers *servers, const struct server *server, bool reads, bool may_improve,
                           uint64_t now_ms);
 
+/* Looks up the names of servers that may have moved, so that the next session does not go to the old address. */
+void servers_look_up(struct servers *servers);
 /* Returns false while its name has no address. */
 bool server_find_address(struct server *server, struct sockaddr_storage *ret_address);
 /* What has become of a new connection. While a server refuses, only one connection at a time tries it. */

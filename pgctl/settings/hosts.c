@@ -8,7 +8,7 @@
 #include "base/str.h"
 
 #define SOON_MS  100
-#define LATER_MS 10100 /* by then the resolver takes its answer for old, and asks again */
+#define LATER_MS 1010 /* the resolver asks again after ten of these, or after one if the address is doubted */
 
 const struct named_host *hosts_find(const struct hosts *hosts, const char *name) {
     for (unsigned i = 0; hosts != NULL && i < hosts->count; i++)

@@ -211,6 +211,23 @@ static void test_a_name_is_asked_for_again(void **state) {
     resolver_close(&resolver);
 }
 
+/* A container has started again. The clock is only advanced, so a stall of this test can hide a bug, but cause no
+ * failure. */
+static void test_a_doubted_name_is_asked_for_after_a_second(void **state) {
+    struct resolver resolver = {.known = false};
+    (void)state;
+    uv_ip4_addr("10.0.0.1", 0, &named);
+    until(leads_to(&resolver, "10.0.0.1"));
+    uv_ip4_addr("10.0.0.2", 0, &named);
+    ahead += 2 * NSEC_PER_SEC;
+    resolve_doubt("db2.example");
+    assert_true(leads_to(&resolver, "10.0.0.1"));
+    assert_non_null(resolver.lookup);
+    until(leads_to(&resolver, "10.0.0.2"));
+    assert_false(resolver_is_doubted(&resolver, "db2.example"));
+    resolver_close(&resolver);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_each_client_that_waits_is_answered, set_up, tear_down),
@@ -220,6 +237,7 @@ int main(void) {
         cmocka_unit_test_setup_teardown(test_only_the_killed_database_resumes, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_a_newer_pgbouncer_ends_single_clients, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_a_name_is_asked_for_again, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_a_doubted_name_is_asked_for_after_a_second, set_up, tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
