@@ -1,9 +1,11 @@
 #include "base/environment.h"
 
-#include <stdbool.h>
+#include <ctype.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+
+#include "base/str.h"
 
 extern char **environ;
 
@@ -38,4 +40,21 @@ void environment_clean(void) {
         else
             at++;
     }
+}
+
+char *environment_trim(char *value) {
+    value += strspn(value, ENVIRONMENT_BLANKS);
+    size_t length = strlen(value);
+    while (length > 0 && strchr(ENVIRONMENT_BLANKS, value[length - 1]) != NULL)
+        length--;
+    bool is_quoted = length >= 2 && (value[0] == '"' || value[0] == '\'') && value[length - 1] == value[0];
+    value[length - is_quoted] = '\0';
+    return value + is_quoted;
+}
+
+bool environment_is_service_link(const char *name, const char *value) {
+    const char *port = strstr(name, "PORT_");
+    return str_starts_with(value, "tcp://") || str_starts_with(value, "udp://") ||
+           strstr(name, "SERVICE_HOST") != NULL || strstr(name, "SERVICE_PORT") != NULL ||
+           (port != NULL && isdigit((unsigned char)port[strlen("PORT_")]));
 }

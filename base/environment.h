@@ -1,8 +1,16 @@
 /* What a caller's shell or service manager has set for other programs. */
 #pragma once
+#include <stdbool.h>
+
+#define ENVIRONMENT_BLANKS " \t\r\n"
 
 /* To be called first of all: no variable of libpq (PGHOST, PGSERVICE, PGOPTIONS ...) changes what this program, or one
  * that it starts, does. Those of other programs stay, such as PGBACKREST_STANZA. */
 void environment_clean(void);
 /* For a program that the caller uses himself, such as psql: his password and certificates count again. */
 void environment_give_login_back(void);
+
+/* Removes blanks, line ends and one pair of quotes from a variable's value; `docker run --env-file` passes them on. */
+char *environment_trim(char *value);
+/* Kubernetes sets such variables in every pod, for each Service whose name begins as ttorch's variables do. */
+bool environment_is_service_link(const char *name, const char *value);

@@ -21,3 +21,16 @@ bool mounted_find_below(const char *table, const char *directory, const char *ex
     endmntent(mounts);
     return is_found;
 }
+
+bool mounted_is_point(const char *table, const char *directory) {
+    char real[PATH_MAX], line[4 * PATH_MAX];
+    struct mntent entry;
+    bool is_found = false;
+    FILE *mounts = realpath(directory, real) != NULL ? setmntent(table, "re") : NULL;
+    if (mounts == NULL)
+        return false;
+    while (!is_found && getmntent_r(mounts, &entry, line, sizeof line) != NULL)
+        is_found = strcmp(entry.mnt_dir, real) == 0;
+    endmntent(mounts);
+    return is_found;
+}

@@ -9,3 +9,5 @@
 
 /* Finds a mount point below `directory` in `table`. `except` is the name of one that does not count, or NULL. */
 bool mounted_find_below(const char *table, const char *directory, const char *except, char ret_mount[static PATH_MAX]);
+/* Whether `table` has a mount exactly at `directory`. */
+bool mounted_is_point(const char *table, const char *directory);

@@ -4,7 +4,7 @@
 #include <stddef.h>
 #include <string.h>
 
-#define WORD_MAX 31 /* longer words are like none of ours */
+#define WORD_MAX 63 /* longer words are like none of ours */
 
 static unsigned least(unsigned a, unsigned b, unsigned c) {
     unsigned less = a < b ? a : b;

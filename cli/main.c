@@ -10,6 +10,7 @@
 #include "base/panic.h"
 #include "cli/common/cli.h"
 #include "cli/repository/backup_remote.h"
+#include "config/variables/container.h"
 
 /* Every user of the host can read a program's arguments. The words behind "join" have a token, and those behind "set"
  * can have a password. So this program continues with copies, and overwrites what the list of processes shows. */
@@ -36,12 +37,19 @@ static void fill_closed_streams(void) {
         close(nothing);
 }
 
+static const char *find_settings_file(void) {
+    const char *of_backup = getenv(BACKUP_REMOTE_VARIABLE);
+    return of_backup != NULL ? of_backup : cli_settings_file();
+}
+
 int main(int argc, char **argv) {
     fill_closed_streams();
     if (argc > 0)
         hide_arguments(argv);
     signal(SIGPIPE, SIG_IGN);
     signal(SIGCHLD, SIG_DFL); /* if the caller ignores it, no exit status of a program could be read */
+    variables_take(find_settings_file);
+    container_add_defaults();
     environment_clean();
     setlocale(LC_CTYPE, ""); /* which characters the terminal shows; numbers and messages are the same everywhere */
     curl_global_init(CURL_GLOBAL_DEFAULT);

@@ -16,6 +16,7 @@
 #include "base/str.h"
 #include "config/loader.h"
 #include "net/keys.h"
+#include "net/router_token.h"
 #include "net/tls.h"
 
 static struct given *given_path(struct loader *loader, const char *path) {
@@ -86,7 +87,7 @@ static bool is_needed(struct loader *loader, const struct setting *setting, unsi
 }
 
 static void complete_setting(struct loader *loader, const struct setting *setting, unsigned member) {
-    char key[KEY_TEXT_MAX];
+    char key[KEY_TEXT_MAX], variable[VARIABLE_NAME_MAX];
     if (given(loader, setting, member)->key.line > 0 ||
         (setting_of_members(setting) && loader->section[member].line == 0))
         return;
@@ -97,7 +98,8 @@ static void complete_setting(struct loader *loader, const struct setting *settin
     const char *name = loader->config->members[member].name;
     struct place place = setting_of_members(setting) ? loader->section[member] : (struct place){1, 1};
     complain(loader, place, "%s is missing", setting_key(setting, name, key, sizeof key));
-    complain_hint(loader, "Set it to %s.", setting->type->expected);
+    complain_hint(loader, "Set %s to %s.", loader->has_no_file ? variable_name(key, variable) : "it",
+                  setting->type->expected);
 }
 
 static void complete_list(struct loader *loader, bool of_members) {
@@ -155,7 +157,9 @@ static unsigned list_addresses(struct loader *loader, struct address list[2 * ME
 }
 
 static bool place_before(struct place a, struct place b) {
-    return a.line != b.line ? a.line < b.line : a.column < b.column;
+    return a.variable != b.variable ? a.variable < b.variable
+           : a.line != b.line       ? a.line < b.line
+                                    : a.column < b.column;
 }
 
 static void check_addresses(struct loader *loader) {
@@ -167,8 +171,9 @@ static void check_addresses(struct loader *loader) {
                 !place_before(list[j].place, list[i].place))
                 continue;
             complain_with_hint(loader, list[i].place, "Use another host or port.",
-                               "members.%s.%s: members.%s.%s in line %d has the same address", list[i].member,
-                               list[i].field, list[j].member, list[j].field, list[j].place.line);
+                               "members.%s.%s: members.%s.%s%s has the same address", list[i].member, list[i].field,
+                               list[j].member, list[j].field,
+                               list[j].place.variable > 0 ? "" : STR_FORMAT(" in line %d", list[j].place.line));
             break;
         }
 }
@@ -219,7 +224,10 @@ static void check_members(struct loader *loader) {
         if (config_member_has_data(member))
             check_count(loader, data, DATA_MEMBERS_MAX, i, "have a PostgreSQL");
     }
-    if (!loader->has_members)
+    if (!loader->has_members && loader->has_no_file)
+        complain_with_hint(loader, loader->members, "Set TTORCH_MEMBERS to their host names, such as db1,db2,db3.",
+                           "members is missing");
+    else if (!loader->has_members)
         complain_with_hint(loader, loader->members,
                            "Write \"members:\", and below it a line for each member, such as "
                            "m1: {peer: 10.0.0.1:7432, postgres: 10.0.0.1:5432}.",
@@ -341,7 +349,7 @@ static const struct secret {
     const char *name;
     off_t most;
 } a_password = {"the password", SECRET_BYTES_MAX}, a_private_key = {"the key", TLS_FILE_BYTES_MAX},
-  a_cluster_key = {"the output of ttorch key", SECRET_BYTES_MAX};
+  a_token = {"the token", SECRET_BYTES_MAX}, a_cluster_key = {"the output of ttorch key", SECRET_BYTES_MAX};
 
 static status check_secret(const struct secret *secret, const char *path, struct error *error) {
     struct stat info;
@@ -350,6 +358,11 @@ static status check_secret(const struct secret *secret, const char *path, struct
     if (file < 0) {
         bool is_missing = errno == ENOENT;
         (void)error_set(error, "cannot be read: %s", strerror(errno));
+        if (variables_in_container())
+            return error_hint(error,
+                              "Mount a file that user id %u can read: a secret of Compose keeps the owner and "
+                              "mode that it has on the host.",
+                              (unsigned)geteuid());
         return is_missing ? error_hint(error, "Create the file with mode 0600, and write %s into it.", secret->name)
                           : error_hint(error, "Give the file to the user who runs ttorchd, with mode 0600.");
     }
@@ -359,10 +372,12 @@ static status check_secret(const struct secret *secret, const char *path, struct
     close(file);
     if (!regular)
         return error_set(error, "is not a regular file");
-    if ((info.st_mode & 07177) != 0)
+    /* A container has no other users, and a variable's file in memory has no name. */
+    bool is_private = variables_in_container() || info.st_nlink == 0;
+    if (!is_private && (info.st_mode & 07177) != 0)
         return error_set_hint(error, STR_FORMAT("Run \"chmod 0600 %s\".", path),
                               "has mode %04o, so other users can read it", info.st_mode & 07777u);
-    if (info.st_uid != 0 && geteuid() != 0 && info.st_uid != geteuid())
+    if (!is_private && info.st_uid != 0 && geteuid() != 0 && info.st_uid != geteuid())
         return error_set_hint(error, "Give it to root or to the user who runs ttorchd.", "belongs to another user");
     if (text_is_utf16(first))
         return error_set_hint(error, "Save it as UTF-8.", "is UTF-16");
@@ -405,6 +420,19 @@ static void check_tsig_key(struct loader *loader) {
     explicit_bzero(secret, sizeof secret);
 }
 
+static void check_router_token(struct loader *loader) {
+    static const char setting[] = "routers.token_file";
+    const struct given *place = given_path(loader, setting);
+    struct router_token token;
+    struct error error;
+    check_secret_file(loader, &a_token, setting, loader->config->routers_token_file);
+    if (loader->outside && place->key.line > 0 && !place->bad &&
+        router_token_load(&token, loader->config->routers_token_file, &error) == FAILED)
+        complain_with_hint(loader, place->value, "Create one with: echo router.app.$(openssl rand -hex 32)", "%s: %s",
+                           setting, error.text);
+    explicit_bzero(&token, sizeof token);
+}
+
 /* ---- the cluster's key ---- */
 
 static bool is_local(const char *host) {
@@ -437,7 +465,10 @@ static void check_key_file(struct loader *loader) {
     if (!loader->outside || place->bad || config->key_file[0] == '\0')
         return;
     if (!is_given && access(config->key_file, F_OK) != 0 && errno == ENOENT) {
-        complain_with_hint(loader, FILE_START, "Create it with \"ttorch key\", and copy it to all hosts.",
+        complain_with_hint(loader, FILE_START,
+                           loader->has_no_file ? "Set TTORCH_KEY_FILE or TTORCH_KEY to the same key on all members: "
+                                                 "\"openssl rand -hex 32\" prints one."
+                                               : "Create it with \"ttorch key\", and copy it to all hosts.",
                            "key_file: there is no cluster key in %s, and members on several hosts need one",
                            config->key_file);
         return;
@@ -556,6 +587,7 @@ void check(struct loader *loader) {
     check_key_file(loader);
     check_password_file(loader);
     check_tsig_key(loader);
+    check_router_token(loader);
     check_secret_file(loader, &a_password, "pgbouncer.password_file", config->pgbouncer.password_file);
     check_certificates(loader);
 }

@@ -6,8 +6,23 @@
 #include "base/lookalike.h"
 #include "config/loader.h"
 
+/* The mark of a variable has its number behind the offset of the last byte that a file can have. */
+#define VARIABLE_MARKS ((size_t)4 * FILE_BYTES_MAX)
+
 struct place place_of_mark(yaml_mark_t mark) {
-    return (struct place){(int)mark.line + 1, (int)mark.column + 1};
+    return (struct place){(int)mark.line + 1, (int)mark.column + 1,
+                          mark.index > VARIABLE_MARKS ? (unsigned)(mark.index - VARIABLE_MARKS) : 0};
+}
+
+void mark_nodes_of_variable(struct loader *loader, unsigned variable) {
+    for (yaml_node_t *node = loader->document.nodes.start; node < loader->document.nodes.top; node++)
+        node->start_mark.index = VARIABLE_MARKS + variable;
+}
+
+const char *place_source(const struct loader *loader, struct place place) {
+    return place.variable > 0    ? loader->variables[place.variable - 1].name
+           : loader->has_no_file ? "variables"
+                                 : loader->file;
 }
 
 void complain(struct loader *loader, struct place place, const char *format, ...) {
@@ -41,6 +56,8 @@ void complain_error(struct loader *loader, struct place place, const char *setti
 
 static int compare_places(const void *left, const void *right) {
     const struct complaint *a = left, *b = right;
+    if (a->place.variable != b->place.variable)
+        return a->place.variable < b->place.variable ? -1 : 1;
     if (a->place.line != b->place.line)
         return a->place.line < b->place.line ? -1 : 1;
     if (a->place.column != b->place.column)
@@ -52,7 +69,7 @@ static int compare_places(const void *left, const void *right) {
 static void explain_lookalike(const struct loader *loader, struct complaint *complaint) {
     unsigned line = (unsigned)complaint->place.line;
     bool is_syntax = strncmp(complaint->text, "invalid YAML", strlen("invalid YAML")) == 0;
-    if (loader->bytes != NULL)
+    if (loader->bytes != NULL && complaint->place.variable == 0)
         (void)lookalike_explain(loader->bytes, loader->length, is_syntax && line > 1 ? line - 1 : line, line,
                                 complaint->hint, sizeof complaint->hint);
 }
@@ -63,8 +80,11 @@ status complaints_tell(struct loader *loader, config_complaint *tell, void *user
     for (unsigned i = 0; i < loader->complaints_count; i++) {
         struct complaint *complaint = &loader->complaints[i];
         explain_lookalike(loader, complaint);
-        snprintf(line, sizeof line, "%s:%d:%d: %s", loader->file, complaint->place.line, complaint->place.column,
-                 complaint->text);
+        if (complaint->place.variable > 0 || loader->has_no_file)
+            snprintf(line, sizeof line, "%s: %s", place_source(loader, complaint->place), complaint->text);
+        else
+            snprintf(line, sizeof line, "%s:%d:%d: %s", loader->file, complaint->place.line, complaint->place.column,
+                     complaint->text);
         tell(user, line, complaint->hint);
     }
     if (loader->complaints_left_out) {

@@ -1,6 +1,6 @@
-/* One member's settings, read from one YAML file. Knows YAML and the table of settings; knows nothing of Raft or
- * of PostgreSQL processes. All mistakes of a file are reported, each as one line
- * "file:line:column: what is wrong", with a hint that says what to write instead. */
+/* One member's settings, read from one YAML file and from variables (config/variables/variables.h). Knows YAML and the
+ * table of settings; knows nothing of Raft or of PostgreSQL processes. All mistakes of a file are reported, each as one
+ * line "file:line:column: what is wrong", with a hint that says what to write instead. */
 #pragma once
 #include <stddef.h>
 #include <stdint.h>
@@ -202,6 +202,8 @@ struct config {
         unsigned longest_query_ms; /* 0 = as PostgreSQL has it */
         unsigned move_back_ms;     /* 0 = never */
     } read;
+
+    char routers_token_file[PATH_MAX_LENGTH + 1]; /* "" = none */
 
     struct {
         struct config_poolers poolers;

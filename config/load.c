@@ -20,7 +20,7 @@ static void share(struct loader *loader, const struct setting *setting, unsigned
     struct config_shared_line *line = &config->shared[config->shared_count++];
     setting_key(setting, config->members[member].name, line->key, sizeof line->key);
     setting->type->render(setting, setting_base(setting, config, member), line->value, sizeof line->value);
-    snprintf(line->file, sizeof line->file, "%s", loader->file);
+    snprintf(line->file, sizeof line->file, "%s", place_source(loader, given(loader, setting, member)->value));
     line->line = given(loader, setting, member)->value.line;
 }
 
@@ -55,6 +55,8 @@ static struct loader *loader_new(const char *file, bool outside) {
     loader->file = file;
     loader->outside = outside;
     loader->config = config;
+    loader->variables = variables_of(file, &loader->variables_count);
+    loader->has_no_file = variables_stand_alone(file);
     return loader;
 }
 
@@ -73,8 +75,10 @@ static status loader_end(struct loader *loader, struct config *ret_config, confi
 static void parse(struct loader *loader, const char *bytes, size_t length) {
     loader->bytes = bytes;
     loader->length = length;
-    if (!read_document(loader, bytes, length))
+    bool is_empty = length == 0 && (loader->has_no_file || variables_replace_file(loader->file));
+    if (!is_empty && !read_document(loader, bytes, length))
         return;
+    read_variables(loader);
     complete(loader);
     check(loader);
 }
@@ -152,7 +156,7 @@ static status load(struct config *ret_config, const char *file, bool outside, co
     require(bytes != NULL);
     if (strlen(file) > PATH_MAX_LENGTH)
         complain(loader, (struct place){1, 1}, "the file's name is too long");
-    else if (file_bytes(file, bytes, &length, &error) != OK)
+    else if (!loader->has_no_file && file_bytes(file, bytes, &length, &error) != OK)
         complain_with_hint(loader, FILE_START,
                            "Make the file readable for this user, or name another one with --config.",
                            "could not read the settings file: %s", error.text);
@@ -195,10 +199,10 @@ status config_try_common(const char *file, const char *common, const char *draft
     struct config *config = calloc(1, sizeof *config);
     struct error first = {""};
     char *text = calloc(1, FILE_BYTES_MAX + 2);
-    size_t length;
+    size_t length = 0;
     status result = FAILED;
     require(config != NULL && text != NULL);
-    if (file_bytes(file, text, &length, error) == OK &&
+    if ((variables_stand_alone(file) || file_bytes(file, text, &length, error) == OK) &&
         config_parse(config, file, text, length, true, keep_first, &first) == OK)
         result = try_values(file, text, draft, error) == OK ? add_common(config, text, common, true, error) : FAILED;
     else if (first.text[0] != '\0')

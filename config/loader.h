@@ -5,6 +5,7 @@
 #include <yaml.h>
 
 #include "config/settings.h"
+#include "config/variables/values.h"
 
 #define COMPLAINTS_MAX   100 /* a file with more mistakes is something else than a configuration */
 #define COMPLAINT_MAX    (PATH_MAX_LENGTH + ERROR_TEXT_MAX + 32)
@@ -15,7 +16,8 @@
 #define SECRET_BYTES_MAX 1024
 
 struct place {
-    int line, column; /* from 1; 0 = not in the file */
+    int line, column;  /* from 1; 0 = not in the file */
+    unsigned variable; /* the place is in the value of this variable, from 1; 0 = in the file */
 };
 #define FILE_START ((struct place){1, 1})
 
@@ -33,6 +35,9 @@ struct loader {
     const char *bytes; /* of the file */
     size_t length;
     bool outside; /* look at what is beside the file, too: the password file, PostgreSQL's programs */
+    const struct variable *variables; /* which override the file */
+    unsigned variables_count;
+    bool has_no_file; /* the variables are all that there is */
     yaml_document_t document;
     struct config *config;
     struct given {
@@ -60,6 +65,10 @@ void complain_hint(struct loader *loader, const char *format, ...) __attribute__
 /* Complains of the value of one setting, which `error` describes. */
 void complain_error(struct loader *loader, struct place place, const char *setting, const struct error *error);
 struct place place_of_mark(yaml_mark_t mark);
+/* Makes place_of_mark name that variable for the nodes of loader->document. */
+void mark_nodes_of_variable(struct loader *loader, unsigned variable);
+/* The name of the variable or of the file. */
+const char *place_source(const struct loader *loader, struct place place);
 /* All of them in the order of the file. FAILED if there was any. */
 status complaints_tell(struct loader *loader, config_complaint *tell, void *user) must_check;
 
@@ -83,6 +92,8 @@ struct given *given(struct loader *loader, const struct setting *setting, unsign
 /* read.c */
 /* Fills loader->config from the bytes of a file. False if there is nothing to go on with. */
 bool read_document(struct loader *loader, const char *bytes, size_t length);
+/* Overrides the fields of loader->config with loader->variables. */
+void read_variables(struct loader *loader);
 
 /* lists.c */
 /* False: the setting is no list, or is written as a single value. */

@@ -63,6 +63,15 @@ static status change_text(char **text, const struct config *config, const struct
     return OK;
 }
 
+static status refuse_variable(const struct config *config, const struct members_change *change, struct error *error) {
+    char names[256] = "";
+    for (unsigned i = 0; i < change->count; i++)
+        str_append(names, sizeof names, "%s%s", i > 0 ? ", " : "", change->members[i].name);
+    return error_set(error,
+                     "TTORCH_MEMBERS has that list; before %s starts again, make it name %s at their present addresses",
+                     config->member, names);
+}
+
 status members_complete(const char *file, const struct members_change *change, bool *ret_changed, struct error *error) {
     struct config *config = calloc(1, sizeof *config);
     char *text = NULL;
@@ -72,8 +81,11 @@ status members_complete(const char *file, const struct members_change *change, b
         return error_set(error, "out of memory");
     if (config_load_for_client(config, file, ignore, NULL) != OK)
         (void)error_set(error, "invalid settings file \"%s\"", file);
-    else if ((text = settings_read(file, error)) != NULL)
+    else if ((text = variables_replace_file(file) ? variables_own_text(file, error) : settings_read(file, error)) !=
+             NULL)
         result = change_text(&text, config, change, &changed, error);
+    if (result == OK && changed && variables_replace_file(file))
+        result = refuse_variable(config, change, error);
     if (result == OK && changed)
         result = config_parse(config, file, text, strlen(text), false, ignore, NULL) == OK
                      ? settings_write(file, text, error)

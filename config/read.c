@@ -179,3 +179,68 @@ bool read_document(struct loader *loader, const char *bytes, size_t length) {
     yaml_document_delete(&loader->document);
     return usable;
 }
+
+/* ---- variables ---- */
+
+static void forget_members(struct loader *loader) {
+    for (const struct setting *setting = settings; setting < settings + settings_count; setting++)
+        if (setting_of_members(setting))
+            memset(given(loader, setting, 0), 0, sizeof loader->given[0]);
+    memset(loader->config->members, 0, sizeof loader->config->members);
+    memset(loader->section, 0, sizeof loader->section);
+}
+
+/* A variable replaces a whole list. */
+static void read_yaml_of(struct loader *loader, const struct setting *setting, unsigned member, const char *yaml,
+                         unsigned number) {
+    if (!yaml_load(loader, yaml, strlen(yaml)))
+        return;
+    mark_nodes_of_variable(loader, number);
+    const yaml_node_t *root = yaml_document_get_root_node(&loader->document);
+    if (setting == NULL) {
+        forget_members(loader);
+        read_members(loader, root);
+    } else {
+        memset((char *)setting_base(setting, loader->config, member) + setting->offset, 0, setting->size);
+        read_value(loader, setting, member, root, root);
+    }
+    yaml_document_delete(&loader->document);
+}
+
+/* `ttorch` can do without a secret that only ttorchd can read. */
+static void refuse_variable(struct loader *loader, const struct variable *variable, unsigned member, struct place place,
+                            const struct error *error) {
+    if (!loader->outside && (variable->value == NULL || variable->names_file))
+        return;
+    complain_with_hint(loader, place, error->hint, "%s", error->text);
+    if (variable->setting != NULL)
+        *given(loader, variable->setting, member) = (struct given){place, place, .bad = true};
+    else if (variable->value != NULL)
+        loader->has_members = true;
+}
+
+static void read_variable(struct loader *loader, const struct variable *variable, unsigned number) {
+    const struct place place = {1, 1, number};
+    const struct setting *setting = variable->setting;
+    const struct config_member *named = config_find_member(loader->config, variable->member);
+    unsigned member = named != NULL ? (unsigned)(named - loader->config->members) : 0;
+    struct error error;
+    if (setting != NULL && setting_of_members(setting) && named == NULL) {
+        complain_with_hint(loader, place, "Add the member to the list, or remove this variable.",
+                           "\"%s\" is not in the list of members", variable->member);
+        return;
+    }
+    if (variable->is_default && given(loader, setting, member)->key.line > 0)
+        return;
+    char *yaml = variable_yaml(loader->file, variable, &error);
+    if (yaml != NULL)
+        read_yaml_of(loader, setting, member, yaml, number);
+    else
+        refuse_variable(loader, variable, member, place, &error);
+    free(yaml);
+}
+
+void read_variables(struct loader *loader) {
+    for (unsigned i = 0; i < loader->variables_count; i++)
+        read_variable(loader, &loader->variables[i], i + 1);
+}

@@ -12,6 +12,7 @@
 
 #include "base/companion.h"
 #include "base/str.h"
+#include "config/variables/values.h"
 #include "pgctl/pgctl.h"
 
 struct checker {
@@ -48,7 +49,8 @@ const char *check_user_name(void) {
 
 static void on_warning(void *user, const char *text) {
     const struct checker *checker = user;
-    fprintf(stderr, "%s: %s\n", checker->config->file, text);
+    fprintf(stderr, "%s: %s\n", variables_stand_alone(checker->config->file) ? "variables" : checker->config->file,
+            text);
 }
 
 static void on_complaint(void *user, const char *text) {

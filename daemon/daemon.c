@@ -16,9 +16,11 @@
 #include "base/version.h"
 #include "config/marks.h"
 #include "config/peer_keys.h"
+#include "config/variables/variables.h"
 #include "daemon/actions.h"
 #include "daemon/addresses.h"
 #include "daemon/backup.h"
+#include "daemon/container/supervisor.h"
 #include "daemon/document.h"
 #include "daemon/events.h"
 #include "daemon/last_good.h"
@@ -36,8 +38,11 @@
 #define HEARTBEAT_MS    100
 #define ELECTION_MS     300
 #define FEEDS_PER_LEASE 4 /* an observer is fresh for 7/8 of a lease: one question may stay without its answer */
-#define LEAVE_DEADLINE  msec(30000)  /* SIGTERM: after this the daemon ends, whatever is still under way */
-#define STOP_DEADLINE   msec(270000) /* but a fast stop of PostgreSQL, whose last checkpoint may take minutes */
+/* ttorchd cannot complete TTORCH_MEMBERS, so a former member can be the only one that its list names. The others first
+ * have to look up its new address. */
+#define SLOW_CALL_MS   4500
+#define LEAVE_DEADLINE msec(30000)  /* SIGTERM: after this the daemon ends, whatever is still under way */
+#define STOP_DEADLINE  msec(270000) /* but a fast stop of PostgreSQL, whose last checkpoint may take minutes */
 
 /* ---- the loop ---- */
 
@@ -287,6 +292,7 @@ static status open_consensus(struct daemon *daemon, struct error *error) {
         .joins = config->join,
         .refused = daemon->refused.text[0] != '\0' ? daemon->refused.text : NULL,
         .former = was_member ? former : NULL,
+        .slow_call_ms = variables_replace_file(config->file) ? SLOW_CALL_MS : 0,
     };
     if (consensus_open(&daemon->consensus, daemon->loop, daemon->peers, &consensus, &daemon_consensus_callbacks, daemon,
                        error) != OK)
@@ -404,6 +410,7 @@ static void reload(struct daemon *daemon) {
         snprintf(daemon->core.config.clone_from, sizeof daemon->core.config.clone_from, "%s",
                  daemon->config->replication.clone_from);
         reload_keys(daemon);
+        routers_load_token(daemon);
         reload_pgctl(daemon);
         log_notice("reloaded the settings file");
         daemon->is_last_good = false;
@@ -460,6 +467,8 @@ static void on_watchdog(uv_timer_t *timer) {
     view_status_line(daemon, line, sizeof line);
     notify_status(line);
     notify_watchdog();
+    supervisor_note_life();
+    routers_record_token(daemon);
     memory_tick(daemon, time_now());
     daemon_note_release(daemon);
     if (backup_tick(daemon))
@@ -574,6 +583,7 @@ static enum afterwards live(struct config *config, bool *is_last_good, struct er
         else
             last_good_save(config);
         notify_ready();
+        supervisor_note_life();
         publish_changed(daemon->publish);
         inbox_add(&daemon->inbox, EVENT_TICK);
     }

@@ -9,6 +9,7 @@
 #include "base/str.h"
 #include "config/edit.h"
 #include "config/needs.h"
+#include "config/variables/values.h"
 #include "pgctl/settings/password.h"
 
 static const char *refusal(const struct core *core, const Member *member, uint32_t id) {
@@ -28,8 +29,8 @@ static const char *refusal(const struct core *core, const Member *member, uint32
 
 /* Copies the settings without those that are about this host, or about members, whom the cluster knows better. */
 static status copy_settings(const char *file, char *to, size_t size, struct error *error) {
-    static const char *const own[] = {"cluster", "member", "members", "join", "key_file", NULL};
-    char *text = settings_read(file, error);
+    static const char *const own[] = {"cluster", "member", "members", "join", "key_file", "routers", NULL};
+    char *text = variables_own_text(file, error);
     status result = text != NULL ? settings_plain(&text, own, error) : FAILED;
     if (result == OK && strlen(text) >= size)
         result = error_set(error, "has more than the %zu bytes that a host can be sent", size - 1);

@@ -10,6 +10,7 @@
 #include "base/sparse.h"
 #include "base/str.h"
 #include "config/edit.h"
+#include "config/variables/values.h"
 
 #define DIRECTORY      "last_good"
 #define STANDARD_STATE "/var/lib/ttorch" /* data_directory, if a file does not say another one */
@@ -39,6 +40,7 @@ static status keep_files(char **text, const char *directory, const struct config
                  {"http.certificate_file", config->http_certificate_file},
                  {"http.key_file", config->http_key_file},
                  {"http.client_ca_file", config->http_client_ca_file},
+                 {"routers.token_file", config->routers_token_file},
                  {"pgbouncer.password_file", config->pgbouncer.password_file},
                  {"dns.update.key_file", config->dns.update.key_file}};
     for (size_t i = 0; i < sizeof files / sizeof *files; i++)
@@ -55,7 +57,7 @@ static void *save(void *user) {
     pthread_mutex_lock(&lock);
     const char *directory = STR_FORMAT("%s/" DIRECTORY, config->data_directory);
     (void)mkdir(directory, 0700);
-    char *text = settings_read(config->file, &ignored);
+    char *text = variables_own_text(config->file, &ignored);
     if (text != NULL && keep_files(&text, directory, config, &ignored) == OK &&
         file_write(STR_FORMAT("%s/settings.yaml", directory), 0600, text, &ignored) == OK)
         (void)!file_write(STR_FORMAT("%s/of", directory), 0600, config->file, &ignored);
@@ -65,7 +67,10 @@ static void *save(void *user) {
     return NULL;
 }
 
+/* A container with a mistake exits, so that whoever starts it sees that. Its secrets stay off its volume. */
 void last_good_save(const struct config *config) {
+    if (variables_in_container())
+        return;
     struct config *copy = sparse_clone(config, sizeof *config);
     pthread_t thread;
     if (pthread_create(&thread, NULL, save, copy) == 0)
@@ -92,7 +97,7 @@ static status load_from(struct config *ret_config, const char *state_directory, 
 status last_good_load(struct config *ret_config, const char *file) {
     char directory[PATH_MAX_LENGTH + 1];
     struct error ignored;
-    char *text = settings_read(file, &ignored);
+    char *text = variables_own_text(file, &ignored);
     bool says = text != NULL && settings_look(text, "data_directory", directory, sizeof directory);
     free(text);
     return (says && load_from(ret_config, directory, file) == OK) || load_from(ret_config, STANDARD_STATE, file) == OK

@@ -1,3 +1,4 @@
+#include <errno.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -5,10 +6,17 @@
 #include <unistd.h>
 
 #include "base/environment.h"
+#include "base/panic.h"
 #include "base/program.h"
+#include "base/str.h"
 #include "base/version.h"
 #include "config/config.h"
+#include "config/variables/values.h"
 #include "daemon/check.h"
+#include "daemon/container/first_database.h"
+#include "daemon/container/official.h"
+#include "daemon/container/supervisor.h"
+#include "daemon/container/volume.h"
 #include "daemon/daemon.h"
 #include "daemon/former.h"
 #include "daemon/last_good.h"
@@ -57,11 +65,65 @@ static status become_user(struct config *config) {
     return FAILED;
 }
 
+static int fail(const struct error *error, int exit_status) {
+    complain(NULL, STR_FORMAT("ttorchd: %s", error->text), error->hint);
+    return exit_status;
+}
+
+static status check_container(const struct config *config, struct error *error) {
+    struct official official;
+    bool may_found = volume_is_new(config) && !config->join && !config->members[config->self].observer &&
+                     config_member_has_data(&config->members[config->self]);
+    if (volume_check(config, error) != OK || official_read(&official, config, may_found, error) != OK)
+        return FAILED;
+    official_free(&official);
+    return OK;
+}
+
 static int check(struct config *config) {
-    if (become_user(config) != OK || config_load(config, given.config, complain, NULL) != OK ||
-        check_machine(config) != OK)
+    struct error error;
+    if (become_user(config) != OK || config_load(config, given.config, complain, NULL) != OK)
         return 1;
-    printf("%s: valid, for user %s\n", given.config, check_user_name());
+    if (variables_in_container() && check_container(config, &error) != OK)
+        return fail(&error, 1);
+    if (check_machine(config) != OK)
+        return 1;
+    printf("%s%s: valid, for user %s\n", variables_stand_alone(given.config) ? "variables" : given.config,
+           !variables_stand_alone(given.config) && variables_find(given.config, NULL) != NULL ? " and variables" : "",
+           check_user_name());
+    return 0;
+}
+
+static struct config *new_config(void) {
+    struct config *config = calloc(1, sizeof *config);
+    require(config != NULL);
+    return config;
+}
+
+static int run_daemon(void) {
+    struct config *config = new_config();
+    if (config_load(config, given.config, complain, NULL) == OK &&
+        (!former_set_files_aside(config) || config_load(config, given.config, ignore, NULL) == OK))
+        return daemon_run(config, false);
+    if (!variables_in_container() && last_good_load(config, given.config) == OK)
+        return daemon_run(config, true);
+    free(config);
+    return EX_CONFIG; /* systemd does not try again then */
+}
+
+/* Returns 0, or the exit status. Root changes no owner on a volume that is then refused. ttorch's own programs never
+ * get PGDATA, so they get the two directories that come from it. */
+static int enter_container(struct config *config) {
+    struct error error;
+    bool is_read = config_load_for_client(config, given.config, ignore, NULL) == OK;
+    if (is_read && (volume_check(config, &error) != OK || volume_leave_root(config, &error) != OK))
+        return fail(&error, EX_CONFIG);
+    if (config_load(config, given.config, complain, NULL) != OK)
+        return EX_CONFIG;
+    if (check_container(config, &error) != OK || volume_claim(config, &error) != OK)
+        return fail(&error, EX_CONFIG);
+    setenv(VARIABLE_PREFIX "DATA_DIRECTORY", config->data_directory, 1);
+    setenv(VARIABLE_PREFIX "POSTGRESQL_DATA_DIRECTORY", config->postgresql.data_directory, 1);
     return 0;
 }
 
@@ -71,30 +133,65 @@ static int run(void) {
         return 0;
     }
     signal(SIGPIPE, SIG_IGN); /* a connection that breaks is an error to handle, not a signal to die of */
-    struct config *config = calloc(1, sizeof *config);
-    if (config != NULL && !given.check && config_load(config, given.config, complain, NULL) == OK &&
-        (!former_set_files_aside(config) || config_load(config, given.config, ignore, NULL) == OK))
-        return daemon_run(config, false);
-    if (config != NULL && !given.check && last_good_load(config, given.config) == OK)
-        return daemon_run(config, true);
-    int exit_status = config != NULL && given.check ? check(config) : EX_CONFIG; /* systemd does not try again then */
+    variables_tell_ignored(complain, NULL);
+    struct config *config = new_config();
+    int exit_status = given.check ? check(config) : variables_in_container() ? enter_container(config) : 0;
     free(config);
-    return exit_status;
+    if (given.check || exit_status != 0)
+        return exit_status;
+    return variables_in_container() || getpid() == 1 ? supervisor_run(run_daemon) : run_daemon();
 }
+
+/* ---- the two commands of a container ---- */
+
+static int run_entrypoint(char **words) {
+    struct error error;
+    char *const *command = official_command(words, &error);
+    if (command == NULL)
+        return fail(&error, EXIT_USAGE);
+    execvp(command[0], command);
+    (void)error_set(&error, "could not run %s: %s", command[0], strerror(errno));
+    return fail(&error, 127);
+}
+
+/* ttorchd takes the line with "error: " for the status. */
+static int make_first_database(char **words) {
+    struct config *config = new_config();
+    struct error error = {"invalid settings"};
+    given.config = words[0];
+    bool is_made = config_load(config, given.config, complain, NULL) == OK &&
+                   first_database_make(config, words[1], words + 2, &error) == OK;
+    free(config);
+    if (!is_made)
+        fprintf(stderr, "error: %s\n", error.text);
+    return is_made ? EXIT_SUCCESS : EXIT_FAILURE;
+}
+
+static const char *settings_file(void) { return given.config; }
 
 static const struct program ttorchd = {
     .name = "ttorchd",
     .summary = "Manage the PostgreSQL of one cluster member, and choose the primary together with the other members.",
-    .details = "Signals: SIGTERM hands over to another member, stops PostgreSQL and exits. SIGUSR1 exits, and leaves "
-               "PostgreSQL to ttorch-guard; on the primary's host, the next ttorchd has 10 s to start. SIGHUP reloads "
-               "the settings file.\n\nExit codes of --check: 0 valid, 1 mistakes found, 2 invalid command line",
+    .details =
+        "Signals: SIGTERM hands over to another member, stops PostgreSQL and exits. SIGUSR1 exits, and leaves "
+        "PostgreSQL to ttorch-guard; on the primary's host, the next ttorchd has 10 s to start. SIGHUP reloads "
+        "the settings file.\n\nVariables override the settings file: TTORCH_PROBE_INTERVAL is probe.interval. With "
+        "TTORCH_MEMBERS, the file need not exist.\n\nExit codes of --check: 0 valid, 1 mistakes found, 2 invalid "
+        "command line",
     .options = options,
     .run = run,
 };
 
 int main(int argc, char **argv) {
-    (void)argc;
+    if (argc > 1 && strcmp(argv[1], "--entrypoint") == 0)
+        return run_entrypoint(argv + 2);
+    variables_take(settings_file);
+    container_add_defaults();
+    if (variables_in_container())
+        official_take();
     environment_clean();
+    if (argc > 4 && strcmp(argv[1], FIRST_DATABASE_OPTION) == 0)
+        return make_first_database(argv + 2);
     memory_begin();
     return program_run(&ttorchd, argv);
 }

@@ -6,13 +6,16 @@
 
 #include "base/log.h"
 #include "base/panic.h"
+#include "base/str.h"
 #include "daemon/propose.h"
 #include "model/routers.h"
 #include "net/router_service.h"
+#include "net/router_token.h"
 #include "publish/routing.h"
 
 #define PROPOSE_DEADLINE_MS 4000 /* `ttorch` waits 5 s for the answer */
 #define START_AGAIN_MS      10000
+#define RECORD_AGAIN_MS     500
 
 struct routers {
     void (*fill_view)(void *user, struct view *ret_view);
@@ -31,12 +34,19 @@ struct routers {
         ChangeRouter change;
     } asked;
     struct router_list replica;
+
+    struct {
+        ChangeRouter change; /* adds the router of routers.token_file; its name is "" without that setting */
+        bool was_listed;     /* the cluster has had a router of that name */
+        nsec again_at;
+    } own;
 };
 
 void routers_open(struct daemon *daemon, void (*fill_view)(void *user, struct view *ret_view)) {
     daemon->routers = calloc(1, sizeof *daemon->routers);
     require(daemon->routers != NULL);
     daemon->routers->fill_view = fill_view;
+    routers_load_token(daemon);
 }
 
 void routers_close(struct daemon *daemon) {
@@ -58,12 +68,14 @@ void routers_fill(const struct daemon *daemon, struct view *view) {
 
 /* ---- the thread ---- */
 
-/* Until it has caught up, a member may have a list with routers that were removed long ago. */
+/* Until it has caught up, a member may have a list with routers that were removed long ago. A router that is refused
+ * waits long, so a new cluster gives no verdict before it has recorded the token of its settings. */
 static void admit_routers(struct daemon *daemon) {
     struct routers *routers = daemon->routers;
     const struct router_list *replica = &routers->replica;
+    bool is_ready = daemon->core.synced && (routers->own.change.router.name[0] == '\0' || replica->count > 0);
     RouterVerdict_Kind verdict = core_is_observer(&daemon->core) ? RouterVerdict_Kind_NO_VOTE
-                                 : daemon->core.synced           ? RouterVerdict_Kind_WELCOME
+                                 : is_ready                      ? RouterVerdict_Kind_WELCOME
                                                                  : RouterVerdict_Kind_NOT_READY;
     if (routers->verdict == verdict && routers->routers_index == daemon->replica.history.routers_index)
         return;
@@ -92,6 +104,7 @@ static void tell_routes(struct daemon *daemon) {
 }
 
 void routers_follow(struct daemon *daemon) {
+    routers_record_token(daemon);
     if (daemon->routers->service == NULL || daemon->ending)
         return;
     admit_routers(daemon);
@@ -180,29 +193,78 @@ static int check_request(const struct daemon *daemon, const ChangeRouter *change
     return routers_check(&routers->replica, change, error) == OK ? 0 : change->removes ? 404 : 409;
 }
 
+static void propose_change(struct daemon *daemon, const ChangeRouter *change, const char *by,
+                           api_answer_callback *answer, void *context) {
+    struct routers *routers = daemon->routers;
+    const Topology *topology = &daemon->replica.topology;
+    Command *command = &(Command){.wall_ms = time_wall_ms(), .which_body = Command_change_router_tag};
+    command->version = topology->protocol;
+    command->epoch = topology->epoch;
+    command->body.change_router = *change;
+    command->body.change_router.was = daemon->replica.history.routers_index;
+    command_set_reason(command, "%s %s the router %s", by, change->removes ? "removed" : "added", change->router.name);
+    routers->asked.answer = answer;
+    routers->asked.context = context;
+    routers->asked.change = *change;
+    propose_command(daemon, command, PROPOSE_DEADLINE_MS, on_recorded);
+}
+
 void routers_request(struct daemon *daemon, const struct api_request *request, api_answer_callback *answer,
                      void *context) {
     struct routers *routers = daemon->routers;
-    const Topology *topology = &daemon->replica.topology;
     struct error error;
     if (!request->router.removes && routers_show(&routers->replica, &request->router)) {
         answer_with(answer, context, 202, ""); /* a client repeats its request */
         return;
     }
     int refusal = check_request(daemon, &request->router, &error);
-    if (refusal != 0) {
-        answer_with(answer, context, refusal, error.text);
-        return;
+    if (refusal == 0 && request->router.removes &&
+        strcmp(request->router.router.name, routers->own.change.router.name) == 0) {
+        (void)error_set(&error,
+                        "the setting routers.token_file of %s has this router's token; change or remove that setting "
+                        "on all members",
+                        daemon->config->member);
+        refusal = 409;
     }
-    Command *command = &(Command){.wall_ms = time_wall_ms(), .which_body = Command_change_router_tag};
-    command->version = topology->protocol;
-    command->epoch = topology->epoch;
-    command->body.change_router = request->router;
-    command->body.change_router.was = daemon->replica.history.routers_index;
-    command_set_reason(command, "%s %s the router %s", request->by, request->router.removes ? "removed" : "added",
-                       request->router.router.name);
-    routers->asked.answer = answer;
-    routers->asked.context = context;
-    routers->asked.change = request->router;
-    propose_command(daemon, command, PROPOSE_DEADLINE_MS, on_recorded);
+    if (refusal != 0)
+        answer_with(answer, context, refusal, error.text);
+    else
+        propose_change(daemon, &request->router, request->by, answer, context);
+}
+
+/* ---- the token of the settings ---- */
+
+void routers_load_token(struct daemon *daemon) {
+    const char *path = daemon->config->routers_token_file;
+    RouterKey *own = &daemon->routers->own.change.router;
+    struct router_token token;
+    struct error error;
+    if (path[0] == '\0') {
+        *own = (RouterKey){.name = ""};
+    } else if (router_token_load(&token, path, &error) != OK) {
+        log_error("routers.token_file: %s", error.text);
+    } else {
+        struct key key = router_token_key(&token);
+        daemon->routers->own.was_listed &= strcmp(own->name, token.name) == 0;
+        memcpy(own->name, token.name, sizeof own->name);
+        memcpy(own->key, key.bytes, sizeof own->key);
+        explicit_bzero(&token, sizeof token);
+    }
+}
+
+static void ignore_answer(void *context, const struct api_answer *answer) { (void)context, (void)answer; }
+
+/* While the token is changed, members have different ones. So only the Raft leader replaces a token. */
+void routers_record_token(struct daemon *daemon) {
+    struct routers *routers = daemon->routers;
+    ChangeRouter change = routers->own.change;
+    if (change.router.name[0] == '\0' || daemon->ending || !daemon->core.synced)
+        return;
+    change.removes = routers_find(&routers->replica, change.router.name) != NULL;
+    routers->own.was_listed |= change.removes;
+    if (routers_show(&routers->replica, &routers->own.change) || (routers->own.was_listed && !daemon->core.leader) ||
+        time_now() < routers->own.again_at || check_request(daemon, &change, NULL) != 0)
+        return;
+    routers->own.again_at = time_now() + msec(RECORD_AGAIN_MS);
+    propose_change(daemon, &change, STR_FORMAT("the settings of %s", daemon->config->member), ignore_answer, NULL);
 }

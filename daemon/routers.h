@@ -18,3 +18,7 @@ void routers_fill(const struct daemon *daemon, struct view *view);
 /* An operator adds or removes a router. */
 void routers_request(struct daemon *daemon, const struct api_request *request, api_answer_callback *answer,
                      void *context);
+/* Reads the token of routers.token_file again. */
+void routers_load_token(struct daemon *daemon);
+/* Proposes the next step that gives the cluster that token, if one is missing. Call it every second. */
+void routers_record_token(struct daemon *daemon);

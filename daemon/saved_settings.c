@@ -5,11 +5,11 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/file.h"
 #include "base/panic.h"
 #include "base/str.h"
 #include "config/edit.h"
 #include "config/settings.h"
+#include "config/variables/values.h"
 #include "model/saved_settings.h"
 #include "net/token.h"
 
@@ -44,7 +44,7 @@ static char *list_own_settings(const char *file) {
  * setting takes milliseconds, and this runs after each step of a failover. So the lines stay until the text changes. */
 static void print_own_settings(FILE *out, const struct config *config) {
     static char *known_file, *known_lines;
-    char *file = file_read(config->file);
+    char *file = variables_own_text(config->file, NULL);
     if (file == NULL)
         return;
     if (known_file == NULL || strcmp(file, known_file) != 0) {

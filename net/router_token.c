@@ -1,6 +1,7 @@
 #include "net/router_token.h"
 
 #include "base/names.h"
+#include "base/secret.h"
 #include "base/str.h"
 #include "net/token.h"
 
@@ -51,6 +52,14 @@ status router_token_parse(struct router_token *ret_token, const char *text, stru
     *ret_token = token;
     explicit_bzero(&token, sizeof token);
     return OK;
+}
+
+status router_token_load(struct router_token *ret_token, const char *path, struct error *error) {
+    char text[2 * ROUTER_TOKEN_MAX];
+    status result =
+        secret_read(text, sizeof text, path, error) == OK ? router_token_parse(ret_token, text, error) : FAILED;
+    explicit_bzero(text, sizeof text);
+    return result;
 }
 
 void router_token_text(const struct router_token *token, char text[static ROUTER_TOKEN_MAX + 1]) {

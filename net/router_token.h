@@ -17,6 +17,7 @@ status router_token_make(struct router_token *ret_token, const char *name, struc
 bool router_token_is_meant(const char *text);
 /* Skips a byte order mark, and blanks and line ends around the token. The error never shows the text. */
 status router_token_parse(struct router_token *ret_token, const char *text, struct error *error) must_check;
+status router_token_load(struct router_token *ret_token, const char *path, struct error *error) must_check;
 void router_token_text(const struct router_token *token, char text[static ROUTER_TOKEN_MAX + 1]);
 /* The key with which this router and the members encrypt, and prove themselves to each other. */
 struct key router_token_key(const struct router_token *token);

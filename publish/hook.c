@@ -9,6 +9,7 @@
 
 #include "base/redact.h"
 #include "base/str.h"
+#include "config/variables/variables.h"
 #include "publish/closer.h"
 #include "publish/template.h"
 
@@ -211,7 +212,8 @@ static void on_told(uv_write_t *write, int failure) {
         uv_close((uv_handle_t *)&run->input, on_run_closed);
 }
 
-/* The daemon's own environment without its TTORCH_ variables, then those of the news. The strings are borrowed. */
+/* The daemon's own environment, then the variables of the news. Of its TTORCH_ variables only settings stay, which
+ * `ttorch` needs. The strings are borrowed. */
 static char **environment_of(const struct news *news) {
     size_t count = 0, more = 0, at = 0;
     while (environ[count] != NULL)
@@ -220,7 +222,7 @@ static char **environment_of(const struct news *news) {
         more++;
     char **list = calloc(count + more + 1, sizeof *list);
     for (size_t i = 0; list != NULL && i < count; i++)
-        if (strncmp(environ[i], "TTORCH_", 7) != 0)
+        if (strncmp(environ[i], "TTORCH_", 7) != 0 || variable_is_setting(environ[i]))
             list[at++] = environ[i];
     for (size_t i = 0; list != NULL && i < more; i++)
         list[at++] = news->environment[i];

@@ -152,8 +152,10 @@ static bool peer_ready(const struct member *member) {
 }
 
 static enum founding_verdict judge_founding(struct consensus *consensus) {
+    nsec now = time_now();
     struct founding founding = {.labelled = consensus->former[0] != '\0',
-                                .waited_ms = msec_between(consensus->opened_at, time_now())};
+                                .waited_ms =
+                                    now > consensus->findable_at ? msec_between(consensus->findable_at, now) : 0};
     for (unsigned i = 0; i < consensus->members_count; i++) {
         const struct member *member = &consensus->members[i];
         if (i == consensus->self)

@@ -256,6 +256,7 @@ static struct consensus *consensus_new(uv_loop_t *loop, struct peers *peers, con
     if (config->former != NULL)
         snprintf(consensus->former, sizeof consensus->former, "%s", config->former);
     consensus->opened_at = time_now();
+    consensus->findable_at = consensus->opened_at + msec(config->slow_call_ms);
     consensus->on_turn = on_turn;
     consensus->on_tick = on_timer;
     consensus->engine.hooks = &engine_hooks;

@@ -34,6 +34,7 @@ struct consensus_config {
     bool joins;            /* this member comes to a cluster that runs already, and never begins one */
     const char *refused;   /* why the log in the directory must not be used; NULL = it may */
     const char *former;    /* what on this host says that it was a member of a cluster; NULL = nothing does */
+    unsigned slow_call_ms; /* how much later than FOUNDING_CALL_MS the members of such a cluster can find this host */
 };
 
 enum consensus_role { CONSENSUS_BOOTSTRAP, CONSENSUS_FOLLOWER, CONSENSUS_CANDIDATE, CONSENSUS_LEADER };

@@ -103,7 +103,8 @@ struct consensus {
     uv_timer_t timer;
     uv_timer_cb on_tick;
     nsec opened_at, ticked_at;
-    uv_idle_t idle; /* runs while something is deferred */
+    nsec findable_at; /* by then, other members know this host's address */
+    uv_idle_t idle;   /* runs while something is deferred */
     uv_idle_cb on_turn;
     uv_check_t check;
     uv_prepare_t prepare;

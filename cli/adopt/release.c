@@ -255,6 +255,8 @@ static int run(void) {
     static struct config config;
     struct client client;
     struct error error;
+    if (cli_check_no_variables("Move the settings into the file first. In a container, see docs/CONTAINERS.md.") != OK)
+        return EXIT_FAILED;
     if (cli_check_same_cluster(&error) != OK)
         return cli_failed(&error);
     if (config_load_for_client(&config, cli_settings_file(), cli_print_complaint, NULL) != OK ||

@@ -12,6 +12,7 @@
 #include "base/str.h"
 #include "cli/common/router_place.h"
 #include "config/config.h"
+#include "config/variables/values.h"
 
 static struct {
     const char *config, *socket, *url, *ca, *cert, *key, *token_file;
@@ -66,7 +67,7 @@ void cli_print_complaint(void *user, const char *line, const char *hint) {
 
 status cli_connect_by(const char *file, struct client *ret_client) {
     *ret_client = (struct client){0};
-    bool is_missing = access(file, F_OK) != 0 && errno == ENOENT;
+    bool is_missing = !variables_replace_file(file) && access(file, F_OK) != 0 && errno == ENOENT;
     if (is_missing && strcmp(file, CONFIG_DEFAULT_FILE) == 0 && router_place_exists()) {
         fprintf(stderr, "ttorch: this host has only a router, which cannot run this command\n"
                         "hint: Run it on a member, or add --url http://HOST:8008. \"ttorch status\" lists the members; "
@@ -134,7 +135,7 @@ static status take_token(struct client *client, struct error *error) {
     return read_token(given.token_file, client->token, error);
 }
 
-bool cli_has_daemon(void) { return given.url != NULL || given.socket != NULL || access(given.config, F_OK) == 0; }
+bool cli_has_daemon(void) { return given.url != NULL || given.socket != NULL || variables_or_file_exist(given.config); }
 
 bool cli_names_daemon(void) {
     return given.url != NULL || given.socket != NULL || strcmp(given.config, CONFIG_DEFAULT_FILE) != 0;
@@ -161,13 +162,24 @@ status cli_connect(struct client *ret_client) {
 
 const char *cli_settings_file(void) { return given.config; }
 
+bool cli_can_read_settings(void) { return access(given.config, R_OK) == 0 || variables_replace_file(given.config); }
+
+status cli_check_no_variables(const char *hint) {
+    const char *variable = variables_find(given.config, NULL);
+    if (variable == NULL && !variables_in_container())
+        return OK;
+    cli_fail(hint, "this command changes the settings file, but settings come from variables here%s%s",
+             variable != NULL ? ", such as " : "", variable != NULL ? variable : "");
+    return FAILED;
+}
+
 /* Names prove nothing: two clusters can have the default one, and the same members. */
 status cli_check_same_cluster(struct error *error) {
     struct client own = {0}, named;
     auto_status *own_cluster = NULL;
     auto_status *named_cluster = NULL;
     const char *option = given.url != NULL ? "--url" : "--socket";
-    if ((given.url == NULL && given.socket == NULL) || access(given.config, R_OK) != 0)
+    if ((given.url == NULL && given.socket == NULL) || !cli_can_read_settings())
         return OK;
     bool can_ask = cli_connect_by(given.config, &own) == OK && cli_connect(&named) == OK;
     if (can_ask && strcmp(own.socket_path, named.socket_path) == 0)

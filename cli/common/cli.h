@@ -69,6 +69,10 @@ status cli_connect_by(const char *settings_file, struct client *ret_client) must
 
 /* The settings file that these options name, or the usual one. */
 const char *cli_settings_file(void);
+/* This user can read that file, or variables replace it. */
+bool cli_can_read_settings(void);
+/* For commands that write or remove that file. FAILED: variables would override it, and the error is printed. */
+status cli_check_no_variables(const char *hint) must_check;
 /* For a command that uses this host's files: fails unless --url or --socket names a daemon of this host's cluster. */
 status cli_check_same_cluster(struct error *error) must_check;
 

@@ -19,6 +19,7 @@
 #include "cli/config/config_request.h"
 #include "cli/operate/restart.h"
 #include "config/config.h"
+#include "config/variables/variables.h"
 #include "model/document.h"
 
 #define REASON_BYTES   127
@@ -176,10 +177,15 @@ static const char *find_end_of_archiving(const struct cluster_status *cluster) {
     return json_is_false(json_object_get(cluster->backup, "own_archive")) ? "ttorch backup disable" : NULL;
 }
 
+static bool print_variable(const char *member, const char *variable) {
+    printf("This has no effect on %s until its ttorchd starts without the value in %s.\n", member, variable);
+    return true;
+}
+
 /* Prints the members on which ttorch or their own settings file overrides the change. Returns whether there are any. */
 static bool print_overridden(const struct cluster_status *cluster, const json_t *trials) {
     const char *end = find_end_of_archiving(cluster);
-    bool by_file = false, by_ttorch = false, can_import = true;
+    bool by_file = false, by_variable = false, by_ttorch = false, can_import = true;
     size_t i;
     const json_t *trial;
     json_array_foreach(trials, i, trial) {
@@ -187,6 +193,8 @@ static bool print_overridden(const struct cluster_status *cluster, const json_t 
         for (const char *name; (name = strsep(&rest, ", ")) != NULL;) {
             if (end != NULL && strcmp(name, "archive_command") == 0)
                 by_ttorch = true;
+            else if (str_starts_with(name, VARIABLE_PREFIX))
+                by_variable = print_variable(text_of(trial, "member"), name);
             else if (*name != '\0')
                 str_append(names, sizeof names, "%s%s", *names != '\0' ? ", " : "", name);
         }
@@ -201,7 +209,7 @@ static bool print_overridden(const struct cluster_status *cluster, const json_t 
     if (by_file)
         printf("To use the cluster's values there, remove those lines%s.\n",
                can_import ? ", or run \"ttorch config import\" there first" : ", and reload ttorchd");
-    return by_file || by_ttorch;
+    return by_file || by_variable || by_ttorch;
 }
 
 /* PostgreSQL can run outside of its ttorchd's control, in a pause for example. Returns whether there is such a member.

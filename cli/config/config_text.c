@@ -284,6 +284,8 @@ static status remove_all(const struct config_request *request, const struct tree
 int config_import(const struct config_request *request) {
     struct error error;
     struct tree tree;
+    if (cli_check_no_variables("Set the values with \"ttorch config set\", and then remove their variables.") != OK)
+        return EXIT_FAILED;
     char *text = settings_read(cli_settings_file(), &error);
     struct config *own = config_own();
     if (own == NULL || text == NULL || tree_read(&tree, text, &error) != OK) {

@@ -103,7 +103,7 @@ static void print_pool(unsigned long version) {
 
 /* Finds the certificate that ttorchd has made for this host's PostgreSQL. */
 static bool find_members_certificate(char ret_path[static PATH_MAX]) {
-    struct config *config = access(cli_settings_file(), R_OK) == 0 ? calloc(1, sizeof *config) : NULL;
+    struct config *config = cli_can_read_settings() ? calloc(1, sizeof *config) : NULL;
     bool is_member =
         config != NULL && config_load_for_client(config, cli_settings_file(), cli_print_complaint, NULL) == OK;
     if (is_member)

@@ -61,7 +61,7 @@ static status find_server(const struct cluster_status *cluster, bool standby, co
 static bool fill_local(struct command_line *line, const char *member, const char *superuser) {
     struct config *own = calloc(1, sizeof *own);
     struct stat info;
-    bool is_own = own != NULL && access(cli_settings_file(), R_OK) == 0 && cli_check_same_cluster(NULL) == OK &&
+    bool is_own = own != NULL && cli_can_read_settings() && cli_check_same_cluster(NULL) == OK &&
                   config_load_for_client(own, cli_settings_file(), cli_print_complaint, NULL) == OK &&
                   strcmp(own->member, member) == 0;
     if (is_own) {

@@ -18,6 +18,7 @@
 #include "cli/demo/report.h"
 #include "cli/demo/screen.h"
 #include "cli/demo/watch.h"
+#include "config/variables/variables.h"
 
 #define STEP_MS        50     /* between two looks at the cluster */
 #define START_LIMIT_MS 120000 /* initdb and six clones on a small machine */
@@ -407,6 +408,7 @@ static int run(void) {
     if (digits == 0 || digits > 6 || !STR_IS_ONE_OF(given.lease + digits, "s", "ms"))
         return program_complain(&verb_demo, "invalid value for --lease: \"%s\"; use a time such as 2s or 800ms",
                                 given.lease);
+    variables_drop(); /* they are those of a real member, and would override the files of the demo */
     if (given.stop != NULL)
         return stop(given.stop);
     struct demo *demo = calloc(1, sizeof *demo);

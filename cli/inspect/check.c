@@ -4,10 +4,16 @@
 #include "base/str.h"
 #include "cli/common/cli.h"
 #include "cli/common/text.h"
+#include "cli/router_host/local.h"
+#include "cli/router_host/show.h"
 
-static bool json;
+static bool json, local;
 
-static const struct option options[] = {{"--json", OPTION_FLAG, NULL, "print the JSON of /v1/health", &json}, {0}};
+static const struct option options[] = {
+    {"--json", OPTION_FLAG, NULL, "print the JSON of /v1/health", &json, .excludes = 1},
+    {"--local", OPTION_FLAG, NULL, "check only that this host's member or router serves clients", &local,
+     .excludes = 1},
+    {0}};
 
 static int exit_of(const char *severity) {
     return strcmp(severity, "ok") == 0 ? EXIT_DONE : strcmp(severity, "warning") == 0 ? 1 : 2;
@@ -69,10 +75,41 @@ static status get_health(const struct client *client, json_t **ret_health, struc
     }
 }
 
+/* ---- this host alone ---- */
+
+static status check_member(const struct cluster_status *cluster, struct error *error) {
+    const struct member_status *self = status_member(cluster, cluster->self);
+    if (!cluster->fresh || *self->name == '\0')
+        return error_set(error, "%s",
+                         *cluster->waiting != '\0' ? cluster->waiting : "this member has no contact with the majority");
+    if (!holds_data(self))
+        return OK;
+    bool is_primary = strcmp(cluster->primary, self->name) == 0;
+    if (is_primary ? status_accepts_writes(cluster)
+                   : cluster->open && strcmp(self->state, "streaming") == 0 && !self->hidden)
+        return OK;
+    const char *why = *self->trouble != '\0' ? self->trouble : *self->activity != '\0' ? self->activity : self->state;
+    return error_set(error, "%s %s: %s", self->name, is_primary ? "accepts no writes" : "does not stream", why);
+}
+
+/* The health check of a container must exit with 0 or 1. */
+static int check_local(void) {
+    struct client client;
+    struct error error = {"could not read the settings"};
+    auto_status *cluster = NULL;
+    bool serves = local_router_is_alone() ? router_check_ready(&error) == OK
+                                          : cli_connect(&client) == OK && status_get(&client, &cluster, &error) == OK &&
+                                                check_member(cluster, &error) == OK;
+    printf("TTORCH %s: %s\n", serves ? "OK" : "CRITICAL", serves ? "this host is ready" : error.text);
+    return serves ? EXIT_DONE : EXIT_FAILED;
+}
+
 static int run(void) {
     struct client client;
     struct error error;
     json_auto_t *health = NULL;
+    if (local)
+        return check_local();
     if (cli_connect(&client) != OK)
         return 2;
     if (get_health(&client, &health, &error) != OK) {
@@ -91,7 +128,10 @@ const struct program verb_check = {
     .synonyms = "health monitor nagios",
     .summary = "Check the cluster's health, for cron and Nagios.",
     .details = "Exit codes: 0 healthy, 1 warning, 2 critical, or ttorchd does not answer. The settings "
-               "publish.health.* are the thresholds.",
+               "publish.health.* are the thresholds.\n\nWith --local, for the health check of a container: 0 if this "
+               "host is a "
+               "primary that accepts writes, a standby that streams, a witness with a majority, or a router that knows "
+               "the primary; otherwise 1.",
     .options = options,
     ASKS_DAEMON,
     .run = run,

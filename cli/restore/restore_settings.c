@@ -17,6 +17,7 @@
 #include "cli/config/config_request.h"
 #include "config/edit.h"
 #include "config/settings.h"
+#include "config/variables/values.h"
 #include "model/saved_settings.h"
 
 #define WAITING_PATH(config) STR_FORMAT("%s/" RESTORE_SETTINGS_FILE, (config)->data_directory)
@@ -395,7 +396,7 @@ static void record_due(struct attempt *attempt) {
 }
 
 static status try_waiting(struct attempt *attempt, struct error *error) {
-    attempt->file = settings_read(attempt->own->file, error);
+    attempt->file = variables_own_text(attempt->own->file, error);
     status result = attempt->file != NULL && status_get(attempt->client, &attempt->cluster, error) == OK
                         ? client_get(attempt->client, "/v1/config", &attempt->config, error)
                         : FAILED;
@@ -674,7 +675,8 @@ int restore_settings_resume(const struct client *client, bool claims) {
     struct saved saved = {0};
     struct error error;
     auto_status *cluster = cli_status();
-    struct config *own = cluster != NULL && (!claims || file_exists(cli_settings_file())) ? config_own() : NULL;
+    struct config *own =
+        cluster != NULL && (!claims || variables_or_file_exist(cli_settings_file())) ? config_own() : NULL;
     int code = own != NULL || claims ? EXIT_DONE : EXIT_FAILED;
     if (own != NULL && load_waiting(&saved, client, own, claims, &error) != OK)
         code = cli_failed(&error);

@@ -257,6 +257,9 @@ static int run(void) {
     char member[NAME_MAX_LENGTH + 1], address[HOST_MAX_LENGTH + 1], found[PATH_MAX_LENGTH + 1] = "";
     static char cluster[NAME_MAX_LENGTH + 1] = "main";
     struct error error;
+    if (cli_check_no_variables(
+            "Remove the variables, or only start ttorchd: with TTORCH_MEMBERS, it creates the cluster.") != OK)
+        return EXIT_FAILED;
     host_make_absolute(&given.file);
     host_make_absolute(&given.key_file);
     host_make_absolute(&given.state_directory);

@@ -3,11 +3,11 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/file.h"
 #include "base/names.h"
 #include "cli/common/cli.h"
 #include "cli/common/text.h"
 #include "config/config.h"
+#include "config/variables/values.h"
 #include "net/keys.h"
 
 uint32_t invite_id(const struct client *client, const char *name) {
@@ -28,7 +28,14 @@ static int print_line(const char *settings_file, const char *name, uint32_t id) 
     struct error error;
     struct keys keys;
     char token[INVITATION_MAX + 1], place[HOST_PLACE_MAX];
-    if (!file_exists(settings_file) ||
+    if (variables_in_container()) {
+        printf("Added %s. Within an hour, start its container with the variables of this one, and TTORCH_JOIN=true. "
+               "Add %s to "
+               "TTORCH_MEMBERS of all containers.\n",
+               name, name);
+        return EXIT_DONE;
+    }
+    if (!variables_or_file_exist(settings_file) ||
         config_load_for_client(&config, settings_file, cli_print_complaint, NULL) != OK || config.key_file[0] == '\0' ||
         keys_load(&keys, config.key_file, &error) != OK) {
         printf(

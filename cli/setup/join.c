@@ -254,6 +254,9 @@ static int run(void) {
     host_make_absolute(&given.state_directory);
     if (!invitation_parse(&invitation, given.token) && router_token_is_meant(given.token))
         return join_as_router();
+    if (cli_check_no_variables(
+            "Remove the variables, or only start ttorchd, with the cluster's key and TTORCH_JOIN=true.") != OK)
+        return EXIT_FAILED;
     if (!invitation_parse(&invitation, given.token))
         return program_complain(
             &verb_join, "invalid or incomplete token; a token has the form m2.17. followed by 64 digits and letters");

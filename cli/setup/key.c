@@ -6,9 +6,10 @@
 #include "base/file.h"
 #include "cli/adopt/host.h"
 #include "cli/common/cli.h"
+#include "config/variables/variables.h"
 #include "net/keys.h"
 
-#define DEFAULT_FILE "/etc/ttorch/cluster.key"
+static const char default_file[] = "/etc/ttorch/cluster.key";
 
 static const char comment[] =
     "# The key of this ttorch cluster, the same on every host that votes. Whoever has it is a "
@@ -93,7 +94,7 @@ static int change(struct keys *keys, enum change what, const char *path) {
 static struct {
     const char *file, *observer;
     bool password, add, swap, drop;
-} given = {.file = DEFAULT_FILE};
+} given = {.file = default_file};
 
 static const struct option options[] = {
     {"--file", OPTION_TEXT, "PATH", "the key file", &given.file, .likely = true},
@@ -109,6 +110,10 @@ static const struct option options[] = {
 static int run(void) {
     struct keys keys;
     struct error error;
+    const char *variable = variables_find(cli_settings_file(), "key_file");
+    if (variable != NULL && given.file == default_file)
+        return cli_fail("Name the file with --file.", "%s sets the key of this host, so ttorchd may not use %s",
+                        variable, default_file);
     if (!given.add && !given.swap && !given.drop && !given.password && given.observer == NULL)
         return make(given.file);
     if (access(given.file, F_OK) != 0 && errno == ENOENT)

@@ -4,6 +4,7 @@
 #include <stddef.h>
 
 #include "base/amount.h"
+#include "base/environment.h"
 #include "base/names.h"
 #include "base/nearest.h"
 #include "base/secret.h"
@@ -11,7 +12,6 @@
 
 #define PREFIX    "TTORCH_ROUTER_"
 #define VALUE_MAX sizeof(((struct router_settings *)NULL)->members)
-#define BLANKS    " \t\r\n"
 
 enum kind { KIND_TEXT, KIND_NUMBER, KIND_DURATION, KIND_ADDRESSES };
 
@@ -40,17 +40,6 @@ static const struct row rows[] = {
 };
 #define ROWS (sizeof rows / sizeof *rows)
 
-/* Removes blanks, line ends and one pair of quotes, which `docker run --env-file` passes on. */
-static char *trim_value(char *value) {
-    value += strspn(value, BLANKS);
-    size_t length = strlen(value);
-    while (length > 0 && strchr(BLANKS, value[length - 1]) != NULL)
-        length--;
-    bool is_quoted = length >= 2 && (value[0] == '"' || value[0] == '\'') && value[length - 1] == value[0];
-    value[length - is_quoted] = '\0';
-    return value + is_quoted;
-}
-
 /* systemd passes a comment behind a value on, which a shell drops. After a quote, it drops only the blank. */
 static void cut_comment(char *value, enum kind kind) {
     for (char *mark = strchr(value, '#'); mark != NULL; mark = strchr(mark + 1, '#'))
@@ -74,7 +63,7 @@ static status add_address(struct router_listen *listen, const char *address, str
 }
 
 static status read_addresses(struct router_listen *listen, char *value, struct error *error) {
-    static const char separators[] = ",[]" BLANKS;
+    static const char separators[] = ",[]" ENVIRONMENT_BLANKS;
     char *rest;
     *listen = (struct router_listen){0};
     if (strcmp(value, "localhost") == 0)
@@ -98,7 +87,7 @@ static status read_value(struct router_settings *settings, const struct row *row
         return error_set(error, "is longer than %zu bytes", (row->kind == KIND_TEXT ? row->size : sizeof copy) - 1);
     snprintf(copy, sizeof copy, "%s", given);
     cut_comment(copy, row->kind);
-    char *value = trim_value(copy);
+    char *value = environment_trim(copy);
     if (value[0] == '\0')
         return OK;
     switch (row->kind) {
@@ -124,13 +113,6 @@ static status read_value(struct router_settings *settings, const struct row *row
     return read_addresses(field, value, error);
 }
 
-/* Kubernetes sets such variables in every pod if a Service is named ttorch-router, or begins with that name. */
-static bool is_service_link(const char *name, const char *value) {
-    const char *port = strstr(name, "PORT_");
-    return str_starts_with(value, "tcp://") || strstr(name, "SERVICE_HOST") != NULL ||
-           strstr(name, "SERVICE_PORT") != NULL || (port != NULL && isdigit((unsigned char)port[strlen("PORT_")]));
-}
-
 static status refuse_name(const char *name, struct error *error) {
     const char *names[ROWS + 1] = {NULL};
     for (size_t i = 0; i < ROWS; i++)
@@ -149,7 +131,7 @@ static status read_variable(struct router_settings *settings, const char *variab
     const char *value = variable + length + (variable[length] == '=');
     snprintf(name, sizeof name, "%.*s", (int)length, variable);
     text_clean(name);
-    if (is_service_link(name, value))
+    if (environment_is_service_link(name, value))
         return OK;
     for (size_t i = 0; i < ROWS; i++)
         if (strcmp(rows[i].name, name) == 0)
@@ -162,7 +144,7 @@ static status read_token_file(struct router_settings *settings, struct error *er
         return error_set_hint(error, "Remove one of them.", PREFIX "TOKEN and " PREFIX "TOKEN_FILE are both set");
     if (secret_read(settings->token, sizeof settings->token, settings->token_file, error) != OK)
         return error_prefix(error, PREFIX "TOKEN_FILE");
-    const char *token = trim_value(settings->token);
+    const char *token = environment_trim(settings->token);
     memmove(settings->token, token, strlen(token) + 1);
     return OK;
 }

@@ -7,10 +7,13 @@
 #include "base/companion.h"
 #include "base/file.h"
 #include "base/mounted.h"
+#include "base/names.h"
+#include "base/path.h"
 #include "base/platform/packages.h"
 #include "base/str.h"
 #include "config/hba_removed.h"
 #include "config/marks.h"
+#include "config/variables/container.h"
 #include "model/restore.h"
 #include "pgctl/host/custody.h"
 #include "pgctl/host/room.h"
@@ -124,19 +127,33 @@ static void end_with_removal(struct pgctl *pgctl) {
 
 /* ---- INITDB: CLEAN -> RUN, then the swap ---- */
 
+/* Init scripts can have effects outside of the database, so after a failure only the next ttorchd runs them again. */
+static struct error script_failure;
+
 static void initdb(struct pgctl *pgctl) {
     if (op_need_down(pgctl) == FAILED)
         return;
     pgctl_search_data(pgctl);
     if (pgctl->data.state != DATA_EMPTY)
         op_refuse(pgctl, "the data directory is not empty");
+    else if (script_failure.text[0] != '\0')
+        op_failed(pgctl, &script_failure);
     else
         make_clean(pgctl);
 }
 
+static void log_script_line(void *user, const char *line) { pgctl_notice(user, "init: %s", line); }
+
+/* In a container, ttorchd's own program runs initdb and then the user's scripts, which can take any time. See
+ * daemon/container/first_database.h. */
 static void initdb_run(struct pgctl *pgctl) {
-    char program[PATH_MAX];
-    const char *const argv[] = {pgctl_program(pgctl, "initdb", program),
+    enum { WRAPPER_WORDS = 4 };
+    char program[PATH_MAX], own[PATH_MAX] = "";
+    const char *const argv[] = {own,
+                                FIRST_DATABASE_OPTION,
+                                pgctl->config->file,
+                                pgctl->fresh_directory,
+                                pgctl_program(pgctl, "initdb", program),
                                 "--pgdata",
                                 pgctl->fresh_directory,
                                 "--username",
@@ -147,14 +164,24 @@ static void initdb_run(struct pgctl *pgctl) {
                                 "--encoding=UTF8",
                                 "--locale=C.UTF-8",
                                 NULL};
-    op_spawn(pgctl, argv, NULL);
+    if (!variables_in_container()) {
+        op_spawn(pgctl, argv + WRAPPER_WORDS, NULL);
+        return;
+    }
+    (void)path_read_link("/proc/self/exe", own, sizeof own);
+    uv_timer_stop(&pgctl->op.deadline);
+    op_progress(pgctl, "initdb, and the init scripts");
+    op_spawn(pgctl, argv, log_script_line);
 }
 
 static void initdb_ended(struct pgctl *pgctl, const struct child_result *result) {
     struct error error;
-    (void)result;
-    if (pgconf_hba_default(pgctl->fresh_directory, &error) == FAILED ||
-        pgconf_add_defaults(pgctl->fresh_directory, &error) == FAILED)
+    if (child_succeeded(result, &error) == FAILED) {
+        if (variables_in_container())
+            (void)error_set(&script_failure, "%.100s; correct it, and restart this container", error.text);
+        op_failed(pgctl, variables_in_container() ? &script_failure : &error);
+    } else if ((!variables_in_container() && pgconf_hba_default(pgctl->fresh_directory, &error) == FAILED) ||
+               pgconf_add_defaults(pgctl->fresh_directory, &error) == FAILED)
         op_failed(pgctl, &error);
     else if (swap_in(pgctl) == OK)
         end_with_removal(pgctl);
@@ -162,7 +189,7 @@ static void initdb_ended(struct pgctl *pgctl, const struct child_result *result)
 
 static const struct step steps_of_initdb[] = {
     [MAKE_CLEAN] = {.name = "clean", .enter = initdb, .next = MAKE_RUN},
-    [MAKE_RUN] = {.name = "run", .enter = initdb_run, .ended = initdb_ended},
+    [MAKE_RUN] = {.name = "run", .enter = initdb_run, .ended = initdb_ended, .may_fail = true},
 };
 const struct op_steps initdb_steps = {steps_of_initdb, MAKE_CLEAN, 300000};
 
@@ -387,6 +414,9 @@ static void clone_tablespaces(struct pgctl *pgctl) {
         op_enter(pgctl, MAKE_RUN);
         return;
     }
+    const struct upstream *upstream = &pgctl->op.operation.upstream;
+    if (!host_is_numeric(upstream->host) && hosts_find(&pgctl->slots.hosts, upstream->host) == NULL)
+        op_progress(pgctl, "clone from %s: looking up the name %.100s", upstream->name, upstream->host);
     static const char *const queries[] = {
         "SHOW server_version_num", "SELECT 'locations'",
         "SELECT pg_tablespace_location(oid) FROM pg_tablespace WHERE pg_tablespace_location(oid) LIKE '/%'"};

@@ -6,6 +6,7 @@
 #include "base/file.h"
 #include "base/str.h"
 #include "config/edit.h"
+#include "config/variables/values.h"
 #include "model/document.h"
 #include "pgctl/settings/text.h"
 
@@ -111,7 +112,7 @@ static bool own_value(const struct config *config, const char *file, const char 
 
 void cluster_settings_overrides(const struct config *config, char *ret_text, size_t size) {
     struct document_line line;
-    char value[200], entry[280], *text = read_settings(config), *file = file_read(config->file);
+    char value[200], entry[280], *text = read_settings(config), *file = variables_own_text(config->file, NULL);
     memset(ret_text, 0, size);
     for (const char *at = text; at != NULL && (at = document_next(at, &line)) != NULL;) {
         bool counts = line.scope[0] != '@' || strcmp(line.scope + 1, config->member) == 0;
@@ -126,10 +127,20 @@ void cluster_settings_overrides(const struct config *config, char *ret_text, siz
     free(file);
 }
 
+/* Returns the variable from which this host has its own value. If the value is in the file, it returns `name`. */
+static const char *name_override(const struct config *config, const char *name) {
+    const char *path = config_place_of(name) == CONFIG_OF_CLUSTER                    ? name
+                       : own_parameter_in(&config->postgresql.all, name) != NULL     ? "postgresql.parameters"
+                       : own_parameter_in(&config->postgresql.primary, name) != NULL ? "postgresql.primary_parameters"
+                                                                                     : "postgresql.standby_parameters";
+    const char *variable = variables_find(config->file, path);
+    return variable != NULL ? variable : name;
+}
+
 void cluster_settings_overridden_names(const struct config *config, const char *draft, char *ret_text, size_t size) {
     static const char more[] = ", ...";
     struct document_line line;
-    char value[200], *file = file_read(config->file);
+    char value[200], *file = variables_own_text(config->file, NULL);
     memset(ret_text, 0, size);
     for (const char *at = draft; *at != '\0'; at = str_next_line(at)) {
         if (at[0] != '+' || document_next(at + 1, &line) == NULL || document_is_list(line.name) ||
@@ -138,11 +149,14 @@ void cluster_settings_overridden_names(const struct config *config, const char *
         if (!own_value(config, file != NULL ? file : "", line.name, value, sizeof value) ||
             (strlen(value) == line.length && strncmp(value, line.value, line.length) == 0))
             continue;
-        if (strlen(ret_text) + strlen(", ") + strlen(line.name) + sizeof more > size) {
+        const char *name = name_override(config, line.name);
+        if (name != line.name && strstr(ret_text, name) != NULL)
+            continue;
+        if (strlen(ret_text) + strlen(", ") + strlen(name) + sizeof more > size) {
             str_append(ret_text, size, "%s", more);
             break;
         }
-        str_append(ret_text, size, "%s%s", ret_text[0] != '\0' ? ", " : "", line.name);
+        str_append(ret_text, size, "%s%s", ret_text[0] != '\0' ? ", " : "", name);
     }
     free(file);
 }

@@ -12,7 +12,7 @@ from tap import report
 LOGINS = re.compile(r"\bPQ(?:connectdb|connectStart|setdb|reset)\w*\s*\(")
 STARTS = re.compile(r"\b(?:exec[lv]p?e?|execveat|fexecve|posix_spawnp?|uv_spawn|popen|system|subprocess_run|subprocess_ask)\(")
 MAY_LOG_IN = {"net/sql.c"}
-USERS_COMMANDS = {"publish/hook.c"}
+USERS_COMMANDS = {"publish/hook.c", "daemon/container/first_database.c"}
 START_NO_CLIENT = {  # Every other file that starts a program must ask sql_program_variable.
     "base/subprocess.c": "what its callers name",
     "base/subprocess.h": "what its callers name",
@@ -27,6 +27,8 @@ START_NO_CLIENT = {  # Every other file that starts a program must ask sql_progr
     "cli/connect/pgbouncer_config.c": "pgbouncer --version",
     "cli/connect/psql.c": "the user's own psql",
     "cli/adopt/running.c": "pg_lsclusters",
+    "daemon/container/first_database.c": "initdb, a server, and the user's init scripts, which need PostgreSQL's defaults",
+    "daemon/main.c": "the command of a container",
     "guard/client.c": "the guard",
     "guard/instance.c": "the server",
     "pgctl/check.c": "postgres, to read settings",

@@ -4,6 +4,7 @@ peer_sources = files('../../net/frame.c', '../../raft/part.c', '../../raft/wire.
 # name: sources to look into, dependencies
 fuzz_targets = {
   'config': [config_sources + files('../../base/amount.c'), [base_dep, net_dep, yaml_dep]],
+  'variables': [config_sources, [base_dep, net_dep, yaml_dep]],
   'edit': [config_sources, [base_dep, net_dep, yaml_dep]],
   'input': [files('../../base/amount.c', '../../cli/config/config_compare.c', '../../cli/config/config_foreign.c', '../../cli/common/moment.c',
                   '../../cli/common/moment_words.c', '../../cli/router_host/variables.c', '../../config/tree_merge.c'), [cli_dep]],

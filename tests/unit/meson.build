@@ -134,6 +134,7 @@ unit_tests = {
   'config/test_config': [config_world_dep],
   'config/test_config_complaints': [config_world_dep, pgctl_dep],
   'config/test_config_files': [config_world_dep],
+  'config/test_variables': [config_world_dep],
   'config/test_router_settings': [router_config_dep],
   'config/test_edit': [config_dep],
   'base/test_subprocess': [base_dep],

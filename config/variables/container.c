@@ -1,0 +1,54 @@
+#include "config/variables/container.h"
+
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "base/mounted.h"
+#include "base/secret.h"
+#include "base/str.h"
+
+status container_read_official(const char *name, char ret_value[static OFFICIAL_VALUE_MAX], struct error *error) {
+    const char *value = getenv(name), *path = getenv(STR_FORMAT("%s_FILE", name));
+    bool has_value = value != NULL && value[0] != '\0', has_file = path != NULL && path[0] != '\0';
+    if (has_value && has_file)
+        return error_set_hint(error, "Remove one of them.", "%s and %s_FILE are both set", name, name);
+    if (has_file)
+        return secret_read(ret_value, OFFICIAL_VALUE_MAX, path, error) == OK ? OK
+                                                                             : error_prefix(error, "%s_FILE", name);
+    if (has_value && (strlen(value) >= OFFICIAL_VALUE_MAX || strpbrk(value, "\r\n") != NULL))
+        return error_set(error, "%s: must be one line of at most %d bytes", name, OFFICIAL_VALUE_MAX - 1);
+    snprintf(ret_value, OFFICIAL_VALUE_MAX, "%s", has_value ? value : "");
+    return OK;
+}
+
+static void add_directories(const char *pgdata) {
+    char *data = STR_FORMAT("%s", pgdata);
+    for (size_t length = strlen(data); length > 1 && data[length - 1] == '/'; length--)
+        data[length - 1] = '\0';
+    if (mounted_is_point(MOUNTED_TABLE, data))
+        str_append(data, PATH_MAX, "/" CONTAINER_DATA_NAME);
+    const char *slash = strrchr(data, '/');
+    variables_add_default("PGDATA", "postgresql.data_directory", data);
+    variables_add_default("PGDATA", "data_directory",
+                          STR_FORMAT("%.*s/ttorch", slash != NULL ? (int)(slash - data) : 0, data));
+}
+
+/* ttorchd reports an official variable that cannot be read. */
+void container_add_defaults(void) {
+    char host[HOST_MAX_LENGTH + 1] = "", value[OFFICIAL_VALUE_MAX];
+    const char *pgdata = getenv("PGDATA");
+    if (!variables_in_container())
+        return;
+    variables_add_default(VARIABLE_PREFIX "CLUSTER", "cluster", "main");
+    (void)gethostname(host, sizeof host - 1);
+    host[strcspn(host, ".")] = '\0';
+    variables_add_default("the host's name, as " VARIABLE_PREFIX "MEMBER is not set", "member", host);
+    if (pgdata != NULL && pgdata[0] != '\0')
+        add_directories(pgdata);
+    if (container_read_official("POSTGRES_DB", value, NULL) == OK && value[0] != '\0')
+        variables_add_default("POSTGRES_DB", "publish.database", value);
+    if (container_read_official("POSTGRES_USER", value, NULL) != OK || value[0] == '\0')
+        return;
+    variables_add_default("POSTGRES_USER", "postgresql.superuser", value);
+    variables_add_default("POSTGRES_USER", "publish.database", value);
+}

@@ -1,0 +1,275 @@
+#include "daemon/container/first_database.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <glob.h>
+#include <locale.h>
+#include <signal.h>
+#include <stdlib.h>
+#include <sys/prctl.h>
+#include <sys/wait.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "base/file.h"
+#include "base/panic.h"
+#include "base/path.h"
+#include "base/redact.h"
+#include "base/str.h"
+#include "base/subprocess.h"
+#include "daemon/container/official.h"
+
+#define SCRIPTS       "/docker-entrypoint-initdb.d"
+#define START_LOOK_MS 20
+
+/* One shell runs all files, because a file that is not executable can set variables for the later ones. Such files also
+ * use the two functions and the array, which the official image defines. The shell notes each file before it runs it,
+ * and empties the note at the end. So ttorch also notices a file that ends the shell with "exit 0". */
+static const char runner[] =
+    "set -Eeo pipefail\n"
+    "ttorch_note=$1; shift\n"
+    "docker_process_sql() { PGDATABASE=$POSTGRES_DB psql -Xw -v ON_ERROR_STOP=1 -U \"$POSTGRES_USER\" \"$@\"; }\n"
+    "psql=(docker_process_sql)\n"
+    "docker_process_init_files() {\n"
+    "  local file\n"
+    "  for file; do\n"
+    "    printf %s \"$file\" >\"$ttorch_note\"\n"
+    "    case $file in *.sh | *.sql | *.sql.gz | *.sql.xz | *.sql.zst) echo \"running $file\" ;; esac\n"
+    "    case $file in\n"
+    "    *.sh) if [ -x \"$file\" ]; then \"$file\"; else source \"$file\"; fi ;;\n"
+    "    *.sql) docker_process_sql -f \"$file\" ;;\n"
+    "    *.sql.gz) gzip -dc \"$file\" | docker_process_sql ;;\n"
+    "    *.sql.xz) xz -dc \"$file\" | docker_process_sql ;;\n"
+    "    *.sql.zst) zstd -dc \"$file\" | docker_process_sql ;;\n"
+    "    *) echo \"skipping $file, which is no .sh, .sql, .sql.gz, .sql.xz or .sql.zst file\" ;;\n"
+    "    esac\n"
+    "  done\n"
+    "}\n"
+    "docker_process_sql -q -d template1 -v name=\"$POSTGRES_DB\" <<<\"SELECT format('CREATE DATABASE %I', :'name')\n"
+    "  WHERE :'name' NOT IN (SELECT datname FROM pg_database) \\\\gexec\"\n"
+    "docker_process_init_files \"$@\"\n"
+    ": >\"$ttorch_note\"\n";
+
+struct job {
+    const struct config *config;
+    const char *directory;
+    char own[PATH_MAX_LENGTH + 16]; /* a directory for the server's socket, log and pg_hba.conf */
+    struct official official;
+};
+
+struct words {
+    char **list; /* ends with NULL */
+    size_t count;
+};
+
+static void add_word(struct words *words, const char *word) {
+    words->list = realloc(words->list, (words->count + 2) * sizeof *words->list);
+    require(words->list != NULL);
+    words->list[words->count] = strdup(word);
+    require(words->list[words->count] != NULL);
+    words->list[++words->count] = NULL;
+}
+
+static void add_words(struct words *words, const char *const *more) {
+    for (; *more != NULL; more++)
+        add_word(words, *more);
+}
+
+static void free_words(struct words *words) {
+    while (words->count > 0)
+        free(words->list[--words->count]);
+    free(words->list);
+}
+
+static status run_words(struct words *words, int output, struct error *error) {
+    const struct subprocess program = {
+        .argv = (const char *const *)words->list, .output = output, .errors = STDERR_FILENO, .is_bound = true};
+    int code = subprocess_run(&program, error);
+    free_words(words);
+    return code == 0 ? OK : FAILED;
+}
+
+/* ---- initdb ---- */
+
+/* Of two options for the same thing, initdb uses the later one. */
+static status run_initdb(const struct job *job, char *const *initdb, struct error *error) {
+    const char *language = getenv("LANG");
+    char password[64];
+    struct words words = {0};
+    if (variable_store(password, sizeof password, job->official.password, error) != OK)
+        return error_prefix(error, "POSTGRES_PASSWORD");
+    add_words(&words, (const char *const *)initdb);
+    if (job->official.password[0] != '\0')
+        add_word(&words, STR_FORMAT("--pwfile=%s", password));
+    if (language != NULL && language[0] != '\0')
+        add_word(&words, STR_FORMAT("--locale=%s", language));
+    for (size_t i = 0; i < job->official.initdb_words.we_wordc; i++)
+        add_word(&words, job->official.initdb_words.we_wordv[i]);
+    return run_words(&words, STREAM_DROPPED, error) == OK ? OK : error_set(error, "initdb failed");
+}
+
+static status admit_clients(const struct job *job, struct error *error) {
+    const char *path = STR_FORMAT("%s/pg_hba.conf", job->directory);
+    char *before = file_read(path), *after = NULL;
+    if (before == NULL || asprintf(&after, "%s\n%s\n", before, job->official.hba_line) < 0) {
+        free(before);
+        return error_set(error, "%s: %s", path, strerror(errno));
+    }
+    status result = file_write(path, 0600, after, error);
+    free(before);
+    free(after);
+    if (job->official.trusts)
+        fputs("POSTGRES_HOST_AUTH_METHOD=trust: every client that reaches the port can log in without a password\n",
+              stderr);
+    return result;
+}
+
+/* ---- the server for the scripts ---- */
+
+/* The scripts may need the user's parameters, such as shared_preload_libraries. */
+static void add_server_options(struct words *words, const struct job *job) {
+    const struct config_parameters *parameters = &job->config->postgresql.all;
+    add_words(words, (const char *const[]){STR_FORMAT("%s/postgres", job->config->postgresql.bin_directory), "-D",
+                                           job->directory, "-k", job->own, NULL});
+    for (unsigned i = 0; i < parameters->count; i++)
+        add_word(words, STR_FORMAT("--%s=%s", parameters->list[i].name, parameters->list[i].value));
+    add_words(words, (const char *const[]){"--listen_addresses=", "--port=5432", "--archive_mode=off", "--ssl=off",
+                                           "--logging_collector=off", "--log_min_error_statement=panic",
+                                           STR_FORMAT("--hba_file=%s/pg_hba.conf", job->own), NULL});
+}
+
+/* pg_ctl would detach the server, which must end with this process. */
+static pid_t fork_server(const struct job *job) {
+    struct words words = {0};
+    add_server_options(&words, job);
+    pid_t parent = getpid(), server = fork();
+    if (server != 0) {
+        free_words(&words);
+        return server;
+    }
+    int log = open(STR_FORMAT("%s/log", job->own), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+    prctl(PR_SET_PDEATHSIG, SIGKILL);
+    if (getppid() == parent && log >= 0 && dup2(log, STDOUT_FILENO) >= 0 && dup2(log, STDERR_FILENO) >= 0)
+        execv(words.list[0], words.list);
+    _exit(EXIT_FAILURE);
+}
+
+/* The last line of the lock file is the server's state. */
+static bool is_ready(const struct job *job) {
+    char *text = file_read(STR_FORMAT("%s/postmaster.pid", job->directory));
+    bool has_word = text != NULL && strstr(text, "\nready") != NULL;
+    free(text);
+    return has_word;
+}
+
+static void print_log(const struct job *job) {
+    char *text = file_read(STR_FORMAT("%s/log", job->own)), *rest = text;
+    for (char *line; (line = strsep(&rest, "\n")) != NULL;) {
+        redact_server_log(line);
+        fprintf(stderr, "%s\n", line);
+    }
+    free(text);
+}
+
+static status start_server(const struct job *job, struct error *error) {
+    if (!path_create_directory(job->own, 0700))
+        return error_set(error, "could not create %s: %s", job->own, strerror(errno));
+    if (path_remove(STR_FORMAT("%s/.s.PGSQL.5432.lock", job->own), error) != OK ||
+        file_write(STR_FORMAT("%s/pg_hba.conf", job->own), 0600, "local all,replication all trust\n", error) != OK)
+        return FAILED;
+    pid_t server = fork_server(job);
+    if (server < 0)
+        return error_set(error, "could not start PostgreSQL: %s", strerror(errno));
+    while (!is_ready(job)) {
+        if (waitpid(server, NULL, WNOHANG) != 0) {
+            print_log(job);
+            return error_set(error, "PostgreSQL did not start for the init scripts");
+        }
+        nanosleep(&(struct timespec){.tv_nsec = START_LOOK_MS * 1000000L}, NULL);
+    }
+    return OK;
+}
+
+/* A script may have restarted the server, so only its lock file names it. */
+static status stop_server(const struct job *job, const char *mode, struct error *error) {
+    struct words words = {0};
+    add_words(&words, (const char *const[]){STR_FORMAT("%s/pg_ctl", job->config->postgresql.bin_directory), "stop",
+                                            "-D", job->directory, "-m", mode, "-t", "86400", NULL});
+    return run_words(&words, STREAM_DROPPED, error);
+}
+
+/* ---- the scripts ---- */
+
+static void export_variables(const struct job *job) {
+    const char *path = getenv("PATH");
+    char *longer = NULL;
+    require(asprintf(&longer, "%s:%s", job->config->postgresql.bin_directory, path != NULL ? path : "/usr/bin:/bin") >
+            0);
+    const char *const pairs[][2] = {{"PATH", longer},
+                                    {"PGDATA", job->directory},
+                                    {"PGHOST", job->own},
+                                    {"POSTGRES_USER", job->config->postgresql.superuser},
+                                    {"POSTGRES_DB", job->official.database},
+                                    {"POSTGRES_PASSWORD", job->official.password}};
+    for (size_t i = 0; i < sizeof pairs / sizeof *pairs; i++) {
+        setenv(pairs[i][0], pairs[i][1], 1);
+        unsetenv(STR_FORMAT("%s_FILE", pairs[i][0]));
+    }
+    free(longer);
+}
+
+static int is_unreadable(const char *path, int why) {
+    (void)path;
+    return why != ENOENT;
+}
+
+/* The order is that of the container's locale, as in the official image. */
+static status add_scripts(struct words *words, struct error *error) {
+    glob_t found;
+    unsetenv("LC_ALL");
+    (void)setlocale(LC_COLLATE, "");
+    int result = glob(SCRIPTS "/*", 0, is_unreadable, &found);
+    if (result == 0) {
+        add_words(words, (const char *const *)found.gl_pathv);
+        globfree(&found);
+    }
+    return result == 0 || result == GLOB_NOMATCH
+               ? OK
+               : error_set(error, "user id %u cannot read " SCRIPTS, (unsigned)geteuid());
+}
+
+static status run_scripts(const struct job *job, struct error *error) {
+    const char *note = STR_FORMAT("%s/running", job->own);
+    struct words words = {0};
+    add_words(&words, (const char *const[]){"bash", "-c", runner, "init", note, NULL});
+    if (add_scripts(&words, error) != OK || path_remove(note, error) != OK) {
+        free_words(&words);
+        return FAILED;
+    }
+    export_variables(job);
+    status result = run_words(&words, STDOUT_FILENO, error);
+    char *unfinished = file_read(note);
+    if (unfinished == NULL)
+        result = error_set(error, "could not create the database POSTGRES_DB");
+    else if (unfinished[0] != '\0')
+        result =
+            error_set(error, "init script %s %s", basename(unfinished), result == OK ? "has called exit" : "failed");
+    free(unfinished);
+    return result;
+}
+
+status first_database_make(const struct config *config, const char *directory, char *const *initdb,
+                           struct error *error) {
+    struct job job = {.config = config, .directory = directory};
+    snprintf(job.own, sizeof job.own, "%s/first", config->data_directory);
+    if (official_read(&job.official, config, true, error) != OK)
+        return FAILED;
+    status result =
+        run_initdb(&job, initdb, error) == OK && admit_clients(&job, error) == OK ? start_server(&job, error) : FAILED;
+    if (result == OK && (result = run_scripts(&job, error)) != OK)
+        (void)!stop_server(&job, "immediate", NULL);
+    else if (result == OK)
+        result = stop_server(&job, "fast", error);
+    official_free(&job.official);
+    return result;
+}

@@ -1,0 +1,124 @@
+#include "daemon/container/official.h"
+
+#include <stdlib.h>
+
+#include "base/str.h"
+#include "config/hba.h"
+
+static struct error password_fault;
+static char *port; /* PGPORT; NULL = not set */
+
+void official_take(void) {
+    char password[OFFICIAL_VALUE_MAX];
+    const char *given = getenv("PGPORT");
+    port = given != NULL && given[0] != '\0' ? strdup(given) : NULL;
+    if (container_read_official("POSTGRES_PASSWORD", password, &password_fault) == OK)
+        (void)!variable_hide("POSTGRES_PASSWORD", &password_fault);
+    explicit_bzero(password, sizeof password);
+}
+
+/* ---- variables ---- */
+
+static status refuse_unsupported(const struct config *config, struct error *error) {
+    const char *wal = getenv("POSTGRES_INITDB_WALDIR");
+    if (wal != NULL && wal[0] != '\0')
+        return error_set_hint(error, "Remove it; the WAL is then in the data directory.",
+                              "POSTGRES_INITDB_WALDIR is not supported");
+    if (port != NULL && strtoul(port, NULL, 10) != config->postgresql.port)
+        return error_set_hint(error, "Remove it, and write the port into TTORCH_MEMBERS.",
+                              "PGPORT is not supported: the list of members has the port %u", config->postgresql.port);
+    return OK;
+}
+
+static status read_roles(struct official *official, const struct config *config, struct error *error) {
+    char user[OFFICIAL_VALUE_MAX];
+    if (container_read_official("POSTGRES_USER", user, error) != OK ||
+        container_read_official("POSTGRES_DB", official->database, error) != OK)
+        return FAILED;
+    if (user[0] != '\0' && strcmp(user, config->postgresql.superuser) != 0)
+        return error_set_hint(error, "Remove one of them.", "POSTGRES_USER and postgresql.superuser differ");
+    if (strcmp(config->postgresql.superuser, config->replication.user) == 0)
+        return error_set_hint(error, "Choose another name, or set TTORCH_REPLICATION_USER.",
+                              "POSTGRES_USER: \"%s\" is the replication role of the standbys",
+                              config->replication.user);
+    if (official->database[0] == '\0')
+        snprintf(official->database, sizeof official->database, "%s", config->postgresql.superuser);
+    return OK;
+}
+
+static status read_access(struct official *official, bool needs_password, struct error *error) {
+    char method[OFFICIAL_VALUE_MAX];
+    *error = password_fault;
+    if (error->text[0] != '\0' || container_read_official("POSTGRES_PASSWORD", official->password, error) != OK ||
+        container_read_official("POSTGRES_HOST_AUTH_METHOD", method, error) != OK)
+        return FAILED;
+    snprintf(official->hba_line, sizeof official->hba_line, "host all all all %s",
+             method[0] != '\0' ? method : "scram-sha-256");
+    official->trusts = strcmp(method, "trust") == 0;
+    if (hba_check(official->hba_line, error) != OK)
+        return error_prefix(error, "POSTGRES_HOST_AUTH_METHOD");
+    if (needs_password && official->password[0] == '\0' && !official->trusts)
+        return error_set_hint(error, "Set POSTGRES_PASSWORD_FILE or POSTGRES_PASSWORD.",
+                              "the volume is empty, and the superuser of a new cluster needs a password");
+    return OK;
+}
+
+/* Other variables decide these, or initdb would not create a data directory that is on the disk. */
+static bool is_refused_option(const char *word) {
+    static const char *const names[] = {"--pgdata",   "--waldir",    "--username", "--pwfile",
+                                        "--pwprompt", "--sync-only", "--show"};
+    size_t length = strcspn(word, "=");
+    for (size_t i = 0; i < sizeof names / sizeof *names; i++)
+        if (length > 2 && strncmp(names[i], word, length) == 0) /* initdb accepts the beginning of a name */
+            return true;
+    return word[0] == '-' && word[1] != '\0' && strchr("DXUWSs", word[1]) != NULL;
+}
+
+static status read_initdb_words(wordexp_t *words, struct error *error) {
+    char text[OFFICIAL_VALUE_MAX];
+    if (container_read_official("POSTGRES_INITDB_ARGS", text, error) != OK)
+        return FAILED;
+    if (wordexp(text, words, WRDE_NOCMD) != 0)
+        return error_set_hint(error, "Write options as in a shell, with closed quotes, and without $(...), ; or |.",
+                              "POSTGRES_INITDB_ARGS: could not split the value into words");
+    for (size_t i = 0; i < words->we_wordc; i++) {
+        const char *word = words->we_wordv[i];
+        if (!is_refused_option(word))
+            continue;
+        (void)error_set(error, "POSTGRES_INITDB_ARGS: %.*s is not supported", (int)strcspn(word, "="), word);
+        wordfree(words);
+        return error_hint(
+            error, "Remove it. PGDATA, POSTGRES_USER and POSTGRES_PASSWORD name the directory and the superuser.");
+    }
+    return OK;
+}
+
+status official_read(struct official *ret_official, const struct config *config, bool is_new, struct error *error) {
+    return refuse_unsupported(config, error) == OK && read_roles(ret_official, config, error) == OK &&
+                   read_access(ret_official, is_new, error) == OK &&
+                   read_initdb_words(&ret_official->initdb_words, error) == OK
+               ? OK
+               : FAILED;
+}
+
+void official_free(struct official *official) {
+    wordfree(&official->initdb_words);
+    explicit_bzero(official, sizeof *official);
+}
+
+/* ---- the command ---- */
+
+char *const *official_command(char *const *words, struct error *error) {
+    static char name[] = "ttorchd";
+    static char *const daemon[] = {name, NULL};
+    bool is_postgres = words[0] != NULL && strcmp(words[0], "postgres") == 0;
+    if (words[is_postgres] == NULL)
+        return daemon;
+    if (is_postgres ? STR_IS_ONE_OF(words[1], "--version", "-V", "--help", "--describe-config") : words[0][0] != '-')
+        return words;
+    (void)error_set_hint(error,
+                         "Remove the command, and set the parameters in a variable, such as "
+                         "TTORCH_POSTGRESQL_PARAMETERS=\"{max_connections: 200, work_mem: 16MB}\".",
+                         "options for postgres are not supported, because ttorchd starts PostgreSQL");
+    return NULL;
+}

@@ -1,0 +1,25 @@
+/* The interface of PostgreSQL's official image: its variables and its command line. */
+#pragma once
+#include <wordexp.h>
+
+#include "config/variables/container.h"
+
+/* What applies when the cluster's first data directory is made. */
+struct official {
+    char password[OFFICIAL_VALUE_MAX]; /* "" = none */
+    char database[OFFICIAL_VALUE_MAX];
+    char hba_line[OFFICIAL_VALUE_MAX + 32];
+    bool trusts; /* that line admits clients without a password */
+    wordexp_t initdb_words;
+};
+
+/* To be called before environment_clean. It hides the password from the programs that ttorchd starts. */
+void official_take(void);
+/* FAILED: a variable is invalid, or asks for something that ttorch does not do. The password is required if the member
+ * `is_new`. After OK, the caller calls official_free. */
+status official_read(struct official *ret_official, const struct config *config, bool is_new,
+                     struct error *error) must_check;
+void official_free(struct official *official);
+
+/* Turns the command of a container into the program to run: "postgres" means ttorchd. NULL: the command is refused. */
+char *const *official_command(char *const *words, struct error *error);

@@ -1,0 +1,133 @@
+#include "daemon/container/supervisor.h"
+
+#include <errno.h>
+#include <signal.h>
+#include <stdatomic.h>
+#include <stdbool.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <sys/prctl.h>
+#include <sys/wait.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "base/log.h"
+#include "base/panic.h"
+
+#define HUNG_SECONDS 5
+#define STARTING_MS  20 /* between two looks whether a new daemon handles signals */
+
+static const int passed_on[] = {SIGTERM, SIGINT, SIGHUP, SIGUSR1};
+
+static atomic_uint *signs; /* of life, from the present daemon; in memory that both processes share */
+
+struct supervisor {
+    sigset_t taken, waiting; /* `waiting`: not yet passed on */
+    pid_t daemon;
+    bool is_first, is_stopping;
+    unsigned signs_seen, silent_seconds;
+};
+
+void supervisor_note_life(void) {
+    if (signs != NULL)
+        ++*signs;
+}
+
+static pid_t start_daemon(const struct supervisor *supervisor, int (*daemon)(void)) {
+    pid_t parent = getpid();
+    *signs = 0;
+    pid_t child = fork();
+    if (child != 0)
+        return child;
+    prctl(PR_SET_PDEATHSIG, SIGKILL);
+    if (getppid() != parent)
+        _exit(EXIT_FAILURE);
+    sigprocmask(SIG_UNBLOCK, &supervisor->taken, NULL);
+    exit(daemon());
+}
+
+/* A signal would kill a daemon that is still starting. That does no harm only if no PostgreSQL runs yet. */
+static void pass_signals_on(struct supervisor *supervisor) {
+    if (*signs == 0 && !(supervisor->is_first && supervisor->is_stopping))
+        return;
+    for (size_t i = 0; i < sizeof passed_on / sizeof *passed_on; i++)
+        if (sigismember(&supervisor->waiting, passed_on[i]))
+            kill(supervisor->daemon, passed_on[i]);
+    sigemptyset(&supervisor->waiting);
+}
+
+/* It counts its own wake-ups and reads no clock, so the time in which the whole container was paused does not count. */
+static void watch_signs(struct supervisor *supervisor) {
+    unsigned seen = *signs;
+    supervisor->silent_seconds = seen == 0 || seen != supervisor->signs_seen ? 0 : supervisor->silent_seconds + 1;
+    supervisor->signs_seen = seen;
+    if (supervisor->silent_seconds != HUNG_SECONDS)
+        return;
+    log_error("ttorchd has not answered for %d s, and is killed", HUNG_SECONDS);
+    kill(supervisor->daemon, SIGKILL);
+}
+
+/* Returns true if the daemon is among the reaped children. */
+static bool reap_children(const struct supervisor *supervisor, int *ret_how) {
+    bool has_ended = false;
+    int how;
+    for (pid_t child; (child = waitpid(-1, &how, WNOHANG)) > 0;)
+        if (child == supervisor->daemon) {
+            *ret_how = how;
+            has_ended = true;
+        }
+    return has_ended;
+}
+
+/* Returns how the daemon has ended, as waitpid does. */
+static int wait_for_daemon(struct supervisor *supervisor) {
+    int how = 0;
+    while (!reap_children(supervisor, &how)) {
+        pass_signals_on(supervisor);
+        struct timespec patience = {.tv_sec = *signs != 0, .tv_nsec = *signs != 0 ? 0 : STARTING_MS * 1000000L};
+        int number = sigtimedwait(&supervisor->taken, NULL, &patience);
+        if (number < 0 && errno == EAGAIN)
+            watch_signs(supervisor);
+        else if (number == SIGQUIT) /* the kernel gives process 1 no default actions */
+            _exit(128 + number);
+        else if (number > 0 && number != SIGCHLD)
+            sigaddset(&supervisor->waiting, number);
+        supervisor->is_stopping |= number == SIGTERM || number == SIGINT;
+    }
+    return how;
+}
+
+static void take_signals(struct supervisor *supervisor) {
+    sigemptyset(&supervisor->waiting);
+    sigemptyset(&supervisor->taken);
+    sigaddset(&supervisor->taken, SIGCHLD);
+    sigaddset(&supervisor->taken, SIGQUIT);
+    for (size_t i = 0; i < sizeof passed_on / sizeof *passed_on; i++)
+        sigaddset(&supervisor->taken, passed_on[i]);
+    sigprocmask(SIG_BLOCK, &supervisor->taken, NULL);
+    signal(SIGCHLD, SIG_DFL);
+}
+
+int supervisor_run(int (*daemon)(void)) {
+    struct supervisor supervisor = {.is_first = true};
+    signs = mmap(NULL, sizeof *signs, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+    require(signs != MAP_FAILED);
+    take_signals(&supervisor);
+    prctl(PR_SET_CHILD_SUBREAPER, 1);
+    while ((supervisor.daemon = start_daemon(&supervisor, daemon)) > 0) {
+        int how = wait_for_daemon(&supervisor);
+        bool has_started = *signs != 0;
+        if (WIFEXITED(how) && (supervisor.is_stopping || !has_started))
+            return WEXITSTATUS(how);
+        if (supervisor.is_stopping)
+            return WTERMSIG(how) == SIGTERM || WTERMSIG(how) == SIGINT ? EXIT_SUCCESS : 128 + WTERMSIG(how);
+        if (WIFSIGNALED(how))
+            log_error("ttorchd was ended by signal %d, and starts again", WTERMSIG(how));
+        supervisor.is_first = false;
+        supervisor.signs_seen = supervisor.silent_seconds = 0;
+        nanosleep(&(struct timespec){.tv_sec = !has_started, .tv_nsec = 100 * 1000000L}, NULL);
+    }
+    log_error("could not start a process for ttorchd: %s", strerror(errno));
+    return EXIT_FAILURE;
+}
