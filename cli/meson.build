@@ -26,7 +26,7 @@ cli_sources = files(
   'restore/table_name.c', 'restore/tables.c', 'restore/watcher.c',
   'router_host/leave.c', 'router_host/local.c', 'router_host/ports.c', 'router_host/set_up.c', 'router_host/show.c', 'router_host/trial.c',
   'router_host/variables.c',
-  'setup/former.c', 'setup/init.c', 'setup/invite.c', 'setup/join.c', 'setup/join_needs.c', 'setup/join_settings.c', 'setup/key.c', 'setup/member.c',
+  'setup/former.c', 'setup/init.c', 'setup/invite.c', 'setup/join.c', 'setup/join_needs.c', 'setup/join_settings.c', 'setup/key.c', 'setup/member.c', 'setup/platform.c',
   'setup/token.c',
 )
 cli_lib = static_library('cli', cli_sources, dependencies: [cli_deps, permit_dep], include_directories: root)

@@ -14,15 +14,19 @@ static struct words name_rpm(unsigned major, const char *programs) {
     return has_version ? words_format("postgresql%u", major) : words_format("postgresql");
 }
 
+struct words packages_name_server(unsigned major) {
+    const struct words rpm = name_rpm(major, "");
+    return choose(major != 0 ? STR_FORMAT("postgresql-%u", major) : "postgresql",
+                  STR_FORMAT("%s-server %s-contrib", rpm.text, rpm.text), "");
+}
+
 struct words packages_install_server(unsigned major, const char *programs) {
-    if (major == 0)
-        return choose("apt install postgresql", "dnf install postgresql-server postgresql-contrib",
-                      "install PostgreSQL's server");
-    return choose(STR_FORMAT("apt install postgresql-%u", major),
-                  layout_of(programs) == LAYOUT_DISTRIBUTION
-                      ? STR_FORMAT("dnf module switch-to postgresql:%u", major)
-                      : STR_FORMAT("dnf install postgresql%u-server postgresql%u-contrib", major, major),
-                  STR_FORMAT("install PostgreSQL %u", major));
+    const struct words names = packages_name_server(major);
+    bool is_module = major != 0 && layout_of(programs) == LAYOUT_DISTRIBUTION;
+    return choose(STR_FORMAT("apt install %s", names.text),
+                  is_module ? STR_FORMAT("dnf module switch-to postgresql:%u", major)
+                            : STR_FORMAT("dnf install %s", names.text),
+                  major != 0 ? STR_FORMAT("install PostgreSQL %u", major) : "install PostgreSQL's server");
 }
 
 struct words packages_reinstall_server(unsigned major, const char *programs) {

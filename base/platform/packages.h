@@ -3,7 +3,9 @@
 #pragma once
 #include "base/platform/platform.h"
 
-/* With `major` 0, the version that the system offers. */
+/* Returns the names of the server's packages, with spaces between them; "" on an unknown system. With `major` 0, here
+ * and below, it is the version that the system offers. */
+struct words packages_name_server(unsigned major);
 struct words packages_install_server(unsigned major, const char *programs);
 struct words packages_reinstall_server(unsigned major, const char *programs);
 struct words packages_install_client(void);
