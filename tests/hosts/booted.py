@@ -30,6 +30,7 @@ NETWORK = "10.0.0"  # as in the README; it exists inside of the private network 
 DISK_MB = 2048
 REBOOT_STATUS = 133
 DATA = "/var/lib/postgresql"
+SHARED = "/srv/shared"  # the same directory on all hosts, as over NFS
 CONTROL_GROUPS = pathlib.Path("/sys/fs/cgroup")
 
 BOOT = """
@@ -41,6 +42,8 @@ mount -t tmpfs none /run/systemd
 mount -t overlay none -o "lowerdir=$BASE,upperdir=$HOST/upper,workdir=$HOST/work" "$HOST/root"
 mkdir -p "$HOST/root$DATA"
 mount -o loop "$HOST/disk" "$HOST/root$DATA"
+mkdir -p "$HOST/../shared" "$HOST/root$SHARED"
+mount --bind "$HOST/../shared" "$HOST/root$SHARED"
 exec systemd-nspawn --quiet --directory="$HOST/root" --machine="$NAME" --hostname="$NAME" --boot --register=no --keep-unit \
     --console=pipe --network-namespace-path="$NAMESPACE" --resolv-conf=off --link-journal=no \
     --system-call-filter=bpf # with which systemd there keeps services from devices
@@ -88,7 +91,7 @@ class Host:
                 ["unshare", "--mount", "--propagation", "private", "bash", "-euc", BOOT], stdin=subprocess.DEVNULL,
                 stdout=console, stderr=console, start_new_session=True,
                 env={"PATH": os.environ["PATH"], "GROUP": self.group, "BASE": str(self.hosts.base), "DATA": DATA,
-                     "HOST": str(self.directory), "NAME": self.name, "NAMESPACE": str(NETNS / self.name)})
+                     "SHARED": SHARED, "HOST": str(self.directory), "NAME": self.name, "NAMESPACE": str(NETNS / self.name)})
 
     def wait_up(self):
         def is_up():
