@@ -5,13 +5,14 @@
 
 #include "api/incidents.h"
 #include "api/webhook.h"
+#include "base/companion.h"
 #include "base/redact.h"
 #include "base/str.h"
+#include "model/webhook_status.h"
 #include "publish/closer.h"
 #include "publish/hook.h"
 
 #define TIMEOUT_MS 15000
-#define STATUS_IS  "HTTP status "
 #define LACKS_KEY  "PagerDuty needs its integration key in alerts.key"
 
 struct way {
@@ -140,7 +141,7 @@ status notify_test(struct notify *notify, const struct view *view, struct error 
 
 /* ---- opening and closing ---- */
 
-/* The URL is the password of most webhooks. So it is in no message, and curl does not get it as an argument. */
+/* The URL is the password of most webhooks. So it is in no message, and no program gets it as an argument. */
 static void take_webhook(struct notify *notify) {
     const struct config *config = notify->config;
     const char *settings = STR_FORMAT("%s %d %s", config->alerts.webhook, config->alerts.format, config->alerts.key);
@@ -153,18 +154,18 @@ static void take_webhook(struct notify *notify) {
     redact_text(notify->webhook_name);
 }
 
-/* curl exits with 0 after a redirect, so it prints the status. It follows none: a login page would answer with 200. */
+/* Only `ttorch` has an HTTP client. If it is not beside ttorchd, the PATH can have it. */
 status notify_reload(struct notify *notify, struct error *error) {
-    static char report[] = "%{stderr}" STATUS_IS "%{http_code}%{onerror}\n%{errormsg}";
-    static char *const curl[] = {"curl",     "--disable",     "--silent", "--globoff",      "--max-time",
-                                 "10",       "--data-binary", "@-",       "--write-out",    report,
-                                 "--output", "/dev/null",     "--config", HOOK_SECRET_FILE, NULL};
+    static char program_path[PATH_MAX];
+    static char *const post[] = {program_path, "alert", "--post", NULL};
+    if (companion_find_ttorch(program_path, sizeof program_path, NULL) == FAILED)
+        snprintf(program_path, sizeof program_path, "ttorch");
     const struct hook_program programs[ALERT_WAYS] = {
         [ALERT_BY_COMMAND] = {.name = "alerts.command", .timeout_ms = TIMEOUT_MS},
         [ALERT_BY_WEBHOOK] = {.name = "alerts.webhook",
-                              .arguments = curl,
+                              .arguments = post,
                               .secret = notify->webhook_options,
-                              .success = STATUS_IS "2",
+                              .success = WEBHOOK_STATUS_IS "2",
                               .timeout_ms = TIMEOUT_MS}};
     take_webhook(notify);
     for (unsigned number = 0; number < ALERT_WAYS; number++) {

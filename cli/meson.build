@@ -1,11 +1,11 @@
 # One file a verb. What every program of this folder needs is a library, so that tests can have it.
 cli_deps = [model_dep, peers_dep, routes_dep, config_dep, router_config_dep, net_dep, curl_dep, jansson_dep, pq_dep, seccomp_dep]
 cli_sources = files(
-  'adopt/carry.c', 'adopt/giveback.c', 'adopt/host.c', 'adopt/neighbours.c', 'adopt/patroni.c', 'adopt/patroni_read.c', 'adopt/release.c',
+  'adopt/carry.c', 'adopt/giveback.c', 'adopt/host.c', 'adopt/neighbours.c', 'adopt/patroni.c', 'adopt/patroni_read.c', 'adopt/programs.c', 'adopt/release.c',
   'adopt/running.c', 'adopt/takeover.c', 'adopt/unused.c',
   'backup/backup.c', 'backup/backup_clone.c', 'backup/backup_host.c', 'backup/backup_members.c', 'backup/backup_run.c',
   'common/cli.c', 'common/client.c', 'common/cluster_status.c', 'common/conf_append.c', 'common/conf_files.c', 'common/hba_lines.c', 'common/job.c',
-  'common/ask.c', 'common/plan.c', 'common/saved.c',
+  'common/ask.c', 'common/host_findings.c', 'common/plan.c', 'common/saved.c',
   'common/moment.c', 'common/moment_words.c', 'common/reach.c', 'common/router_place.c', 'common/run.c', 'common/status_routers.c', 'common/status_table.c', 'common/text.c',
   'common/version.c',
   'config/config.c', 'config/config_altered.c', 'config/config_change.c', 'config/config_compare.c', 'config/config_core.c',
@@ -13,7 +13,7 @@ cli_sources = files(
   'config/config_order.c', 'config/config_request.c', 'config/config_sections.c', 'config/config_set.c', 'config/config_text.c',
   'config/machine.c', 'config/tune.c',
   'connect/dsn.c', 'connect/haproxy_config.c', 'connect/pgbouncer_config.c', 'connect/psql.c', 'connect/router.c',
-  'inspect/alert.c', 'inspect/check.c', 'inspect/dashboard.c', 'inspect/history.c', 'inspect/history_trace.c',
+  'inspect/alert.c', 'inspect/alert_post.c', 'inspect/check.c', 'inspect/dashboard.c', 'inspect/history.c', 'inspect/history_trace.c',
   'inspect/status.c', 'inspect/verify.c', 'inspect/why.c',
   'operate/failover.c', 'operate/hand.c', 'operate/maintenance.c', 'operate/pause.c', 'operate/recover.c', 'operate/rejoin.c',
   'operate/restart.c', 'operate/slot.c', 'operate/switchover.c',

@@ -217,7 +217,7 @@ const struct setting settings[] = {
      .of_cluster = true,
      .help = "Program that ttorchd runs when an alert starts or ends, with JSON on stdin. See [MONITORING](MONITORING.md#alerts-without-prometheus)."},
     {"alerts.webhook", &value_url, FIELD(alerts.webhook), 0, 0, 511, "", .at_run_time = true, .of_cluster = true,
-     .help = "URL to which `curl` sends each alert with POST."},
+     .help = "URL to which ttorchd sends each alert with POST."},
     {"alerts.format", &value_alert_format, FIELD(alerts.format), .standard = "auto", .at_run_time = true, .of_cluster = true,
      .help = "Format for the webhook: `slack`, `teams`, `discord`, `google_chat`, `pagerduty`, `ntfy`, or ttorch's own `json`. `auto` recognises the service by its URL."},
     {"alerts.key", &value_key, FIELD(alerts.key), 0, 0, 255, "", .at_run_time = true, .of_cluster = true,

@@ -11,6 +11,8 @@
 #include <unistd.h>
 
 #include "base/companion.h"
+#include "base/platform/layout.h"
+#include "base/platform/service.h"
 #include "base/str.h"
 #include "config/variables/values.h"
 #include "pgctl/pgctl.h"
@@ -31,7 +33,7 @@ status check_as_user(const struct config *config, struct error *error) {
     if (stat(config->postgresql.data_directory, &data) == 0 && data.st_uid != 0)
         user = getpwuid(data.st_uid);
     if (user == NULL)
-        user = getpwnam("postgres");
+        user = getpwnam(LAYOUT_USER);
     if (user == NULL)
         return error_set(error, "PostgreSQL cannot run as root, and the user postgres does not exist; install "
                                 "PostgreSQL, or run this as the user who will run ttorchd");
@@ -79,7 +81,7 @@ static bool may_write(const char *directory) { return access(directory, W_OK | X
 static bool is_made_by_systemd(const char *path) {
     bool is_ours = str_starts_with(path, "/var/lib/ttorch") || str_starts_with(path, "/run/ttorch") ||
                    str_starts_with(path, "/var/run/ttorch");
-    return is_ours && access("/run/systemd/system", F_OK) == 0;
+    return is_ours && service_has_systemd();
 }
 
 /* Says which command lets the user who will run ttorchd write there. */

@@ -9,6 +9,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "base/platform/firewalld.h"
 #include "base/str.h"
 #include "net/channel.h"
 
@@ -145,7 +146,11 @@ static int dial(const char *host, uint16_t port, struct error *error) {
         set_patience(found, CONVERSATION_ANSWER_S);
         if (connect(found, at->ai_addr, at->ai_addrlen) == 0)
             continue;
-        (void)error_set(error, "%s", errno == EINPROGRESS ? "it does not answer" : strerror(errno));
+        int problem = errno;
+        (void)error_set(error, "%s", problem == EINPROGRESS ? "it does not answer" : strerror(problem));
+        /* firewalld rejects with an ICMP message, which gives EHOSTUNREACH, or EACCES for IPv6. */
+        if (problem == EINPROGRESS || problem == EHOSTUNREACH || problem == EACCES)
+            (void)error_hint(error, FIREWALLD_HINT, port, port);
         close(found);
         found = -1;
     }

@@ -6,7 +6,6 @@
 
 #include "base/file.h"
 #include "base/platform/distribution.h"
-#include "base/platform/platform.h"
 #include "base/subprocess.h"
 
 #define DEBIAN_HOME "/var/lib/postgresql"
@@ -108,6 +107,11 @@ unsigned layout_find_programs(unsigned major, char *ret_programs, size_t size) {
     return search.major;
 }
 
+struct words layout_name_programs(unsigned major) {
+    return words_format("%s%u/bin", prefixes[distribution_find_family() == FAMILY_RHEL ? LAYOUT_PGDG : LAYOUT_DEBIAN],
+                        major);
+}
+
 /* Every installation has pgoutput. */
 void layout_find_libraries(const char *programs, char ret_directory[static PATH_MAX]) {
     static const char *const places[] = {"lib",       "lib64/pgsql",      "lib/postgresql",
@@ -134,6 +138,10 @@ const char *layout_home(const char *programs) {
 
 bool layout_is_foreign(const char *path, const char *programs) {
     return str_starts_with(path, strcmp(layout_home(programs), RPM_HOME) == 0 ? DEBIAN_HOME "/" : RPM_HOME "/");
+}
+
+bool layout_lacks_socket_directory(const char *directory) {
+    return STR_IS_ONE_OF(directory, LAYOUT_SOCKET_DIRECTORY, "/run/postgresql") && !host_has(directory);
 }
 
 /* Packages create the first one at each boot. PostgreSQL's own default is the second. */

@@ -5,9 +5,12 @@
 #include <stdbool.h>
 #include <stddef.h>
 
+#include "base/platform/platform.h"
+
 #define LAYOUT_USER             "postgres" /* who runs ttorchd and PostgreSQL, as in ttorchd's unit */
 #define LAYOUT_SOCKET_DIRECTORY "/var/run/postgresql"
 #define LAYOUT_SEARCHED         "/usr/lib/postgresql, /usr/pgsql-* or the PATH"
+#define LAYOUT_PROGRAMS         "postgres", "initdb", "pg_basebackup", "pg_rewind", "pg_waldump", "pg_controldata", "psql"
 #define LAYOUT_OLDEST_MAJOR     14
 #define LAYOUT_NEWEST_MAJOR     18
 
@@ -29,6 +32,8 @@ unsigned layout_ask_major(const char *programs);
  * pg_config or postgres in the PATH. With `major` 0 it takes the newest package, or the first server in the PATH, and a
  * version that ttorch does not support only if there is no other. */
 unsigned layout_find_programs(unsigned major, char *ret_programs, size_t size);
+/* Returns where this system's package of that version would put them. */
+struct words layout_name_programs(unsigned major);
 /* Finds the directory that PostgreSQL calls $libdir. */
 void layout_find_libraries(const char *programs, char ret_directory[static PATH_MAX]);
 
@@ -36,6 +41,8 @@ void layout_find_libraries(const char *programs, char ret_directory[static PATH_
 const char *layout_home(const char *programs);
 /* Whether the path lies in the home of another layout, as a setting of a member with another system does. */
 bool layout_is_foreign(const char *path, const char *programs);
+/* Whether this is the packages' directory for the socket, and this host does not have it. */
+bool layout_lacks_socket_directory(const char *directory);
 /* Returns a directory for PostgreSQL's socket that exists on this host. */
 const char *layout_find_socket_directory(void);
 

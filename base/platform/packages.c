@@ -38,6 +38,13 @@ struct words packages_reinstall_server(unsigned major, const char *programs) {
                   STR_FORMAT("dnf reinstall %s %s-server", rpm.text, rpm.text), advice);
 }
 
+struct words packages_complete_server(unsigned major, const char *programs) {
+    const struct words rpm = name_rpm(major, programs);
+    if (layout_of(programs) == LAYOUT_OTHER || distribution_find_family() != FAMILY_RHEL)
+        return packages_reinstall_server(major, programs);
+    return words_format("dnf install %s %s-server %s-contrib", rpm.text, rpm.text, rpm.text);
+}
+
 struct words packages_install_client(void) {
     return choose("apt install postgresql-client", "dnf install postgresql", "install PostgreSQL's client programs");
 }

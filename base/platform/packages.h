@@ -8,6 +8,8 @@
 struct words packages_name_server(unsigned major);
 struct words packages_install_server(unsigned major, const char *programs);
 struct words packages_reinstall_server(unsigned major, const char *programs);
+/* For a server that lacks some of its programs. */
+struct words packages_complete_server(unsigned major, const char *programs);
 struct words packages_install_client(void);
 /* For a library of an extension, whose package ttorch cannot know. */
 struct words packages_install_library(unsigned major, const char *programs);

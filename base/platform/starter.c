@@ -113,7 +113,7 @@ status starter_take(const struct managed *managed, const char *own_unit, const c
     for (unsigned i = 0; result == OK && i < starters.count; i++)
         result = check_disarmed(&starters.list[i], error);
     /* This comes before start.conf changes, so that at each moment something starts PostgreSQL at boot. */
-    if (result == OK && own_unit[0] != '\0')
+    if (result == OK && starters.count > 0 && own_unit[0] != '\0')
         result = SERVICE_RUN(error, "enable", own_unit);
     for (unsigned i = 0; result == OK && i < starters.count; i++)
         if (starters.list[i].is_debians && (result = debian_set_start(&starters.list[i], DEBIAN_NOT_NOW, error)) == OK)

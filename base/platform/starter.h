@@ -14,7 +14,8 @@ struct managed {
     pid_t guard;          /* the postmaster's parent, if that is ttorch-guard; otherwise 0 */
 };
 
-/* Also enables `own_unit`, which is ttorchd's, or "". `marks` are two paths: ttorchd has begun if one of them exists.
+/* If there is such a unit, it also enables `own_unit`, which is ttorchd's, or "". `marks` are two paths: ttorchd has
+ * begun if one of them exists.
  */
 status starter_take(const struct managed *managed, const char *own_unit, const char *const marks[static 2],
                     struct error *error) must_check;

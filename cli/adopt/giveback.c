@@ -1,7 +1,6 @@
 #include "cli/adopt/giveback.h"
 
 #include <errno.h>
-#include <glob.h>
 #include <libpq-fe.h>
 #include <signal.h>
 #include <stdio.h>
@@ -11,9 +10,11 @@
 
 #include "base/file.h"
 #include "base/path.h"
+#include "base/platform/starter.h"
 #include "base/silence.h"
 #include "base/str.h"
 #include "cli/adopt/carry.h"
+#include "cli/adopt/patroni.h"
 #include "cli/common/conf_append.h"
 #include "cli/common/conf_files.h"
 #include "cli/common/run.h"
@@ -24,58 +25,46 @@
 
 /* ---- where its settings belong ---- */
 
-static bool names_directory(const char *path, const char *data_directory) {
-    char named[PATH_SIZE];
-    return conf_value(path, "data_directory", named, sizeof named) && path_is_same(named, data_directory);
+static struct managed describe(const struct running *running, const struct home *home) {
+    return (struct managed){running->data_directory, running->programs, running->pid, home->guard};
 }
 
-static bool has_debians_home(const char *data_directory, struct home *home) {
-    glob_t found;
-    bool has = false;
-    if (glob("/etc/postgresql/*/*/postgresql.conf", 0, NULL, &found) != 0)
-        return false;
-    for (size_t i = 0; i < found.gl_pathc && !has; i++)
-        has = names_directory(found.gl_pathv[i], data_directory) &&
-              sscanf(found.gl_pathv[i], "/etc/postgresql/%7[^/]/%63[^/]/", home->version, home->name) == 2;
-    globfree(&found);
-    return has;
+/* Patroni keeps its settings in the data directory, and starts PostgreSQL by itself. Only root can give it to a unit.
+ */
+static status find_heir(const struct running *running, struct home *home, struct error *error) {
+    const struct managed managed = describe(running, home);
+    bool was_patronis = patroni_has_managed(running->data_directory);
+    if (geteuid() == 0 && starter_find_heir(&home->heir, &managed, !was_patronis, error) == FAILED)
+        return FAILED;
+    if (was_patronis && !home->heir.is_debians)
+        home->heir = (struct server){.name = ""};
+    return OK;
 }
 
-/* It was cloned, so Debian never knew it: it gets a name that no other one has, running or not. */
-static void name_home(const struct running *running, struct home *home) {
-    const char *name = strrchr(running->data_directory, '/') + 1;
-    snprintf(home->version, sizeof home->version, "%u", running->server_version / 10000);
-    for (unsigned number = 1; number == 1 || file_exists(STR_FORMAT("%s/postgresql.conf", home->directory)); number++) {
-        if (number == 1)
-            snprintf(home->name, sizeof home->name, "%.50s", name);
-        else
-            snprintf(home->name, sizeof home->name, "%.50s%u", name, number);
-        snprintf(home->directory, sizeof home->directory, "/etc/postgresql/%s/%s", home->version, home->name);
-    }
-}
-
-/* Patroni keeps its settings there, and starts PostgreSQL by itself. */
-static bool was_patronis(const char *data_directory) {
-    return file_exists(STR_FORMAT("%s/patroni.dynamic.json", data_directory));
+static status prepare_directory(const struct running *running, const struct home *home, struct error *error) {
+    const struct file_options owner = file_options_of(running->data_directory);
+    const char *directory = home->directory,
+               *above = STR_FORMAT("%.*s", (int)(strrchr(directory, '/') - directory), directory);
+    if (!home->heir.is_debians && file_options_of(directory).uid != owner.uid)
+        return error_set_hint(error, "Give it to the user who runs PostgreSQL with chown, and repeat this command.",
+                              "%s reads its settings in %s, which belongs to another user", home->heir.unit, directory);
+    if (home->heir.is_debians && (!path_create_directory(above, 0755) || !path_create_directory(directory, 0755) ||
+                                  chown(directory, owner.uid, owner.gid) != 0))
+        return error_set(error, "%s: %s", directory, strerror(errno));
+    return OK;
 }
 
 status giveback_find_home(const struct running *running, struct home *ret_home, struct error *error) {
     struct home home = {.guard = running_guard_of(running->pid)};
-    bool has_debian = geteuid() == 0 && access("/etc/postgresql", F_OK) == 0;
-    if (has_debian && has_debians_home(running->data_directory, &home)) {
-        snprintf(home.directory, sizeof home.directory, "/etc/postgresql/%s/%s", home.version, home.name);
-    } else if (has_debian && !was_patronis(running->data_directory)) {
-        name_home(running, &home);
-    } else {
-        snprintf(home.directory, sizeof home.directory, "%s", running->data_directory);
-        *ret_home = home;
-        return OK;
-    }
-    const char *above = STR_FORMAT("/etc/postgresql/%s", home.version);
-    const struct file_options owner = file_options_of(running->data_directory);
-    if (!path_create_directory(above, 0755) || !path_create_directory(home.directory, 0755) ||
-        chown(home.directory, owner.uid, owner.gid) != 0)
-        return error_set(error, "%s: %s", home.directory, strerror(errno));
+    if (find_heir(running, &home, error) == FAILED)
+        return FAILED;
+    const char *file = home.heir.config_file, *name = strrchr(file, '/');
+    STR_SET(home.directory, "%.*s", name != NULL ? (int)(name - file) : 0, file);
+    if (home.directory[0] != '/' || strcmp(name, "/postgresql.conf") != 0 ||
+        path_is_same(home.directory, running->data_directory))
+        STR_SET(home.directory, "%s", running->data_directory);
+    else if (prepare_directory(running, &home, error) == FAILED)
+        return FAILED;
     *ret_home = home;
     return OK;
 }
@@ -166,12 +155,13 @@ static char *settings_in_force(const struct running *running, const struct carry
     if (out == NULL)
         return NULL;
     fputs("\n# As they were when ttorch released this PostgreSQL.\n", out);
-    running_print_setting(out, "data_directory", running->data_directory);
-    running_print_setting(out, "hba_file", STR_FORMAT("%s/pg_hba.conf", home->directory));
-    running_print_setting(out, "ident_file", STR_FORMAT("%s/pg_ident.conf", home->directory));
-    if (home->name[0] != '\0')
-        running_print_setting(out, "external_pid_file",
-                              STR_FORMAT("/var/run/postgresql/%s-%s.pid", home->version, home->name));
+    if (strcmp(home->directory, running->data_directory) != 0) { /* otherwise they would mislead a copy of the data */
+        running_print_setting(out, "data_directory", running->data_directory);
+        running_print_setting(out, "hba_file", STR_FORMAT("%s/pg_hba.conf", home->directory));
+        running_print_setting(out, "ident_file", STR_FORMAT("%s/pg_ident.conf", home->directory));
+    }
+    if (home->heir.pid_file[0] != '\0')
+        running_print_setting(out, "external_pid_file", home->heir.pid_file);
     running_print_setting(out, "port", STR_FORMAT("%u", running->port));
     const char *more = config->postgresql.more_socket_directories;
     running_print_setting(out, "unix_socket_directories",
@@ -259,18 +249,6 @@ static status lead_there(const struct running *running, const struct home *home,
     return reads_there ? file_replace(conf, owner, line, error) : path_remove(conf, error);
 }
 
-static status write_start_conf(const struct home *home, const struct file_options *owner, struct error *error) {
-    const char *path = STR_FORMAT("%s/start.conf", home->directory);
-    struct file_options options = *owner;
-    options.mode = 0644;
-    char *text = file_read(path);
-    if (text == NULL && errno != ENOENT)
-        return error_set(error, "%s: %s", path, strerror(errno));
-    bool was_by_hand = text != NULL && strstr(text, "# ttorch: was auto") == NULL;
-    free(text);
-    return was_by_hand ? OK : file_replace(path, &options, "auto\n", error);
-}
-
 /* ttorch started the server with this file, which it reads at each reload until its next start. */
 static status leave_main(const char *data_directory, const struct file_options *owner, struct error *error) {
     const char *path = STR_FORMAT("%s/ttorch_main.conf", data_directory);
@@ -326,8 +304,7 @@ static status write_settings(const struct running *running, const struct carry *
     if (result == FAILED || write_rules(running, home, carry, &owner, error) == FAILED)
         return FAILED;
     if (start_as_it_is(running, config, error) == FAILED ||
-        (moves &&
-         (lead_there(running, home, &owner, error) == FAILED || write_start_conf(home, &owner, error) == FAILED)))
+        (moves && lead_there(running, home, &owner, error) == FAILED))
         return FAILED;
     (void)unlink(STR_FORMAT("%s/ttorch.label", running->data_directory));
     (void)unlink(STR_FORMAT("%s/" NEEDS_FILE, running->data_directory));
@@ -356,47 +333,11 @@ status giveback_settings(const struct running *running, const struct config *con
 
 /* ---- processes ---- */
 
-/* A service of systemd takes processes in only while it starts: so for once it starts by fetching them. */
-static status move_into_unit(const struct running *running, const struct home *home, struct error *error) {
-    const char *unit = STR_FORMAT("postgresql@%s-%s.service", home->version, home->name);
-    if (run_program((const char *const[]){"systemctl", "is-active", "--quiet", unit, NULL}, error) == OK)
-        return OK; /* it never left */
-    const char *pid_file = STR_FORMAT("/run/postgresql/%s-%s.pid", home->version, home->name);
-    struct file_options owner = file_options_of(running->data_directory);
-    owner.mode = 0644;
-    int pid = running->pid;
-    if (file_replace(pid_file, &owner, STR_FORMAT("%d\n", pid), error) == FAILED)
-        return FAILED;
-    const char *directory = STR_FORMAT("/run/systemd/system/%s.d", unit);
-    const char *path = STR_FORMAT("%s/ttorch.conf", directory);
-    const char *text =
-        STR_FORMAT("[Service]\nExecStart=\nExecStart=/bin/sh -c 'to=/sys/fs/cgroup$$(sed -n s/^0:://p "
-                   "/proc/self/cgroup)/cgroup.procs; "
-                   "for each in %d %d $$(cat /proc/%d/task/%d/children); do echo $$each >$$to; done; true'\n",
-                   pid, home->guard != 0 ? (int)home->guard : pid, pid, pid);
-    if (!path_create_directory(directory, 0755))
-        return error_set(error, "%s: %s", directory, strerror(errno));
-    const char *const reload[] = {"systemctl", "daemon-reload", NULL};
-    if (file_write(path, 0644, text, error) == FAILED || run_program(reload, error) == FAILED)
-        return FAILED;
-    status started = run_program((const char *const[]){"systemctl", "start", unit, NULL}, error);
-    (void)unlink(path);
-    (void)rmdir(directory);
-    (void)!run_program(reload, NULL);
-    return started;
-}
-
-status giveback_processes(const struct running *running, const struct config *config, const struct home *home,
+status giveback_processes(const struct running *running, const struct config *config, struct home *home,
                           struct error *error) {
+    const struct managed managed = describe(running, home);
     pid_t guard = running_find_process("ttorch-guard", STR_FORMAT("%s/postgresql/guard.sock", config->data_directory));
     if (guard != 0 && kill(guard, SIGUSR1) != 0)
         return error_set(error, "ttorch-guard %d: %s", (int)guard, strerror(errno));
-    if (home->name[0] == '\0' || access("/run/systemd/system", F_OK) != 0)
-        return OK;
-    const char *directory = STR_FORMAT("/etc/systemd/system/postgresql@%s-%s.service.d", home->version, home->name);
-    (void)unlink(STR_FORMAT("%s/ttorch.conf", directory));
-    (void)rmdir(directory);
-    if (run_program((const char *const[]){"systemctl", "daemon-reload", NULL}, error) == FAILED)
-        return FAILED;
-    return move_into_unit(running, home, error);
+    return geteuid() == 0 ? starter_give_back(&home->heir, &managed, error) : OK;
 }

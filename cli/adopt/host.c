@@ -14,17 +14,20 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/companion.h"
 #include "base/names.h"
 #include "base/path.h"
+#include "base/platform/layout.h"
+#include "base/platform/servers.h"
+#include "base/platform/starter.h"
 #include "base/str.h"
 #include "base/time.h"
 #include "cli/adopt/neighbours.h"
+#include "cli/adopt/running.h"
 #include "cli/adopt/unused.h"
 #include "cli/common/cli.h"
-#include "cli/common/run.h"
+#include "cli/common/host_findings.h"
 #include "net/keys.h"
-
-#define DAEMON_USER "postgres" /* as in the unit file */
 
 /* ---- who this host is ---- */
 
@@ -83,30 +86,29 @@ status host_address(char address[static HOST_MAX_LENGTH + 1], struct error *erro
 
 /* ---- its port ---- */
 
-status host_clear_port(unsigned port, char ret_name[static 64], struct error *error) {
-    const char *name = ret_name;
-    ret_name[0] = '\0';
+status host_clear_port(unsigned port, char ret_data_directory[static PATH_MAX_LENGTH + 1], struct error *error) {
+    struct server server;
+    ret_data_directory[0] = '\0';
     if (neighbours_try_bind("0.0.0.0", (uint16_t)port, SOCK_STREAM) == 0)
         return OK;
-    if (unused_set_aside(port, ret_name) == OK) {
-        printf("Stopping the unused PostgreSQL %s on port %u. Its data stays.\n", name, port);
-        ret_name[0] = '\0';
+    if (unused_set_aside(port, &server) == OK) {
+        printf("Stopping the unused PostgreSQL %s on port %u. Its data stays.\n", server.name, port);
         return OK;
     }
-    if (name[0] == '\0')
+    running_on_port(port, ret_data_directory);
+    if (server.name[0] == '\0')
         return error_set(error, "port %u is in use by another program; find it with \"ss -ltnp\", or use --port %u",
                          port, port + 1);
-    (void)error_set(error, "port %u is in use by PostgreSQL %s, which has databases", port, name);
-    return error_hint(error,
-                      "Use another port, such as --port %u. If you do not need that PostgreSQL, run "
-                      "\"pg_ctlcluster %.*s %s stop\".",
-                      port + 1, (int)strcspn(name, "/"), name, strchr(name, '/') + 1);
+    (void)error_set(error, "port %u is in use by PostgreSQL %s%s", port, server.name,
+                    server.is_debians ? ", which has databases" : "");
+    return error_hint(error, "Use another port, such as --port %u. If you do not need that PostgreSQL, run \"%s\".",
+                      port + 1, servers_advise(&server, server.is_debians ? "stop" : "disable --now").text);
 }
 
 /* ---- its files ---- */
 
 struct file_options host_file_options(mode_t mode) {
-    const struct passwd *daemon = geteuid() == 0 ? getpwnam(DAEMON_USER) : NULL;
+    const struct passwd *daemon = geteuid() == 0 ? getpwnam(LAYOUT_USER) : NULL;
     return (struct file_options){.mode = mode,
                                  .uid = daemon != NULL ? daemon->pw_uid : geteuid(),
                                  .gid = daemon != NULL ? daemon->pw_gid : getegid()};
@@ -126,6 +128,15 @@ void host_make_absolute(const char **path) {
     if (*path != NULL && **path != '/' && getcwd(directory, sizeof directory) != NULL &&
         asprintf(&whole, "%s/%s", directory, *path) > 0)
         *path = whole;
+}
+
+void host_make_directory_absolute(const char **path) {
+    host_make_absolute(path);
+    size_t length = *path != NULL ? strlen(*path) : 0;
+    while (length > 1 && (*path)[length - 1] == '/')
+        length--;
+    char *shorter = length > 0 && (*path)[length] != '\0' ? strndup(*path, length) : NULL;
+    *path = shorter != NULL ? shorter : *path;
 }
 
 static status make_directory_of(const char *path, struct error *error) {
@@ -193,23 +204,34 @@ status host_write(const char *settings_file, const char *settings, const char *k
 
 /* ---- its daemon ---- */
 
-/* /etc/ttorch/shop.yaml is ttorchd@shop's. "" = no unit reads that file. */
-const char *host_unit_of(const char *settings_file) {
-    static char unit[PATH_MAX_LENGTH + 1];
-    static const char directory[] = "/etc/ttorch/";
-    size_t length = strlen(settings_file);
-    unit[0] = '\0';
-    if (str_starts_with(settings_file, directory) && length > sizeof directory + 4 &&
-        strcmp(settings_file + length - 5, ".yaml") == 0)
-        snprintf(unit, sizeof unit, "ttorchd@%.*s", (int)(length - sizeof directory - 4),
-                 settings_file + sizeof directory - 1);
-    return unit;
+/* Only root can change a unit. */
+static status check_no_starter(const struct managed *managed, struct error *error) {
+    struct server server;
+    if (!service_has_systemd() || servers_find(&server, managed->data_directory, managed->postmaster, NULL) == FAILED ||
+        server.name[0] == '\0')
+        return OK;
+    return error_set_hint(error, "Repeat this command as root.", "%s starts the PostgreSQL in %s", server.unit,
+                          managed->data_directory);
 }
 
-static bool run(const char *const argv[]) { return run_program(argv, NULL) == OK; }
+status host_take_directory(const char *settings_file, pid_t postmaster, struct error *error) {
+    struct config *config = host_load_settings(settings_file, error);
+    if (config == NULL)
+        return FAILED;
+    const struct managed managed = {.data_directory = config->postgresql.data_directory, .postmaster = postmaster};
+    const char *const marks[] = {STR_FORMAT("%s/ttorch.label", managed.data_directory),
+                                 STR_FORMAT("%s/raft", config->data_directory)};
+    status result = !config_member_has_data(&config->members[config->self]) ? OK
+                    : geteuid() != 0                                        ? check_no_starter(&managed, error)
+                                     : starter_take(&managed, service_of_settings(settings_file).text, marks, error);
+    free(config);
+    return result;
+}
 
-static bool run_systemctl(const char *verb, const char *unit) {
-    return run((const char *const[]){"systemctl", "--no-block", "--quiet", verb, unit, NULL});
+bool host_daemon_answers(const char *settings_file) {
+    struct client client = {0};
+    auto_status *own = NULL;
+    return cli_connect_by(settings_file, &client) == OK && status_get(&client, &own, NULL) == OK;
 }
 
 #define PASSING msec(2000) /* what lasts for less than that is no news */
@@ -271,46 +293,70 @@ int host_go_on(const char *settings_file, const char *cluster, const char *membe
     if (!same)
         return cli_failed(&error);
     printf("T%s\n", error.text + 1);
+    if (host_take_directory(settings_file, 0, &error) == FAILED)
+        return cli_failed(&error);
     return host_start(settings_file, timeout);
 }
 
-/* ttorchd makes PostgreSQL's data directory, and a clone beside it. It may not do so in the top directory of a new
- * disk, which belongs to root. */
-static void give_parent(const char *settings_file) {
-    static const char home[] = "/var/lib/postgresql";
+/* Creates the directory for ttorchd's user. If it exists and is root's, the user gets it only with `takes_from_root`.
+ */
+static void give_directory(const char *path, mode_t mode, bool takes_from_root) {
+    const struct file_options owner = host_file_options(0);
     struct stat now;
+    if ((mkdir(path, mode) == 0 || takes_from_root) && stat(path, &now) == 0 && now.st_uid == 0 &&
+        chown(path, owner.uid, owner.gid) != 0)
+        fprintf(stderr, "ttorch: %s: %s\n", path, strerror(errno));
+}
+
+/* ttorchd makes PostgreSQL's data directory, and a clone beside it. It may not do so in the top directory of a new
+ * disk, which belongs to root. Only ttorchd's unit would create its own directory. */
+static void give_directories(const char *settings_file, bool has_unit) {
     struct config *config = geteuid() == 0 ? host_load_settings(settings_file, NULL) : NULL;
     if (config == NULL)
         return;
     const char *data = config->postgresql.data_directory, *slash = strrchr(data, '/');
     const char *parent = STR_FORMAT("%.*s", slash != NULL ? (int)(slash - data) : 0, data);
+    give_directory(parent, 0755, strcmp(parent, layout_home(config->postgresql.bin_directory)) == 0);
+    if (!has_unit)
+        give_directory(config->data_directory, 0700, false);
     free(config);
-    const struct file_options owner = host_file_options(0);
-    bool is_new = mkdir(parent, 0755) == 0;
-    if ((is_new || strcmp(parent, home) == 0) && stat(parent, &now) == 0 && now.st_uid == 0 &&
-        chown(parent, owner.uid, owner.gid) != 0)
-        fprintf(stderr, "ttorch: %s: %s\n", parent, strerror(errno));
 }
 
 /* ttorchd ends for good if something on this host is wrong that only a person can mend. */
 static bool has_given_up(const char *unit) {
-    if (!run((const char *const[]){"systemctl", "is-failed", "--quiet", unit, NULL}))
+    if (SERVICE_RUN(NULL, "is-failed", unit) == FAILED)
         return false;
     fprintf(stderr, "ttorch: ttorchd could not start:\n");
-    (void)run((const char *const[]){"journalctl", "--no-pager", "--output=cat", "--lines=5", "--identifier=ttorchd",
-                                    "--unit", unit, NULL});
+    service_print_log(unit, "ttorchd");
     fprintf(stderr, "hint: Fix this, then run the same command again.\n");
     return true;
 }
 
+static void say_how_to_start(const char *settings_file) {
+    static const char *const places[] = {"ttorchd", "../sbin/ttorchd", "../daemon/ttorchd", NULL};
+    char own[PATH_MAX] = "/", found[PATH_MAX], program[PATH_MAX];
+    (void)path_read_link("/proc/self/exe", own, sizeof own);
+    *strrchr(own, '/') = '\0';
+    bool is_found = companion_find_in(own, places, found, sizeof found) && realpath(found, program) != NULL;
+    printf("\nttorch has written %s, but has not started ttorchd, because %s. Start ttorchd now, and at each boot; it "
+           "stays in the foreground:\n    %s%s --config %s\nThen run this command again, or \"ttorch status\".\n",
+           settings_file,
+           service_has_systemd() ? "no unit of systemd runs it with that file" : "systemd does not run here",
+           geteuid() == 0 ? "runuser -u " LAYOUT_USER " -- " : "", is_found ? program : "ttorchd", settings_file);
+}
+
 int host_start(const char *settings_file, double timeout) {
-    const char *unit = host_unit_of(settings_file);
+    const struct words service = service_of_settings(settings_file);
+    const char *unit = service.text;
     struct progress progress = {.line = ""};
     struct client client = {0};
     nsec deadline = time_now() + (nsec)(timeout * (double)NSEC_PER_SEC);
-    give_parent(settings_file);
-    if (unit[0] == '\0' || !run_systemctl("enable", unit) || !run_systemctl("start", unit)) {
-        printf("Start ttorchd as user %s: ttorchd --config %s\n", DAEMON_USER, settings_file);
+    give_directories(settings_file, unit[0] != '\0');
+    host_findings_warn(settings_file);
+    if (unit[0] == '\0' || SERVICE_RUN(NULL, "enable", unit) == FAILED ||
+        SERVICE_RUN(NULL, "--no-block", "start", unit) == FAILED) {
+        if (!host_daemon_answers(settings_file))
+            say_how_to_start(settings_file);
         return EXIT_DONE;
     }
     if (cli_connect_by(settings_file, &client) != OK)
@@ -324,7 +370,7 @@ int host_start(const char *settings_file, double timeout) {
     }
     fprintf(stderr,
             "ttorch: not ready within %g s; it continues in the background\nhint: To see the progress, run \"ttorch "
-            "status\" or \"journalctl -u %s\".\n",
-            timeout, unit);
+            "status\" or \"%s\".\n",
+            timeout, service_advise_log(unit).text);
     return EXIT_FAILED;
 }

@@ -9,12 +9,15 @@ void host_name(char name[static NAME_MAX_LENGTH + 1]);
 status host_address(char address[static HOST_MAX_LENGTH + 1], struct error *error) must_check;
 
 /* Lets a PostgreSQL of ours have that port: one of Debian's that nobody has used is set aside. FAILED: it is taken, and
- * the error says what to type; `ret_name` is the PostgreSQL of Debian's that is in use there, as 17/main, or "". */
-status host_clear_port(unsigned port, char ret_name[static 64], struct error *error) must_check;
+ * the error says what to type; `ret_data_directory` is that of the PostgreSQL on the port, or "". */
+status host_clear_port(unsigned port, char ret_data_directory[static PATH_MAX_LENGTH + 1],
+                       struct error *error) must_check;
 
 /* ttorchd, and its unit, read a file under its whole path, while somebody types `cd /etc/ttorch; ttorch init --file
  * ttorch.yaml`. */
 void host_make_absolute(const char **path);
+/* The same, and without the slash with which a shell completes the name of a directory. */
+void host_make_directory_absolute(const char **path);
 /* Options for a file that belongs to the user who runs ttorchd. */
 struct file_options host_file_options(mode_t mode);
 /* Reads the settings file, and prints its mistakes. The caller frees the result; NULL after an error. */
@@ -33,8 +36,11 @@ bool host_is_member(const struct config *config, const char *cluster, const char
 int host_go_on(const char *settings_file, const char *cluster, const char *member, double timeout);
 /* One line, for ttorchd alone. */
 status host_write_secret(const char *path, const char *line, struct error *error) must_check;
-/* The unit of ttorchd that reads that settings file; "" = none. Valid until the next call. */
-const char *host_unit_of(const char *settings_file);
-/* Enables and starts ttorchd under systemd, and waits until this member's PostgreSQL serves or streams. Returns the
- * exit status. */
+/* Keeps other units from starting or stopping the PostgreSQL of that settings file. `postmaster`: see struct managed.
+ */
+status host_take_directory(const char *settings_file, pid_t postmaster, struct error *error) must_check;
+/* Whether the ttorchd with that settings file answers. Without systemd, the operator must start it first. */
+bool host_daemon_answers(const char *settings_file);
+/* Enables and starts ttorchd under systemd, and waits until this member's PostgreSQL serves or streams. Without
+ * systemd it says how to start ttorchd. Returns the exit status. */
 int host_start(const char *settings_file, double timeout);

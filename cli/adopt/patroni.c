@@ -10,7 +10,7 @@
 #include <sys/stat.h>
 
 #include "base/file.h"
-#include "base/path.h"
+#include "base/platform/service.h"
 #include "base/str.h"
 #include "cli/common/cluster_status.h"
 #include "cli/common/run.h"
@@ -276,28 +276,18 @@ status patroni_find_other_leader(const struct patroni *patroni, int64_t timeline
     return OK;
 }
 
-static status write_override(const char *unit, const char *name, const char *text, struct error *error) {
-    const char *directory = STR_FORMAT("/run/systemd/system/%s.service.d", unit);
-    if (!path_create_directory("/run/systemd/system", 0755) || !path_create_directory(directory, 0755))
-        return error_set(error, "%s: %s", directory, strerror(errno));
-    return file_write(STR_FORMAT("%s/%s.conf", directory, name), 0644, text, error);
-}
-
 status patroni_give_way(const struct patroni *patroni, const char *unit, struct error *error) {
-    char mode[32];
     if (patroni->unit[0] == '\0' || unit[0] == '\0')
         return error_set(error, "Patroni is paused, but systemd does not run it; stop Patroni on this host yourself; "
                                 "PostgreSQL keeps running. Then repeat this command");
     const char *service = STR_FORMAT("%s.service", patroni->unit);
     const char *conflict = STR_FORMAT("[Unit]\nConflicts=%s\nAfter=%s\n", service, service);
-    if (write_override(patroni->unit, "ttorch", "[Service]\nExecStop=\nKillMode=process\n", error) == FAILED ||
-        write_override(unit, "patroni", conflict, error) == FAILED ||
-        run_program((const char *const[]){"systemctl", "--quiet", "disable", service, NULL}, error) == FAILED ||
-        run_program((const char *const[]){"systemctl", "daemon-reload", NULL}, error) == FAILED ||
-        run_and_read((const char *const[]){"systemctl", "show", "--value", "--property=KillMode", service, NULL}, mode,
-                     sizeof mode, error) == FAILED)
+    if (service_write_drop_in(SERVICE_RUNTIME, service, "ttorch", "[Service]\nExecStop=\nKillMode=process\n", error) ==
+            FAILED ||
+        service_write_drop_in(SERVICE_RUNTIME, STR_FORMAT("%s.service", unit), "patroni", conflict, error) == FAILED ||
+        SERVICE_RUN(error, "disable", service) == FAILED || SERVICE_RUN(error, "daemon-reload") == FAILED)
         return FAILED;
-    if (str_starts_with(mode, "process"))
+    if (service_has_property(service, "KillMode", "process"))
         return OK;
     return error_set_hint(error, "Set KillMode=process there, and repeat this command.",
                           "%s would stop PostgreSQL together with Patroni", service);

@@ -8,10 +8,13 @@
 #include <unistd.h>
 
 #include "base/file.h"
+#include "base/platform/layout.h"
+#include "base/platform/servers.h"
+#include "base/platform/subtree.h"
 #include "base/str.h"
 #include "base/time.h"
 #include "cli/adopt/giveback.h"
-#include "cli/adopt/host.h"
+#include "cli/adopt/patroni.h"
 #include "cli/common/cli.h"
 #include "cli/common/run.h"
 #include "cli/common/text.h"
@@ -64,17 +67,16 @@ static bool daemon_answers(const struct client *client) {
 }
 
 static int disable_unit(void) {
-    const char *unit = host_unit_of(cli_settings_file());
+    const struct words unit = service_of_settings(cli_settings_file());
     struct error error;
-    if (unit[0] != '\0' &&
-        run_program((const char *const[]){"systemctl", "--quiet", "disable", "--now", unit, NULL}, &error) == FAILED)
+    if (unit.text[0] != '\0' && SERVICE_RUN(&error, "disable", "--now", unit.text) == FAILED)
         return cli_failed(&error);
     return EXIT_DONE;
 }
 
 static int stop_daemon(const struct client *client) {
     nsec deadline = time_now() + (nsec)(given.timeout * (double)NSEC_PER_SEC);
-    if (*host_unit_of(cli_settings_file()) == '\0') {
+    if (service_of_settings(cli_settings_file()).text[0] == '\0') {
         printf("Stop ttorchd now; its PostgreSQL keeps running.\n");
         fflush(stdout);
     } else if (disable_unit() != EXIT_DONE)
@@ -118,7 +120,7 @@ static void remove_own_files(bool keeps_log) {
         "restore.settings",  "restore.lock",      "restored.lock",  "drill.lock",     "pgbackrest.tried.conf",
         "pgbackrest/*.lock", "restore.taken",     "restore.written"};
     struct error error;
-    if (run_program((const char *const[]){"rm", "-rf", "raft", "last_good", NULL}, &error) != OK)
+    if (subtree_remove("raft", &error) != OK || subtree_remove("last_good", &error) != OK)
         fprintf(stderr, "ttorch: %s\n", error.text);
     for (size_t i = 0; i < sizeof patterns / sizeof *patterns; i++)
         remove_matches(patterns[i], "");
@@ -192,6 +194,37 @@ static status drop_slots(const struct running *running, const struct config *con
                : FAILED;
 }
 
+/* The host has rebooted in the middle of a release, or ttorchd has stopped PostgreSQL. A hint is too short for the
+ * paths. */
+static int refuse_stopped(const struct config *config, struct error *error) {
+    char programs[PATH_MAX_LENGTH + 1];
+    const char *data = config->postgresql.data_directory, *file = STR_FORMAT("%s/ttorch_main.conf", data);
+    STR_SET(programs, "%s", config->postgresql.bin_directory);
+    if (programs[0] == '\0')
+        (void)layout_find_programs(layout_read_major(data), programs, sizeof programs);
+    fprintf(stderr,
+            "ttorch: %s\nhint: Start it, and repeat this command: %s%s%spg_ctl start -D %s -l "
+            "%s/postgresql/postgresql.log%s%s\n",
+            error->text, geteuid() == 0 ? "runuser -u " LAYOUT_USER " -- " : "", programs,
+            programs[0] != '\0' ? "/" : "", data, config->data_directory, file_exists(file) ? " -o --config_file=" : "",
+            file_exists(file) ? file : "");
+    return EXIT_FAILED;
+}
+
+static void tell_of_heir(const struct running *running, const struct home *home) {
+    const struct server *heir = &home->heir;
+    printf("PostgreSQL keeps running without ttorch%s%s, and is %s. Its settings are in %s.\n",
+           heir->is_debians        ? " as Debian's "
+           : heir->name[0] != '\0' ? " in the unit "
+                                   : "",
+           heir->name, running->standby ? "a standby" : "the primary", home->directory);
+    if (heir->name[0] == '\0' && !patroni_has_managed(running->data_directory))
+        printf("ttorch has given it to no service, so make sure that something starts it at boot.\n");
+    else if (heir->name[0] != '\0' && !heir->is_debians && !heir->starts_at_boot)
+        printf("As before, that unit does not start at boot. To change that, run: %s\n",
+               servers_advise(heir, "enable").text);
+}
+
 static int release_host(const struct config *config) {
     struct running running;
     struct home home;
@@ -203,10 +236,8 @@ static int release_host(const struct config *config) {
         return EXIT_DONE;
     }
     if (running_find(&running, config->postgresql.data_directory, config->postgresql.superuser, &error) == FAILED) {
-        (void)error_hint(&error,
-                         "As its user, run \"pg_ctl start -D %.100s -o --config_file=%.100s/ttorch_main.conf\", and "
-                         "repeat this command.",
-                         config->postgresql.data_directory, config->postgresql.data_directory);
+        if (!running_is_up(config->postgresql.data_directory))
+            return refuse_stopped(config, &error);
         return cli_failed(&error);
     }
     if (running.standby && running.primary_conninfo[0] == '\0')
@@ -220,9 +251,7 @@ static int release_host(const struct config *config) {
         giveback_processes(&running, config, &home, &error) == FAILED)
         return cli_failed(&error);
     remove_files(config, &home);
-    printf("PostgreSQL keeps running without ttorch%s%s%s%s, %s. Its settings are in %s.\n",
-           home.name[0] != '\0' ? " as Debian's " : "", home.version, home.name[0] != '\0' ? "/" : "", home.name,
-           running.standby ? "and is a standby" : "and is the primary", home.directory);
+    tell_of_heir(&running, &home);
     if (home.guard != 0)
         printf("Until you restart PostgreSQL, do not kill its parent process ttorch-guard (%d). Until then it logs to "
                "%s/postgresql/postgresql.log.\n",

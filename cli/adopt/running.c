@@ -11,9 +11,10 @@
 
 #include "base/file.h"
 #include "base/path.h"
+#include "base/platform/layout.h"
+#include "base/platform/servers.h"
 #include "base/proc.h"
 #include "base/str.h"
-#include "base/subprocess.h"
 #include "cli/common/conf_files.h"
 #include "config/config.h"
 #include "guard/process.h"
@@ -21,30 +22,6 @@
 #include "net/sql.h"
 
 /* ---- which one ---- */
-
-struct found {
-    char version[8], name[64], status[32], data_directory[PATH_MAX_LENGTH + 1];
-};
-
-/* One of Debian's: 15/main, or whatever has that data directory, by any of its paths. */
-static bool debian_find(const char *wanted, struct found *ret_found) {
-    char list[65536], *rest = list;
-    bool is_there = false;
-    struct found found;
-    subprocess_ask((const char *const[]){"pg_lsclusters", "--no-header", NULL}, STREAM_DROPPED, list, sizeof list,
-                   NULL);
-    for (const char *line; (line = strsep(&rest, "\n")) != NULL;) {
-        if (sscanf(line, "%7s %63s %*u %31s %*s %1023s", found.version, found.name, found.status,
-                   found.data_directory) != 4)
-            continue;
-        bool has_name = strcmp(STR_FORMAT("%s/%s", found.version, found.name), wanted) == 0;
-        if (has_name || (wanted[0] == '/' && path_is_same(wanted, found.data_directory))) {
-            *ret_found = found;
-            is_there = true;
-        }
-    }
-    return is_there;
-}
 
 /* PostgreSQL starts from its data directory, and "." is one in Patroni's sample. */
 static void resolve_socket(const struct running *running, const char *directory, char *ret_path, size_t size) {
@@ -344,7 +321,7 @@ static status check_place(const struct running *running, const struct stat *at, 
 }
 
 static status check_owner(const struct running *running, struct stat *at, struct error *error) {
-    const struct passwd *daemon = getpwnam("postgres");
+    const struct passwd *daemon = getpwnam(LAYOUT_USER);
     if (stat(running->data_directory, at) != 0)
         return error_set(error, "%s: %s", running->data_directory, strerror(errno));
     uid_t wanted = geteuid() == 0 && daemon != NULL ? daemon->pw_uid : geteuid();
@@ -353,7 +330,7 @@ static status check_owner(const struct running *running, struct stat *at, struct
     const struct passwd *owner = getpwuid(at->st_uid);
     return error_set(error, "this PostgreSQL runs as user %s, but ttorchd as %s; both must be the same",
                      owner != NULL ? owner->pw_name : "?",
-                     geteuid() == 0 ? "postgres" : "the user who runs this command");
+                     geteuid() == 0 ? LAYOUT_USER : "the user who runs this command");
 }
 
 /* Where the postmaster's program lies. If its package was upgraded since, the kernel adds "(deleted)" to the program's
@@ -365,8 +342,7 @@ static void find_programs(struct running *running) {
     if (slash == NULL)
         return;
     *slash = '\0';
-    if (strcmp(program, STR_FORMAT("/usr/lib/postgresql/%u/bin", running->server_version / 10000)) != 0)
-        memcpy(running->programs, program, sizeof running->programs);
+    memcpy(running->programs, program, sizeof running->programs);
 }
 
 static status look(struct running *running, const char *data_directory, const char *user, struct error *error) {
@@ -390,35 +366,39 @@ static status look(struct running *running, const char *data_directory, const ch
     find_programs(running);
     status checked = check_lengths(result, error) == OK ? check_managers(result, error) : FAILED;
     PQclear(result);
-    if (checked == OK && (running->server_version < 140000 || running->server_version >= 190000))
-        return error_set_hint(error, "ttorch supports PostgreSQL 14 to 18. Upgrade with pg_upgradecluster first.",
-                              "PostgreSQL %u is not supported", running->server_version / 10000);
+    if (checked == OK && !layout_supports(running->server_version / 10000)) {
+        (void)error_set(error, "PostgreSQL %u is not supported", running->server_version / 10000);
+        return error_hint(error, "ttorch supports PostgreSQL %d to %d. Upgrade with %s first.", LAYOUT_OLDEST_MAJOR,
+                          LAYOUT_NEWEST_MAJOR, servers_name_upgrader(running->programs));
+    }
     if (checked == FAILED || read_hba(running, error) == FAILED)
         return FAILED;
-    return running->programs[0] == '\0' ? OK : programs_check_owner(running->programs, error);
+    bool is_packaged = layout_of(running->programs) != LAYOUT_OTHER;
+    return running->programs[0] == '\0' || is_packaged ? OK : programs_check_owner(running->programs, error);
+}
+
+status running_locate(struct running *ret_running, const char *data_directory) {
+    *ret_running = (struct running){.pid = 0};
+    snprintf(ret_running->data_directory, sizeof ret_running->data_directory, "%s", data_directory);
+    return lock_file_read(ret_running, NULL);
 }
 
 bool running_is_up(const char *data_directory) {
-    struct running running = {.pid = 0};
-    snprintf(running.data_directory, sizeof running.data_directory, "%s", data_directory);
-    return lock_file_read(&running, NULL) == OK;
+    struct running running;
+    return running_locate(&running, data_directory) == OK;
 }
 
 status running_find(struct running *ret_running, const char *wanted, const char *user, struct error *error) {
-    struct found found;
+    struct server server;
     *ret_running = (struct running){.pid = 0};
-    if (!debian_find(wanted, &found)) {
-        if (wanted[0] != '/')
-            return error_set_hint(error, "List them with \"pg_lsclusters\", or name a data directory.",
-                                  "PostgreSQL \"%s\" does not exist here", wanted);
+    if (wanted[0] == '/')
         return look(ret_running, wanted, user, error);
-    }
-    if (!str_starts_with(found.status, "online") && !running_is_up(found.data_directory)) /* by another pid file */
-        return error_set(error, "PostgreSQL %s is not running; start it with \"pg_ctlcluster %s %s start\"", wanted,
-                         found.version, found.name);
-    snprintf(ret_running->version, sizeof ret_running->version, "%s", found.version);
-    snprintf(ret_running->name, sizeof ret_running->name, "%s", found.name);
-    return look(ret_running, found.data_directory, user, error);
+    if (servers_find_named(&server, wanted, error) == FAILED)
+        return FAILED;
+    if (!running_is_up(server.data_directory))
+        return error_set(error, "PostgreSQL %s is not running; start it with \"%s\"", wanted,
+                         servers_advise(&server, "start").text);
+    return look(ret_running, server.data_directory, user, error);
 }
 
 /* ---- for people ---- */
@@ -428,10 +408,10 @@ bool running_listens(const struct running *running) {
            !str_starts_with(running->listen_addresses, "127.");
 }
 
-void running_print(const struct running *running) {
+void running_print(const struct running *running, const char *name) {
     printf("PostgreSQL %u%s%s%s runs on port %u: %s, since %s", running->server_version / 10000,
-           running->name[0] != '\0' ? " \"" : "", running->name, running->name[0] != '\0' ? "\"" : "", running->port,
-           running->size, running->since);
+           name[0] != '\0' ? " \"" : "", name, name[0] != '\0' ? "\"" : "", running->port, running->size,
+           running->since);
     if (running->standby)
         printf(", a standby of %s", running->upstream[0] != '\0' ? running->upstream : "another server");
     if (running->standbys[0] != '\0')

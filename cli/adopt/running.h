@@ -12,12 +12,11 @@
 #define RUNNING_USER     "postgres" /* its superuser, as whom ttorchd logs in, too */
 
 struct running {
-    char version[8], name[64]; /* Debian's 15/main; "" = it is not one of Debian's */
     char data_directory[PATH_MAX_LENGTH + 1];
     char config_file[PATH_MAX_LENGTH + 1], hba_file[PATH_MAX_LENGTH + 1], ident_file[PATH_MAX_LENGTH + 1];
     char socket_directory[PATH_MAX_LENGTH + 1];
     char more_sockets[512];             /* other directories with a socket: "/a, /b" */
-    char programs[PATH_MAX_LENGTH + 1]; /* their directory, if they are not Debian's, which ttorchd finds by itself */
+    char programs[PATH_MAX_LENGTH + 1]; /* their directory; "" = this process cannot see it */
     uint16_t port;
     pid_t pid;
     unsigned server_version; /* as 150020 */
@@ -42,13 +41,15 @@ pid_t running_find_process(const char *name, const char *argument);
 pid_t running_guard_of(pid_t postmaster);
 /* Somebody's postmaster runs in that data directory. */
 bool running_is_up(const char *data_directory);
-/* `wanted` is Debian's name for it, 15/main, or a data directory. FAILED: ttorch cannot take it over, for a reason that
- * the error tells together with what to type. */
+/* Reads only its process, port and socket, which is enough for running_ask. FAILED: none runs there. */
+status running_locate(struct running *ret_running, const char *data_directory) must_check;
+/* `wanted` is its name, such as 15/main or postgresql-17, or a data directory. FAILED: ttorch cannot take it over, for
+ * a reason that the error tells together with what to type. */
 status running_find(struct running *ret_running, const char *wanted, const char *user, struct error *error) must_check;
 /* Not only for this host. */
 bool running_listens(const struct running *running);
 /* "PostgreSQL 15 "main" runs on port 5432: 42 GB, since 12 October, 10.0.0.2 streams from it." */
-void running_print(const struct running *running);
+void running_print(const struct running *running, const char *name);
 /* Prints a line of postgresql.conf: name = 'value'. */
 void running_print_setting(FILE *out, const char *name, const char *value);
 /* ALTER SYSTEM: the server writes it into postgresql.auto.conf. */

@@ -10,21 +10,18 @@
 
 #include "base/file.h"
 #include "base/path.h"
+#include "base/platform/servers.h"
 #include "base/str.h"
 #include "base/time.h"
 #include "cli/adopt/host.h"
 #include "cli/adopt/patroni.h"
 #include "cli/common/cli.h"
 #include "cli/common/conf_files.h"
-#include "cli/common/run.h"
 #include "config/config.h"
 #include "config/edit.h"
 #include "config/marks.h"
 #include "guard/permit.h"
 #include "net/sql.h"
-
-#define WAS_AUTO "# ttorch: was auto"
-#define DEBIANS  "/etc/postgresql/"
 
 /* ---- settings ---- */
 
@@ -40,12 +37,21 @@ static status copy_gathered(const char *from, const char *to, const char *own_di
     return result;
 }
 
+/* Such a link leads to a file of the same name, beside the postgresql.conf of the server's unit. */
+static bool is_link_of_release(const char *link, char ret_target[static PATH_MAX]) {
+    if (!path_read_link(link, ret_target, PATH_MAX) || ret_target[0] != '/')
+        return false;
+    const char *name = strrchr(ret_target, '/');
+    return strcmp(name, strrchr(link, '/')) == 0 &&
+           file_exists(STR_FORMAT("%.*s/postgresql.conf", (int)(name - ret_target), ret_target));
+}
+
 /* From now on `path` leads to `target`: ttorchd writes there, as it may not write below /etc. */
 static status lead_to(const char *path, const char *target, struct error *error) {
     char released[PATH_MAX];
     if (path_is_same(path, target)) {
         /* `ttorch release` has left a link in the other direction, if the server has not restarted since. */
-        if (realpath(target, released) == NULL || !str_starts_with(released, DEBIANS))
+        if (!is_link_of_release(target, released))
             return OK;
         path = released;
     }
@@ -69,7 +75,7 @@ static status complete_own(const char *path, const char *data_directory, gathere
     return result;
 }
 
-/* The server reads it at its next reload, and whatever starts it by Debian's files, too. */
+/* The server reads it at its next reload, and whatever starts it by its former files, too. */
 static status include_ours(const struct running *running, const char *state_directory, struct error *error) {
     const struct file_options options = file_options_of(running->config_file);
     char *before = file_read(running->config_file), *text = NULL;
@@ -119,43 +125,20 @@ static status move_settings(const struct running *running, const char *state_dir
                : FAILED;
 }
 
-/* ---- Debian's unit ---- */
+/* ---- its unit ---- */
 
-static status start_by_hand(const struct running *running, struct error *error) {
-    const char *path = STR_FORMAT("/etc/postgresql/%s/%s/start.conf", running->version, running->name);
-    char *text = file_read(path);
-    if (text == NULL && errno != ENOENT)
-        return error_set(error, "%s: %s", path, strerror(errno));
-    struct file_options options = file_options_of(path);
-    if (text == NULL)
-        options.mode = 0644;
-    bool is_auto = text == NULL || strncmp(text, "auto", 4) == 0 || strstr(text, "\nauto") != NULL;
-    free(text);
-    return is_auto ? file_replace(path, &options, "manual " WAS_AUTO "\n", error) : OK;
-}
-
-/* Debian's unit neither stops it any more, nor starts it at the next boot. */
-static status disarm_unit(const struct running *running, struct error *error) {
-    char output[64];
-    if (running->name[0] == '\0' || access("/run/systemd/system", F_OK) != 0)
-        return OK;
-    const char *unit = STR_FORMAT("postgresql@%s-%s.service", running->version, running->name);
-    const char *directory = STR_FORMAT("/etc/systemd/system/%s.d", unit);
-    if (!path_create_directory(directory, 0755))
-        return error_set(error, "%s: %s", directory, strerror(errno));
-    const char *path = STR_FORMAT("%s/ttorch.conf", directory);
-    if (file_write(
-            path, 0644,
-            "# ttorch has adopted this running PostgreSQL: ttorchd stops it.\n[Service]\nExecStop=\nKillMode=none\n",
-            error) == FAILED ||
-        start_by_hand(running, error) == FAILED ||
-        run_program((const char *const[]){"systemctl", "daemon-reload", NULL}, error) == FAILED ||
-        run_and_read((const char *const[]){"systemctl", "show", "--value", "--property=KillMode", unit, NULL}, output,
-                     sizeof output, error) == FAILED)
-        return FAILED;
-    return strncmp(output, "none", 4) == 0
-               ? OK
-               : error_set(error, "%s does not apply %s, because another file there overrides it", unit, path);
+void takeover_say_found(const struct running *running) {
+    struct patroni patroni;
+    struct server server;
+    bool is_patronis = patroni_find(&patroni, running->data_directory) == OK;
+    status asked = servers_find(&server, running->data_directory, is_patronis ? 0 : running->pid, NULL);
+    running_print(running, server.is_debians ? strchr(server.name, '/') + 1 : "");
+    if (asked == FAILED || is_patronis)
+        return;
+    if (server.name[0] != '\0' && service_has_systemd())
+        printf("%s will no longer start or stop it, until \"ttorch release\".\n", server.unit);
+    else
+        printf("ttorch found no unit of systemd that starts it. If a script or a supervisor does, switch that off.\n");
 }
 
 /* ---- ttorchd's own directory ---- */
@@ -235,7 +218,7 @@ void takeover_drop_slot(const char *settings_file) {
         fprintf(stderr, "ttorch: could not read the name of its old slot from %s: %s\n", path, strerror(errno));
     bool done = slot == NULL;
     (void)error_set(&error, "ttorchd must be started first");
-    if (slot != NULL && *host_unit_of(settings_file) != '\0' && wait_followed(&running, config, slot, &error) == OK) {
+    if (slot != NULL && host_daemon_answers(settings_file) && wait_followed(&running, config, slot, &error) == OK) {
         const char *conninfo = STR_FORMAT("%s replication=true connect_timeout=10", running.primary_conninfo);
         PGconn *primary = sql_connect(&(struct sql_login){.role = SQL_ANY_ROLE, .conninfo = conninfo});
         done = drop(primary, slot);
@@ -272,7 +255,8 @@ status takeover_describe_place(char **text, const struct running *running, struc
         settings_remove(text, "postgresql.more_socket_directories", error) == FAILED ||
         set_list(text, "postgresql.more_socket_directories", "\"%s\"", running->more_sockets, error) == FAILED)
         return FAILED;
-    return running->programs[0] == '\0' ? OK : settings_set(text, "postgresql.bin_directory", running->programs, error);
+    return running->programs[0] == '\0' ? settings_remove(text, "postgresql.bin_directory", error)
+                                        : settings_set(text, "postgresql.bin_directory", running->programs, error);
 }
 
 status takeover_describe(char **text, const struct running *running, struct error *error) {
@@ -286,9 +270,9 @@ status takeover_describe(char **text, const struct running *running, struct erro
                : FAILED;
 }
 
-/* Runs that command unless no unit reads the settings file. */
-static status run_for_unit(const char *unit, const char *const argv[], struct error *error) {
-    return unit[0] == '\0' ? OK : run_program(argv, error);
+/* Does nothing if no unit reads the settings file. */
+static status run_for_unit(const char *verb, const char *unit, struct error *error) {
+    return unit[0] == '\0' ? OK : SERVICE_RUN(error, verb, unit);
 }
 
 status takeover_pause_patroni(const struct running *running, const struct patroni *patroni, bool has_led,
@@ -318,11 +302,8 @@ status takeover_prepare(const struct running *running, const char *settings_file
     struct config *config = host_load_settings(settings_file, error);
     if (config == NULL)
         return FAILED;
-    const char *unit = host_unit_of(settings_file);
-    /* ttorchd is enabled before Debian's unit is disabled: so at each moment one of them starts PostgreSQL at boot. */
-    const char *const enable[] = {"systemctl", "enable", "--quiet", unit, NULL};
-    /* A daemon that runs already looks for a permit when it starts. */
-    const char *const restart[] = {"systemctl", "try-restart", unit, NULL};
+    const struct words service = service_of_settings(settings_file);
+    const char *unit = service.text;
     struct patroni patroni;
     const char *state_directory = config->data_directory;
     bool is_patronis = patroni_find(&patroni, running->data_directory) == OK;
@@ -331,9 +312,12 @@ status takeover_prepare(const struct running *running, const char *settings_file
         make_directories(running, state_directory, error) == OK && keep_slot(running, config, error) == OK &&
         (running->standby || file_write(STR_FORMAT("%s/" MARK_WAS_PRIMARY, state_directory), 0644, "", error) == OK) &&
         takeover_pause_patroni(running, to_pause, true, error) == OK &&
-        move_settings(running, state_directory, error) == OK && run_for_unit(unit, enable, error) == OK &&
-        disarm_unit(running, error) == OK && permit(running, state_directory, error) == OK &&
-        (!is_patronis || patroni_give_way(&patroni, unit, error) == OK) && run_for_unit(unit, restart, error) == OK;
+        move_settings(running, state_directory, error) == OK &&
+        host_take_directory(settings_file, is_patronis ? 0 : running->pid, error) == OK &&
+        run_for_unit("enable", unit, error) == OK && permit(running, state_directory, error) == OK &&
+        (!is_patronis || patroni_give_way(&patroni, unit, error) == OK) &&
+        /* A daemon that runs already looks for a permit when it starts. */
+        run_for_unit("try-restart", unit, error) == OK;
     if (done && !is_patronis && patroni_has_managed(running->data_directory))
         printf("ttorch found no running Patroni for this PostgreSQL, and has stopped none. If this host still has one, "
                "keep it paused, then stop and disable it.\n");

@@ -4,6 +4,9 @@
 #include "cli/adopt/patroni.h"
 #include "cli/adopt/running.h"
 
+/* Prints what runs, and what becomes of the unit that has started it. */
+void takeover_say_found(const struct running *running);
+
 /* Writes into the text of a settings file what it needs to stay what it is: see config/edit.h. */
 status takeover_describe(char **text, const struct running *running, struct error *error) must_check;
 /* Only where it is: its directories and programs. */

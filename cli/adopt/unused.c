@@ -1,15 +1,15 @@
 #include "cli/adopt/unused.h"
 
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
+#include <signal.h>
 #include <unistd.h>
 
-#include "base/file.h"
-#include "base/str.h"
-#include "base/subprocess.h"
-#include "cli/common/run.h"
-#include "net/sql.h"
+#include "base/platform/servers.h"
+#include "base/platform/starter.h"
+#include "base/time.h"
+#include "cli/adopt/running.h"
+#include "cli/common/cli.h"
+
+#define STOP_MS 60000
 
 /* What PostgreSQL makes itself has smaller numbers than 16384. */
 static const char question[] =
@@ -22,65 +22,30 @@ static const char question[] =
     " AND NOT EXISTS (SELECT FROM pg_stat_activity"
     " WHERE backend_type IN ('client backend', 'walsender') AND pid <> pg_backend_pid())";
 
-static bool is_unused(const char *server) {
-    char answer[16];
-    const struct subprocess asking = {.argv =
-                                          (const char *const[]){"runuser", "-u", "postgres", "--", "psql", "--cluster",
-                                                                server, "-wXAtc", question, "postgres", NULL},
-                                      .output = STREAM_KEPT,
-                                      .errors = STREAM_DROPPED,
-                                      .kept = answer,
-                                      .kept_size = sizeof answer,
-                                      .deadline_ms = SUBPROCESS_QUESTION_MS,
-                                      .variable = sql_program_variable("psql")};
-    return subprocess_run(&asking, NULL) == 0 && strcmp(answer, "t\n") == 0;
+/* RPM packages start no server, so one that runs there is somebody's choice. */
+static bool find_unused(unsigned port, struct server *ret_server, struct running *ret_running) {
+    char data_directory[PATH_MAX_LENGTH + 1], answer[16];
+    *ret_server = (struct server){.name = ""};
+    running_on_port(port, data_directory);
+    return geteuid() == 0 && data_directory[0] != '\0' && running_locate(ret_running, data_directory) == OK &&
+           servers_find(ret_server, data_directory, ret_running->pid, NULL) == OK && ret_server->is_debians &&
+           running_ask(ret_running, RUNNING_USER, question, answer, sizeof answer, NULL) == OK && answer[0] == 't';
 }
 
-/* `server` has the form 17/main. */
-static status switch_off(const char *server) {
-    const char *path = STR_FORMAT("/etc/postgresql/%s/start.conf", server);
-    const char *unit = STR_FORMAT("postgresql@%.*s-%s", (int)strcspn(server, "/"), server, strchr(server, '/') + 1);
-    return run_program((const char *const[]){"sed", "-i", "s/^auto/manual/", path, NULL}, NULL) == OK
-               ? run_program((const char *const[]){"systemctl", "stop", unit, NULL}, NULL)
-               : FAILED;
+status unused_find(unsigned port, struct server *ret_server) {
+    struct running running;
+    return find_unused(port, ret_server, &running) ? OK : FAILED;
 }
 
-static bool starts_at_boot(const char *server) {
-    char *text = file_read(STR_FORMAT("/etc/postgresql/%s/start.conf", server));
-    bool starts = text != NULL && (str_starts_with(text, "auto") || strstr(text, "\nauto") != NULL);
-    free(text);
-    return starts;
+/* The server can run outside of its unit. */
+status unused_set_aside(unsigned port, struct server *ret_server) {
+    struct running running;
+    if (!find_unused(port, ret_server, &running) || starter_switch_off(ret_server, NULL) == FAILED)
+        return FAILED;
+    if (running_is_up(running.data_directory))
+        kill(running.pid, SIGINT);
+    for (nsec deadline = time_now() + msec(STOP_MS); running_is_up(running.data_directory); cli_wait())
+        if (time_now() > deadline)
+            return FAILED;
+    return OK;
 }
-
-/* Finds the server that runs on this port; or, unless `running`, a stopped one that starts at boot. For pg_lsclusters
- * all clusters with that port are online when one of them is; the others have no postmaster.pid. A standby is
- * "online,recovery". */
-static bool find_server(unsigned port, bool running, char ret_name[static 64]) {
-    char list[16384], *rest = list;
-    ret_name[0] = '\0';
-    if (geteuid() != 0 || subprocess_ask((const char *const[]){"pg_lsclusters", "--no-header", NULL}, STREAM_DROPPED,
-                                         list, sizeof list, NULL) != 0)
-        return false;
-    for (char *line; (line = strsep(&rest, "\n")) != NULL;) {
-        char version[12], name[48], its_port[8], state[32], data[1024];
-        if (sscanf(line, "%11s %47s %7s %31s %*s %1023s", version, name, its_port, state, data) != 5 ||
-            strtoul(its_port, NULL, 10) != port)
-            continue;
-        bool runs = str_starts_with(state, "online") && file_exists(STR_FORMAT("%s/postmaster.pid", data));
-        if (runs == running && (runs || starts_at_boot(STR_FORMAT("%s/%s", version, name)))) {
-            snprintf(ret_name, 64, "%s/%s", version, name);
-            return true;
-        }
-    }
-    return false;
-}
-
-status unused_find(unsigned port, char ret_name[static 64]) {
-    return find_server(port, true, ret_name) && is_unused(ret_name) ? OK : FAILED;
-}
-
-status unused_set_aside(unsigned port, char ret_name[static 64]) {
-    return unused_find(port, ret_name) == OK ? switch_off(ret_name) : FAILED;
-}
-
-bool unused_starts_at_boot(unsigned port, char ret_name[static 64]) { return find_server(port, false, ret_name); }

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/platform/service.h"
 #include "base/str.h"
 #include "cli/common/cli.h"
 #include "cli/repository/pgbackrest.h"
@@ -37,7 +38,8 @@ static status check_archives(const struct config *config, struct error *error) {
         return OK;
     error_set(error, "%s sets archive_command to %s, so no WAL would reach the repository", cli_settings_file(),
               ARCHIVE_NOOP);
-    return error_hint(error, "Remove that line on every host, and run: systemctl reload ttorchd@ttorch");
+    return error_hint(error, "Remove that line on every host, and reload ttorchd. On this one: %s",
+                      service_advise("reload", cli_settings_file()).text);
 }
 
 static status check_passphrase(const char *settings, struct error *error) {

@@ -6,6 +6,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/platform/layout.h"
+#include "base/platform/packages.h"
+#include "base/platform/subtree.h"
 #include "base/str.h"
 #include "cli/common/cli.h"
 #include "cli/common/run.h"
@@ -16,7 +19,7 @@
 #define NO_VERSION            "none"
 #define OLDEST_MINOR          41 /* of pgBackRest 2: it has brought "annotate" */
 #define EXIT_UNKNOWN_POSTGRES 46 /* pgBackRest's VersionNotSupportedError */
-#define NEWER_PGBACKREST      "Install a newer pgbackrest on every member, such as that of apt.postgresql.org."
+#define NEWER_PGBACKREST      "Install a newer pgbackrest on every member, such as that of the PostgreSQL project."
 
 /* What a host has. It travels as these four words. */
 struct host {
@@ -43,7 +46,7 @@ static bool knows_postgres(const struct config *config) {
                                 STR_FORMAT("--pg1-path=%s", config->postgresql.data_directory),
                                 NULL};
     int code = run_into(argv, STDERR_FILENO, output, sizeof output);
-    (void)!run_program((const char *const[]){"rm", "-rf", "--", scratch, NULL}, NULL);
+    (void)!subtree_remove(scratch, NULL);
     return code != EXIT_UNKNOWN_POSTGRES;
 }
 
@@ -54,7 +57,7 @@ static struct host look_at_host(const struct config *config, const char *file) {
     char output[256];
     if (run_and_read((const char *const[]){"pgbackrest", "version", NULL}, output, sizeof output, &error) == OK &&
         sscanf(output, "pgBackRest %31s", host.version) == 1 && !knows_postgres(config))
-        host.unknown_major = read_major(config->postgresql.data_directory);
+        host.unknown_major = layout_read_major(config->postgresql.data_directory);
     host.sees = stat(file, &info) == 0;
     host.can_write = faccessat(AT_FDCWD, file, W_OK, AT_EACCESS) == 0;
     return host;
@@ -73,8 +76,8 @@ int backup_members_answer(const char *file) {
 static status check_program(const char *member, const struct host *host, struct error *error) {
     unsigned minor;
     if (strcmp(host->version, NO_VERSION) == 0)
-        return error_set_hint(error, "Install it on every member: apt install pgbackrest",
-                              "program pgbackrest does not run on %s", member);
+        return error_set_hint(error, packages_advise_pgbackrest().text, "program pgbackrest does not run on %s",
+                              member);
     if (sscanf(host->version, "2.%u", &minor) == 1 && minor < OLDEST_MINOR)
         return error_set_hint(error, NEWER_PGBACKREST, "pgBackRest %s on %s is too old: ttorch needs 2.%d",
                               host->version, member, OLDEST_MINOR);

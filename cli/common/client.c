@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "base/panic.h"
+#include "base/platform/service.h"
 #include "cli/common/text.h"
 
 #define TIMEOUT_DEFAULT_MS 5000u
@@ -98,8 +99,7 @@ static status unreachable(CURL *curl, const struct client *client, CURLcode code
         return error_set_hint(error, "Use sudo, or set socket.read_group in ttorchd's settings file.",
                               "permission denied for the socket of ttorchd at %s", at);
     if (code == CURLE_COULDNT_CONNECT && local)
-        return error_set_hint(error, "Check that the service is running: systemctl status 'ttorchd@*'",
-                              "could not connect to ttorchd at %s", at);
+        return error_set_hint(error, service_advise_check(), "could not connect to ttorchd at %s", at);
     /* What curl says of TLS does not tell which option would help. */
     if (code == CURLE_PEER_FAILED_VERIFICATION)
         return error_set_hint(error, "Use --ca FILE to name its CA.",

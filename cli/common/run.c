@@ -12,13 +12,21 @@ static gid_t roots_groups[64];
 static int roots_groups_count;
 static struct subprocess_group *work_group;
 
-status run_as(uid_t user, gid_t group, struct error *error) {
+/* `name` is that of the user, whose other groups then count, or NULL. */
+static status become(const char *name, uid_t user, gid_t group, struct error *error) {
     if (geteuid() != 0)
         return OK;
     roots_groups_count = getgroups((int)(sizeof roots_groups / sizeof *roots_groups), roots_groups);
-    if (roots_groups_count < 0 || setgroups(0, NULL) != 0 || setegid(group) != 0 || seteuid(user) != 0)
+    if (roots_groups_count < 0 || (name != NULL ? initgroups(name, group) : setgroups(0, NULL)) != 0 ||
+        setegid(group) != 0 || seteuid(user) != 0)
         return error_set(error, "could not become user %u: %s", user, strerror(errno));
     return OK;
+}
+
+status run_as(uid_t user, gid_t group, struct error *error) { return become(NULL, user, group, error); }
+
+status run_as_user(const struct passwd *user, struct error *error) {
+    return become(user->pw_name, user->pw_uid, user->pw_gid, error);
 }
 
 void run_as_root(void) {

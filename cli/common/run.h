@@ -1,5 +1,6 @@
-/* Other programs, such as systemctl. Clients of PostgreSQL get the settings of net/sql.h. */
+/* Other programs, such as pgbackrest. Clients of PostgreSQL get the settings of net/sql.h. */
 #pragma once
+#include <pwd.h>
 #include <stddef.h>
 #include <sys/types.h>
 
@@ -9,6 +10,8 @@
 /* Until run_as_root, this process and the programs that it runs have the rights of this user. Without that, a link that
  * he has put where he may write would lead root to any file. Does nothing if this process is not root's. */
 status run_as(uid_t user, gid_t group, struct error *error) must_check;
+/* The same with the other groups of that user. */
+status run_as_user(const struct passwd *user, struct error *error) must_check;
 void run_as_root(void);
 
 /* Waits until it has ended. FAILED if its exit status is not 0. */

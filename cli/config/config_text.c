@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "base/file.h"
+#include "base/platform/service.h"
 #include "base/str.h"
 #include "cli/common/ask.h"
 #include "cli/common/cluster_status.h"
@@ -305,8 +306,8 @@ int config_import(const struct config_request *request) {
         code = cli_failed(&error);
     else if (code == EXIT_DONE && !request->dry_run)
         printf("%s now has only the settings of this host. To do the same on another host, run \"ttorch config "
-               "import\" there.\nThen reload ttorchd: systemctl reload ttorchd@ttorch\n",
-               cli_settings_file());
+               "import\" there.\nThen reload ttorchd: %s\n",
+               cli_settings_file(), service_advise("reload", cli_settings_file()).text);
     tree_free(&tree);
     free(text);
     return code;

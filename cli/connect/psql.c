@@ -1,4 +1,6 @@
 /* `ttorch psql`: finds the server, and hands over to psql. */
+#include <errno.h>
+#include <grp.h>
 #include <libpq-fe.h>
 #include <pwd.h>
 #include <stdio.h>
@@ -8,6 +10,8 @@
 #include <unistd.h>
 
 #include "base/environment.h"
+#include "base/platform/layout.h"
+#include "base/platform/packages.h"
 #include "base/str.h"
 #include "cli/common/cli.h"
 #include "cli/router_host/local.h"
@@ -25,7 +29,8 @@ static struct {
 struct command_line {
     const char *argv[ARGUMENTS_MAX];
     char host[PATH_MAX_LENGTH + 1], port[24], role[64], database[256];
-    char user[64]; /* of the system, who runs psql */
+    char programs[PATH_MAX_LENGTH + 1]; /* of this member, or "" */
+    char user[64];                      /* of the system, who runs psql */
 };
 
 /* The member that was named; else the primary, or a standby that streams, this host's own if it will do. */
@@ -72,6 +77,7 @@ static bool fill_local(struct command_line *line, const char *member, const char
         snprintf(line->port, sizeof line->port, "%u", own->postgresql.port);
         snprintf(line->role, sizeof line->role, "%s", superuser);
     }
+    STR_SET(line->programs, "%s", own != NULL ? own->postgresql.bin_directory : "");
     free(own);
     return is_own;
 }
@@ -124,6 +130,18 @@ static bool add_arguments(struct command_line *line, const char *const more[]) {
     return *more == NULL;
 }
 
+static status become_user(const char *name, struct error *error) {
+    const struct passwd *user = getpwnam(name);
+    if (user == NULL || initgroups(name, user->pw_gid) != 0 || setgid(user->pw_gid) != 0 || setuid(user->pw_uid) != 0)
+        return error_set(error, "could not become user %s: %s", name, strerror(errno));
+    setenv("HOME", user->pw_dir, 1);
+    setenv("USER", name, 1);
+    setenv("LOGNAME", name, 1);
+    if (access(".", X_OK) != 0)
+        (void)!chdir("/"); /* that user cannot be in /root */
+    return OK;
+}
+
 /* The server is named by options, so that the user's own -d or -U replaces only that one value. */
 static status make_command(struct command_line *line, bool standby, struct error *error) {
     auto_status *cluster = cli_status();
@@ -137,12 +155,8 @@ static status make_command(struct command_line *line, bool standby, struct error
         fill_remote(line, server, cluster->superuser);
         export_tls_options(cluster->tls_options);
     }
-    struct stat here;
-    if (local && geteuid() == 0 && line->user[0] != '\0') {
-        if (stat(".", &here) != 0 || (here.st_mode & S_IXOTH) == 0)
-            (void)!chdir("/"); /* that user cannot be in /root */
-        (void)add_arguments(line, (const char *const[]){"runuser", "-u", line->user, "--", NULL});
-    }
+    if (local && geteuid() == 0 && line->user[0] != '\0' && become_user(line->user, error) == FAILED)
+        return FAILED;
     fill_database(line, "postgres");
     (void)add_arguments(line, (const char *const[]){"psql", "-h", line->host, "-p", line->port, "-U", line->role, "-d",
                                                     line->database, NULL});
@@ -213,7 +227,12 @@ static int run_psql(void) {
         return cli_failed(&(struct error){"these are too many options for psql"});
     environment_give_login_back();
     execvp(line.argv[0], (char *const *)line.argv);
-    return cli_failed(&(struct error){"psql is not installed here; run \"apt install postgresql-client\""});
+    /* PostgreSQL's programs are often not in the PATH. */
+    if (line.programs[0] != '\0' || layout_find_programs(0, line.programs, sizeof line.programs) != 0) {
+        line.argv[0] = STR_FORMAT("%s/psql", line.programs);
+        execv(line.argv[0], (char *const *)line.argv);
+    }
+    return cli_fail(STR_FORMAT("To get it: %s", packages_install_client().text), "psql is not installed here");
 }
 
 const struct program verb_psql = {

@@ -2,12 +2,14 @@
 
 #include "cli/common/ask.h"
 #include "cli/common/text.h"
+#include "cli/inspect/alert_post.h"
 
-static struct { bool json, test; } given;
+static struct { bool json, test, post; } given;
 
 static const struct option options[] = {
     {"--json", OPTION_FLAG, NULL, "print JSON, for programs", &given.json, .excludes = 1},
     {"--test", OPTION_FLAG, NULL, "send a test alert to alerts.command and alerts.webhook", &given.test, .excludes = 1},
+    {"--post", OPTION_FLAG, NULL, NULL, &given.post, .excludes = 1},
     {0}};
 
 static void print_alerts(const json_t *answer) {
@@ -28,6 +30,8 @@ static void print_alerts(const json_t *answer) {
 
 static int run(void) {
     struct client client;
+    if (given.post)
+        return alert_post();
     if (cli_connect(&client) != OK)
         return EXIT_FAILED;
     if (given.test) {

@@ -4,6 +4,7 @@
 
 #include "base/str.h"
 #include "cli/common/ask.h"
+#include "cli/common/host_findings.h"
 #include "cli/common/text.h"
 #include "cli/inspect/history.h"
 
@@ -99,13 +100,14 @@ static void add_others_of_kind(struct table *table, const struct member_status *
 }
 
 /* Prints the daemon's rows. Release 0.3 sends no "reason". */
-static int print_findings(const struct cluster_status *cluster, const json_t *conditions) {
+static int print_findings(const struct cluster_status *cluster, const json_t *conditions,
+                          const struct host_findings *own) {
     static const struct table_column columns[] = {
         {"Member", false}, {"Finding", false}, {"Weight", false}, {"Remedy", false}, {NULL, false}};
     const char *by = text_of(cluster->takeover, "by");
     size_t i;
     const json_t *row;
-    if (json_array_size(conditions) == 0) {
+    if (json_array_size(conditions) == 0 && own->count == 0) {
         printf(*by != '\0' ? "No problems: %s would take over.\n" : "No problems.\n%s", by);
         return EXIT_DONE;
     }
@@ -117,18 +119,28 @@ static int print_findings(const struct cluster_status *cluster, const json_t *co
         if (json_object_get(row, "reason") != NULL)
             add_others_of_kind(table, status_member(cluster, member), text_of(row, "kind"), reason);
     }
+    for (unsigned k = 0; k < own->count; k++)
+        add_finding(table, own->member, own->list[k].text, "warning", own->list[k].remedy);
     table_print(table, stdout, text_colours(stdout));
     table_free(table);
     return EXIT_FAILED;
 }
 
+/* A closed port can be the reason why no daemon answers, so this host's findings do not depend on one. */
 static int run_doctor(void) {
     struct client client;
+    struct host_findings own = {.count = 0};
     auto_status *cluster = ask_status(&client);
-    if (cluster == NULL)
+    if (cluster == NULL && !cli_names_daemon())
+        host_findings_warn(cli_settings_file());
+    json_auto_t *answer = cluster != NULL ? ask_json(&client, "/v1/alerts") : NULL;
+    if (answer == NULL)
         return EXIT_FAILED;
-    json_auto_t *answer = ask_json(&client, "/v1/alerts");
-    return answer != NULL ? print_findings(cluster, json_object_get(answer, "conditions")) : EXIT_FAILED;
+    if (cli_check_same_cluster(NULL) == OK)
+        host_findings_collect(&own, cli_settings_file());
+    int code = print_findings(cluster, json_object_get(answer, "conditions"), &own);
+    fputs(own.notes, stdout);
+    return code;
 }
 
 static const struct option no_options[] = {{0}};
@@ -137,7 +149,8 @@ const struct program verb_doctor = {
     .name = "ttorch doctor",
     .synonyms = "check diagnose",
     .summary = "List what is wrong on any member, with the command that solves it.",
-    .details = "Exit codes: 0 no problems, 1 problems found.",
+    .details = "On a member, it also checks this host's firewalld and SELinux; that needs root.\n\nExit codes: 0 no "
+               "problems, 1 problems found.",
     .options = no_options,
     ASKS_DAEMON,
     .run = run_doctor,
@@ -186,8 +199,8 @@ const struct program verb_log = {
     .name = "ttorch log",
     .synonyms = "logs events tail",
     .summary = "Print what all members decided and did, in one order.",
-    .details = "Entries are in the order in which the cluster recorded them, whatever the members' clocks show. For "
-               "the log of one ttorchd, use \"journalctl -u ttorchd@ttorch\".",
+    .details = "Entries are in the order in which the cluster recorded them, whatever the members' clocks show. Each "
+               "ttorchd also writes a log of its own to stderr, which systemd keeps in the journal.",
     .options = log_options,
     ASKS_DAEMON,
     .run = run_log,

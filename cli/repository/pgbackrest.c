@@ -10,6 +10,8 @@
 
 #include "base/file.h"
 #include "base/names.h"
+#include "base/platform/layout.h"
+#include "base/platform/packages.h"
 #include "base/redact.h"
 #include "base/str.h"
 #include "cli/common/cli.h"
@@ -24,13 +26,6 @@
 #define OPTIONS_MAX  96 /* a restore has one for each tablespace */
 #define WARNINGS_MAX 10
 #define FIRST_LINE   "# Written by ttorchd for the backups of "
-
-unsigned read_major(const char *data_directory) {
-    char *text = file_read(STR_FORMAT("%s/PG_VERSION", data_directory));
-    unsigned major = text != NULL ? (unsigned)strtoul(text, NULL, 10) : 0;
-    free(text);
-    return major;
-}
 
 struct config *backups_load_config(const char *settings_file) {
     struct config *config = calloc(1, sizeof *config);
@@ -79,7 +74,7 @@ status backups_open(struct backups *ret_backups, struct error *error) {
     ret_backups->is_read_only = text != NULL && strstr(text, BACKUP_READ_ONLY_LINE) != NULL;
     free(text);
     if (result == OK)
-        sql_set_major(read_major(config->postgresql.data_directory));
+        sql_set_major(layout_read_major(config->postgresql.data_directory));
     else
         backups_close(ret_backups);
     return result;
@@ -142,7 +137,7 @@ status backups_read(const struct backups *backups, const char *command, const ch
     char version[64];
     if (output[0] == '\0' &&
         run_and_read((const char *const[]){"pgbackrest", "version", NULL}, version, sizeof version, error) != OK)
-        return error_set_hint(error, "Install it on every member: apt install pgbackrest",
+        return error_set_hint(error, packages_advise_pgbackrest().text,
                               "ERROR: program pgbackrest does not run on this host");
     return tell(command, output, error);
 }

@@ -106,9 +106,6 @@ status backups_find_last(const struct backups *backups, struct backup_set *ret_l
 status backups_look_for_tablespaces(const struct backups *backups, const char *label, bool *ret_found,
                                     struct error *error) must_check;
 
-/* The major release of PostgreSQL that made this data directory; 0 if there is none. */
-unsigned read_major(const char *data_directory);
-
 /* "0/4019868"; 0 if it is none. */
 uint64_t read_lsn(const char *text);
 /* What follows the first `label` in a program's output; "" and 0 if it has no such label. */

@@ -18,6 +18,8 @@
 
 #include "base/file.h"
 #include "base/mounted.h"
+#include "base/platform/layout.h"
+#include "base/platform/service.h"
 #include "base/str.h"
 #include "base/time.h"
 #include "cli/common/cli.h"
@@ -109,7 +111,8 @@ static status get_plan(const struct client *client, const struct cluster_status 
     if (plan_get(client, job, ret_plan, error) != OK || plan_check(*ret_plan, error) != OK)
         return FAILED;
     if (flag_of(*ret_plan, "is_unknown"))
-        return error_set_hint(error, "Restart it first: systemctl restart ttorchd",
+        return error_set_hint(error,
+                              STR_FORMAT("Restart it first: %s", service_advise("restart", cli_settings_file()).text),
                               "the ttorchd on this host is of an earlier release, and shows no plan");
     if (flag_of(*ret_plan, "continues_alone") != own->stranded)
         return error_set_hint(error, "Run the command again.",
@@ -186,7 +189,7 @@ static status end_archiving(const struct restored *restored, struct error *error
     status result = asprintf(&changed,
                              "%s\n# ttorch restored this data from another cluster, whose archive it must not use.\n"
                              "archive_command = '" ARCHIVE_NOOP "'\n%s",
-                             text, read_major(restored->directory) >= 15 ? "archive_library = ''\n" : "") >= 0
+                             text, layout_read_major(restored->directory) >= 15 ? "archive_library = ''\n" : "") >= 0
                         ? file_replace(path, &options, changed, error)
                         : error_set(error, "out of memory");
     free(changed);

@@ -12,6 +12,8 @@
 #include "base/directory.h"
 #include "base/panic.h"
 #include "base/path.h"
+#include "base/platform/helper.h"
+#include "base/platform/subtree.h"
 #include "base/str.h"
 #include "cli/common/cluster_status.h"
 #include "cli/common/run.h"
@@ -252,15 +254,11 @@ static bool read_place(const char *link, char ret_place[static PATH_MAX]) {
     return path_read_link(link, ret_place, PATH_MAX) && is_ours(ret_place);
 }
 
-static status remove_tree(const char *path, struct error *error) {
-    return run_program((const char *const[]){"rm", "-rf", "--one-file-system", path, NULL}, error);
-}
-
 static status remove_place(const char *link, struct error *error) {
     char place[PATH_MAX];
     if (!read_place(link, place))
         return OK;
-    return remove_tree(place, error) == OK ? path_remove(link, error) : error_prefix(error, "%s", place);
+    return subtree_remove(place, error) == OK ? path_remove(link, error) : error_prefix(error, "%s", place);
 }
 
 status disks_move_wal(const struct backups *backups, const char *directory, const char *tablespaces,
@@ -273,13 +271,13 @@ status disks_move_wal(const struct backups *backups, const char *directory, cons
     bool has_room = measure_files(wal) < disks_measure_room(location);
     bool is_made = has_room && make_place(location, backups->config->member, true, link, place);
     snprintf(said, sizeof said, "%s", has_room ? strerror(errno) : "its disk has no room for a second copy");
-    if (!is_made ||
-        run_and_read_end((const char *const[]){"cp", "-aT", wal, place, NULL}, said, sizeof said, error) != OK) {
+    if (!is_made || run_and_read_end((const char *const[]){HELPER, "copy-tree", wal, place, NULL}, said, sizeof said,
+                                     error) != OK) {
         fprintf(stderr, "ttorch: warning: the WAL stays in the data directory, and not in %s: %.*s\n", location,
                 (int)strcspn(said, "\n"), said);
         return remove_place(link, error);
     }
-    if (remove_tree(wal, error) != OK)
+    if (subtree_remove(wal, error) != OK)
         return FAILED;
     return symlink(place, wal) == 0 ? OK : error_set(error, "could not link %s to %s: %s", wal, place, strerror(errno));
 }
@@ -343,14 +341,16 @@ static status remove_places(const char *tablespaces, struct error *error) {
 }
 
 status disks_empty_copy(const char *directory, const char *tablespaces, struct error *error) {
-    const char *const argv[] = {"find", directory, tablespaces, "-xdev", "-mindepth", "1", "-delete", NULL};
-    return remove_places(tablespaces, error) == OK ? run_program(argv, error) : FAILED;
+    return remove_places(tablespaces, error) == OK && subtree_empty(directory, error) == OK
+               ? subtree_empty(tablespaces, error)
+               : FAILED;
 }
 
-/* rm follows no link, so it never reaches the location that a tablespace has in the cluster. */
+/* It follows no link, so it never reaches the location that a tablespace has in the cluster. */
 status disks_remove_copy(const char *directory, const char *tablespaces, struct error *error) {
-    const char *const argv[] = {"rm", "-rf", "--one-file-system", tablespaces, directory, NULL};
-    return remove_places(tablespaces, error) == OK ? run_program(argv, error) : FAILED;
+    return remove_places(tablespaces, error) == OK && subtree_remove(tablespaces, error) == OK
+               ? subtree_remove(directory, error)
+               : FAILED;
 }
 
 bool disks_print(const char *directory) {

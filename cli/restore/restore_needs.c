@@ -6,6 +6,8 @@
 
 #include "base/file.h"
 #include "base/panic.h"
+#include "base/platform/layout.h"
+#include "base/platform/packages.h"
 #include "cli/common/run.h"
 #include "cli/setup/join_needs.h"
 #include "config/libraries.h"
@@ -99,7 +101,8 @@ static bool list_libraries(const struct restored *restored, const char *database
 
 /* A database without its locale admits nobody. The list of locales covers that. */
 static status search_databases(const struct restored *restored, struct kept *kept, struct error *error) {
-    const char *sql = STR_FORMAT("%s%s", of_indexes_sql, read_major(restored->directory) >= 15 ? of_default_sql : "");
+    const char *sql =
+        STR_FORMAT("%s%s", of_indexes_sql, layout_read_major(restored->directory) >= 15 ? of_default_sql : "");
     PGresult *names = restored_ask(restored, "postgres", "SELECT datname FROM pg_database " OPEN_DATABASES, error);
     struct error refusal;
     if (names == NULL)
@@ -168,7 +171,8 @@ static void find_lacks(struct host_lacks *ret_lacks, const struct backups *backu
         if (need.kind == NEED_SETTING && !is_accepted(programs, need.name))
             str_append(ret_lacks->missing, sizeof ret_lacks->missing, "%sthe time zone or locale for the server's %s%s",
                        ret_lacks->missing[0] != '\0' ? "; " : "", need.name,
-                       str_starts_with(need.name, "timezone=") ? " (see the packages tzdata and tzdata-legacy)" : "");
+                       str_starts_with(need.name, "timezone=") ? STR_FORMAT(" (%s)", packages_install_time_zones().text)
+                                                               : "");
     free(needs);
     free(listed);
 }

@@ -15,6 +15,7 @@
 #include "base/directory.h"
 #include "base/file.h"
 #include "base/path.h"
+#include "base/platform/layout.h"
 #include "base/str.h"
 #include "cli/common/run.h"
 #include "cli/restore/disks.h"
@@ -65,8 +66,8 @@ bool restored_is_interrupted(void) { return interrupted != 0; }
 void restored_programs(char *ret_directory, size_t size, const struct config *config, const char *data_directory) {
     if (config->postgresql.bin_directory[0] != '\0')
         snprintf(ret_directory, size, "%s", config->postgresql.bin_directory);
-    else
-        snprintf(ret_directory, size, "/usr/lib/postgresql/%u/bin", read_major(data_directory));
+    else if (layout_find_programs(layout_read_major(data_directory), ret_directory, size) == 0)
+        snprintf(ret_directory, size, "%s", layout_name_programs(layout_read_major(data_directory)).text);
 }
 
 static void remove_directories(const char *directory, const char *tablespaces) {
@@ -166,10 +167,11 @@ static status write_settings(const struct restored *restored, const struct resto
             "autovacuum = off\n",
             restored->directory, restored->directory);
     fprintf(out, "track_commit_timestamp = on\n%s = %d\n",
-            read_major(restored->directory) >= FIRST_ORIGINS_SETTING ? "max_active_replication_origins"
-                                                                     : "max_replication_slots",
+            layout_read_major(restored->directory) >= FIRST_ORIGINS_SETTING ? "max_active_replication_origins"
+                                                                            : "max_replication_slots",
             ORIGINS_MAX);
-    if (read_major(restored->directory) >= 15) /* it would fetch WAL behind the target, and fail if that is damaged */
+    if (layout_read_major(restored->directory) >=
+        15) /* it would fetch WAL behind the target, and fail if that is damaged */
         fputs("recovery_prefetch = off\n", out);
     if (plan->new_timeline == 0) /* with checksums, even a read can write each page into the WAL */
         fputs("full_page_writes = off\n", out);
@@ -310,7 +312,7 @@ PGresult *restored_ask(const struct restored *restored, const char *database, co
 }
 
 static status start_server(struct restored *restored, const char *control, int channel, struct error *error) {
-    const char *version_directory = STR_FORMAT("PG_%u_%lu", read_major(restored->directory),
+    const char *version_directory = STR_FORMAT("PG_%u_%lu", layout_read_major(restored->directory),
                                                (unsigned long)read_number_after(control, "Catalog version number:"));
     const char *const argv[] = {STR_FORMAT("%s/postgres", restored->programs),
                                 "-D",
@@ -508,7 +510,7 @@ static status unpack(struct restored *restored, const struct restore_plan *plan,
     if (!restored->has_begun || fetch_files(restored, plan, error) != OK)
         return FAILED;
     restored_programs(restored->programs, sizeof restored->programs, restored->backups->config, restored->directory);
-    sql_set_major(read_major(restored->directory));
+    sql_set_major(layout_read_major(restored->directory));
     if (date_settings(restored, plan, error) != OK || prepare_files(restored, error) != OK)
         return FAILED;
     inherited_find(&restored->inherited, restored->backups->config, restored->programs, restored->directory,

@@ -3,11 +3,11 @@
 
 #include "base/file.h"
 #include "base/path.h"
+#include "base/platform/service.h"
 #include "base/str.h"
 #include "cli/adopt/host.h"
 #include "cli/common/cli.h"
 #include "cli/common/router_place.h"
-#include "cli/common/run.h"
 #include "cli/router_host/set_up.h"
 #include "cli/router_host/variables.h"
 #include "config/router/files.h"
@@ -62,8 +62,7 @@ static status find_router(struct leaving *leaving, struct error *error) {
 static status remove_router(const char *directory, struct error *error) {
     static const char *const files[] = {ROUTER_ENV_FILE, ROUTER_SERVICE_FILE, ROUTER_STATE_FILE};
     fflush(stdout);
-    if (router_has_unit(given.file) &&
-        run_program((const char *const[]){"systemctl", "--quiet", "disable", "--now", ROUTER_UNIT, NULL}, NULL) != OK)
+    if (router_has_unit(given.file) && SERVICE_RUN(NULL, "disable", "--now", ROUTER_UNIT) != OK)
         return error_set(error, "could not stop " ROUTER_UNIT);
     for (unsigned i = 0; i < sizeof files / sizeof *files; i++)
         if (path_remove(STR_FORMAT("%s/%s", directory, files[i]), error) == FAILED ||

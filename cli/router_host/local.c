@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "base/file.h"
+#include "base/platform/service.h"
 #include "base/str.h"
 #include "cli/common/cli.h"
 #include "cli/common/router_place.h"
@@ -34,14 +35,11 @@ bool local_router_serves_cluster(void) {
 }
 
 static bool is_of_unit(void) {
-    return strcmp(router_place_directory(), ROUTER_DEFAULT_DIRECTORY) == 0 && file_exists("/run/systemd/system");
+    return strcmp(router_place_directory(), ROUTER_DEFAULT_DIRECTORY) == 0 && service_has_systemd();
 }
 
 status local_router_refuse_stopped(struct error *error) {
-    return error_set_hint(error,
-                          is_of_unit() ? "Run \"systemctl start " ROUTER_UNIT "\". If it fails, see \"journalctl "
-                                         "-u " ROUTER_UNIT "\"."
-                                       : "Start ttorch-router.",
+    return error_set_hint(error, is_of_unit() ? service_advise_start(ROUTER_UNIT).text : "Start ttorch-router.",
                           "the router of this host is not running, so applications cannot connect through it");
 }
 

@@ -5,6 +5,7 @@
 #include <netdb.h>
 #include <sys/socket.h>
 
+#include "base/platform/servers.h"
 #include "base/str.h"
 #include "cli/adopt/neighbours.h"
 #include "cli/adopt/unused.h"
@@ -83,29 +84,28 @@ static status suggest_ports(const struct router_settings *settings, const char *
                       or_else);
 }
 
-static status refuse_used(const struct router_settings *settings, unsigned port, const char *server,
+static status refuse_used(const struct router_settings *settings, unsigned port, const struct server *server,
                           struct error *error) {
-    if (server[0] == '\0') {
+    if (server->name[0] == '\0') {
         (void)error_set(error, "port %u is in use by another program", port);
         return suggest_ports(settings, " To find that program, run \"ss -ltnp\".", error);
     }
-    (void)error_set(error, "port %u belongs to PostgreSQL %s, which can have data or clients", port, server);
-    return suggest_ports(settings,
-                         STR_FORMAT(" If you do not need that PostgreSQL, stop it, and write \"manual\" into "
-                                    "/etc/postgresql/%s/start.conf.",
-                                    server),
-                         error);
+    (void)error_set(error, "port %u belongs to PostgreSQL %s, which can have data or clients", port, server->name);
+    return suggest_ports(
+        settings,
+        STR_FORMAT(" If you do not need that PostgreSQL, stop it, and run: %s", servers_advise_no_boot(server).text),
+        error);
 }
 
 static status check_port(const struct router_settings *settings, const struct router_state *present, unsigned port,
                          struct error *error) {
     const char *address = "";
-    char server[64];
+    struct server server;
     int problem = try_port(settings, present, port, &address);
     if (neighbours_check_port(port, error) == FAILED)
         return suggest_ports(settings, "", error);
     if (problem == EADDRINUSE)
-        return unused_find(port, server) == OK ? OK : refuse_used(settings, port, server, error);
+        return unused_find(port, &server) == OK ? OK : refuse_used(settings, port, &server, error);
     if (problem == EADDRNOTAVAIL)
         return error_set_hint(error, "\"ip address\" shows those that --listen can name.",
                               "%s is not an address of this host", address);
@@ -123,16 +123,16 @@ status ports_check(const struct router_settings *settings, const struct router_s
 static status clear_port(const struct router_settings *settings, const struct router_state *present, unsigned port,
                          struct error *error) {
     const char *address;
-    char server[64];
+    struct server server;
     if (try_port(settings, present, port, &address) == EADDRINUSE) {
-        if (unused_set_aside(port, server) == FAILED)
-            return refuse_used(settings, port, server, error);
-        printf("Stopped the unused PostgreSQL %s on port %u. Its data stays.\n", server, port);
-    } else if (unused_starts_at_boot(port, server)) {
+        if (unused_set_aside(port, &server) == FAILED)
+            return refuse_used(settings, port, &server, error);
+        printf("Stopped the unused PostgreSQL %s on port %u. Its data stays.\n", server.name, port);
+    } else if (servers_find_waiting(&server, port)) {
         fprintf(stderr,
                 "warning: PostgreSQL %s is stopped, but can take port %u from the router at the next boot\n"
-                "hint: Write \"manual\" into /etc/postgresql/%s/start.conf.\n",
-                server, port, server);
+                "hint: To prevent it, run: %s\n",
+                server.name, port, servers_advise_no_boot(&server).text);
     }
     return OK;
 }

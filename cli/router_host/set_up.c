@@ -13,11 +13,11 @@
 #include "base/file.h"
 #include "base/names.h"
 #include "base/path.h"
+#include "base/platform/service.h"
 #include "base/str.h"
 #include "base/time.h"
 #include "cli/common/cli.h"
 #include "cli/common/router_place.h"
-#include "cli/common/run.h"
 #include "cli/router_host/local.h"
 #include "cli/router_host/ports.h"
 #include "cli/router_host/trial.h"
@@ -39,9 +39,7 @@ struct set_up {
     bool runs;
 };
 
-bool router_has_unit(const char *file) {
-    return strcmp(file, ROUTER_SETTINGS_FILE) == 0 && file_exists("/run/systemd/system");
-}
+bool router_has_unit(const char *file) { return strcmp(file, ROUTER_SETTINGS_FILE) == 0 && service_has_systemd(); }
 
 /* ---- settings ---- */
 
@@ -153,14 +151,10 @@ static status make_directories(const struct set_up *job, struct error *error) {
     return OK;
 }
 
-static status restart_unit(void) {
-    return run_program((const char *const[]){"systemctl", "restart", ROUTER_UNIT, NULL}, NULL);
-}
+static status restart_unit(void) { return SERVICE_RUN(NULL, "restart", ROUTER_UNIT); }
 
 static status refuse_start(const struct set_up *job, struct error *error) {
-    (void)!run_program(
-        (const char *const[]){"journalctl", "--no-pager", "--output=cat", "--lines=5", "--unit", ROUTER_UNIT, NULL},
-        NULL);
+    service_print_log(ROUTER_UNIT, NULL);
     bool is_back = job->runs && job->former.lines[0] != NULL && variables_save(&job->former, job->file, NULL) == OK &&
                    restart_unit() == OK;
     return error_set_hint(error, "Fix this, then run the same command again.", "the router could not start%s",
@@ -170,7 +164,7 @@ static status refuse_start(const struct set_up *job, struct error *error) {
 /* An interrupted run can have changed the file without a restart, so each run restarts the router. */
 static status start_unit(const struct set_up *job, struct error *error) {
     fflush(stdout);
-    if (run_program((const char *const[]){"systemctl", "--quiet", "enable", ROUTER_UNIT, NULL}, NULL) == FAILED)
+    if (SERVICE_RUN(NULL, "enable", ROUTER_UNIT) == FAILED)
         return error_set_hint(error, "Fix this, then run the same command again.", "could not enable " ROUTER_UNIT);
     return restart_unit() == OK ? OK : refuse_start(job, error);
 }

@@ -5,9 +5,12 @@
 
 #include "base/file.h"
 #include "base/names.h"
+#include "base/platform/layout.h"
+#include "base/platform/service.h"
 #include "base/str.h"
 #include "cli/adopt/host.h"
 #include "cli/adopt/patroni.h"
+#include "cli/adopt/programs.h"
 #include "cli/adopt/running.h"
 #include "cli/adopt/takeover.h"
 #include "cli/common/cli.h"
@@ -20,6 +23,7 @@
 
 static struct {
     const char *others[OTHERS_MAX], *adopt, *patroni, *cluster, *member, *address, *file, *key_file, *state_directory;
+    const char *bin_directory, *data_directory;
     unsigned port, peer_port;
     double timeout;
     bool anew, yes;
@@ -32,12 +36,18 @@ static struct {
 static const struct option options[] = {
     {"SECOND", OPTION_TEXT, NULL, "name of a second host, for which to print a join command", &given.others[0]},
     {"THIRD", OPTION_TEXT, NULL, "name of a third host", &given.others[1]},
-    {"--adopt", OPTION_TEXT, "VERSION/NAME",
-     "adopt this running PostgreSQL, or the one with this data directory (default: the one on --port)", &given.adopt,
-     .excludes = 1, .likely = true},
+    {"--adopt", OPTION_TEXT, "NAME",
+     "adopt this running PostgreSQL: a data directory, a unit, or Debian's 15/main (default: the one on --port)",
+     &given.adopt, .excludes = 1 | 2 | 4, .likely = true},
     {"--from-patroni", OPTION_TEXT, "FILE", "adopt the running PostgreSQL that Patroni manages with this settings file",
-     &given.patroni, .excludes = 1},
+     &given.patroni, .excludes = 1 | 2 | 4},
     {"--new", OPTION_FLAG, NULL, "create a new PostgreSQL, even if one is running here", &given.anew, .excludes = 1},
+    {"--bin-directory", OPTION_TEXT, "PATH",
+     "programs of the new PostgreSQL (default: the newest package, or pg_config's)", &given.bin_directory,
+     .excludes = 2},
+    {"--data-directory", OPTION_TEXT, "PATH",
+     "data directory of the new PostgreSQL (default: beside those of its package)", &given.data_directory,
+     .excludes = 4},
     {"--cluster", OPTION_TEXT, "NAME", "name of the cluster (default: main, or Patroni's scope)", &given.cluster,
      .likely = true},
     {"--member", OPTION_TEXT, "NAME", "member name of this host (default: its host name)", &given.member},
@@ -91,7 +101,7 @@ static int invite_others(const char *own_name) {
     struct client client = {0};
     struct error error;
     auto_status *own = NULL;
-    if (*host_unit_of(given.file) == '\0') /* ttorchd must be started first */
+    if (!host_daemon_answers(given.file))
         return EXIT_DONE;
     if (cli_connect_by(given.file, &client) != OK)
         return EXIT_FAILED;
@@ -149,26 +159,53 @@ static char *write_head(const char *member, const char *address, unsigned port, 
 
 /* ---- a new PostgreSQL ---- */
 
-static int begin(const char *member, const char *address) {
-    const char *data_directory = STR_FORMAT("/var/lib/postgresql/%s", given.cluster);
+struct place {
+    char programs[PATH_MAX_LENGTH + 1], data_directory[PATH_MAX_LENGTH + 1];
+};
+
+/* The programs decide where the data is. A database that is there already needs those of its own version. */
+static status choose_place(struct place *ret_place, struct error *error) {
+    unsigned major = given.data_directory != NULL ? layout_read_major(given.data_directory) : 0;
+    if (programs_choose(ret_place->programs, given.bin_directory, NULL, major, error) == FAILED)
+        return FAILED;
+    if (given.data_directory != NULL) {
+        STR_SET(ret_place->data_directory, "%s", given.data_directory);
+        return programs_check_place(given.data_directory, ret_place->programs, error);
+    }
+    major =
+        layout_read_major(STR_SET(ret_place->data_directory, "%s/%s", layout_home(ret_place->programs), given.cluster));
+    return major != 0 ? programs_choose(ret_place->programs, given.bin_directory, NULL, major, error) : OK;
+}
+
+static status describe_place(char **text, const struct place *place, struct error *error) {
+    const char *sockets = layout_find_socket_directory();
+    if (settings_set(text, "postgresql.data_directory", place->data_directory, error) == FAILED ||
+        settings_set(text, "postgresql.bin_directory", place->programs, error) == FAILED)
+        return FAILED;
+    return strcmp(sockets, LAYOUT_SOCKET_DIRECTORY) == 0
+               ? OK
+               : settings_set(text, "postgresql.socket_directory", sockets, error);
+}
+
+static int begin(const struct place *place, const char *member, const char *address) {
+    const char *data_directory = place->data_directory;
     struct error error;
     if (former_check(data_directory, given.state_directory, 0, &error) == FAILED)
         return cli_failed(&error);
     bool is_new = !file_exists(STR_FORMAT("%s/PG_VERSION", data_directory));
-    printf("This host becomes %s, the first member of the cluster %s. %s in /var/lib/postgresql/%s. Other hosts "
+    printf("This host becomes %s, the first member of the cluster %s. %s in %s, with the programs in %s. Other hosts "
            "connect to %s, port %u.\n",
            member, given.cluster, is_new ? "ttorch creates a new PostgreSQL" : "ttorch uses the existing database",
-           given.cluster, address, given.port);
+           data_directory, place->programs, address, given.port);
     fflush(stdout);
     if (!is_new && !given.yes && !cli_confirmed())
         return EXIT_FAILED;
     char *settings = write_head(member, address, given.port, &error);
-    status written =
-        settings != NULL ? settings_set(&settings, "postgresql.data_directory", data_directory, &error) : FAILED;
+    status written = settings != NULL ? describe_place(&settings, place, &error) : FAILED;
     if (written == OK)
         written = write_files(settings, NULL, &error);
     free(settings);
-    if (written != OK)
+    if (written != OK || host_take_directory(given.file, 0, &error) == FAILED)
         return cli_failed(&error);
     int code = host_start(given.file, given.timeout);
     return code == EXIT_DONE ? invite_others(member) : code;
@@ -177,7 +214,7 @@ static int begin(const char *member, const char *address) {
 /* ---- a PostgreSQL that runs ---- */
 
 static void say_plan(const struct running *running, const char *member, const char *address) {
-    running_print(running);
+    takeover_say_found(running);
     printf("ttorch takes it over without a restart, and no session ends. This host becomes %s, the first member of the "
            "cluster %s. Other hosts connect to %s, port %u.\n",
            member, given.cluster, address, running->port);
@@ -189,12 +226,14 @@ static void say_plan(const struct running *running, const char *member, const ch
 }
 
 static void say_what_is_left(const struct running *running) {
+    const struct words stop = service_advise("stop", given.file), start = service_advise("start", given.file);
     if (running_listens(running))
         printf("\nFull fencing and some settings wait for a restart. When a standby streams, run: ttorch switchover\n");
     else
         printf("\nOther hosts cannot connect to this PostgreSQL yet, because it listens only on %s. Restart it, which "
-               "ends its sessions:\n    systemctl stop ttorchd@ttorch && systemctl start ttorchd@ttorch\n",
-               running->listen_addresses[0] != '\0' ? running->listen_addresses : "its socket");
+               "ends its sessions:\n    %s%s%s\n",
+               running->listen_addresses[0] != '\0' ? running->listen_addresses : "its socket", stop.text,
+               service_is_command(stop.text) ? " && " : ", and then ", start.text);
 }
 
 /* Load balancers and monitoring ask Patroni's port, and get the same answers. */
@@ -211,7 +250,8 @@ static status write_adopted(const struct running *running, const char *member, c
 static int adopt(const char *name, const char *member, const char *address) {
     struct running running;
     struct error error;
-    if (running_find(&running, name, RUNNING_USER, &error) == FAILED ||
+    if (programs_check_user(&error) == FAILED || running_find(&running, name, RUNNING_USER, &error) == FAILED ||
+        (running.programs[0] != '\0' && programs_check(running.programs, &error) == FAILED) ||
         (given.patroni == NULL && patroni_check_absent(running.data_directory, &error) == FAILED) ||
         former_check(running.data_directory, given.state_directory, running.pid, &error) == FAILED)
         return cli_failed(&error);
@@ -237,6 +277,19 @@ static int adopt(const char *name, const char *member, const char *address) {
 
 /* ---- the verb ---- */
 
+/* A server that runs can have programs that no search finds. */
+static int begin_or_adopt(const char *member, const char *address) {
+    char found[PATH_MAX_LENGTH + 1];
+    struct place place;
+    struct error error;
+    if (choose_place(&place, &error) == FAILED)
+        running_on_port(given.port, found);
+    else if (host_clear_port(given.port, found, &error) == OK)
+        return begin(&place, member, address);
+    bool wants_new = given.anew || given.bin_directory != NULL || given.data_directory != NULL;
+    return wants_new || found[0] == '\0' ? cli_failed(&error) : adopt(found, member, address);
+}
+
 static int go_on(const char *member) {
     struct error error;
     const struct repeat repeat = {.cluster = given.cluster,
@@ -254,7 +307,7 @@ static int complain_of_name(const char *option, const char *name) {
 }
 
 static int run(void) {
-    char member[NAME_MAX_LENGTH + 1], address[HOST_MAX_LENGTH + 1], found[PATH_MAX_LENGTH + 1] = "";
+    char member[NAME_MAX_LENGTH + 1], address[HOST_MAX_LENGTH + 1];
     static char cluster[NAME_MAX_LENGTH + 1] = "main";
     struct error error;
     if (cli_check_no_variables(
@@ -263,6 +316,8 @@ static int run(void) {
     host_make_absolute(&given.file);
     host_make_absolute(&given.key_file);
     host_make_absolute(&given.state_directory);
+    host_make_directory_absolute(&given.bin_directory);
+    host_make_directory_absolute(&given.data_directory);
     host_name(member);
     if (given.patroni != NULL) {
         if (patroni_read(&patroni, given.patroni, &error) == FAILED)
@@ -290,14 +345,7 @@ static int run(void) {
         snprintf(address, sizeof address, "%s", given.address);
     else if (host_address(address, &error) != OK)
         return cli_failed(&error);
-    if (given.adopt == NULL && host_clear_port(given.port, found, &error) != OK) {
-        if (found[0] == '\0')
-            running_on_port(given.port, found);
-        if (given.anew || found[0] == '\0')
-            return cli_failed(&error);
-    }
-    const char *name = given.adopt != NULL ? given.adopt : found;
-    return name[0] != '\0' ? adopt(name, member, address) : begin(member, address);
+    return given.adopt != NULL ? adopt(given.adopt, member, address) : begin_or_adopt(member, address);
 }
 
 const struct program verb_init = {

@@ -8,8 +8,10 @@
 
 #include "base/file.h"
 #include "base/names.h"
+#include "base/platform/servers.h"
 #include "base/str.h"
 #include "cli/adopt/host.h"
+#include "cli/adopt/programs.h"
 #include "cli/adopt/running.h"
 #include "cli/adopt/takeover.h"
 #include "cli/common/cli.h"
@@ -22,6 +24,7 @@
 /* A member and a router have different defaults, so each sets its own. */
 static struct {
     const char *host, *token, *address, *file, *key_file, *state_directory, *adopt, *listen;
+    const char *bin_directory, *data_directory;
     unsigned port, peer_port, read_port;
     double timeout;
     bool anew, from_backup, has_problems;
@@ -33,9 +36,14 @@ static const struct option options[] = {
     {"TOKEN", OPTION_TEXT, NULL,
      "token from \"ttorch member add\" or \"ttorch router add\"; - reads it from standard input", &given.token,
      .required = true},
-    {"--adopt", OPTION_TEXT, "VERSION/NAME", "adopt this running standby (default: the one on this host)", &given.adopt,
-     .excludes = 1},
+    {"--adopt", OPTION_TEXT, "NAME",
+     "adopt this running standby: a data directory, a unit, or Debian's 15/main (default: the one on --port)",
+     &given.adopt, .excludes = 1 | 2 | 4},
     {"--new", OPTION_FLAG, NULL, "clone the data, even if a PostgreSQL is running here", &given.anew, .excludes = 1},
+    {"--bin-directory", OPTION_TEXT, "PATH", "programs of the new PostgreSQL (default: those of the cluster's version)",
+     &given.bin_directory, .excludes = 2},
+    {"--data-directory", OPTION_TEXT, "PATH", "data directory of the new PostgreSQL (default: as on that member)",
+     &given.data_directory, .excludes = 4},
     {"--from-backup", OPTION_FLAG, NULL, "take the data from the latest backup, not from a member", &given.from_backup},
     {"--accept-problems", OPTION_FLAG, NULL, "join even if a locale, library or file of the primary is missing here",
      &given.has_problems},
@@ -81,16 +89,14 @@ static status find_standby(const PeerWelcome *welcome, struct running *ret_runni
     if (given.adopt == NULL) {
         if (host_clear_port(given.port, found, error) == OK)
             return OK;
-        if (found[0] == '\0')
-            running_on_port(given.port, found);
-        if (given.anew || found[0] == '\0')
+        if (given.anew || given.bin_directory != NULL || given.data_directory != NULL || found[0] == '\0')
             return FAILED;
     }
     if (running_find(ret_running, given.adopt != NULL ? given.adopt : found, RUNNING_USER, error) == FAILED)
         return FAILED;
     bool is_copy = strcmp(ret_running->system_identifier, STR_FORMAT("%" PRIu64, welcome->system_identifier)) == 0;
     if (is_copy && ret_running->standby && ret_running->streams)
-        return OK;
+        return ret_running->programs[0] != '\0' ? programs_check(ret_running->programs, error) : OK;
     (void)error_set(error, "ttorch cannot adopt the PostgreSQL in %s, on port %u: it %s", ret_running->data_directory,
                     ret_running->port,
                     !is_copy               ? "has the data of another cluster"
@@ -99,9 +105,11 @@ static status find_standby(const PeerWelcome *welcome, struct running *ret_runni
     if (is_copy && !ret_running->standby)
         return error_hint(error,
                           "It can have commits that the cluster lacks. Keep its data until you have compared them.");
-    return error_hint(error, "If you do not need it, run \"pg_dropcluster --stop %s %s\". Or use --new --port %u.",
-                      ret_running->version[0] != '\0' ? ret_running->version : "VERSION",
-                      ret_running->name[0] != '\0' ? ret_running->name : "NAME", ret_running->port + 1);
+    struct server server;
+    if (servers_find(&server, ret_running->data_directory, ret_running->pid, NULL) == FAILED || server.name[0] == '\0')
+        return error_hint(error, "If you do not need it, stop it. Or use --new --port %u.", ret_running->port + 1);
+    return error_hint(error, "If you do not need it, run \"%s\". Or use --new --port %u.",
+                      servers_advise_removal(&server).text, ret_running->port + 1);
 }
 
 /* ---- the verb ---- */
@@ -158,17 +166,19 @@ static int join(const struct key *invitation, PeerWelcome *welcome) {
                                       .interface = interface,
                                       .key_file = given.key_file,
                                       .state_directory = given.state_directory,
+                                      .bin_directory = given.bin_directory,
+                                      .data_directory = given.data_directory,
                                       .port = given.port,
                                       .from_backup = given.from_backup,
                                       .peer_port = given.peer_port,
                                       .running = running.pid != 0 ? &running : NULL};
     if (write_files(&newcomer, welcome, &error) == FAILED)
         return cli_failed(&error);
-    if (running.pid != 0) {
-        running_print(&running);
-        if (takeover_prepare(&running, given.file, NULL, &error) == FAILED)
-            return cli_failed(&error);
-    }
+    if (running.pid != 0)
+        takeover_say_found(&running);
+    if ((running.pid != 0 ? takeover_prepare(&running, given.file, NULL, &error)
+                          : host_take_directory(given.file, 0, &error)) == FAILED)
+        return cli_failed(&error);
     printf("%s joins %s, at %s%s\n", newcomer.member, welcome->cluster_name, newcomer.address,
            running.pid != 0 ? ", with the standby that runs here" : "");
     static struct config config;
@@ -188,10 +198,15 @@ static const char *find_option_of_members(void) {
     const struct {
         const char *name;
         bool is_given;
-    } of_members[] = {{"--adopt", given.adopt != NULL},      {"--new", given.anew},
-                      {"--from-backup", given.from_backup},  {"--accept-problems", given.has_problems},
-                      {"--address", given.address != NULL},  {"--peer-port", given.peer_port != 0},
-                      {"--key-file", given.key_file != NULL}};
+    } of_members[] = {{"--adopt", given.adopt != NULL},
+                      {"--new", given.anew},
+                      {"--from-backup", given.from_backup},
+                      {"--accept-problems", given.has_problems},
+                      {"--address", given.address != NULL},
+                      {"--peer-port", given.peer_port != 0},
+                      {"--key-file", given.key_file != NULL},
+                      {"--bin-directory", given.bin_directory != NULL},
+                      {"--data-directory", given.data_directory != NULL}};
     for (unsigned i = 0; i < sizeof of_members / sizeof *of_members; i++)
         if (of_members[i].is_given)
             return of_members[i].name;
@@ -252,6 +267,8 @@ static int run(void) {
     host_make_absolute(&given.file);
     host_make_absolute(&given.key_file);
     host_make_absolute(&given.state_directory);
+    host_make_directory_absolute(&given.bin_directory);
+    host_make_directory_absolute(&given.data_directory);
     if (!invitation_parse(&invitation, given.token) && router_token_is_meant(given.token))
         return join_as_router();
     if (cli_check_no_variables(
@@ -269,7 +286,7 @@ static int run(void) {
     if (file_exists(given.file))
         return go_on(invitation.observer);
     struct error error;
-    if (former_check_unfinished(given.state_directory, &error) == FAILED)
+    if (programs_check_user(&error) == FAILED || former_check_unfinished(given.state_directory, &error) == FAILED)
         return cli_failed(&error);
     static PeerWelcome welcome;
     int code = join(&invitation, &welcome);

@@ -4,19 +4,18 @@
 
 #include <ctype.h>
 #include <gnu/libc-version.h>
-#include <grp.h>
 #include <locale.h>
 #include <pwd.h>
 #include <string.h>
 #include <unistd.h>
 
+#include "base/platform/layout.h"
+#include "base/platform/packages.h"
 #include "base/str.h"
-#include "cli/adopt/running.h"
+#include "cli/common/run.h"
 #include "config/libraries.h"
 #include "config/named_files.h"
 #include "config/needs.h"
-
-#define GROUPS_MAX 256
 
 static bool has_locale(const char *name) {
     locale_t locale = newlocale(LC_COLLATE_MASK | LC_CTYPE_MASK, name, NULL);
@@ -27,27 +26,24 @@ static bool has_locale(const char *name) {
 
 /* Root can read everything, so it looks with the rights of PostgreSQL's user. */
 static status check_file(const struct need *need, struct error *error) {
-    gid_t groups[GROUPS_MAX], group = getegid();
-    int count = getgroups(GROUPS_MAX, groups);
-    const struct passwd *user = geteuid() == 0 && count >= 0 ? getpwnam(RUNNING_USER) : NULL;
+    const struct passwd *user = geteuid() == 0 ? getpwnam(LAYOUT_USER) : NULL;
     if (user == NULL)
         return named_file_check(need->user, need->name, error);
-    status result =
-        initgroups(RUNNING_USER, user->pw_gid) == 0 && setegid(user->pw_gid) == 0 && seteuid(user->pw_uid) == 0
-            ? named_file_check(need->user, need->name, error)
-            : error_set(error, "could not look at %s as the user " RUNNING_USER, need->name);
-    bool is_root_again = seteuid(0) == 0 && setegid(group) == 0 && setgroups((size_t)count, groups) == 0;
-    return is_root_again ? result : error_set(error, "could not become root again");
+    status result = run_as_user(user, error) == OK ? named_file_check(need->user, need->name, error) : FAILED;
+    run_as_root();
+    return result;
 }
 
 static status check_need(const struct need *need, const char *bin_directory, struct error *error) {
     bool is_library = need->kind == NEED_LIBRARY || need->kind == NEED_PRELOAD;
     if ((need->kind == NEED_LIBC || need->kind == NEED_LOCALE) && !has_locale(need->name))
-        return error_set(error, "the locale %s for %s (see \"dpkg-reconfigure locales\")", need->name, need->user);
+        return error_set(error, "the locale %s for %s (%s)", need->name, need->user,
+                         packages_install_locale(need->name).text);
     if (need_is_other_processor(need))
         return error_set(error, "a processor of the architecture %.20s (this one is %.20s; see INSTALL.md)",
                          need->state, need_own_architecture());
-    if (is_library && bin_directory != NULL && !library_is_installed(bin_directory, need->state, need->name))
+    if (is_library && bin_directory != NULL && !library_is_installed(bin_directory, need->state, need->name) &&
+        library_is_installed(bin_directory, NULL, "pgoutput")) /* otherwise the libraries are in an unknown place */
         return error_set(error, "the library %s for %s", need->name, need->user);
     return need->kind == NEED_FILE ? check_file(need, error) : OK;
 }

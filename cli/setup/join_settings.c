@@ -9,9 +9,11 @@
 
 #include "base/file.h"
 #include "base/names.h"
+#include "base/platform/layout.h"
 #include "base/str.h"
 #include "cli/adopt/neighbours.h"
 #include "cli/adopt/patroni.h"
+#include "cli/adopt/programs.h"
 #include "cli/adopt/takeover.h"
 #include "config/edit.h"
 #include "model/restore.h"
@@ -97,29 +99,45 @@ static bool is_occupied(const char *directory, uint64_t system_identifier) {
     return is_there && (found != system_identifier || !file_exists(STR_FORMAT("%s/postgresql.conf", directory)));
 }
 
-/* Debian has several versions side by side, and ttorchd takes the newest for a new data directory: this member needs
- * that of the cluster. */
-static status name_programs(char **text, const PeerWelcome *welcome, struct error *error) {
-    char programs[PATH_MAX_LENGTH + 1];
-    unsigned major = welcome->server_version / 10000;
-    if (major == 0 || settings_look(*text, "postgresql.bin_directory", programs, sizeof programs))
-        return OK;
-    snprintf(programs, sizeof programs, "/usr/lib/postgresql/%u/bin", major);
-    if (file_exists(programs))
-        return settings_set(text, "postgresql.bin_directory", programs, error);
-    (void)error_set(error, "the cluster uses PostgreSQL %u, which is not installed here", major);
-    return error_hint(error, "Run \"apt install postgresql-%u\".", major);
+/* The other member can have another platform, so its directories count only where they fit this host. */
+static status name_programs(char **text, const struct newcomer *newcomer, const PeerWelcome *welcome,
+                            char ret_programs[static PATH_MAX_LENGTH + 1], struct error *error) {
+    char theirs[PATH_MAX_LENGTH + 1];
+    bool is_named = settings_look(*text, "postgresql.bin_directory", theirs, sizeof theirs);
+    if (programs_choose(ret_programs, newcomer->bin_directory, is_named ? theirs : NULL,
+                        welcome->server_version / 10000, error) == FAILED)
+        return FAILED;
+    return settings_set(text, "postgresql.bin_directory", ret_programs, error);
 }
 
-static status describe_new(char **text, const PeerWelcome *welcome, struct error *error) {
-    char directory[PATH_MAX_LENGTH + 1];
-    bool is_named = settings_look(*text, "postgresql.data_directory", directory, sizeof directory);
-    if (!is_named || is_occupied(directory, welcome->system_identifier)) {
-        snprintf(directory, sizeof directory, "/var/lib/postgresql/%s", welcome->cluster_name);
-        if (settings_set(text, "postgresql.data_directory", directory, error) == FAILED)
-            return FAILED;
-    }
-    return name_programs(text, welcome, error);
+static status name_sockets(char **text, struct error *error) {
+    char theirs[PATH_MAX_LENGTH + 1];
+    if (!settings_look(*text, "postgresql.socket_directory", theirs, sizeof theirs))
+        snprintf(theirs, sizeof theirs, "%s", LAYOUT_SOCKET_DIRECTORY);
+    if (!layout_lacks_socket_directory(theirs))
+        return OK;
+    return settings_remove(text, "postgresql.more_socket_directories", error) == OK
+               ? settings_set(text, "postgresql.socket_directory", layout_find_socket_directory(), error)
+               : FAILED;
+}
+
+static status describe_new(char **text, const struct newcomer *newcomer, const PeerWelcome *welcome,
+                           struct error *error) {
+    char directory[PATH_MAX_LENGTH + 1], programs[PATH_MAX_LENGTH + 1];
+    const char *given = newcomer->data_directory;
+    if (name_programs(text, newcomer, welcome, programs, error) == FAILED || name_sockets(text, error) == FAILED ||
+        (given != NULL && programs_check_place(given, programs, error) == FAILED))
+        return FAILED;
+    if (given != NULL && is_occupied(given, welcome->system_identifier))
+        return error_set_hint(error, "Name a new or an empty directory.",
+                              "--data-directory: %s has the data of another PostgreSQL", given);
+    if (given != NULL)
+        return settings_set(text, "postgresql.data_directory", given, error);
+    if (settings_look(*text, "postgresql.data_directory", directory, sizeof directory) &&
+        !layout_is_foreign(directory, programs) && !is_occupied(directory, welcome->system_identifier))
+        return OK;
+    return settings_set(text, "postgresql.data_directory",
+                        STR_FORMAT("%s/%s", layout_home(programs), welcome->cluster_name), error);
 }
 
 /* The REST API of this host's Patroni has a certificate of its own. */
@@ -160,7 +178,7 @@ static status describe(char **text, const struct newcomer *newcomer, const PeerW
         return takeover_describe_place(text, newcomer->running, error) == OK
                    ? take_patronis_place(text, newcomer, error)
                    : FAILED;
-    return welcome->witness ? OK : describe_new(text, welcome, error);
+    return welcome->witness ? OK : describe_new(text, newcomer, welcome, error);
 }
 
 status join_settings(char **ret_text, const struct newcomer *newcomer, const PeerWelcome *welcome,

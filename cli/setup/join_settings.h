@@ -5,10 +5,11 @@
 
 struct newcomer {
     const char *member;
-    const char *address;         /* at which others reach it */
-    const char *interface;       /* the IP address that this host has itself; "" = not known */
-    const char *key_file;        /* where its key comes */
-    const char *state_directory; /* NULL = as there */
+    const char *address;                        /* at which others reach it */
+    const char *interface;                      /* the IP address that this host has itself; "" = not known */
+    const char *key_file;                       /* where its key comes */
+    const char *state_directory;                /* NULL = as there */
+    const char *bin_directory, *data_directory; /* of a new PostgreSQL; NULL = as there, if that fits this host */
     unsigned port, peer_port;
     bool from_backup;              /* its data comes from the latest backup */
     const struct running *running; /* the standby that it takes over; NULL = none */

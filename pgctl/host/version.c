@@ -5,6 +5,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/platform/layout.h"
 #include "base/str.h"
 #include "base/subprocess.h"
 
@@ -33,8 +34,7 @@ status version_parse(unsigned *ret_number, const char *text, struct error *error
     return OK;
 }
 
-const char *const postgresql_programs[] = {"postgres",   "initdb",         "pg_basebackup", "pg_rewind",
-                                           "pg_waldump", "pg_controldata", "psql",          NULL};
+const char *const postgresql_programs[] = {LAYOUT_PROGRAMS, NULL};
 
 status version_of_programs(unsigned *ret_number, const char *bin_directory, struct error *error) {
     const char *program = STR_FORMAT("%s/postgres", bin_directory);

@@ -26,7 +26,6 @@ START_NO_CLIENT = {  # Every other file that starts a program must ask sql_progr
     "cli/restore/keeper.c": "a restored server",
     "cli/connect/pgbouncer_config.c": "pgbouncer --version",
     "cli/connect/psql.c": "the user's own psql",
-    "cli/adopt/running.c": "pg_lsclusters",
     "daemon/container/first_database.c": "initdb, a server, and the user's init scripts, which need PostgreSQL's defaults",
     "daemon/main.c": "the command of a container",
     "guard/client.c": "the guard",

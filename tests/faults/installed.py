@@ -47,6 +47,7 @@ for path in /etc /var/lib; do
     mount -t overlay -o "lowerdir=$path,upperdir=$1/upper$path,workdir=$1/work$path" none "$path"
 done
 for path in /run /dev/shm /etc/postgresql; do mkdir -p "$path" && mount -t tmpfs none "$path"; done
+mkdir -p /run/systemd/system
 rm -rf /etc/ttorch /var/lib/ttorch /etc/hosts /etc/resolv.conf
 mount -t tmpfs -o size=1g,nr_inodes={INODES},mode=0755 none {DATA_DISK}
 install -d -o postgres -g postgres /run/postgresql {DATA_DISK}

@@ -12,6 +12,7 @@ fuzz_targets = {
   'peer': [[peer_sources, peer_pb, consensus_pb], [base_dep, raft_dep, nanopb_dep]],
   'router': [[router_packet_sources, router_config_sources], [routes_dep, jansson_dep]],
   'links': [[files('../../net/router_token.c', '../../net/routes.c', '../../model/routers.c')], [routes_dep, model_dep]],
+  'platform': [files('../../base/platform/units.c', '../../base/platform/zones.c'), [base_dep]],
   'state': [[model_sources, ttorch_pb], [base_dep, nanopb_dep]],
 }
 fuzz_arguments = ['-fsanitize=fuzzer,address,undefined', '-fno-sanitize-recover=all']

@@ -585,7 +585,7 @@ static void test_command_lines(void **state) {
         {"key --password --file /nowhere/key", EXIT_FAILED, "", "\"/nowhere/key\" contains no key"},
         {"key --add --drop", EXIT_USAGE, "", "--add and --drop cannot be combined"},
         {"--socket /nowhere/x.sock status", EXIT_FAILED, "", "could not connect to ttorchd at /nowhere/x.sock"},
-        {"status --socket=/nowhere/x.sock", EXIT_FAILED, "", "systemctl status 'ttorchd@*'"},
+        {"status --socket=/nowhere/x.sock", EXIT_FAILED, "", " is running"},
         {"haproxy-config --port", EXIT_USAGE, "", "--port needs a value: --port PORT"},
         {"haproxy-config --port http", EXIT_USAGE, "",
          "invalid value for --port: \"http\"; it must be a number from 1 to 65535"},

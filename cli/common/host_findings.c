@@ -1,0 +1,86 @@
+#include "cli/common/host_findings.h"
+
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "base/file.h"
+#include "base/platform/firewalld.h"
+#include "base/platform/selinux.h"
+
+/* One command often opens a port for all members. */
+static void add_finding(struct host_findings *findings, const struct words *text, const struct words *remedy) {
+    for (unsigned i = 0; i < findings->count; i++)
+        if (strcmp(findings->list[i].remedy, remedy->text) == 0)
+            return;
+    if (findings->count == HOST_FINDINGS_MAX)
+        return;
+    STR_SET(findings->list[findings->count].text, "%s", text->text);
+    STR_SET(findings->list[findings->count].remedy, "%s", remedy->text);
+    findings->count++;
+}
+
+static void check_port(struct host_findings *findings, struct firewalld *firewalld, unsigned port, const char *host,
+                       const char *who) {
+    struct words text, remedy;
+    if (port != 0 && firewalld_find_closed(firewalld, port, host, who, &text, &remedy))
+        add_finding(findings, &text, &remedy);
+}
+
+/* The addresses of load balancers, and of members that have not joined yet, are not known. */
+static void check_firewalld(struct host_findings *findings, const struct config *config) {
+    const struct config_member *own = &config->members[config->self];
+    struct firewalld *firewalld;
+    struct error error;
+    if (firewalld_open(&firewalld, &error) == FAILED)
+        str_append(findings->notes, sizeof findings->notes, "%s.\n", error.text);
+    if (firewalld == NULL)
+        return;
+    for (const struct config_member *other = config->members; other < config->members + config->members_count;
+         other++) {
+        if (other == own && config->members_count > 1)
+            continue;
+        check_port(findings, firewalld, own->peer_port, other->peer_host, other != own ? other->name : NULL);
+        if (config_member_has_data(other))
+            check_port(findings, firewalld, own->postgres_port, other->peer_host, other != own ? other->name : NULL);
+    }
+    bool is_everywhere = STR_IS_ONE_OF(config->http_listen, "*", "0.0.0.0", "::");
+    if (config->http_listen[0] != '\0')
+        check_port(findings, firewalld, config->http_port, is_everywhere ? own->peer_host : config->http_listen, NULL);
+    firewalld_close(firewalld);
+}
+
+/* PostgreSQL also reads files in ttorchd's directory. */
+static void check_selinux(struct host_findings *findings, const struct config *config) {
+    const char *const directories[] = {config->postgresql.data_directory, config->data_directory};
+    struct words text, remedy;
+    if (!selinux_is_enforcing())
+        return;
+    str_append(findings->notes, sizeof findings->notes, "%s\n", SELINUX_NOTE);
+    char *lock = file_read(STR_FORMAT("%s/postmaster.pid", directories[0]));
+    for (unsigned i = 0; lock != NULL && i < 2; i++)
+        if (selinux_find_wrong_label((pid_t)strtol(lock, NULL, 10), directories[i], &text, &remedy))
+            add_finding(findings, &text, &remedy);
+    free(lock);
+}
+
+static void ignore(void *user, const char *line, const char *hint) { (void)user, (void)line, (void)hint; }
+
+void host_findings_collect(struct host_findings *ret_findings, const char *settings_file) {
+    struct config *config = calloc(1, sizeof *config);
+    *ret_findings = (struct host_findings){.count = 0};
+    if (config != NULL && config_load_for_client(config, settings_file, ignore, NULL) == OK) {
+        STR_SET(ret_findings->member, "%s", config->member);
+        check_firewalld(ret_findings, config);
+        check_selinux(ret_findings, config);
+    }
+    free(config);
+}
+
+void host_findings_warn(const char *settings_file) {
+    struct host_findings findings;
+    host_findings_collect(&findings, settings_file);
+    fflush(stdout);
+    for (unsigned i = 0; i < findings.count; i++)
+        fprintf(stderr, "warning: %s\nhint: To solve this: %s\n", findings.list[i].text, findings.list[i].remedy);
+    fputs(findings.notes, stderr);
+}
