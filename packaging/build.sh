@@ -40,7 +40,8 @@ add_documents() { # as in Debian's own package, but without the web site
     done <debian/ttorch.install
     cp -r README.md debian/copyright docs/examples "$documents"
     ln -s ../examples "$documents/docs/examples"
-    find "$documents" -name __pycache__ -prune -exec rm -r {} +
+    ln -sfn ../../../../ansible/roles "$documents/examples/ansible/roles" # Ansible does not search the tarball's prefix
+    find "$root" -name __pycache__ -prune -exec rm -r {} +
     gzip --best --no-name "$root"/usr/share/man/man*/*
     for program in "$root"/usr/{bin,sbin}/*; do maps+=("$build"/*/"${program##*/}.map"); done
     /usr/bin/python3 -B packaging/bundled.py "$documents/bundled" "${maps[@]}" >"$work/bundled"

@@ -41,6 +41,7 @@ finish_package
 /usr/bin/*
 /usr/sbin/*
 /usr/lib/systemd/system/*
+/usr/share/ansible/roles/ttorch
 /usr/share/bash-completion/completions/*
 /usr/share/man/man*/*
 %dir /usr/share/doc/ttorch

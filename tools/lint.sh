@@ -6,13 +6,15 @@ new_lint_packages=("${lint_packages[@]}" python3-flake8 mypy mkdocs)
 
 lint() {
     local packages sources scripts
-    mapfile -t packages < <(missing "${lint_packages[@]}")
+    mapfile -t packages < <(missing "${lint_packages[@]}" ansible-lint)
     [ ${#packages[@]} = 0 ] || install "${packages[@]}"
     mapfile -t sources < <(git ls-files '*.c' '*.h')
     mapfile -t scripts < <(git grep -lE '^#!/bin/(ba)?sh' -- ':!*.md')
     say "shellcheck, codespell"
     shellcheck -x --check-sourced -e SC2016,SC2064 "${scripts[@]}"
     git ls-files ':!tests/fuzz/corpus' | xargs codespell
+    say "ansible-lint"
+    PYTHONDONTWRITEBYTECODE=1 ansible-lint --offline -q ansible/roles/ttorch </dev/null
     say "clang-format"
     clang-format --version | grep -q 'version 14\.' || say "this is not the clang-format 14 that the code is laid out with"
     clang-format --dry-run -Werror "${sources[@]}"

@@ -1,7 +1,7 @@
 # shellcheck shell=bash
 # A part of ./dev: each kind of tests, and all of them.
 
-host_packages=(mmdebstrap systemd-container e2fsprogs iproute2 ansible-core) # hosts that boot
+host_packages=(mmdebstrap systemd-container e2fsprogs iproute2 ansible-core createrepo-c rpm) # hosts that boot
 
 # timed NAME COMMAND...: says how long it took.
 timed() {

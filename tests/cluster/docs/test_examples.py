@@ -1,27 +1,27 @@
-"""The settings files that docs/examples write with Ansible and cloud-init are valid."""
-import json
+"""The settings files that the Ansible role and the example for cloud-init write are valid."""
 import subprocess
 
-import jinja2
 import pytest
 import yaml
 
 from cluster import BUILD, SOURCE, as_user, free_ports, give, postgres_programs
+from test_ansible_plan import NAMES, empty, make_file, others
 
 EXAMPLES = SOURCE / "docs/examples"
-HOSTS = {f"m{number}": {"ansible_host": f"10.0.0.{number}"} for number in (1, 2, 3)}
 
 
 def from_ansible():
     """What the role writes on m2, with a setting of each kind."""
-    role = EXAMPLES / "ansible/roles/ttorch"
-    values = yaml.safe_load((role / "defaults/main.yml").read_text(encoding="utf-8"))
-    values |= {"ttorch_parameters": {"work_mem": "64MB"}, "ttorch_hba": ["host all app 10.0.0.0/8 scram-sha-256"],
-               "ttorch_settings": {"http": {"listen": "0.0.0.0"}}}
-    environment = jinja2.Environment(trim_blocks=True, undefined=jinja2.StrictUndefined)  # as Ansible has it
-    environment.filters["to_json"] = json.dumps
-    template = environment.from_string((role / "templates/ttorch.yaml.j2").read_text(encoding="utf-8"))
-    return template.render(values, inventory_hostname="m2", groups={"ttorch": list(HOSTS)}, hostvars=HOSTS)
+    return make_file([empty(name) for name in NAMES], "m2", parameters={"work_mem": "64MB"},
+                     hba=["host all app 10.0.0.0/8 scram-sha-256"], settings={"http": {"listen": "0.0.0.0"}})["text"]
+
+
+def from_ansible_for_a_successor():
+    return make_file([empty("m1"), *others()])["text"]
+
+
+def from_ansible_for_a_witness():
+    return make_file([empty("m1"), empty("m2"), empty("m3", is_witness=True)], "m3")["text"]
 
 
 def from_cloud_init():
@@ -30,7 +30,7 @@ def from_cloud_init():
     return next(file["content"] for file in yaml.safe_load(text)["write_files"] if file["path"] == "/etc/ttorch/ttorch.yaml")
 
 
-@pytest.mark.parametrize("write", [from_ansible, from_cloud_init])
+@pytest.mark.parametrize("write", [from_ansible, from_ansible_for_a_successor, from_ansible_for_a_witness, from_cloud_init])
 def test_settings(write, tmp_path_factory):
     directory = tmp_path_factory.mktemp("example")
     for path in directory.parents:
@@ -38,7 +38,7 @@ def test_settings(write, tmp_path_factory):
             path.chmod(0o755)
     give(directory)
     text = write()
-    assert list(yaml.safe_load(text)["members"]) == list(HOSTS)
+    assert list(yaml.safe_load(text)["members"]) == NAMES
     key = directory / "cluster.key"
     subprocess.run(as_user([BUILD / "cli/ttorch", "key", "--file", key]), check=True, stdout=subprocess.DEVNULL)
     programs, port = postgres_programs(), free_ports(1)[0]
