@@ -101,17 +101,18 @@ make_rpm() {
         "$work/ttorch.spec"
 }
 
-# The LGPL asks that users can get the source from the same place as the programs. The machine's apt sources stay as they are.
+# The LGPL asks that users can get the source from the same place as the programs, unless a library makes an exception.
+# The machine's apt sources stay as they are.
 make_sources() {
     local name=ttorch-$version-sources apt libraries
     mkdir -p "$work/$name/"{ttorch,libraries} "$work/lists/partial"
     git ls-files -z --cached --others --exclude-standard | tar -c --null -T - | tar -x -C "$work/$name/ttorch"
     apt-get indextargets --format '$(RELEASE) $(LABEL) $(REPO_URI)' 'Created-By: Packages' |
-        sed -n -e 's/^\(bookworm\) Debian \(.*\)/deb-src \2 \1 main\ndeb-src \2 \1-backports main/p' \
-            -e 's/^\(bookworm-security\) Debian-Security \(.*\)/deb-src \2 \1 main/p' | sort -u >"$work/sources.list"
+        sed -n -e 's/^\(bookworm\) Debian \(.*\)/deb-src \2 \1 main/p' \
+            -e 's/^\(bookworm-security\) Debian-Security \(.*\)/deb-src \2 \1 main/p' | awk '!seen[$0]++' >"$work/sources.list"
     apt=(apt-get -qq -o "Dir::Etc::sourcelist=$work/sources.list" -o Dir::Etc::sourceparts=/dev/null -o "Dir::State::lists=$work/lists"
         -o Dir::Cache::pkgcache= -o Dir::Cache::srcpkgcache= -o APT::Sandbox::User=root)
-    mapfile -t libraries < <(awk '$1 != "glibc" && $1 !~ /^gcc-/ { print $1 "=" $2 }' "$work/bundled")
+    mapfile -t libraries < <(awk '$3 ~ /GPL/ && $4 != "WITH" && $1 != "glibc" { print $1 "=" $2 }' "$work/bundled")
     "${apt[@]}" update
     (cd "$work/$name/libraries" && "${apt[@]}" source --download-only --only-source "${libraries[@]}")
     archive "$name" "$name"

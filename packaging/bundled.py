@@ -39,8 +39,9 @@ adds to every program.
 ## Replace a library
 
 The LGPL lets you change its libraries, link ttorch with your version, and reverse engineer the programs to debug that change.
-The archive `ttorch-VERSION-sources.tar.gz` is published beside this package. It has the source of ttorch and of each library above,
-except glibc and gcc. On Debian 12:
+The archive `ttorch-VERSION-sources.tar.gz` is published beside this package. It has the source of ttorch, libmicrohttpd and
+libseccomp. Debian has the source of the other libraries; the licences of libraft and of glibc's routines allow static linking.
+On Debian 12:
 
 1. Unpack the library with `dpkg-source -x NAME.dsc`, change it, and build it with `dpkg-buildpackage --build=binary`.
 2. Install the resulting packages, including the `-dev` package.

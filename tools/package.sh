@@ -42,9 +42,11 @@ package_in_debian_12() (
     rm -rf "$root/portable"
     mkdir -p "$root/portable" build
     git ls-files -z --cached --others --exclude-standard | tar -c --null -T - | tar -x --touch -C "$root/portable"
-    # shellcheck disable=SC2016 # the root's shell expands them
+    # The programs will contain these libraries, so they need their security updates.
+    [ -z "$security" ] || echo "deb $security bookworm-security main" >"$root/etc/apt/sources.list.d/security.list"
     quietly inside "$root" sh -ec 'cd /portable
         apt-get -qq update
+        apt-get -qy upgrade
         apt-get -qy build-dep --no-install-recommends ./
         apt-get -qy install --no-install-recommends git "$@"
         git init --quiet' package "${portable_packages[@]}"
