@@ -125,6 +125,7 @@ test_hosts() { # test_hosts [--all] [PYTEST ARGUMENT...]
     mapfile -t packages < <(missing "${host_packages[@]}")
     [ ${#packages[@]} = 0 ] || install "${packages[@]}"
     export TTORCH_ROOTS=${TTORCH_ROOTS:-/var/cache/ttorch-test-hosts}
+    [ ${#wanted[@]} != 0 ] || ! command -v micromamba >/dev/null || quietly tests/hosts/el9.sh # the tests reach no network
     for release in $releases; do
         say "Debian $release for the hosts, and the package for it"
         quietly tests/hosts/prepare.sh "$release"

@@ -18,6 +18,8 @@ test('documents', system_python, args: [files('documents.py'), meson.project_sou
      suite: 'checks')
 test('commands', system_python, args: [files('commands.py'), meson.project_source_root()], protocol: 'tap',
      suite: 'checks')
+test('oldest', system_python, args: [files('oldest.py'), meson.project_source_root()], protocol: 'tap',
+     suite: 'checks', timeout: 120)
 test('versions', system_python, args: [files('versions.py'), meson.project_source_root()], protocol: 'tap',
      suite: 'checks')
 test('second_try', system_python, args: [files('second_try.py'), meson.project_source_root()], protocol: 'tap',
