@@ -65,10 +65,12 @@ void lag_step(struct core *core) {
     }
 }
 
+/* In a released cluster, the primary's ttorchd leaves while the standbys go on streaming. Their data would seem to
+ * grow old, and they would lose their readers. */
 int64_t lag_ms(const struct core *core, const Member *member, nsec now) {
     nsec current_at = core->lag.members[member_place(member->id)].current_at;
     nsec until = core->lag.closed_at != 0 ? core->lag.closed_at : now;
-    if (member->witness || member->id == core->topology.primary.member)
+    if (member->witness || member->id == core->topology.primary.member || core_is_released(core))
         return 0;
     return current_at != 0 ? (int64_t)msec_between(current_at, until) : LAG_UNKNOWN;
 }

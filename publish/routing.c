@@ -61,9 +61,7 @@ void routing_make(const struct view *view, const struct config *config, Routes *
     routes->cluster_id = topology->cluster_id;
     COPY_TEXT(routes->cluster_name, topology->cluster_name);
     COPY_TEXT(routes->member, view->name);
-    /* In a released cluster, one ttorchd after the other ends while its PostgreSQL runs on. The remaining members would
-     * withdraw healthy replicas, and nobody would correct that. Routers ignore routes that are not fresh. */
-    routes->fresh = view->fresh && topology->intent.kind != INTENT_RELEASE;
+    routes->fresh = view->fresh;
     routes->epoch = topology->epoch;
     routes->index = topology->index;
     routes->sealed = topology->sealed;

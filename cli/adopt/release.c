@@ -46,8 +46,8 @@ static int release_cluster(const struct client *client, const struct cluster_sta
                 member->name);
     long long routers = number_of(json_object_get(own->json, "routers"), "count");
     if (routers > 0)
-        printf("The cluster has %lld router%s; \"ttorch router list\" names them. A router keeps its last routes, and "
-               "follows no later change of the primary. A new cluster does not know it: run \"ttorch leave\" on its "
+        printf("The cluster has %lld router%s; \"ttorch router list\" names them. Point applications at "
+               "PostgreSQL directly first. A new cluster does not know a router: run \"ttorch leave\" on its "
                "host, then \"ttorch router add\" and \"ttorch join\" again.\n",
                routers, plural((unsigned long long)routers));
     printf("Every PostgreSQL of %s keeps running without ttorch, and its standbys keep streaming. There is no "

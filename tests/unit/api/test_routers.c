@@ -122,16 +122,6 @@ static void test_routes(void **state) {
     assert_routes("m1; m2; m3; m1:7432 sealed");
 }
 
-static void test_routes_of_a_released_cluster_are_not_fresh(void **state) {
-    (void)state;
-    static Routes routes;
-    routing_make(&world.view, &world.config, &routes);
-    assert_true(routes.fresh);
-    world.topology.intent.kind = INTENT_RELEASE;
-    routing_make(&world.view, &world.config, &routes);
-    assert_false(routes.fresh);
-}
-
 /* ---- what operators see ---- */
 
 static void assert_summary(const char *expected) {
@@ -172,10 +162,8 @@ static void test_summary(void **state) {
 }
 
 int main(void) {
-    const struct CMUnitTest tests[] = {cmocka_unit_test_setup(test_changes, set_up),
-                                       cmocka_unit_test_setup(test_a_full_list_in_a_snapshot, set_up),
-                                       cmocka_unit_test_setup(test_routes, set_up),
-                                       cmocka_unit_test_setup(test_routes_of_a_released_cluster_are_not_fresh, set_up),
-                                       cmocka_unit_test_setup(test_summary, set_up)};
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup(test_changes, set_up), cmocka_unit_test_setup(test_a_full_list_in_a_snapshot, set_up),
+        cmocka_unit_test_setup(test_routes, set_up), cmocka_unit_test_setup(test_summary, set_up)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

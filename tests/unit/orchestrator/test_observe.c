@@ -239,6 +239,20 @@ static void test_the_data_of_a_former_primary_is_recent(void **state) {
     assert_in_range(age_of(1), 0, 600);
 }
 
+/* The primary's ttorchd leaves first, while its PostgreSQL goes on sending. */
+static void test_no_data_is_old_in_a_released_cluster(void **state) {
+    (void)state;
+    member_starts(2);
+    primary_is_heard();
+    member_streams(3);
+    primary_writes_for(2000, true);
+    replicated.topology.intent = (Intent){.kind = INTENT_RELEASE, .from = 1, .epoch = 3};
+    snapshot_comes();
+    primary_writes_for(10000, false);
+    assert_int_equal(age_of(2), 0);
+    assert_int_equal(age_of(3), 0);
+}
+
 /* A clone of a large database takes hours: `ttorch status` says how far it is. */
 static void test_what_it_is_doing(void **state) {
     (void)state;
@@ -270,6 +284,7 @@ int main(void) {
         cmocka_unit_test(test_what_it_is_doing),
         cmocka_unit_test(test_how_old_the_data_of_a_standby_is),
         cmocka_unit_test(test_the_data_of_a_former_primary_is_recent),
+        cmocka_unit_test(test_no_data_is_old_in_a_released_cluster),
     };
     return run_twice(tests);
 }
