@@ -7,6 +7,8 @@
 
 void merge_restore(struct merge *merge, const Routes *stored) {
     merge->routes = *stored;
+    for (unsigned i = 0; i < stored->servers_count; i++)
+        merge->routes.servers[i].drains = false; /* the announced stop may be long over */
     merge->has_routes = merge->is_stored = true;
 }
 

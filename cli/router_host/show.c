@@ -30,10 +30,21 @@ static const char *describe_news(const struct router_state *state, const char *m
     return "";
 }
 
+/* A server that drains gets no new connections, also once it has stopped. */
+static bool gets_writes(const Routes *routes, const RouteServer *server) {
+    return server != NULL && server == local_router_primary(routes) && !server->drains;
+}
+
+static bool gets_reads(const Routes *routes, const RouteServer *server) {
+    for (const RouteServer *other = routes->servers; other < routes->servers + routes->servers_count; other++)
+        if (other->reads && !other->drains)
+            return server != NULL && server->reads && !server->drains;
+    return routes->read_primary && gets_writes(routes, server);
+}
+
 static void add_row(struct table *table, const struct router_state *state, const char *member) {
     const RouteServer *server = local_router_server(&state->routes, member);
-    bool writes = server != NULL && server == local_router_primary(&state->routes),
-         reads = server != NULL && server->reads;
+    bool writes = gets_writes(&state->routes, server), reads = gets_reads(&state->routes, server);
     const char *news = describe_news(state, member);
     char place[HOST_PLACE_MAX] = "";
     if (server != NULL)
@@ -62,8 +73,9 @@ static void print_routes(FILE *out, const struct router_state *state, bool colou
     const RouteServer *primary = local_router_primary(routes);
     const RouterReport *report = &state->report;
     const char *dot = text_separator();
-    fprintf(out, "router of %s%sepoch %" PRIu32 "%s%s%s\n", routes->cluster_name, dot, routes->epoch, dot,
-            primary != NULL ? "primary " : "no primary: new writers wait", primary != NULL ? primary->name : "");
+    fprintf(out, "router of %s%sepoch %" PRIu32 "%s%s%s%s\n", routes->cluster_name, dot, routes->epoch, dot,
+            primary != NULL ? "primary " : "no primary", primary != NULL ? primary->name : "",
+            gets_writes(routes, primary) ? "" : ": new writers wait");
     local_router_print_urls(out, state);
     fprintf(out,
             "connections: %" PRIu32 " for writes, %" PRIu32 " for reads, %" PRIu32 " waiting, %" PRIu64
@@ -77,8 +89,7 @@ static status check_news(const struct router_state *state, struct error *error) 
         return error_set(error, "the router is connected to no member%s%s", state->trouble[0] != '\0' ? ": " : "",
                          state->trouble);
     if (!state->has_routes || !state->routes.fresh)
-        return error_set(error,
-                         "no member that the router reaches has contact with the majority, or the cluster is released");
+        return error_set(error, "no member that the router reaches has contact with the majority");
     return OK;
 }
 
@@ -115,5 +126,8 @@ status router_check_ready(struct error *error) {
         return local_router_refuse_stopped(error);
     if (check_news(&state, error) == FAILED)
         return FAILED;
-    return local_router_primary(&state.routes) != NULL ? OK : error_set(error, "there is no primary");
+    const RouteServer *primary = local_router_primary(&state.routes);
+    if (primary == NULL)
+        return error_set(error, "there is no primary");
+    return primary->drains ? error_set(error, "the primary %s gets no new connections", primary->name) : OK;
 }

@@ -262,8 +262,11 @@ static int run(void) {
     if (given.host == NULL || given.token == NULL)
         return program_complain(&verb_join, "HOST and TOKEN are required; to get the complete command, run \"ttorch "
                                             "member add NAME\" or \"ttorch router add NAME\" on a member");
-    if (strcmp(given.token, "-") == 0)
+    if (strcmp(given.token, "-") == 0) {
         given.token = read_token();
+        if (given.token[0] == '\0')
+            return program_complain(&verb_join, "no token on standard input; put it on the first line");
+    }
     host_make_absolute(&given.file);
     host_make_absolute(&given.key_file);
     host_make_absolute(&given.state_directory);

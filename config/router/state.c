@@ -30,8 +30,9 @@ static json_t *make_text(const char *text) {
 static json_t *make_routes(const Routes *routes) {
     json_t *servers = json_array(), *sources = json_array();
     for (const RouteServer *at = routes->servers; at < routes->servers + routes->servers_count; at++)
-        json_array_append_new(servers, json_pack("{ss ss si ss sb}", "name", at->name, "host", at->host, "port",
-                                                 (int)at->port, "address", at->address, "reads", at->reads));
+        json_array_append_new(servers, json_pack("{ss ss si ss sb sb}", "name", at->name, "host", at->host, "port",
+                                                 (int)at->port, "address", at->address, "reads", at->reads, "drains",
+                                                 at->drains));
     for (const RouteSource *at = routes->sources; at < routes->sources + routes->sources_count; at++)
         json_array_append_new(sources,
                               json_pack("{ss ss si}", "name", at->name, "host", at->host, "port", (int)at->port));
@@ -87,6 +88,7 @@ static bool get_port(uint32_t *ret_port, const json_t *object, const char *key) 
 
 static bool get_server(RouteServer *server, const json_t *object) {
     server->reads = get_flag(object, "reads");
+    server->drains = get_flag(object, "drains");
     return GET_TEXT(server->name, object, "name") && GET_TEXT(server->host, object, "host") &&
            get_port(&server->port, object, "port") && GET_TEXT(server->address, object, "address");
 }

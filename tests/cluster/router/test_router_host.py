@@ -102,7 +102,7 @@ def test_refusals_write_nothing(host):
                               ("--port 6000 --read-port 6000", 1, "are both 6000"), ("--listen db1", 1, "not an IP address"),
                               ("--file /router.env", 1, "Run this command as root")]:
         assert words in host.join(more, code)
-    assert "incomplete token" in host.type("ttorch join 10.0.0.1 -", 2)
+    assert "no token on standard input" in host.type("ttorch join 10.0.0.1 -", 2)
     token = host.token
     host.token = token[:-1]
     assert "token is damaged" in host.join(host.ports(), 2)
@@ -143,3 +143,19 @@ def test_join_warns_of_pg_hba_and_open_ports(host):
     host.cluster.wait(lambda: "warning" not in host.join(), 30, "join is admitted again")
     said = host.join(f"--listen '*' --port {free_ports(1)[0]}")
     assert "pg_hba.conf cannot" in said and f"reads:  postgresql://app@127.0.0.1:{host.read_port}/app" in said
+
+
+def test_status_shows_that_a_stopped_primary_gets_nothing(host):
+    host.start_as_printed(host.join(host.ports()))
+    primary = host.cluster.primary()
+    host.cluster.wait(lambda: "to finish" in primary.get("/v1/jobs/plan?kind=restart")["text"], 20, "a stop would drain")
+    primary.ttorch("pause", "1h")
+    try:
+        assert "no new readers" in primary.ttorch("stop", primary.name, "--yes")
+        shown = host.cluster.wait(lambda: f"primary {primary}: new writers wait" in (now := host.type("ttorch status")) and now,
+                                  10, "the router says that writers wait")
+        assert re.search(rf"^{primary} +\S+ +- ", shown, re.MULTILINE), shown
+        host.type("ttorch status --wait=0.1", 1)
+    finally:
+        primary.ttorch("start", primary.name, check=False)
+        primary.ttorch("resume", "--yes")

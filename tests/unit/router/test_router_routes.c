@@ -136,6 +136,13 @@ static void test_a_member_knows_its_own_server_best(void **state) {
     assert_false(merge.routes.servers[0].drains);
 }
 
+static void test_no_stored_server_drains(void **state) {
+    (void)state;
+    static const Routes stored = {.servers_count = 1, .servers = {{.drains = true}}};
+    merge_restore(&merge, &stored);
+    assert_false(merge.routes.servers[0].drains);
+}
+
 static void test_no_server_drains_without_news(void **state) {
     (void)state;
     HEAR("m1", "m1", 1, 10, .drains = "1");
@@ -273,6 +280,7 @@ int main(void) {
         TEST(test_routes_do_not_go_back_for_one_member),
         TEST(test_the_last_among_equals_counts),
         TEST(test_a_member_knows_its_own_server_best),
+        TEST(test_no_stored_server_drains),
         TEST(test_no_server_drains_without_news),
         TEST(test_a_recovered_cluster_wins_over_the_former_one),
         TEST(test_stored_routes_yield_to_another_cluster_but_not_to_a_late_member),
