@@ -307,13 +307,17 @@ static const struct option cancel_options[] = {
      &given.number, .minimum = 0, .maximum = 4294967295, .likely = true},
     {0}};
 
+static bool is_for_later(const json_t *job) {
+    return number_of(job, "at_ms") > 0 && strcmp(text_of(job, "phase"), "waiting") == 0;
+}
+
 /* The one under way, before one for later. NULL: there is none, or the daemon will say what is wrong. */
 static const json_t *find_request(const struct cluster_status *cluster) {
     const json_t *job, *found = NULL;
     size_t i;
     json_array_foreach(cluster->jobs, i, job) {
         bool is_asked_for = given.number == 0 || (json_int_t)given.number == number_of(job, "number");
-        if (is_asked_for && (found == NULL || number_of(job, "at_ms") <= 0))
+        if (is_asked_for && (found == NULL || !is_for_later(job)))
             found = job;
     }
     return found;
@@ -339,8 +343,10 @@ static int run_cancel(void) {
     if (cluster == NULL || check_is_clear(cluster) != EXIT_DONE)
         return EXIT_FAILED;
     const json_t *job = find_request(cluster);
-    if (job == NULL && given.number == 0 && json_is_object(cluster->switchover))
-        return cli_fail("Follow it with \"ttorch status\".", "a switchover is under way, and cannot be cancelled");
+    if ((job == NULL || is_for_later(job)) && given.number == 0 && json_is_object(cluster->switchover))
+        return cli_fail(job == NULL ? "Follow it with \"ttorch status\"."
+                                    : "To cancel a scheduled request, name it with --number N.",
+                        "a switchover is under way, and cannot be cancelled");
     json_int_t number = job != NULL ? number_of(job, "number") : given.number;
     int code = cli_post(&client, "/v1/jobs/cancel", json_pack("{s:I}", "number", number));
     if (code == EXIT_DONE && strcmp(text_of(job, "kind"), "restore") == 0)

@@ -44,6 +44,8 @@ def test_a_switchover_waits_for_a_transaction_and_a_pool_sees_no_error(routed):
     old = cluster.primary()
     router.query("CREATE TABLE orders (number int)")
     pool = sqlalchemy.create_engine(f"postgresql://postgres@127.0.0.1:{router.port}/postgres", pool_pre_ping=True)
+    old.ttorch("restart", "--at", "+2h", "--yes")
+    cluster.wait(lambda: old.status()["jobs"], 20, "a restart is scheduled")
     wait_for_log = watch_log(old)
     with ThreadPoolExecutor() as threads:
         with pool.begin() as transaction:
@@ -60,6 +62,8 @@ def test_a_switchover_waits_for_a_transaction_and_a_pool_sees_no_error(routed):
         switchover.result()
     pool.dispose()
     assert cluster.wait_new_primary(old).query("SELECT array_agg(number ORDER BY number) FROM orders") == [1, 2, 3, 4]
+    cluster.wait(lambda: not old.status()["switchover"], 20, "the switchover has ended")
+    assert "Cancelled: restart" in old.ttorch("cancel")
 
 
 def test_an_advisory_lock_is_held_until_the_stop(routed):
