@@ -69,7 +69,8 @@ static const char common[] =
 
 #define HOLD_MS 15000U
 
-/* A check must connect within both `inter` and `timeout connect`, and HAProxy counts a TLS handshake as connecting. */
+/* A check must connect within both `inter` and `timeout connect`, and HAProxy counts a TLS handshake as connecting.
+ * Three times `fastinter` must exceed `inter`, so that the hold begins before a primary's fourth failed check. */
 static void print_times(FILE *out, const struct checks *checks) {
     bool has_tls = checks->tls[0] != '\0';
     unsigned connect_ms = has_tls ? 500 : 250, inter_ms = has_tls ? 500 : 200;
@@ -78,8 +79,8 @@ static void print_times(FILE *out, const struct checks *checks) {
         "    # A new connection tries again for %u s. It waits at the server \"hold\", a closed port, while there is "
         "no other.\n"
         "    timeout connect %ums\n    retries %u\n    option redispatch 1\n"
-        "    default-server inter %ums fastinter 100ms downinter 200ms rise 1 init-addr last,libc,none\n",
-        HOLD_MS / 1000, connect_ms, HOLD_MS / connect_ms, inter_ms);
+        "    default-server inter %ums fastinter %ums downinter 200ms rise 1 init-addr last,libc,none\n",
+        HOLD_MS / 1000, connect_ms, HOLD_MS / connect_ms, inter_ms, inter_ms / 2);
 }
 
 /* HAProxy uses only the first backup server that is UP. After a quick failover that can still be the lost primary,

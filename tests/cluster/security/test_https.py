@@ -92,4 +92,5 @@ def test_clients_need_a_certificate(make_cluster):
     printed = secured.member.ttorch("haproxy-config", "--check-ca", files["ca.pem"], "--check-cert", "/both.pem")
     assert f"check port {secured.port} check-ssl verify required ca-file {files['ca.pem']} crt /both.pem" in printed
     assert "timeout connect 500ms\n    retries 30\n" in printed and "default-server inter 500ms" in printed, "time for the handshake"
+    assert "fastinter 250ms" in printed, "the hold begins before the fourth failed check"
     assert "--check-cert" in secured.member.ttorch("haproxy-config", check=False).stderr
