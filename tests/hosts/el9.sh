@@ -2,8 +2,7 @@
 # el9.sh: makes $TTORCH_ROOTS/el9, which imitates RHEL 9 with PostgreSQL 17 in PGDG's layout. It has RHEL's glibc 2.34. conda-forge's builds
 # stand in for the rest: libcurl 7.76, GnuTLS 3.7.6, libpq 13, libsystemd 249, bash as /bin/sh, and a few tools. It has no systemd.
 set -euo pipefail
-cd "$(dirname "$0")/../.."
-source tests/hosts/root.sh
+roots=${TTORCH_ROOTS:-/var/cache/ttorch-test-hosts}
 root=$roots/el9
 parts=$roots/el9-parts
 
