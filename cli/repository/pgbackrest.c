@@ -182,12 +182,13 @@ static void find_other(const struct backups *backups, char ret_other[static NAME
         ret_other[0] = '\0';
 }
 
-/* pgBackRest only warns of an unknown option in its file, and continues without it. */
+/* pgBackRest only warns of an unknown option in its file, and continues without it. Even its help reads
+ * /etc/pgbackrest.conf by default, which only the user postgres can. */
 static status check_names(const char *settings, struct error *error) {
     char name[96], output[16384];
     for (const char *at = settings; *at != '\0'; at += strcspn(at, "\n") + 1) {
         snprintf(name, sizeof name, "%.*s", (int)strcspn(at, "=\n"), at);
-        const char *const argv[] = {"pgbackrest", "help", "backup", name, NULL};
+        const char *const argv[] = {"pgbackrest", "--config=/dev/null", "help", "backup", name, NULL};
         if (run_and_read_all(argv, output, sizeof output, error) == OK || output[0] == '\0') /* it is not installed */
             continue;
         if (strcmp(name, "repo1-sftp-host") == 0)
