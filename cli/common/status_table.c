@@ -480,6 +480,9 @@ static void note_cell(struct table *table, const struct member_status *member) {
         str_append(text, sizeof text, "%s%s%s", activity, *activity != '\0' && *trouble != '\0' ? "; " : "", trouble);
     else if (member->maintenance)
         text[strlen(text) - 2] = '\0';
+    if (*member->hostaddr != '\0' && member_answers(member))
+        str_append(text, sizeof text, "%sthe lookup of its name is slow or fails here; its last address was %s",
+                   *text != '\0' ? "; " : "", member->hostaddr);
     table_cell(table, *trouble != '\0' ? RED : PLAIN, text);
 }
 

@@ -417,6 +417,12 @@ static void test_dsn_without_names(void **state) {
     assert_int_equal(make_dsn(json, &(struct dsn){.session = "any"}, &text, &error), OK);
     assert_non_null(strstr(text, "host=10.0.0.1,10.0.0.2,10.0.0.3 hostaddr=,10.0.0.2, port="));
     free(text);
+    size_t length;
+    FILE *out = open_memstream(&text, &length);
+    print_status(out, json, false);
+    fclose(out);
+    assert_non_null(strstr(text, "the lookup of its name is slow or fails here; its last address was 10.0.0.2"));
+    free(text);
     json_decref(json);
 }
 
