@@ -177,6 +177,14 @@ static status make_parent(const char *path, struct error *error) {
     return path_create_directory(parent, 0700) && access(parent, W_OK | X_OK) == 0 ? OK : refuse_access(parent, error);
 }
 
+/* The directory is missing if /run is an empty file system in memory. */
+static status make_socket_directory(const char *path, struct error *error) {
+    if (path_create_directory(path, 0755) && access(path, W_OK | X_OK) == 0)
+        return OK;
+    (void)error_set(error, "user id %u cannot write to %s: %s", (unsigned)geteuid(), path, strerror(errno));
+    return error_hint(error, "Mount a tmpfs with mode 1777 there, or set TTORCH_POSTGRESQL_SOCKET_DIRECTORY=/tmp.");
+}
+
 /* Kubernetes gives a group access to all files at each mount. PostgreSQL and the guard refuse that. */
 static int close_entry(const char *path, const struct stat *info, int kind, struct FTW *place) {
     (void)place;
@@ -189,6 +197,8 @@ status volume_claim(const struct config *config, struct error *error) {
     const char *own = config->data_directory, *data = config->postgresql.data_directory;
     struct stat info;
     if (make_parent(own, error) != OK || (has_data(config) && make_parent(data, error) != OK))
+        return FAILED;
+    if (has_data(config) && make_socket_directory(config->postgresql.socket_directory, error) != OK)
         return FAILED;
     if (!path_create_directory(own, 0700) || access(own, W_OK | X_OK) != 0)
         return refuse_access(own, error);

@@ -17,6 +17,7 @@ TYPED = {  # the test that types all commands of a page, or those in its blocks 
     "clients/LIBPQ.md": "cluster/clients/test_clients.py",
     "CONCEPTS.md": "cluster/docs/test_docs.py",
     "CONFIGURATION.md": "cluster/docs/test_commands.py",
+    "CONTAINERS.md": "image/test_podman.py",
     "DNS.md": "cluster/clients/test_dns.py",
     "DISASTER_RECOVERY.md": "cluster/docs/test_commands.py",
     "EXISTING_CLUSTERS.md": "hosts/test_takeover.py",

@@ -1,0 +1,160 @@
+"""ttorchd as process 1, with variables and a volume. tests/image has the real image, with podman."""
+import gzip
+import os
+import signal
+
+import pytest
+
+from containers import VOLUME, Container, Site, read_proc, wait
+
+
+@pytest.fixture
+def site(limit):
+    made = Site()
+    yield made
+    made.close()
+
+
+def test_what_is_not_honoured_is_refused(site):
+    member = site.members[0]
+    for changes, message in [
+        ({"TTORCH_LAESE": "3s"}, "TTORCH_LAESE: unknown variable\nhint: Did you mean TTORCH_LEASE?"),
+        ({"TTORCH_MEMBERS": None}, "Set TTORCH_MEMBERS to"),
+        ({"TTORCH_KEY": None}, "Set TTORCH_KEY_FILE or TTORCH_KEY"),
+        ({"TTORCH_ROUTERS_TOKEN_FILE": "/test/hosts"}, "TTORCH_ROUTERS_TOKEN_FILE: routers.token_file: this is not a router's token"),
+        ({"POSTGRES_PASSWORD": None}, "the superuser of a new cluster needs a password"),
+        ({"POSTGRES_PASSWORD_FILE": "/test/token"}, "POSTGRES_PASSWORD and POSTGRES_PASSWORD_FILE are both set"),
+        ({"POSTGRES_USER": "ttorch"}, "is the replication role"),
+        ({"POSTGRES_HOST_AUTH_METHOD": "scram"}, "POSTGRES_HOST_AUTH_METHOD: "),
+        ({"POSTGRES_INITDB_WALDIR": "/wal"}, "POSTGRES_INITDB_WALDIR is not supported"),
+        ({"POSTGRES_INITDB_ARGS": "--pgdata=/other"}, "POSTGRES_INITDB_ARGS: --pgdata is not supported"),
+        ({"POSTGRES_INITDB_ARGS": "--locale=$(id)"}, "could not split the value"),
+        ({"PGPORT": "5555"}, "PGPORT is not supported"),
+    ]:
+        assert message in member.refusal(**changes)
+    member.command = ("postgres", "-c", "max_connections=200")
+    assert "TTORCH_POSTGRESQL_PARAMETERS" in member.refusal()
+    assert [path.name for path in member.volume.iterdir()] == ["lost+found"]
+
+
+def test_a_volume_is_checked_before_it_is_used(site):
+    first, second, _ = site.members
+    (first.volume / "PG_VERSION").write_text("15\n", encoding="utf-8")
+    assert f"{VOLUME} has PostgreSQL's data at its top" in first.refusal()
+    assert f"{VOLUME} has PostgreSQL's data, but" in first.refusal(PGDATA="/var/lib/postgresql/18/docker")
+    (first.volume / "pgdata").mkdir()
+    (first.volume / "PG_VERSION").rename(first.volume / "pgdata/PG_VERSION")
+    (first.volume / "pgdata/postmaster.pid").write_text("1\n", encoding="utf-8")
+    assert "the PostgreSQL of another container may use this data" in first.refusal()
+
+    os.chown(second.volume, 0, 0)
+    second.volume.chmod(0o755)
+    assert f"cannot write to {VOLUME}" in second.refusal()
+    assert "Mount a tmpfs" in second.refusal(root=True, TTORCH_POSTGRESQL_SOCKET_DIRECTORY="/run/missing")
+    second.start(root=True)
+    wait(lambda: "runs as member db2" in second.log(), "it starts")
+    assert all("\nUid:\t0\t" not in read_proc(pid, "status") for pid in second.processes())
+    assert "waiting for db1" in second.run("ttorch", "check", "--local").stdout
+    twin = Container(site, "twin", second.variables)
+    twin.volume = first.volume = second.volume
+    assert "another container uses it" in twin.refusal(TTORCH_MEMBER="db2")
+    assert "belongs to the member db2, but this container is db1" in first.refusal()
+    second.send(signal.SIGINT)
+    assert second.wait_exit() == 0
+
+
+def found_after_a_kill_and_a_failure(site):
+    """A cluster has the effects of all scripts once, or no data."""
+    first = site.members[0]
+    site.write(site.scripts / "1.sql", "CREATE TABLE steps (step text); INSERT INTO steps VALUES ('sql ' || current_setting('work_mem'))")
+    site.write(site.scripts / "2.sh", "export WORD=sourced; docker_process_sql <<<\"INSERT INTO steps VALUES ('$WORD')\"")
+    site.write(site.scripts / "3.sh",
+               "#!/bin/sh\npsql -U \"$POSTGRES_USER\" \"$POSTGRES_DB\" -c \"INSERT INTO steps VALUES ('not $WORD')\"", 0o755)
+    site.write(site.scripts / "4.sql.gz", gzip.compress(b"INSERT INTO steps VALUES ('gzip')"))
+    site.write(site.scripts / "5.sh", "touch /test/reached; sleep 600")
+    site.write(site.scripts / "README", "no script")
+    for container in (*site.members, site.router):
+        container.start()
+    wait((site.shared / "reached").exists, "the last script runs")
+    assert not any(container.is_healthy() for container in (*site.members, site.router))
+    assert first.run("pg_isready").returncode != 0 and first.run("pg_isready", "-h", "db1").returncode != 0
+    first.kill()
+
+    site.write(site.scripts / "5.sh", "exit 0")
+    first.start()
+    wait(lambda: "init script 5.sh has called exit; correct it" in first.run("ttorch", "check", "--local").stdout, "the failure is shown")
+    assert not any((member.volume / "pgdata/PG_VERSION").exists() for member in site.members)
+    first.send(signal.SIGTERM)
+    assert first.wait_exit() == 0
+
+    (site.scripts / "5.sh").unlink()
+    first.start()
+    site.wait_healthy()
+    assert wait(lambda: site.query("TABLE steps"), "rows") == [("sql 5MB",), ("sourced",), ("not sourced",), ("gzip",)]
+    assert wait(lambda: site.query("SELECT datcollate::text FROM pg_database WHERE datname = 'my shop'"), "a row") == [("C",)]
+
+
+def check_secrets_and_commands(site):
+    member = site.primary()
+    for text in (member.log(), *(read_proc(pid, name) for pid in member.processes() for name in ("environ", "cmdline"))):
+        assert site.key not in text and site.password not in text
+    assert "TTORCH_MEMBERS" in member.run("ttorch", "config", "import").stderr
+    assert "routers.token_file" in member.run("ttorch", "router", "remove", "app", "--yes").stderr
+    checked = member.run("ttorchd", "--check")
+    assert checked.stdout.startswith("variables: valid"), checked.stderr
+
+
+def replace_a_hung_daemon(site):
+    """The guard ends the primary while its daemon hangs, and process 1 starts another daemon."""
+    member = site.primary()
+    hung, first = member.daemon(), member.first()
+    guards_log = member.volume / "ttorch/postgresql/postgresql.log"
+    kills = guards_log.read_bytes().count(b"at the deadline")
+    orphan = member.run("sh", "-c", "sleep 0.1 >/dev/null 2>&1 & echo $!").stdout.strip()
+    os.kill(hung, signal.SIGSTOP)
+    wait(lambda: site.primary() is not member, "another primary")
+    wait(lambda: guards_log.read_bytes().count(b"at the deadline") > kills, "the guard has killed PostgreSQL")
+    wait(lambda: member.daemon() not in (hung, None), "another daemon")
+    wait(lambda: not os.path.exists(f"/proc/{first}/root/proc/{orphan}"), "the orphan is reaped")
+    site.wait_healthy(member)
+
+
+def stop_all_and_swap_addresses(site):
+    leaving = site.primary()
+    assert wait(lambda: site.query("INSERT INTO steps VALUES ('last') RETURNING 1"), "a commit")
+    leaving.send(signal.SIGTERM)
+    assert leaving.wait_exit() == 0
+    others = [member for member in site.members if member is not leaving]
+    assert site.primary() in others
+    for member in others:
+        member.send(signal.SIGTERM)
+    assert [member.wait_exit() for member in others] == [0, 0]
+    assert not any((member.volume / "pgdata/postmaster.pid").exists() for member in site.members)
+
+    site.move(2, 1, 4)
+    for member in site.members:
+        (member.volume / "pgdata/postmaster.pid").write_text("2\n", encoding="utf-8")  # now the daemon has that number
+        member.start()
+    site.wait_healthy()
+    assert wait(lambda: site.query("SELECT count(*) FROM steps WHERE step <> 'last'"), "rows") == [(4,)]
+
+
+def lose_a_volume(site):
+    """Only the member with the first name could found a cluster."""
+    first = site.members[0]
+    assert site.members[1].run("ttorch", "status", "--wait").returncode == 0
+    first.kill()
+    first.volume = site.make_volume()
+    first.start()
+    wait(lambda: "ttorch rejoin" in first.run("ttorch", "check", "--local").stdout, "it waits for an operator")
+    assert not (first.volume / "pgdata").exists()
+    assert wait(lambda: site.query("SELECT DISTINCT step FROM steps WHERE step = 'last'"), "the row") == [("last",)]
+
+
+@pytest.mark.limit(120)
+def test_the_life_of_a_cluster(site):
+    found_after_a_kill_and_a_failure(site)
+    check_secrets_and_commands(site)
+    replace_a_hung_daemon(site)
+    stop_all_and_swap_addresses(site)
+    lose_a_volume(site)
