@@ -8,6 +8,9 @@
 
 #define INCLUDES_MAX 100 /* files that one search reads; a file can include itself */
 
+/* An adopted server includes this file. Its data_directory is wrong on purpose, so that a copy cannot start with it. */
+#define OWN_SETTINGS "/postgresql/ttorch.conf"
+
 const char *platform_root = "";
 
 struct words words_format(const char *format, ...) {
@@ -60,7 +63,7 @@ static void search_file(struct search *search, const char *path) {
         copy_value(at + length + strspn(at + length, " \t="), " \t#\r\n", value, sizeof value);
         if (strcasecmp(name, search->name) == 0)
             snprintf(search->value, search->size, "%s", value);
-        if (strncasecmp(name, "include", strlen("include")) != 0 || slash == NULL)
+        if (strncasecmp(name, "include", strlen("include")) != 0 || slash == NULL || strstr(value, OWN_SETTINGS) != NULL)
             continue;
         glob_t found;
         const char *pattern = PLATFORM_PATH("%.*s%s%s", value[0] == '/' ? 0 : (int)(slash + 1 - path), path, value,

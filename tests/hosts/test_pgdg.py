@@ -67,7 +67,7 @@ def check_own_again(host, unit, data, major):
     assert unit_of(host, data) == f"{unit}.service"
     host.type(f"systemctl stop {unit}")
     assert re.search(r"cluster state: +shut down", host.type(f"/usr/pgsql-{major}/bin/pg_controldata {data}"))
-    assert not host.type("pgrep -x 'postgres|ttorch.*' || true").strip()
+    assert not host.type("pgrep -x postgres; pgrep ttorch; true").strip()
     host.reboot()
     waited(lambda: host.type(f"grep ^ready {data}/postmaster.pid || grep ^standby {data}/postmaster.pid || true"), 30, "it starts at boot")
     assert unit_of(host, data) == f"{unit}.service"
