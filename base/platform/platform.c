@@ -63,7 +63,8 @@ static void search_file(struct search *search, const char *path) {
         copy_value(at + length + strspn(at + length, " \t="), " \t#\r\n", value, sizeof value);
         if (strcasecmp(name, search->name) == 0)
             snprintf(search->value, search->size, "%s", value);
-        if (strncasecmp(name, "include", strlen("include")) != 0 || slash == NULL || strstr(value, OWN_SETTINGS) != NULL)
+        if (strncasecmp(name, "include", strlen("include")) != 0 || slash == NULL ||
+            strstr(value, OWN_SETTINGS) != NULL)
             continue;
         glob_t found;
         const char *pattern = PLATFORM_PATH("%.*s%s%s", value[0] == '/' ? 0 : (int)(slash + 1 - path), path, value,

@@ -21,6 +21,6 @@ struct words words_format(const char *format, ...) __attribute__((format(printf,
 /* Finds the last line NAME=VALUE in a file such as os-release or the EnvironmentFile of a unit. If there is none,
  * `ret_value` stays as it is. */
 void platform_read_variable(const char *path, const char *name, char *ret_value, size_t size);
-/* Finds the last value of a setting in a postgresql.conf and in the files that it includes, but for ttorch's own. If there is none,
- * `ret_value` stays as it is. */
+/* Finds the last value of a setting in a postgresql.conf and in the files that it includes, but for ttorch's own. If
+ * there is none, `ret_value` stays as it is. */
 void platform_read_setting(const char *path, const char *name, char *ret_value, size_t size);

@@ -46,6 +46,7 @@ mkdir -p "$HOST/../shared" "$HOST/root$SHARED"
 mount --bind "$HOST/../shared" "$HOST/root$SHARED"
 exec systemd-nspawn --quiet --directory="$HOST/root" --machine="$NAME" --hostname="$NAME" --boot --register=no --keep-unit \
     --console=pipe --network-namespace-path="$NAMESPACE" --resolv-conf=off --link-journal=no \
+    --capability=CAP_NET_ADMIN \
     --system-call-filter=bpf # with which systemd there keeps services from devices
 """
 

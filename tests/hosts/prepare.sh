@@ -30,7 +30,7 @@ fi
 rm -f "$root"/root/ttorch_*.deb
 cp "$package" "$root/root/"
 inside "$root" sh -c 'fetch() {
-        apt-get -qy install --download-only /root/ttorch_*.deb patroni python3-etcd etcd-server etcd-client strace python3-apt rpm &&
+        apt-get -qy install --download-only /root/ttorch_*.deb patroni python3-etcd etcd-server etcd-client firewalld strace python3-apt rpm &&
             apt-get -qy install --download-only --no-install-recommends dnf python3-dnf firewalld; }
     fetch || { apt-get -qq update && fetch; }'
 rm -f "$root/etc/resolv.conf"

@@ -198,7 +198,7 @@ def test_firewalld(boot):
     """A closed firewalld is named by init, join and doctor, and doctor's remedies open it"""
     hosts, _ = boot(2, "firewalld")
     first, second = hosts
-    first.type("systemctl start firewalld")
+    first.type("systemctl start firewalld && firewall-cmd --state")
     second.type("systemctl disable --now firewalld")
     printed = first.type("ttorch init m2")
     assert "firewalld closes TCP port 7432" in printed

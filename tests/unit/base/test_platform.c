@@ -147,7 +147,8 @@ static void start_conf_comes_back_as_it_was(void **state) {
     };
     struct server server;
     (void)state;
-    put("/etc/postgresql/15/main/postgresql.conf", "include_dir 'conf.d'\ninclude = 'postgresql.conf'\n" "include_if_exists '/state/postgresql/ttorch.conf'\n");
+    put("/etc/postgresql/15/main/postgresql.conf", "include_dir 'conf.d'\ninclude = 'postgresql.conf'\n"
+                                                   "include_if_exists '/state/postgresql/ttorch.conf'\n");
     put("/state/postgresql/ttorch.conf", "data_directory = '/of a copy'\n");
     put("/etc/postgresql/15/main/conf.d/a.conf", "data_directory = '/my data' # here\nport=5440\n");
     assert_int_equal(servers_find(&server, "/my data", 0, NULL), OK);
