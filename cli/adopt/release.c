@@ -253,7 +253,8 @@ static int release_host(const struct config *config) {
     remove_files(config, &home);
     tell_of_heir(&running, &home);
     if (home.guard != 0)
-        printf("Until you restart PostgreSQL, do not kill its parent process ttorch-guard (%d). Until then it logs to "
+        printf("Until you restart PostgreSQL, do not kill its parent process ttorch-guard (%d). Until then its stderr "
+               "goes to "
                "%s/postgresql/postgresql.log.\n",
                (int)home.guard, config->data_directory);
     if (running.standby)

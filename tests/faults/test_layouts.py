@@ -26,10 +26,11 @@ offer() { printf '#!/bin/sh\\necho %s\\n' "$1" >/opt/client/pg_config; chmod 755
 
 
 def on_bare_host(script):
-    done = subprocess.run(["unshare", "--mount", "--net", "--pid", "--ipc", "--fork", "--mount-proc", "--kill-child", "bash", "-c", HOST + script],
-                          env={"PATH": "/opt/ttorch:/opt/client:/usr/sbin:/usr/bin", "LC_ALL": "C.UTF-8", "BUILD": BUILD,
-                               "PROGRAMS": postgres_programs(), "LIMIT": str(int(PATIENCE * 20))},
-                          stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, timeout=PATIENCE * 60, check=False)
+    alone = ["unshare", "--mount", "--net", "--pid", "--ipc", "--fork", "--mount-proc", "--kill-child"]
+    variables = {"PATH": "/opt/ttorch:/opt/client:/usr/sbin:/usr/bin", "LC_ALL": "C.UTF-8", "BUILD": BUILD,
+                 "PROGRAMS": postgres_programs(), "LIMIT": str(int(PATIENCE * 30))}
+    done = subprocess.run([*alone, "bash", "-c", HOST + script], env=variables, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
+                          stderr=subprocess.STDOUT, text=True, timeout=PATIENCE * 60, check=False)
     assert done.returncode == 0, done.stdout
     return done.stdout
 

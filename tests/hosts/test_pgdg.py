@@ -45,7 +45,7 @@ def boot(shared, limit):
 
 
 def sql(host, statement, sockets="/run/postgresql"):
-    """"" if it fails."""
+    """Returns nothing if it fails."""
     return host.ask("runuser", "-u", "postgres", "--", "psql", "-h", sockets, "-XAtc", statement).strip()
 
 

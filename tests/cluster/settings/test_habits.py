@@ -43,11 +43,13 @@ def test_a_rewind_and_a_clone_without_public_connect(trio):
     old, epoch = trio.primary(), trio.epoch()
     old.query("REVOKE CONNECT ON DATABASE postgres FROM PUBLIC")
     logged = len(old.log())
+    subprocess.run(as_user(["mkdir", "-p", old.pgdata / "log/collected"]), check=True)
     diverge(old)
     old.kill_postgres()
     trio.wait_new_epoch(epoch)
     trio.wait_redundant(20)
     assert "rewind done" in old.log()[logged:]
+    assert (old.pgdata / "log/collected").exists(), "the logs tell why it has failed"
     old.stop()
     shutil.rmtree(old.pgdata)
     old.start()
