@@ -28,9 +28,9 @@ static const char *find_property(const char *unit, const char *name) {
     return NULL;
 }
 
-#define FOREACH_PROPERTY(value, unit, name)                            \
-    for (const char *value = find_property(unit, name); value != NULL; \
-         value = find_property(str_next_line(value), name))
+#define FOREACH_PROPERTY(value, unit, name)                                \
+    for (const char *(value) = find_property(unit, name); (value) != NULL; \
+         (value) = find_property(str_next_line(value), name))
 
 static struct words read_property(const char *unit, const char *name) {
     const char *value = find_property(unit, name);

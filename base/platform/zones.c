@@ -25,7 +25,7 @@ static const char *find_block(const char *line) {
 }
 
 #define FOREACH_BLOCK(block, listing) \
-    for (const char *block = find_block(listing); *block != '\0'; block = find_block(str_next_line(block)))
+    for (const char *(block) = find_block(listing); *(block) != '\0'; (block) = find_block(str_next_line(block)))
 
 static const char *find_field(const char *block, const char *name) {
     for (const char *line = str_next_line(block); is_indented(line); line = str_next_line(line))
