@@ -1,8 +1,8 @@
 #!/bin/bash
+# shellcheck disable=SC1091,SC2154 # root.sh sets the variables
 # base.sh: prints the path of a Debian with PostgreSQL as a compressed layer, which it makes once and keeps in $TTORCH_ROOTS.
 # The layer has the user id, the volume and the locale of PostgreSQL's official image up to 17. image.py adds the rest.
 set -euo pipefail
-# shellcheck source=tests/hosts/root.sh
 source "$(dirname "$0")/../tests/hosts/root.sh"
 layer=$roots/image-$own-$(sha256sum <"$0" | cut -c1-12)-$(date +%Y%m).tar.gz # security updates arrive with the next month
 [ ! -e "$layer" ] || { echo "$layer"; exit; }

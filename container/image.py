@@ -86,7 +86,8 @@ def make_layer(tarball: pathlib.Path) -> bytes:
     """The programs and their licences, in /usr/local."""
     out = io.BytesIO()
     with tarfile.open(tarball) as source, tarfile.open(fileobj=out, mode="w") as layer:
-        add_directory(layer, "var/lib/ttorch-router", 0o1777)
+        for name in ("var/lib/ttorch-router", "var/spool/pgbackrest"):  # for any user id
+            add_directory(layer, name, 0o1777)
         for entry in source:
             name = entry.name.partition("/")[2]
             if entry.isfile() and re.match(r"s?bin/|share/doc/ttorch/(copyright|bundled)", name):

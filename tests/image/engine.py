@@ -8,6 +8,7 @@ import subprocess
 import tempfile
 
 from cluster import BUILD, SOURCE
+from containers import wait
 
 PARENT = f"ttorch-test-{os.urandom(4).hex()}"  # of its control groups
 SETTINGS = """
@@ -30,6 +31,14 @@ def run(*words, check=True, **more):
     return done
 
 
+def remove_groups():
+    groups = [*pathlib.Path("/sys/fs/cgroup").glob(f"*/{PARENT}"), *pathlib.Path("/sys/fs/cgroup").glob(PARENT)]
+    for directory in (directory for group in groups for directory, _, _ in os.walk(group, topdown=False)):
+        with contextlib.suppress(OSError):
+            os.rmdir(directory)
+    return not groups
+
+
 class Engine:
     def __init__(self):
         assert os.environ.get("TTORCH_ISOLATED"), "run ./dev test image"
@@ -42,7 +51,7 @@ class Engine:
                  "storage.conf": f'[storage]\ndriver = "overlay"\ngraphroot = "{self.top}/storage"\nrunroot = "/run/storage"\n',
                  # podman-compose has no setting for the parent of a control group.
                  "podman": '#!/bin/sh\ncase $1 in run | create | build)\n'
-                           f'verb=$1; shift; set -- $verb --cgroup-parent /{PARENT} "$@";; esac\n'
+                           f'verb=$1; shift; set -- $verb --cgroup-parent /{PARENT}/$verb "$@";; esac\n'
                            f'exec {shutil.which("podman")} "$@"\n'}
         for name, text in files.items():
             (self.top / name).write_text(text, encoding="utf-8")
@@ -81,9 +90,6 @@ class Engine:
 
     def close(self):
         run("podman", "rm", "--all", "--force", "--time", "0", check=False)
-        for group in [*pathlib.Path("/sys/fs/cgroup").glob(f"*/{PARENT}"), *pathlib.Path("/sys/fs/cgroup").glob(PARENT)]:
-            for directory, _, _ in os.walk(group, topdown=False):
-                with contextlib.suppress(OSError):
-                    os.rmdir(directory)
         run("umount", "--recursive", self.top / "storage/overlay", check=False)
         shutil.rmtree(self.top)
+        wait(remove_groups, "podman's processes have ended", 3)

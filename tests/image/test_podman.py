@@ -152,20 +152,9 @@ def test_a_member_with_an_empty_volume_rejoins(engine):
     assert query(engine, "SELECT count(*) FROM ledger") == count
 
 
-def test_reclone_and_restore_work_on_a_volume(engine):
-    """The repository is on one member's volume, so this cluster has only that member."""
+def test_a_reclone_works_on_a_volume(engine):
     standby = next(member for member in MEMBERS if member != primary(engine))
     engine.execute(standby, "ttorch", "reclone", standby, "--yes")
-    engine.compose("down")
-    run("podman", "run", "-d", "--name", "shop_one_1", "--network", "shop_default", "--hostname", "one", "--user", "12345:0",
-        "-e", "TTORCH_MEMBERS=one", "-e", f"TTORCH_KEY={'ef' * 32}", "-e", "POSTGRES_PASSWORD=x", "localhost/ttorch")
-    engine.execute("one", "ttorch", "status", "--wait")
-    engine.execute("one", "mkdir", "/var/lib/postgresql/data/backups")
-    engine.execute("one", "ttorch", "psql", "-c", "CREATE TABLE kept AS SELECT 7 AS number")
-    engine.execute("one", "ttorch", "backup", "enable", "--repository", "/var/lib/postgresql/data/backups", "--yes")
-    engine.execute("one", "ttorch", "backup", "restore", "--latest", "--yes")
-    engine.execute("one", "ttorch", "status", "--wait")
-    assert engine.execute("one", "ttorch", "psql", "--", "-Atc", "TABLE kept").stdout == "7\n"
 
 
 def test_the_containerfile_builds_on_an_imitation_of_the_official_image(engine):
@@ -176,9 +165,19 @@ def test_the_containerfile_builds_on_an_imitation_of_the_official_image(engine):
         "-f", SOURCE / "container/Containerfile", "-t", "localhost/built", BUILD / "package")
     built, ours = json.loads(run("podman", "image", "inspect", "localhost/built", "localhost/ttorch").stdout)
     assert built["Config"] == {**ours["Config"], "Labels": built["Config"].get("Labels")}
-    checked = run("podman", "run", "--rm", "--network", "none", "--hostname", "db1", "-e", "TTORCH_MEMBERS=db1",
-                  "-e", f"TTORCH_KEY={'ef' * 32}", "-e", "POSTGRES_PASSWORD=x", "localhost/built", "ttorchd", "--check")
-    assert checked.stdout == "variables: valid, for user postgres\n"
+
+
+def test_that_image_restores_a_backup_as_any_user(engine):
+    """The repository is on the member's volume, so this cluster has only one member."""
+    run("podman", "run", "-d", "--name", "shop_one_1", "--network", "none", "--hostname", "one", "--user", "12345:0",
+        "-e", "TTORCH_MEMBERS=one=127.0.0.1", "-e", f"TTORCH_KEY={'ef' * 32}", "-e", "POSTGRES_PASSWORD=x", "localhost/built")
+    engine.execute("one", "ttorch", "status", "--wait")
+    engine.execute("one", "mkdir", "/var/lib/postgresql/data/backups")
+    engine.execute("one", "ttorch", "psql", "-c", "CREATE TABLE kept AS SELECT 7 AS number")
+    engine.execute("one", "ttorch", "backup", "enable", "--repository", "/var/lib/postgresql/data/backups", "--yes")
+    engine.execute("one", "ttorch", "backup", "restore", "--latest", "--yes")
+    engine.execute("one", "ttorch", "status", "--wait")
+    assert engine.execute("one", "ttorch", "psql", "--", "-Atc", "TABLE kept").stdout == "7\n"
 
 
 def test_docker_compose_accepts_the_file(engine):
