@@ -107,7 +107,8 @@ def guest(tmp_path_factory):
 @pytest.fixture(scope="module")
 def report(guest):
     """Of a cluster of three that has lost all processes of its primary while a client wrote. It keeps running."""
-    guest.type("ttorch demo --fault host --keep --directory /tmp/demo --json >/tmp/report || { cat /tmp/report; false; }")
+    demo = "ttorch demo --fault host --keep --directory /tmp/demo --json"
+    guest.type(f"{demo} >/tmp/report 2>/tmp/said || {{ cat /tmp/said /tmp/report; false; }}")  # on a terminal it would draw
     return json.loads(guest.type("cat /tmp/report"))
 
 
