@@ -42,7 +42,7 @@ ELSEWHERE = {  # commands that those tests leave out, on any page: the test that
     r"^apt install|^ttorch (init|join|release)\b|^systemctl (start|stop) ttorchd@ttorch": "hosts/test_hosts.py",
     r"^sed -i .*ttorch\.yaml|^systemctl restart ttorchd@ttorch": "hosts/test_hosts.py",
     r"^git clone URL|^meson |^ninja -C \S+ uninstall": "faults/test_source.py",
-    r"^systemctl disable --now ttorchd@": "it stops the services as `systemctl stop` does, which hosts/test_hosts.py types",
+    r"^systemctl disable --now ttorch-router ttorchd@": "it stops the services as `systemctl stop` does, which hosts/test_hosts.py types",
     r"^git clone .*cowsql/raft|^\(cd raft ": "they need libraft's repository, which no test can reach",
     r"ansible": "hosts/test_ansible.py",
     r"^ttorch backup\b|^ttorch config set archive_command": "cluster/backup/test_backup.py",
