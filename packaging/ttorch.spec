@@ -15,7 +15,8 @@ Summary: %{ttorch_summary}
 License: %{ttorch_licences}
 Requires(posttrans): shadow-utils
 # No server is recommended: the default one of RHEL 9 is PostgreSQL 13, and each version of PGDG has another name.
-Recommends: curl, pgbackrest
+# dnf would remove a recommended pgBackRest together with ttorch, although a released PostgreSQL still archives with it.
+Suggests: pgbackrest
 
 %description
 #DESCRIPTION#

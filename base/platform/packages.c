@@ -20,12 +20,11 @@ struct words packages_name_server(unsigned major) {
                   STR_FORMAT("%s-server %s-contrib", rpm.text, rpm.text), "");
 }
 
-struct words packages_install_server(unsigned major, const char *programs) {
-    const struct words names = packages_name_server(major);
-    bool is_module = major != 0 && layout_of(programs) == LAYOUT_DISTRIBUTION;
-    return choose(STR_FORMAT("apt install %s", names.text),
-                  is_module ? STR_FORMAT("dnf module switch-to postgresql:%u", major)
-                            : STR_FORMAT("dnf install %s", names.text),
+/* RHEL 9 itself offers PostgreSQL 13, and only some later versions as modules. PGDG has all of them. */
+struct words packages_install_server(unsigned major) {
+    const struct words rpm = name_rpm(major != 0 ? major : LAYOUT_NEWEST_MAJOR, "");
+    return choose(STR_FORMAT("apt install %s", packages_name_server(major).text),
+                  STR_FORMAT("add PGDG's repository, and run: dnf install %s-server %s-contrib", rpm.text, rpm.text),
                   major != 0 ? STR_FORMAT("install PostgreSQL %u", major) : "install PostgreSQL's server");
 }
 
@@ -75,7 +74,8 @@ struct words packages_install_time_zones(void) {
 }
 
 struct words packages_advise_pgbackrest(void) {
-    const struct words command = choose("apt install pgbackrest", "dnf install pgbackrest", "");
+    const struct words command =
+        choose("apt install pgbackrest", "add the repositories of PGDG and EPEL, and run: dnf install pgbackrest", "");
     return words_format("Install pgBackRest on every member.%s%s",
                         command.text[0] != '\0' ? " On a system like this one: " : "", command.text);
 }

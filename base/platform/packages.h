@@ -3,10 +3,11 @@
 #pragma once
 #include "base/platform/platform.h"
 
-/* Returns the names of the server's packages, with spaces between them; "" on an unknown system. With `major` 0, here
- * and below, it is the version that the system offers. */
+/* Returns the names of the server's packages, with spaces between them; "" on an unknown system. With `major` 0 it is
+ * the version that the system offers. */
 struct words packages_name_server(unsigned major);
-struct words packages_install_server(unsigned major, const char *programs);
+/* With `major` 0 it is a version that ttorch supports. */
+struct words packages_install_server(unsigned major);
 struct words packages_reinstall_server(unsigned major, const char *programs);
 /* For a server that lacks some of its programs. */
 struct words packages_complete_server(unsigned major, const char *programs);

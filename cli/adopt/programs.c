@@ -59,15 +59,12 @@ static unsigned ask_major_as_user(const char *programs) {
 }
 
 static status refuse_none(unsigned major, struct error *error) {
-    char other[PATH_MAX_LENGTH + 1] = "";
-    if (major == 0) {
+    if (major == 0)
         (void)error_set(error, "no PostgreSQL server is installed in " LAYOUT_SEARCHED);
-    } else {
+    else
         (void)error_set(error, "the cluster uses PostgreSQL %u, which is not installed here", major);
-        (void)layout_find_programs(0, other, sizeof other);
-    }
     return error_hint(error, "Name the directory of its initdb with --bin-directory, or install it: %s",
-                      packages_install_server(major, other).text);
+                      packages_install_server(major).text);
 }
 
 status programs_choose(char ret_programs[static PATH_MAX_LENGTH + 1], const char *given, const char *usual,

@@ -72,7 +72,7 @@ static status newest_postgres(char *ret_bin, struct error *error) {
     (void)error_set(error, "found no PostgreSQL %d to %d in " LAYOUT_SEARCHED, LAYOUT_OLDEST_MAJOR,
                     LAYOUT_NEWEST_MAJOR);
     return error_hint(error, "Set PG_BIN to the directory of initdb, or install one: %s",
-                      packages_install_server(0, "").text);
+                      packages_install_server(0).text);
 }
 
 /* ---- user ---- */

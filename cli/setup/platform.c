@@ -42,7 +42,7 @@ static int run(void) {
     else if (major != 0)
         printf("PostgreSQL %u is in %s. New data directories go below %s.\n", major, programs, layout_home(programs));
     else
-        printf("Found no suitable PostgreSQL. To get one: %s\n", packages_install_server(given.major, "").text);
+        printf("Found no suitable PostgreSQL. To get one: %s\n", packages_install_server(given.major).text);
     return EXIT_DONE;
 }
 

@@ -440,8 +440,7 @@ static void clone_tablespaces_listed(struct pgctl *pgctl, const struct child_res
     unsigned theirs = (unsigned)strtoul(result->output, &listing, 10) / 10000, ours = pgctl->server_version / 10000;
     if (theirs != ours && theirs != 0) {
         op_refuse(pgctl, "%s has PostgreSQL %u, but this host has %u; %s, and restart ttorchd",
-                  pgctl->op.operation.upstream.name, theirs, ours,
-                  packages_install_server(theirs, pgctl->config->postgresql.bin_directory).text);
+                  pgctl->op.operation.upstream.name, theirs, ours, packages_install_server(theirs).text);
         return;
     }
     snprintf(state(pgctl)->tablespaces, sizeof state(pgctl)->tablespaces, "%s", listing + strspn(listing, "\n"));

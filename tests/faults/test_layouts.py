@@ -36,7 +36,7 @@ def on_bare_host(script):
 
 
 @pytest.mark.parametrize("before, options, said", [
-    ("offer /opt/client", "", "dnf install postgresql-server"),
+    ("offer /opt/client", "", "dnf install postgresql18-server"),
     ("", "--bin-directory /opt/client", "/opt/client has no PostgreSQL server"),
     ("rm /opt/pg/pg_waldump", "--bin-directory /opt/pg", "/opt/pg/pg_waldump is missing"),
     ("chmod 700 /opt/pg", "--bin-directory /opt/pg", "cannot run /opt/pg/postgres"),

@@ -106,19 +106,19 @@ static void data_and_libraries_follow_the_programs(void **state) {
 
 static void hints_name_this_hosts_commands(void **state) {
     static const struct {
-        const char *os_release, *programs, *server, *locale;
+        const char *os_release, *server, *locale;
     } rows[] = {
-        {"ID=debian\n", "", "apt install postgresql-16", "dpkg-reconfigure locales"},
-        {"ID=pop\r\nID_LIKE='ubuntu debian'\r\n", "", "apt install postgresql-16", "dpkg-reconfigure locales"},
-        {"VERSION_ID=\"9.4\"\nID=\"rocky\"\nID_LIKE=\"rhel centos fedora\"\n", "/usr/pgsql-17/bin",
-         "dnf install postgresql16-server postgresql16-contrib", "dnf install glibc-langpack-de"},
-        {"ID=rhel\n", "/usr/bin", "dnf module switch-to postgresql:16", "dnf install glibc-langpack-de"},
-        {"ID=arch\n", "/usr/bin", "install PostgreSQL 16", "create the locale with localedef"},
+        {"ID=debian\n", "apt install postgresql-16", "dpkg-reconfigure locales"},
+        {"ID=pop\r\nID_LIKE='ubuntu debian'\r\n", "apt install postgresql-16", "dpkg-reconfigure locales"},
+        {"VERSION_ID=\"9.4\"\nID=\"rocky\"\nID_LIKE=\"rhel centos fedora\"\n",
+         "add PGDG's repository, and run: dnf install postgresql16-server postgresql16-contrib",
+         "dnf install glibc-langpack-de"},
+        {"ID=arch\n", "install PostgreSQL 16", "create the locale with localedef"},
     };
     (void)state;
     for (size_t i = 0; i < COUNT(rows); i++) {
         put("/etc/os-release", rows[i].os_release);
-        assert_string_equal(packages_install_server(16, AT(rows[i].programs)).text, rows[i].server);
+        assert_string_equal(packages_install_server(16).text, rows[i].server);
         assert_string_equal(packages_install_locale("de_DE.UTF-8; reboot").text, rows[i].locale);
     }
 }
