@@ -4,6 +4,7 @@ from __future__ import annotations
 import json
 import os
 import pathlib
+import subprocess
 import tempfile
 from typing import Any
 
@@ -37,7 +38,12 @@ def write_temporary(module: AnsibleModule, text: str, directory: str) -> str:
 
 def run_program(module: AnsibleModule, *words: str, text: str = "") -> tuple[int, str, str]:
     """The program's input ends after `text`, so ttorch gets no answer to a question. The user postgres cannot enter /root."""
-    return module.run_command(list(words), data=f"{text}\n", binary_data=True, cwd="/", expand_user_and_vars=False)
+    # module.run_command fails with "Broken pipe" if the program ends before its input is written.
+    try:
+        done = subprocess.run(words, input=f"{text}\n", capture_output=True, encoding="utf-8", errors="replace", cwd="/", check=False)
+    except OSError as error:
+        module.fail_json(msg=f"cannot run {words[0]}: {error.strerror}")
+    return done.returncode, done.stdout, done.stderr
 
 
 def run_ttorch(module: AnsibleModule, *words: str, text: str = "") -> str:
