@@ -21,6 +21,7 @@
   vars:
     ttorch__first: "{{ ansible_play_batch | select('in', ttorch__members + groups[ttorch_router_group] | default([])) | first }}"
   ignore_unreachable: true
+  any_errors_fatal: false  # ansible-core 2.14 would end the run even for a host that it ignores
   failed_when: false
   register: ttorch__outside
   no_log: true
