@@ -66,7 +66,8 @@ class Playbook:
         def group(names):
             return {"hosts": {name: {"ansible_host": self.hosts[name].address, **self.of_host.get(name, {})} for name in names}}
         path = self.directory / "hosts.json"
-        path.write_text(json.dumps({"all": {"vars": {"ansible_python_interpreter": "/usr/bin/python3", **self.variables}, "children": {
+        variables = {"ansible_python_interpreter": "/usr/bin/python3", "ansible_pipelining": True, **self.variables}
+        path.write_text(json.dumps({"all": {"vars": variables, "children": {
             "ttorch": group(self.members), "ttorch_routers": group(self.routers)}}}), encoding="utf-8")
         return path
 
@@ -77,7 +78,7 @@ class Playbook:
             if host.machine and host.machine.poll() is None:
                 (self.directory / host.address).write_text(str(host.init()), encoding="utf-8")
         environment = {**os.environ, "TTORCH_PIDS": str(self.directory), "ANSIBLE_SSH_EXECUTABLE": str(self.directory / "ssh"),
-                       "ANSIBLE_PIPELINING": "1", "ANSIBLE_SSH_TRANSFER_METHOD": "piped", "LC_ALL": "C.UTF-8",
+                       "ANSIBLE_SSH_TRANSFER_METHOD": "piped", "LC_ALL": "C.UTF-8",
                        "ANSIBLE_LOCAL_TEMP": str(self.directory / "local"), "PYTHONDONTWRITEBYTECODE": "1"}
         done = subprocess.run([os.environ.get("TTORCH_ANSIBLE", "ansible-playbook"), "-vvv", "--diff", "-i",
                                inventory or self.write_inventory(), "ttorch.yml", *options], cwd=EXAMPLE, env=environment,

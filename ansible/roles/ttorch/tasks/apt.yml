@@ -20,16 +20,3 @@
         content: "create_main_cluster = false\n"
         dest: /etc/postgresql-common/createcluster.d/ttorch.conf
         mode: "0644"
-
-# With --check, a new package has not reached the host, so apt cannot read it.
-- name: Ask apt whether the package is new
-  ansible.builtin.apt:
-    deb: "{{ ttorch__cached_package }}"
-  check_mode: true
-  diff: false
-  when: not (ansible_check_mode and (ttorch__copied is changed or ttorch__fetched is changed))
-  register: ttorch__probe
-
-- name: Note whether the package is new
-  ansible.builtin.set_fact:
-    ttorch__is_outdated: "{{ ttorch__probe.changed or ttorch__probe.skipped | default(false) }}"

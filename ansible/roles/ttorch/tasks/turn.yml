@@ -10,8 +10,9 @@
       when: ttorch__step == 'keep' and not ansible_check_mode
 
     - name: Upgrade ttorch
-      ansible.builtin.import_tasks: install.yml
-      when: ttorch__is_outdated
+      ttorch_package:
+        path: "{{ ttorch__cached_package }}"
+      when: ttorch__is_outdated and not ansible_check_mode
 
     - name: Write the settings, and restart ttorchd on {{ ttorch__turn }}
       ttorch_member:
