@@ -60,7 +60,7 @@ def surviving_transaction(host):
 
 
 def add_everything(play):
-    play.routers = ["m4"]
+    play.routers = [play.hosts.hosts[-1].name]
     play.variables |= {
         "ttorch_parameters": {"work_mem": "7MB", "shop.note": AWKWARD, "shop.password": SECRET},
         "ttorch_hba": ["host all app 10.0.0.0/8 scram-sha-256"], "ttorch_router": {"port": 6432},
@@ -70,7 +70,7 @@ def add_everything(play):
 
 def check_everything(play):
     """An application writes through the router, the repository has an encrypted backup, and an alert arrives."""
-    member, application = play.hosts["m2"], play.hosts["m4"]
+    member, application = waited(play.hosts.primary, 30, "a primary"), play.hosts[play.routers[0]]
     ask(member, "CREATE ROLE app LOGIN PASSWORD 'secret'; CREATE TABLE notes (n int); GRANT ALL ON notes TO app")
     assert application.type(f"{PSQL} -c 'INSERT INTO notes VALUES (0) RETURNING n'") == "0\n"
     assert "port=6432" in application.type("ttorch dsn")

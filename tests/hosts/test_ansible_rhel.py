@@ -7,7 +7,7 @@ import subprocess
 import pytest
 
 import pgdg
-from booted import Hosts
+from booted import Hosts, waited
 from cluster import BUILD
 from playbook import Playbook
 from test_ansible import add_everything, check_everything
@@ -44,15 +44,16 @@ def make_repository(play, name, packages):
 
 
 def imitate(play, package):
-    """Returns the version of PostgreSQL. No host has it, or pgBackRest, until dnf installs them."""
-    play.hosts.type("apt-get install -qy --no-install-recommends dnf python3-dnf curl pgbackrest")
+    """Returns the version of PostgreSQL. No host has it, pgBackRest or curl until dnf installs them."""
+    play.hosts.type("apt-get install -qy --no-install-recommends dnf python3-dnf rpm curl pgbackrest")
     major, = {pgdg.install(host) for host in play.hosts}
-    play.hosts.type(f"mv /usr/pgsql-{major} /usr/bin/pgbackrest /opt && rm /usr/bin/apt-get")
+    play.hosts.type(f"mv /usr/pgsql-{major} /usr/bin/pgbackrest /usr/bin/curl /opt && rm /usr/bin/apt-get")
     needs = subprocess.run(["rpm", "--query", "--requires", "--package", package], capture_output=True, text=True, check=True).stdout
     of_pgdg = make_repository(play, "pgdg", [(f"postgresql{major}-server", [], f"mv /opt/pgsql-{major} /usr"),
                                              (f"postgresql{major}-contrib", [], ""), ("pgbackrest", [], "mv /opt/pgbackrest /usr/bin")])
     of_system = make_repository(play, "system", [
-        ("system", ["/usr/bin/curl", *(need for need in needs.splitlines() if not need.startswith("rpmlib"))], ""),
+        ("system", [need for need in needs.splitlines() if not need.startswith("rpmlib")], ""),
+        ("curl-minimal", ["/usr/bin/curl"], "mv /opt/curl /usr/bin"),
         ("pgdg-redhat-repo", [], f"cat >/etc/yum.repos.d/pgdg.repo <<END\n{of_pgdg}END")])
     for host in play.hosts:
         host.write("/etc/yum.repos.d/system.repo", of_system)
@@ -66,7 +67,7 @@ def test_rhel():
     """Ansible installs a cluster with dnf, with backups, alerts, a router and firewalld"""
     packages = list((BUILD / "package").glob("ttorch-*.rpm"))
     assert len(packages) == 1, "run ./dev package first"
-    with contextlib.closing(Hosts(os.environ["TTORCH_RELEASE"], 4)) as hosts, contextlib.closing(Playbook(hosts, packages[0])) as play:
+    with contextlib.closing(Hosts(os.environ["TTORCH_RELEASE"], 3)) as hosts, contextlib.closing(Playbook(hosts, packages[0])) as play:
         hosts.start()
         hosts["m1"].type("apt-get install -qy --no-install-recommends firewalld && systemctl start firewalld")
         major = imitate(play, packages[0])
@@ -75,8 +76,8 @@ def test_rhel():
         play.variables |= {"ttorch_postgresql_version": int(major), "ttorch_rpm_repositories": ["pgdg-redhat-repo"],
                            "ttorch_firewalld_zone": "public"}
         play.run()
-        hosts["m4"].type(f"test ! -e /usr/pgsql-{major} && mv /opt/pgsql-{major} /usr")  # for psql
+        hosts["m3"].type(f"test ! -e /usr/pgsql-{major} && mv /opt/pgsql-{major} /usr")  # for psql
         check_everything(play)
         assert hosts["m1"].type("firewall-cmd --list-ports; firewall-cmd --permanent --list-ports") == "5432/tcp 7432/tcp\n" * 2
-        assert "/var/lib/pgsql/main" in hosts["m1"].type("ttorch psql -c 'SHOW data_directory'")
+        assert "/var/lib/pgsql/main" in waited(hosts.primary, 30, "a primary").type("ttorch psql -c 'SHOW data_directory'")
         assert not any(play.run().values())
