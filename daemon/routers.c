@@ -38,6 +38,7 @@ struct routers {
     struct {
         ChangeRouter change; /* adds the router of routers.token_file; its name is "" without that setting */
         bool was_listed;     /* the cluster has had a router of that name */
+        bool is_revoked;     /* the cluster has removed this token, and the log has said so */
         nsec again_at;
     } own;
 };
@@ -73,7 +74,8 @@ void routers_fill(const struct daemon *daemon, struct view *view) {
 static void admit_routers(struct daemon *daemon) {
     struct routers *routers = daemon->routers;
     const struct router_list *replica = &routers->replica;
-    bool is_ready = daemon->core.synced && (routers->own.change.router.name[0] == '\0' || replica->count > 0);
+    bool is_ready = daemon->core.synced &&
+                    (routers->own.change.router.name[0] == '\0' || routers->own.is_revoked || replica->count > 0);
     RouterVerdict_Kind verdict = core_is_observer(&daemon->core) ? RouterVerdict_Kind_NO_VOTE
                                  : is_ready                      ? RouterVerdict_Kind_WELCOME
                                                                  : RouterVerdict_Kind_NOT_READY;
@@ -218,14 +220,6 @@ void routers_request(struct daemon *daemon, const struct api_request *request, a
         return;
     }
     int refusal = check_request(daemon, &request->router, &error);
-    if (refusal == 0 && request->router.removes &&
-        strcmp(request->router.router.name, routers->own.change.router.name) == 0) {
-        (void)error_set(&error,
-                        "the setting routers.token_file of %s has this router's token; change or remove that setting "
-                        "on all members",
-                        daemon->config->member);
-        refusal = 409;
-    }
     if (refusal != 0)
         answer_with(answer, context, refusal, error.text);
     else
@@ -254,11 +248,23 @@ void routers_load_token(struct daemon *daemon) {
 
 static void ignore_answer(void *context, const struct api_answer *answer) { (void)context, (void)answer; }
 
+/* Settings never bring a token back that an operator has removed, or that another token has replaced. */
+static bool note_revocation(struct routers *routers) {
+    const ChangeRouter *own = &routers->own.change;
+    bool is_revoked = routers_have_revoked(&routers->replica, &own->router) && !routers_show(&routers->replica, own);
+    if (is_revoked && !routers->own.is_revoked)
+        log_notice(
+            "routers.token_file: this token of the router %s was removed; write a new one, or remove the setting",
+            own->router.name);
+    routers->own.is_revoked = is_revoked;
+    return is_revoked;
+}
+
 /* While the token is changed, members have different ones. So only the Raft leader replaces a token. */
 void routers_record_token(struct daemon *daemon) {
     struct routers *routers = daemon->routers;
     ChangeRouter change = routers->own.change;
-    if (change.router.name[0] == '\0' || daemon->ending || !daemon->core.synced)
+    if (change.router.name[0] == '\0' || daemon->ending || !daemon->core.synced || note_revocation(routers))
         return;
     change.removes = routers_find(&routers->replica, change.router.name) != NULL;
     routers->own.was_listed |= change.removes;

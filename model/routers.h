@@ -4,15 +4,21 @@
 #pragma once
 #include "model/topology.h"
 
-#define ROUTERS_BYTES_MAX (ROUTERS_MAX * (RouterKey_size + 2)) /* in a snapshot */
+#define REVOKED_MAX       256 /* removed keys that the list remembers */
+#define REVOKED_BYTES     8   /* of each */
+#define ROUTERS_BYTES_MAX (ROUTERS_MAX * (RouterKey_size + 2) + REVOKED_MAX * (REVOKED_BYTES + 2)) /* in a snapshot */
 
 struct router_list {
     unsigned count;
     RouterKey list[ROUTERS_MAX]; /* in the order of their names */
+    unsigned revoked_count;
+    uint8_t revoked[REVOKED_MAX][REVOKED_BYTES]; /* the oldest first */
 };
 
 /* NULL if there is none. */
 const RouterKey *routers_find(const struct router_list *routers, const char *name);
+/* Whether a router with this key was removed. */
+bool routers_have_revoked(const struct router_list *routers, const RouterKey *router);
 /* The list is as this change wants it. */
 bool routers_show(const struct router_list *routers, const ChangeRouter *change);
 /* FAILED says why the list does not allow this change, and what to type. */

@@ -60,6 +60,8 @@ static void test_changes(void **state) {
     assert_int_equal(routers.list[0].key[0], 'a');
     assert_int_equal(routers_find(&routers, "c")->key[0], 'c');
     assert_null(routers_find(&routers, "b"));
+    assert_true(routers_have_revoked(&routers, &(RouterKey){.key = {'b'}}));
+    assert_false(routers_have_revoked(&routers, &routers.list[0]));
 }
 
 static void test_a_full_list_in_a_snapshot(void **state) {
@@ -68,6 +70,9 @@ static void test_a_full_list_in_a_snapshot(void **state) {
     static uint8_t bytes[SNAPSHOT_BYTES_MAX];
     struct error error;
     (void)state;
+    for (unsigned i = 0; i < 2 * (REVOKED_MAX + 1); i++)
+        change(i < 2 ? "first" : "later", i % 2);
+    assert_false(routers_have_revoked(&routers, &(RouterKey){.key = {'f'}}));
     add_all_routers();
     assert_int_equal(routers_check(&routers, &(ChangeRouter){.router.name = "more"}, &error), FAILED);
     assert_non_null(strstr(error.text, "the maximum of 1024 routers"));
