@@ -188,8 +188,15 @@ static void read_parameter(struct loader *loader, const struct setting *setting,
     const char *name, *value;
     const struct managed *ours;
     char found[QUOTED_MAX], joined[sizeof list->list[0].value + 1];
-    if (!node_text(loader, key, setting->path, "the name of a parameter", &name) ||
-        !parameter_value(loader, setting, node, joined, sizeof joined, &value) || config_parameter_is_kept(name, value))
+    if (!node_text(loader, key, setting->path, "the name of a parameter", &name))
+        return;
+    if (!parameter_value(loader, setting, node, joined, sizeof joined, &value)) {
+        if (node_is_empty(node))
+            complain_hint(loader, "\"%.*s\" has none. Write a space after its colon, and quote a value with commas.",
+                          (int)strcspn(name, ":= "), name);
+        return;
+    }
+    if (config_parameter_is_kept(name, value))
         return;
     struct config_parameter *parameter = &list->list[list->count];
     if (!is_parameter_name(name))

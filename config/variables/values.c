@@ -58,8 +58,13 @@ static char *expand_members(const char *file, char *list, struct error *error) {
     status result = OK;
     fputc('{', out);
     for (char *entry = strtok_r(list, separators, &rest); entry != NULL && result == OK;
-         entry = strtok_r(NULL, separators, &rest))
-        result = print_member(out, file, entry, error);
+         entry = strtok_r(NULL, separators, &rest)) {
+        int name = (int)strcspn(entry, strchr(entry, '=') != NULL ? "=" : ".");
+        if (fflush(out) == 0 && strstr(yaml, STR_FORMAT("\"%.*s\": ", name, entry)) != NULL)
+            result = error_set(error, "the member %.*s occurs twice", name, entry);
+        else
+            result = print_member(out, file, entry, error);
+    }
     fputc('}', out);
     return text_close(out, &yaml, result == OK);
 }
@@ -102,6 +107,18 @@ static char *read_value(const struct variable *variable, struct error *error) {
     return text;
 }
 
+/* The reader of pg_hba.conf's lines takes a text only if it has a line end. */
+static char *quote_text(const struct setting *setting, const char *value) {
+    char *lines = NULL;
+    if (setting->type != &value_lines)
+        return tree_quoted(value, true);
+    if (asprintf(&lines, "%s\n", value) < 0)
+        return NULL;
+    char *yaml = tree_quoted(lines, true);
+    free(lines);
+    return yaml;
+}
+
 char *variable_yaml(const char *file, const struct variable *variable, struct error *error) {
     *error = variable->fault;
     if (error->text[0] != '\0')
@@ -111,7 +128,7 @@ char *variable_yaml(const char *file, const struct variable *variable, struct er
     char *yaml = value == NULL                       ? NULL
                  : is_yaml(variable->setting, value) ? strdup(value)
                  : variable->setting == NULL         ? expand_members(file, value, error)
-                                                     : tree_quoted(value, true);
+                                                     : quote_text(variable->setting, value);
     char *line = yaml != NULL ? write_in_one_line(yaml, error) : NULL;
     free(value);
     free(yaml);

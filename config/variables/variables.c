@@ -16,6 +16,7 @@
 
 #define CONTAINER   VARIABLE_PREFIX "CONTAINER"
 #define MEMBERS     VARIABLE_PREFIX "MEMBERS"
+#define PARAMETERS  VARIABLE_PREFIX "POSTGRESQL_PARAMETERS"
 #define FILE_SUFFIX "_FILE"
 
 static struct {
@@ -100,16 +101,19 @@ static bool suggest_name(struct variable *variable) {
     variable_name(variable->name + strlen(VARIABLE_PREFIX), meant);
     const char *nearest = nearest_name(meant + strlen(VARIABLE_PREFIX), list);
     (void)error_set(&variable->fault, "unknown variable");
-    if (nearest != NULL)
+    bool is_parameter = str_starts_with(variable->name, PARAMETERS "_") && nearest == NULL;
+    if (is_parameter)
+        (void)error_hint(&variable->fault, "Set all parameters in one: " PARAMETERS "=\"{max_connections: 200}\".");
+    else if (nearest != NULL)
         (void)error_hint(&variable->fault, "Did you mean " VARIABLE_PREFIX "%s?", nearest);
-    return nearest != NULL;
+    return is_parameter || nearest != NULL;
 }
 
 /* These belong to the router, to ttorch's own processes, to ./dev, and to Kubernetes. */
 static bool is_of_others(const char *name, const char *value) {
     const char *rest = name + strlen(VARIABLE_PREFIX);
     return str_starts_with(rest, "ROUTER_") || environment_is_service_link(rest, value) ||
-           STR_IS_ONE_OF(rest, "CONTAINER", "BACKUP_REMOTE", "POSTGRES", "RELEASE");
+           STR_IS_ONE_OF(rest, "CONTAINER", "ACCEPT_SORT_ORDER", "BACKUP_REMOTE", "POSTGRES", "RELEASE");
 }
 
 /* Returns the value of an entry NAME=VALUE, or NULL if it is not meant as a setting. An empty value counts as none. */

@@ -92,6 +92,9 @@ static void test_variables_alone_are_enough(void **state) {
     assert_int_equal(config->postgresql.hba.count, 2);
     assert_string_equal(config->publish.database, "a: #b");
     assert_string_equal(config->dns.listen, "10.0.0.1, 10.0.0.2");
+    USE(ALONE, "TTORCH_MEMBERS=db1", "TTORCH_POSTGRESQL_HBA=host all a all md5");
+    load_good();
+    assert_string_equal(config->postgresql.hba.list[0], "host all a all md5");
 }
 
 static void test_variables_override_the_file_and_the_cluster(void **state) {
@@ -134,6 +137,8 @@ static void test_a_complaint_names_the_variable(void **state) {
         {"TTORCH_POSTGRESQL_PARAMETERS={fsync: off}",
          "TTORCH_POSTGRESQL_PARAMETERS: postgresql.parameters: fsync cannot"},
         {"TTORCH_POSTGRESQL_PARAMETERS={a: b", "TTORCH_POSTGRESQL_PARAMETERS: line "},
+        {"TTORCH_POSTGRESQL_PARAMETERS={max_connections:200}", "+ \"max_connections\" has none. Write a space"},
+        {"TTORCH_POSTGRESQL_PARAMETERS_MAX_CONNECTIONS=200", "unknown variable + Set all parameters in one"},
         {"TTORCH_PUBLISH_USER=\xff", "TTORCH_PUBLISH_USER: "},
         {"TTORCH_PROBE_TIMEOUT=500ms", "TTORCH_PROBE_TIMEOUT: probe.timeout (500 ms) must be longer"},
         {"TTORCH_ALERTS_WEBHOOK=secret", "TTORCH_ALERTS_WEBHOOK: alerts.webhook: expected"},
@@ -162,6 +167,9 @@ static void test_what_is_missing_is_named_as_a_variable(void **state) {
     assert_int_equal(config_load_for_client(config, file, collect, &lines), FAILED);
     assert_non_null(strstr(lines.text[1], "TTORCH_MEMBERS: expected HOST or NAME=HOST, found \"10.0.0.1\""));
     assert_int_equal(lines.count, 2);
+    USE(ALONE, "TTORCH_MEMBERS=db1,db1.example.org");
+    assert_int_equal(config_load_for_client(config, file, collect, &lines), FAILED);
+    assert_non_null(strstr(lines.text[2], "TTORCH_MEMBERS: the member db1 occurs twice"));
 }
 
 static void test_variables_of_others_change_nothing(void **state) {
