@@ -15,6 +15,7 @@
 #include "daemon/check.h"
 #include "daemon/container/first_database.h"
 #include "daemon/container/official.h"
+#include "daemon/container/origin.h"
 #include "daemon/container/supervisor.h"
 #include "daemon/container/volume.h"
 #include "daemon/daemon.h"
@@ -120,8 +121,10 @@ static int enter_container(struct config *config) {
         return fail(&error, EX_CONFIG);
     if (config_load(config, given.config, complain, NULL) != OK)
         return EX_CONFIG;
-    if (check_container(config, &error) != OK || volume_claim(config, &error) != OK)
+    if (check_container(config, &error) != OK || volume_claim(config, &error) != OK ||
+        origin_check(config, &error) != OK)
         return fail(&error, EX_CONFIG);
+    volume_warn_of_strays(config);
     setenv(VARIABLE_PREFIX "DATA_DIRECTORY", config->data_directory, 1);
     setenv(VARIABLE_PREFIX "POSTGRESQL_DATA_DIRECTORY", config->postgresql.data_directory, 1);
     return 0;
@@ -154,7 +157,7 @@ static int run_entrypoint(char **words) {
     return fail(&error, 127);
 }
 
-/* ttorchd takes the line with "error: " for the status. */
+/* ttorchd takes the last line for the status. */
 static int make_first_database(char **words) {
     struct config *config = new_config();
     struct error error = {"invalid settings"};
@@ -163,7 +166,7 @@ static int make_first_database(char **words) {
                    first_database_make(config, words[1], words + 2, &error) == OK;
     free(config);
     if (!is_made)
-        fprintf(stderr, "error: %s\n", error.text);
+        fprintf(stderr, "\n%s\n", error.text);
     return is_made ? EXIT_SUCCESS : EXIT_FAILURE;
 }
 

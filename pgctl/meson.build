@@ -9,7 +9,7 @@ pgctl_sources = files(
   'rehearsal/needs_search.c', 'rehearsal/needs_try.c', 'rehearsal/serving.c',
   'rehearsal/replaced.c', 'rehearsal/trial.c', 'rehearsal/trial_server.c', 'rehearsal/trial_words.c',
   'repair/exclusive.c', 'repair/fallback.c', 'repair/fetched_wal.c', 'repair/forked_wal.c', 'repair/leftovers.c',
-  'repair/mend.c', 'repair/reserve.c', 'repair/server_log.c', 'repair/unlogged.c',
+  'repair/mend.c', 'repair/reserve.c', 'repair/server_log.c', 'repair/unfinished.c', 'repair/unlogged.c',
   'settings/altered.c', 'settings/archiving.c', 'settings/cluster_settings.c', 'settings/hba.c', 'settings/hosts.c',
   'settings/main_conf.c', 'settings/parameters.c', 'settings/password.c', 'settings/pgconf.c',
   'settings/text.c',

@@ -18,6 +18,9 @@
 #include "base/str.h"
 #include "base/subprocess.h"
 #include "daemon/container/official.h"
+#include "daemon/container/volume.h"
+#include "pgctl/repair/unfinished.h"
+#include "pgctl/settings/hba.h"
 
 #define SCRIPTS       "/docker-entrypoint-initdb.d"
 #define START_LOOK_MS 20
@@ -108,20 +111,11 @@ static status run_initdb(const struct job *job, char *const *initdb, struct erro
     return run_words(&words, STREAM_DROPPED, error) == OK ? OK : error_set(error, "initdb failed");
 }
 
-static status admit_clients(const struct job *job, struct error *error) {
-    const char *path = STR_FORMAT("%s/pg_hba.conf", job->directory);
-    char *before = file_read(path), *after = NULL;
-    if (before == NULL || asprintf(&after, "%s\n%s\n", before, job->official.hba_line) < 0) {
-        free(before);
-        return error_set(error, "%s: %s", path, strerror(errno));
-    }
-    status result = file_write(path, 0600, after, error);
-    free(before);
-    free(after);
+static status admit_clients(const struct job *job, const char *fresh, struct error *error) {
     if (job->official.trusts)
         fputs("POSTGRES_HOST_AUTH_METHOD=trust: every client that reaches the port can log in without a password\n",
               stderr);
-    return result;
+    return pgconf_hba_open(fresh, job->official.hba_line, error);
 }
 
 /* ---- the server for the scripts ---- */
@@ -216,6 +210,7 @@ static void export_variables(const struct job *job) {
         unsetenv(STR_FORMAT("%s_FILE", pairs[i][0]));
     }
     free(longer);
+    official_give_back();
 }
 
 static int is_unreadable(const char *path, int why) {
@@ -258,18 +253,34 @@ static status run_scripts(const struct job *job, struct error *error) {
     return result;
 }
 
+/* Scripts for the official image often have its path of postgresql.conf. Their lines would have no effect. */
+static status serve_scripts(const struct job *job, struct error *error) {
+    struct stray_files before;
+    volume_list_strays(job->config, &before);
+    if (start_server(job, error) != OK)
+        return FAILED;
+    if (run_scripts(job, error) == OK && volume_check_strays(job->config, &before, error) == OK)
+        return stop_server(job, "fast", error);
+    (void)!stop_server(job, "immediate", NULL);
+    return FAILED;
+}
+
+/* The result is at `fresh` again, also after a failure. ttorchd then puts it in place, or removes it. */
+static status initialise(const struct job *job, const char *fresh, char *const *initdb, struct error *error) {
+    if (volume_check_empty(job->config, error) != OK || run_initdb(job, initdb, error) != OK ||
+        admit_clients(job, fresh, error) != OK || unfinished_begin(job->config, fresh, error) != OK)
+        return FAILED;
+    status result = serve_scripts(job, error);
+    return unfinished_end(job->config, fresh, result == OK ? error : NULL) == OK ? result : FAILED;
+}
+
 status first_database_make(const struct config *config, const char *directory, char *const *initdb,
                            struct error *error) {
-    struct job job = {.config = config, .directory = directory};
-    snprintf(job.own, sizeof job.own, "%s/first", config->data_directory);
+    struct job job = {.config = config, .directory = config->postgresql.data_directory};
+    snprintf(job.own, sizeof job.own, "%s/" UNFINISHED_SERVER, config->data_directory);
     if (official_read(&job.official, config, true, error) != OK)
         return FAILED;
-    status result =
-        run_initdb(&job, initdb, error) == OK && admit_clients(&job, error) == OK ? start_server(&job, error) : FAILED;
-    if (result == OK && (result = run_scripts(&job, error)) != OK)
-        (void)!stop_server(&job, "immediate", NULL);
-    else if (result == OK)
-        result = stop_server(&job, "fast", error);
+    status result = initialise(&job, directory, initdb, error);
     official_free(&job.official);
     return result;
 }

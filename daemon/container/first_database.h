@@ -1,9 +1,9 @@
 /* Makes the cluster's first data directory in a container, as PostgreSQL's official image does: initdb, the password,
  * the database, and the scripts in /docker-entrypoint-initdb.d.
  *
- * This runs in a child of ttorchd, on a directory beside the real one, and with a server that only the scripts can
- * reach. ttorchd renames the directory after a success. So a cluster has the effects of all scripts once, or no data.
- */
+ * This runs in a child of ttorchd, with a server that only the scripts can reach. While they run, the directory is at
+ * its final path (pgctl/repair/unfinished.h). Then it returns to `directory`, and ttorchd puts it in place after a
+ * success. So a cluster has the effects of all scripts once, or no data. */
 #pragma once
 #include "config/config.h"
 

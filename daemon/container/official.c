@@ -4,11 +4,30 @@
 
 #include "base/str.h"
 #include "config/hba.h"
+#include "pgctl/settings/hba.h"
 
 static struct error password_fault;
 static char *port; /* PGPORT; NULL = not set */
 
+/* ttorch's own programs must not get these, so they wait for the init scripts under other names. */
+#define KEPT_NAME(name) STR_FORMAT("FOR_INIT_SCRIPTS_%s", name)
+static const char *const of_scripts[] = {"PGUSER", "PGDATABASE",  "PGOPTIONS",
+                                         "PGTZ",   "PGDATESTYLE", "PGCLIENTENCODING"};
+
+void official_give_back(void) {
+    for (size_t i = 0; i < sizeof of_scripts / sizeof *of_scripts; i++) {
+        const char *value = getenv(KEPT_NAME(of_scripts[i]));
+        if (value != NULL)
+            setenv(of_scripts[i], value, 1);
+    }
+}
+
 void official_take(void) {
+    for (size_t i = 0; i < sizeof of_scripts / sizeof *of_scripts; i++) {
+        const char *value = getenv(of_scripts[i]);
+        if (value != NULL)
+            setenv(KEPT_NAME(of_scripts[i]), value, 1);
+    }
     char password[OFFICIAL_VALUE_MAX];
     const char *given = getenv("PGPORT");
     port = given != NULL && given[0] != '\0' ? strdup(given) : NULL;
@@ -52,7 +71,7 @@ static status read_access(struct official *official, bool needs_password, struct
     if (error->text[0] != '\0' || container_read_official("POSTGRES_PASSWORD", official->password, error) != OK ||
         container_read_official("POSTGRES_HOST_AUTH_METHOD", method, error) != OK)
         return FAILED;
-    snprintf(official->hba_line, sizeof official->hba_line, "host all all all %s",
+    snprintf(official->hba_line, sizeof official->hba_line, HBA_OPEN_START "%s",
              method[0] != '\0' ? method : "scram-sha-256");
     official->trusts = strcmp(method, "trust") == 0;
     if (hba_check(official->hba_line, error) != OK)

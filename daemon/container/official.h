@@ -15,6 +15,8 @@ struct official {
 
 /* To be called before environment_clean. It hides the password from the programs that ttorchd starts. */
 void official_take(void);
+/* Sets PGUSER and the like again, for the init scripts. */
+void official_give_back(void);
 /* FAILED: a variable is invalid, or asks for something that ttorch does not do. The password is required if the member
  * `is_new`. After OK, the caller calls official_free. */
 status official_read(struct official *ret_official, const struct config *config, bool is_new,

@@ -4,6 +4,7 @@
 #include <signal.h>
 #include <stdatomic.h>
 #include <stdbool.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
@@ -12,8 +13,10 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "base/directory.h"
 #include "base/log.h"
 #include "base/panic.h"
+#include "base/proc.h"
 
 #define HUNG_SECONDS 5
 #define STARTING_MS  20 /* between two looks whether a new daemon handles signals */
@@ -109,7 +112,7 @@ static void take_signals(struct supervisor *supervisor) {
     signal(SIGCHLD, SIG_DFL);
 }
 
-int supervisor_run(int (*daemon)(void)) {
+static int run_daemons(int (*daemon)(void)) {
     struct supervisor supervisor = {.is_first = true};
     signs = mmap(NULL, sizeof *signs, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
     require(signs != MAP_FAILED);
@@ -130,4 +133,31 @@ int supervisor_run(int (*daemon)(void)) {
     }
     log_error("could not start a process for ttorchd: %s", strerror(errno));
     return EXIT_FAILURE;
+}
+
+/* The guard is an orphan, so this process has become its parent. Returns 0 if there is none. */
+static pid_t find_guard(void) {
+    DIRECTORY_FOREACH(entry, "/proc") {
+        char line[128], state;
+        int pid = atoi(entry.name), parent;
+        if (pid > 0 && proc_read(pid, "stat", line, sizeof line) > 0 &&
+            sscanf(line, "%*d (ttorch-guard) %c %d", &state, &parent) == 2 && parent == getpid() && state != 'Z')
+            return pid;
+    }
+    return 0;
+}
+
+/* The last daemon can leave PostgreSQL running, as it does during a pause. The container's end would kill it. */
+static void stop_guard(void) {
+    pid_t guard = find_guard();
+    if (guard == 0 || kill(guard, SIGTERM) != 0)
+        return;
+    log_notice("the container ends, so the guard stops PostgreSQL if it still runs");
+    (void)TEMP_FAILURE_RETRY(waitpid(guard, NULL, 0));
+}
+
+int supervisor_run(int (*daemon)(void)) {
+    int exit_status = run_daemons(daemon);
+    stop_guard();
+    return exit_status;
 }

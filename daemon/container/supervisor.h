@@ -6,7 +6,7 @@
 #pragma once
 
 /* Runs `daemon` in a child, again and again. Returns the child's exit status after a request to stop, or if it could
- * not start. This process must have no threads. */
+ * not start. Before that it stops a PostgreSQL that still runs. This process must have no threads. */
 int supervisor_run(int (*daemon)(void));
 /* The daemon calls this when it handles signals, and then every second. Without a supervisor it does nothing. */
 void supervisor_note_life(void);

@@ -3,7 +3,6 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <ftw.h>
-#include <glob.h>
 #include <grp.h>
 #include <pwd.h>
 #include <stdlib.h>
@@ -12,17 +11,23 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/directory.h"
 #include "base/file.h"
 #include "base/mounted.h"
 #include "base/path.h"
 #include "base/str.h"
 #include "config/variables/container.h"
+#include "pgctl/repair/unfinished.h"
+#include "pgctl/settings/main_conf.h"
 
 /* The official image declares one of these as its volume: the first from PostgreSQL 18 on, the second up to 17. */
 #define OUTER_VOLUME "/var/lib/postgresql"
 #define INNER_VOLUME OUTER_VOLUME "/data"
 
 #define OPEN_DIRECTORIES 32
+#define SEARCH_DEPTH     4  /* of directories below a volume, in which PostgreSQL's data is looked for */
+#define TOP_MAX          40 /* with a longer path, the command would not fit into a hint */
+#define MOVING           CONTAINER_DATA_NAME ".to"
 
 #define PARENT_OF(path) STR_FORMAT("%.*s", strrchr(path, '/') > (path) ? (int)(strrchr(path, '/') - (path)) : 1, path)
 
@@ -38,6 +43,22 @@ bool volume_is_new(const struct config *config) {
     return !file_exists(raft) && !has_file(config->postgresql.data_directory, "PG_VERSION");
 }
 
+/* Another PostgreSQL has made the data directory. ttorch's settings stay when an operator removes the label. */
+bool volume_has_foreign_data(const struct config *config) {
+    const char *data = config->postgresql.data_directory;
+    return has_data(config) && has_file(data, "PG_VERSION") && !has_file(data, "ttorch.label") &&
+           !has_file(data, PGCONF_MAIN) && !unfinished_is_marked(data);
+}
+
+/* Finds the mount point that has `directory`. False: it is in the container's own file system. */
+static bool find_volume(const char *directory, char ret_volume[static PATH_MAX]) {
+    snprintf(ret_volume, PATH_MAX, "%s", directory);
+    for (char *slash; (slash = strrchr(ret_volume, '/')) != NULL; *slash = '\0')
+        if (mounted_is_point(MOUNTED_TABLE, ret_volume))
+            return true;
+    return false;
+}
+
 /* ---- root ---- */
 
 static const struct passwd *new_owner;
@@ -47,12 +68,16 @@ static int give_entry(const char *path, const struct stat *info, int kind, struc
     return info->st_uid == new_owner->pw_uid ? 0 : lchown(path, new_owner->pw_uid, new_owner->pw_gid);
 }
 
-/* The top of a directory changes its owner last, so the next start finishes what was interrupted. */
+/* The top of a directory changes its owner last, so the next start finishes what was interrupted. A parent that belongs
+ * to the image, such as /var/lib, keeps its owner. */
 static status give_directory(const char *path, struct error *error) {
     const char *parent = PARENT_OF(path);
+    char volume[PATH_MAX];
     struct stat info;
-    if (strcmp(parent, "/") != 0 && (!path_create_directory(parent, 0700) || stat(parent, &info) != 0 ||
-                                     give_entry(parent, &info, FTW_D, NULL) != 0))
+    if (file_exists(parent) && !find_volume(parent, volume))
+        (void)path_create_directory(path, 0700);
+    else if (!path_create_directory(parent, 0700) || stat(parent, &info) != 0 ||
+             give_entry(parent, &info, FTW_D, NULL) != 0)
         return error_set(error, "could not give %s to the user postgres: %s", parent, strerror(errno));
     if (stat(path, &info) == 0 && info.st_uid != new_owner->pw_uid &&
         nftw(path, give_entry, OPEN_DIRECTORIES, FTW_PHYS | FTW_DEPTH) != 0)
@@ -80,39 +105,97 @@ status volume_leave_root(const struct config *config, struct error *error) {
 
 /* ---- data that would be overlooked ---- */
 
-/* After an interrupted move, any of these can be left. */
-static status check_top(const char *data, struct error *error) {
-    static const char *const names[] = {"PG_VERSION", "base", "global", "pg_wal", "pg_xact", "postgresql.conf"};
-    const char *top = PARENT_OF(data), *name = strrchr(data, '/') + 1;
-    for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
-        if (strcmp(names[i], name) == 0 || !has_file(top, names[i]))
-            continue;
-        (void)error_set(error, "%s has PostgreSQL's data at its top, where ttorch could not replace it by a clone",
-                        top);
-        return error_hint(error,
-                          "Stop its server. Then run this in a container with the volume: cd %s && mkdir -p %s && find "
-                          ". -mindepth 1 -maxdepth 1 ! -name %s ! -name lost+found -exec mv -t %s {} +",
-                          top, name, name, name);
+static bool is_cluster(const char *directory) {
+    return has_file(directory, "PG_VERSION") || has_file(directory, "global/pg_control");
+}
+
+static bool has_entries(const char *directory) {
+    DIRECTORY_FOREACH(entry, directory) { return true; }
+    return false;
+}
+
+/* The command gathers the files in a new directory, and gives that its name last. So it overwrites nothing, and it can
+ * be repeated after an interruption. */
+static status check_top(const struct config *config, struct error *error) {
+    const char *data = config->postgresql.data_directory, *top = PARENT_OF(data);
+    if (has_file(data, "ttorch.label") || has_file(data, PGCONF_MAIN) || !(is_cluster(top) || has_file(top, MOVING)))
+        return OK;
+    if (has_entries(data))
+        return error_set_hint(error, "Find out which one you need, and move the other one off this volume.",
+                              "both %s and %s have data", top, data);
+    (void)error_set(error, "%s has PostgreSQL's data at its top, where ttorch could not replace it by a clone", top);
+    if (strlen(top) > TOP_MAX || top[strspn(top, "abcdefghijklmnopqrstuvwxyz0123456789/_-")] != '\0' ||
+        strcmp(data, STR_FORMAT("%s/" CONTAINER_DATA_NAME, top)) != 0 ||
+        strcmp(config->data_directory, STR_FORMAT("%s/ttorch", top)) != 0)
+        return error_hint(error, "Mount the volume at " INNER_VOLUME
+                                 ", set PGDATA to that, and set no other variable for directories.");
+    return error_hint(error,
+                      "Stop its server. Then run with the volume: cd %s && mkdir -p " MOVING " && find . -mindepth 1 "
+                      "-maxdepth 1 ! -name '" CONTAINER_DATA_NAME
+                      "*' ! -name ttorch ! -name lost+found -exec mv -nt " MOVING " {} + && mv -T " MOVING
+                      " " CONTAINER_DATA_NAME,
+                      top);
+}
+
+struct search {
+    const struct config *config;
+    bool skips_labelled;
+    struct error *error;
+};
+
+static bool is_skipped(const struct search *search, const char *path) {
+    const struct config *config = search->config;
+    const char *name = strrchr(path, '/') + 1;
+    struct stat info;
+    return name[0] == '.' || strcmp(name, "lost+found") == 0 || lstat(path, &info) != 0 || !S_ISDIR(info.st_mode) ||
+           path_is_same(path, config->data_directory) || unfinished_is_marked(path) ||
+           (search->skips_labelled && has_file(path, "ttorch.label"));
+}
+
+/* Other images run as other users, so a closed directory can have data too. */
+static status search_directory(const struct search *search, const char *path, unsigned depth) {
+    if (access(path, R_OK | X_OK) != 0 && errno == EACCES)
+        return error_set(search->error, "%s is unreadable, and can have PostgreSQL's data", path);
+    if (is_cluster(path))
+        return error_set(search->error, "%s has PostgreSQL's data", path);
+    DIRECTORY_FOREACH(entry, path) {
+        if (depth > 0 && !is_skipped(search, entry.path) && search_directory(search, entry.path, depth - 1) != OK)
+            return FAILED;
     }
     return OK;
 }
 
-/* The data of another major version or of another layout would lie beside a new, empty cluster. */
-static status check_other_places(const char *data, struct error *error) {
-    glob_t found;
-    if (glob(OUTER_VOLUME "{,/data,/*/docker}{,/" CONTAINER_DATA_NAME "}/PG_VERSION", GLOB_BRACE, NULL, &found) != 0)
-        return OK;
-    (void)error_set(error, "%s has PostgreSQL's data, but this container would begin with an empty %s",
-                    PARENT_OF(found.gl_pathv[0]), data);
-    globfree(&found);
-    return error_hint(error, "Use the image of that data's major version, and set PGDATA to that directory. If you do "
-                             "not need the data, use another volume.");
+static status search_volumes(const struct search *search) {
+    char volume[PATH_MAX];
+    if (search_directory(search, OUTER_VOLUME, SEARCH_DEPTH) != OK)
+        return FAILED;
+    return find_volume(PARENT_OF(search->config->postgresql.data_directory), volume)
+               ? search_directory(search, volume, SEARCH_DEPTH)
+               : OK;
 }
 
-/* If the user mounts a volume at the other place, the data lies in an anonymous one, which the next container lacks. */
+status volume_check_empty(const struct config *config, struct error *error) {
+    return search_volumes(&(struct search){config, false, error}) == OK ? OK : error_prefix(error, "no new cluster");
+}
+
+/* The data of another major version or of another layout would lie beside a new, empty cluster. A member that has run
+ * here can have former data directories, and still clone. */
+static status check_other_places(const struct config *config, struct error *error) {
+    struct error found;
+    if (search_volumes(&(struct search){config, has_file(config->data_directory, "member"), &found}) == OK)
+        return OK;
+    return error_set_hint(error,
+                          "Use the image of that data's major version, and set PGDATA to that directory. If you do "
+                          "not need the data, use another volume.",
+                          "%s, but this container would begin with an empty %s", found.text,
+                          config->postgresql.data_directory);
+}
+
+/* If the user mounts a volume at the other place, the data lies in an anonymous one, which the next container lacks.
+ * In some images of PostgreSQL 18, the inner place is a link to the outer one. */
 static status check_mounts(const char *data, struct error *error) {
     if (!mounted_is_point(MOUNTED_TABLE, OUTER_VOLUME) || !mounted_is_point(MOUNTED_TABLE, INNER_VOLUME) ||
-        !str_starts_with(data, OUTER_VOLUME "/"))
+        path_is_same(OUTER_VOLUME, INNER_VOLUME) || !str_starts_with(data, OUTER_VOLUME "/"))
         return OK;
     bool is_inside = str_starts_with(data, INNER_VOLUME "/");
     (void)error_set(error, "the volume at %s would not hold the data, which is in %s",
@@ -121,11 +204,43 @@ static status check_mounts(const char *data, struct error *error) {
 }
 
 /* PostgreSQL's lock file does not protect against a server in another container. */
-static status check_foreign_server(const char *data, struct error *error) {
-    if (has_file(data, "ttorch.label") || !has_file(data, "postmaster.pid"))
+static status check_foreign_server(const struct config *config, struct error *error) {
+    const char *data = config->postgresql.data_directory;
+    if (!volume_has_foreign_data(config) || !has_file(data, "postmaster.pid"))
         return OK;
     return error_set_hint(error, "Stop that container. If it has crashed, start it and stop it once more.",
                           "%s/postmaster.pid exists, so the PostgreSQL of another container may use this data", data);
+}
+
+/* ---- settings files beside the data directory ---- */
+
+static const char *const stray_names[STRAY_FILES] = {"postgresql.conf", "postgresql.auto.conf", "pg_hba.conf",
+                                                     "pg_ident.conf"};
+
+#define STRAY_PATH(config, i) STR_FORMAT("%s/%s", PARENT_OF((config)->postgresql.data_directory), stray_names[i])
+
+void volume_list_strays(const struct config *config, struct stray_files *ret_files) {
+    for (size_t i = 0; i < STRAY_FILES; i++) {
+        struct stat info;
+        ret_files->changed[i] = stat(STRAY_PATH(config, i), &info) == 0 ? info.st_ctim : (struct timespec){0};
+    }
+}
+
+status volume_check_strays(const struct config *config, const struct stray_files *before, struct error *error) {
+    struct stray_files now;
+    volume_list_strays(config, &now);
+    for (size_t i = 0; i < STRAY_FILES; i++)
+        if (now.changed[i].tv_sec != 0 && (now.changed[i].tv_sec != before->changed[i].tv_sec ||
+                                           now.changed[i].tv_nsec != before->changed[i].tv_nsec))
+            return error_set(error, "an init script has written %s beside $PGDATA instead of in it", stray_names[i]);
+    return OK;
+}
+
+void volume_warn_of_strays(const struct config *config) {
+    for (size_t i = 0; i < STRAY_FILES && has_data(config); i++)
+        if (file_exists(STRAY_PATH(config, i)))
+            fprintf(stderr, "%s has no effect, because PostgreSQL reads the one in %s\n", STRAY_PATH(config, i),
+                    config->postgresql.data_directory);
 }
 
 /* ---- whose volume it is ---- */
@@ -156,10 +271,11 @@ status volume_check(const struct config *config, struct error *error) {
         return FAILED;
     if (!has_data(config))
         return OK;
-    if (check_user(error) != OK || check_top(data, error) != OK || check_foreign_server(data, error) != OK)
+    if (check_user(error) != OK || check_top(config, error) != OK || check_foreign_server(config, error) != OK)
         return FAILED;
-    return volume_is_new(config) && (check_other_places(data, error) != OK || check_mounts(data, error) != OK) ? FAILED
-                                                                                                               : OK;
+    return volume_is_new(config) && (check_other_places(config, error) != OK || check_mounts(data, error) != OK)
+               ? FAILED
+               : OK;
 }
 
 /* ---- taking it ---- */
@@ -196,7 +312,7 @@ static int close_entry(const char *path, const struct stat *info, int kind, stru
 status volume_claim(const struct config *config, struct error *error) {
     const char *own = config->data_directory, *data = config->postgresql.data_directory;
     struct stat info;
-    if (make_parent(own, error) != OK || (has_data(config) && make_parent(data, error) != OK))
+    if ((!file_exists(own) && make_parent(own, error) != OK) || (has_data(config) && make_parent(data, error) != OK))
         return FAILED;
     if (has_data(config) && make_socket_directory(config->postgresql.socket_directory, error) != OK)
         return FAILED;

@@ -1,5 +1,7 @@
 /* The volume of a container has PostgreSQL's data directory, and ttorch's own directory beside it. */
 #pragma once
+#include <time.h>
+
 #include "config/config.h"
 
 /* As root: gives both directories to the user postgres, and becomes that user. Does nothing for other users. */
@@ -10,3 +12,18 @@ status volume_check(const struct config *config, struct error *error) must_check
 status volume_claim(const struct config *config, struct error *error) must_check;
 /* Whether this member has neither data nor a Raft log. */
 bool volume_is_new(const struct config *config);
+/* Whether it has a data directory that ttorch has never run. */
+bool volume_has_foreign_data(const struct config *config);
+/* Before initdb: fails if the volume has PostgreSQL's data, also that of an earlier cluster of ttorch. */
+status volume_check_empty(const struct config *config, struct error *error) must_check;
+
+/* The official image has postgresql.conf and the like at the top of the volume, where nobody reads them here. */
+#define STRAY_FILES 4
+struct stray_files {
+    struct timespec changed[STRAY_FILES]; /* zero = there is no such file */
+};
+void volume_list_strays(const struct config *config, struct stray_files *ret_files);
+/* Fails if one of them was written since `before`. */
+status volume_check_strays(const struct config *config, const struct stray_files *before,
+                           struct error *error) must_check;
+void volume_warn_of_strays(const struct config *config);

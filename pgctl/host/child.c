@@ -172,14 +172,14 @@ status child_succeeded(const struct child_result *result, struct error *error) {
 
 /* Without PG* variables, which would have PostgreSQL's programs connect to another server, and with messages in
  * English. Clients of PostgreSQL get the settings of net/sql.h. */
-static char **environment(const char *program) {
+static char **environment(const char *program, bool keeps_variables) {
     size_t count = 0;
     while (environ[count] != NULL)
         count++;
     char **copy = calloc(count + 3, sizeof *copy);
     size_t kept = 0;
     for (size_t i = 0; copy != NULL && i < count; i++)
-        if (strncmp(environ[i], "PG", 2) != 0 && strncmp(environ[i], "LC_ALL=", 7) != 0)
+        if ((keeps_variables || strncmp(environ[i], "PG", 2) != 0) && strncmp(environ[i], "LC_ALL=", 7) != 0)
             copy[kept++] = environ[i];
     if (copy != NULL) {
         copy[kept] = (char *)(uintptr_t) "LC_ALL=C";
@@ -208,7 +208,7 @@ static int spawn(struct child *child, uv_loop_t *loop, int input, int output_fd)
     uv_process_options_t options = {
         .file = argv != NULL ? argv[0] : NULL,
         .args = (char **)(uintptr_t)argv,
-        .env = environment(child->config.argv[0]),
+        .env = environment(child->config.argv[0], child->config.keeps_variables),
         .cwd = child->config.directory != NULL ? child->config.directory : "/",
         .exit_cb = exited,
         .flags = UV_PROCESS_DETACHED, /* its own session, hence its own group to kill */

@@ -21,6 +21,7 @@ struct child_config {
     const char *directory;                      /* in which it runs; NULL = "/" */
     const char *input;                          /* what it reads; NULL = nothing */
     bool drops_errors;                          /* its stderr is not part of the output */
+    bool keeps_variables;                       /* it also gets those that begin with PG */
     unsigned deadline_ms;                       /* 0 = none */
     void (*line)(void *user, const char *line); /* may be NULL; a line ends with \n or \r */
     /* Called once, after the process has been reaped, unless the child was cancelled. */

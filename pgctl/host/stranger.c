@@ -174,10 +174,19 @@ static void lock_file_clear(const char *path, bool of_nobody, struct error *ret_
                         (int)pid, process.state == 'Z' ? "dead" : process.name);
 }
 
+/* PostgreSQL is process 1 in its official container, which can share the socket's directory. */
+static void clear_lock_of_first_process(const char *path, struct error *ret_removed) {
+    char *text = file_read(path);
+    if (text != NULL && str_starts_with(text, "1\n") && !process_is_postgres(1) && unlink(path) == 0)
+        (void)error_set(ret_removed, "removed %s, which the PostgreSQL of another container had left", path);
+    free(text);
+}
+
 void lock_files_clear(const char *data_directory, const char *socket_directory, uint16_t port,
                       struct error *ret_removed) {
     const char *path = STR_FORMAT("%s/.s.PGSQL.%u.lock", socket_directory, port);
     *ret_removed = (struct error){""};
+    clear_lock_of_first_process(path, ret_removed);
     pid_t pid = lock_file_pid(path);
     lock_file_clear(path, process_parent(pid) == 0 || !process_is_postgres(pid), ret_removed);
     lock_file_clear(STR_FORMAT("%s/postmaster.pid", data_directory), true, ret_removed);

@@ -10,6 +10,7 @@
 #include "base/names.h"
 #include "base/path.h"
 #include "base/platform/packages.h"
+#include "base/redact.h"
 #include "base/str.h"
 #include "config/hba_removed.h"
 #include "config/marks.h"
@@ -136,13 +137,23 @@ static void initdb(struct pgctl *pgctl) {
     pgctl_search_data(pgctl);
     if (pgctl->data.state != DATA_EMPTY)
         op_refuse(pgctl, "the data directory is not empty");
-    else if (script_failure.text[0] != '\0')
-        op_failed(pgctl, &script_failure);
     else
         make_clean(pgctl);
 }
 
-static void log_script_line(void *user, const char *line) { pgctl_notice(user, "init: %s", line); }
+/* psql quotes a statement that has failed, and that can have a password. */
+static void log_script_line(void *user, const char *line) {
+    static const char *const before_secrets[] = {"ERROR:  ", "DETAIL:  ", "CONTEXT:  ", "QUERY:  ", "PASSWORD"};
+    char *text = STR_FORMAT("%s", line);
+    if (str_starts_with(text, "LINE "))
+        text[strcspn(text, ":")] = '\0';
+    for (size_t i = 0; i < sizeof before_secrets / sizeof *before_secrets; i++) {
+        char *rest = strcasestr(text, before_secrets[i]);
+        if (rest != NULL)
+            redact_server_message(rest);
+    }
+    pgctl_notice(user, "init: %s", text);
+}
 
 /* In a container, ttorchd's own program runs initdb and then the user's scripts, which can take any time. See
  * daemon/container/first_database.h. */
@@ -168,17 +179,29 @@ static void initdb_run(struct pgctl *pgctl) {
         op_spawn(pgctl, argv + WRAPPER_WORDS, NULL);
         return;
     }
+    if (script_failure.text[0] != '\0') {
+        op_failed(pgctl, &script_failure);
+        return;
+    }
     (void)path_read_link("/proc/self/exe", own, sizeof own);
     uv_timer_stop(&pgctl->op.deadline);
     op_progress(pgctl, "initdb, and the init scripts");
-    op_spawn(pgctl, argv, log_script_line);
+    op_run_program(pgctl, (struct child_config){.argv = argv, .line = log_script_line, .keeps_variables = true});
+}
+
+/* The program names the cause in its last line. The errors before it are those of a script. */
+static void note_script_failure(const struct child_result *result, const struct error *error) {
+    const char *cause = error->text;
+    for (const char *line = result->output; result->term_signal == 0 && *line != '\0'; line = str_next_line(line))
+        cause = line;
+    (void)error_set(&script_failure, "%.*s; correct it, and restart this container", (int)strcspn(cause, "\n"), cause);
 }
 
 static void initdb_ended(struct pgctl *pgctl, const struct child_result *result) {
     struct error error;
     if (child_succeeded(result, &error) == FAILED) {
         if (variables_in_container())
-            (void)error_set(&script_failure, "%.100s; correct it, and restart this container", error.text);
+            note_script_failure(result, &error);
         op_failed(pgctl, variables_in_container() ? &script_failure : &error);
     } else if ((!variables_in_container() && pgconf_hba_default(pgctl->fresh_directory, &error) == FAILED) ||
                pgconf_add_defaults(pgctl->fresh_directory, &error) == FAILED)

@@ -21,6 +21,7 @@
 #define HIDDEN          "# ttorch: nobody else, before what is here is known to be part of the cluster's history"
 #define DEFAULT_COMMENT "# Clients of our own networks, with a password."
 #define DEFAULT_LINE    "host all all samenet scram-sha-256"
+#define OPEN_COMMENT    "# Clients of all networks, as POSTGRES_HOST_AUTH_METHOD has said."
 
 /* `type` is host or hostssl. `name` is what the address was found by, or "". */
 static void hba_address(FILE *out, const char *type, const char *user, const char *host, const char *name) {
@@ -147,6 +148,11 @@ static void print_rejections(FILE *out, const char *lines, const char *exempt, b
     }
 }
 
+static bool is_default_line(const char *text, const char *line) {
+    return (strcmp(line, DEFAULT_LINE) == 0 && strstr(text, DEFAULT_COMMENT) != NULL) ||
+           (str_starts_with(line, HBA_OPEN_START) && strstr(text, OPEN_COMMENT) != NULL);
+}
+
 /* Writes what follows ttorch's block. Lines that the cluster has removed become comments, and the other way round.
  * The line that ttorch has added after initdb is nobody's choice, so it admits no role that has a line with hostssl. */
 static void print_rest(FILE *out, const char *text, const char *removed, const char *lines, const char *exempt) {
@@ -156,7 +162,7 @@ static void print_rest(FILE *out, const char *text, const char *removed, const c
             at += strlen(HBA_REMOVED_MARK);
         next = hba_read_line(at, line);
         bool is_removed = is_listed(removed, "", at);
-        if (!is_removed && strcmp(line, DEFAULT_LINE) == 0 && strstr(text, DEFAULT_COMMENT) != NULL)
+        if (!is_removed && is_default_line(text, line))
             print_rejections(out, lines, exempt, true);
         fprintf(out, "%s%.*s", is_removed ? HBA_REMOVED_MARK : "", (int)(next - at), at);
     }
@@ -263,4 +269,9 @@ status pgconf_hba(const struct config *config, const struct slots *slots, const 
 status pgconf_hba_default(const char *data_directory, struct error *error) {
     return edit_file(STR_FORMAT("%s/pg_hba.conf", data_directory), NULL, "",
                      "\n" DEFAULT_COMMENT "\n" DEFAULT_LINE "\n", NULL, error);
+}
+
+status pgconf_hba_open(const char *data_directory, const char *line, struct error *error) {
+    return edit_file(STR_FORMAT("%s/pg_hba.conf", data_directory), NULL, "",
+                     STR_FORMAT("\n" OPEN_COMMENT "\n%s\n", line), NULL, error);
 }

@@ -18,3 +18,6 @@ status pgconf_hba(const struct config *config, const struct slots *slots, const 
 bool pgconf_hba_is_hidden(const char *data_directory);
 /* After initdb: lets clients from the networks of this host in, with a password. */
 status pgconf_hba_default(const char *data_directory, struct error *error) must_check;
+/* The same in a container, for all networks. `line` begins with HBA_OPEN_START. */
+#define HBA_OPEN_START "host all all all "
+status pgconf_hba_open(const char *data_directory, const char *line, struct error *error) must_check;

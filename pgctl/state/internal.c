@@ -10,6 +10,7 @@
 #include "pgctl/host/custody.h"
 #include "pgctl/host/mounts.h"
 #include "pgctl/host/room.h"
+#include "pgctl/repair/unfinished.h"
 #include "pgctl/state/subscription_risk.h"
 
 #define ROOM_EVERY_MS     1000
@@ -98,12 +99,29 @@ static void look_for_stranger(struct pgctl *pgctl, bool thorough) {
         pgctl_notice(pgctl, "the other process in %s has stopped; this member continues", directory);
 }
 
+/* FAILED: the data directory of interrupted init scripts is still there. */
+static status clear_unfinished(struct pgctl *pgctl, struct error *error) {
+    char aside[PATH_MAX];
+    if (!unfinished_is_marked(pgctl->config->postgresql.data_directory))
+        return OK;
+    if (unfinished_set_aside(pgctl->config, aside, error) != OK)
+        return FAILED;
+    pgctl_notice(pgctl, "the init scripts were interrupted; their data is now in %s, which you can remove", aside);
+    return OK;
+}
+
 /* An empty directory where a disk should be mounted is no place for a clone. */
 static void look_at_directory(struct pgctl *pgctl) {
     const char *directory = pgctl->config->postgresql.data_directory;
     char note[PATH_MAX], mount[PATH_MAX];
     snprintf(note, sizeof note, "%.*s/postgresql/mount", PATH_MAX - 20, pgctl->config->data_directory);
     const struct mount_files files = {"/proc/self/mounts", "/etc/fstab", note};
+    struct error error;
+    if (clear_unfinished(pgctl, &error) != OK) {
+        pgctl->data = (struct datadir){.state = DATA_REFUSED};
+        snprintf(pgctl->data.refused, sizeof pgctl->data.refused, "%.*s", REASON_MAX_LENGTH, error.text);
+        return;
+    }
     datadir_look(&pgctl->data, directory, pgctl->config->member, pgctl->version);
     custody_look(&pgctl->data, directory);
     pgctl->not_mounted = pgctl->data.state == DATA_EMPTY && mount_is_missing(&files, directory, mount);
@@ -117,13 +135,22 @@ static void look_at_directory(struct pgctl *pgctl) {
     }
 }
 
+/* The data directory counts as empty until initdb and the init scripts have ended. */
+static bool initdb_runs(const struct pgctl *pgctl) {
+    return pgctl->op.child != NULL && pgctl->op.operation.kind == OP_INITDB;
+}
+
 void pgctl_look_at_data(struct pgctl *pgctl) {
+    if (initdb_runs(pgctl))
+        return;
     look_at_directory(pgctl);
     look_for_stranger(pgctl, false);
 }
 
 void pgctl_search_data(struct pgctl *pgctl) {
     struct error removed;
+    if (initdb_runs(pgctl))
+        return;
     look_at_directory(pgctl);
     look_for_stranger(pgctl, true);
     if (pgctl->stranger.pid != 0)

@@ -1,11 +1,14 @@
 """ttorchd as process 1, with variables and a volume. tests/image has the real image, with podman."""
 import gzip
 import os
+import re
 import signal
+import subprocess
 
+import psycopg2
 import pytest
 
-from containers import VOLUME, Container, Site, read_proc, wait
+from containers import NETWORK, VOLUME, Container, Site, read_proc, wait
 
 
 @pytest.fixture
@@ -42,8 +45,15 @@ def test_a_volume_is_checked_before_it_is_used(site):
     (first.volume / "PG_VERSION").write_text("15\n", encoding="utf-8")
     assert f"{VOLUME} has PostgreSQL's data at its top" in first.refusal()
     assert f"{VOLUME} has PostgreSQL's data, but" in first.refusal(PGDATA="/var/lib/postgresql/18/docker")
-    (first.volume / "pgdata").mkdir()
-    (first.volume / "PG_VERSION").rename(first.volume / "pgdata/PG_VERSION")
+    (first.volume / "ttorch").mkdir()
+    remedy = re.search(r"with the volume: (.*)", first.refusal())[1]
+    subprocess.run(["sh", "-c", remedy.replace(VOLUME, str(first.volume))], check=True)
+    assert [path.name for path in (first.volume / "pgdata").iterdir()] == ["PG_VERSION"]
+    (first.volume / "PG_VERSION").write_text("15\n", encoding="utf-8")
+    assert f"both {VOLUME} and {VOLUME}/pgdata have data" in first.refusal() and "mv " not in first.log()
+    (first.volume / "pgroot/data").mkdir(parents=True)
+    (first.volume / "PG_VERSION").rename(first.volume / "pgroot/data/PG_VERSION")
+    assert f"{VOLUME}/pgroot/data has PostgreSQL's data, but" in first.refusal(PGDATA=f"{VOLUME}/17/docker", root=True)
     (first.volume / "pgdata/postmaster.pid").write_text("1\n", encoding="utf-8")
     assert "the PostgreSQL of another container may use this data" in first.refusal()
 
@@ -71,8 +81,13 @@ def found_after_a_kill_and_a_failure(site):
     site.write(site.scripts / "3.sh",
                "#!/bin/sh\npsql -U \"$POSTGRES_USER\" \"$POSTGRES_DB\" -c \"INSERT INTO steps VALUES ('not $WORD')\"", 0o755)
     site.write(site.scripts / "4.sql.gz", gzip.compress(b"INSERT INTO steps VALUES ('gzip')"))
+    site.write(site.scripts / "4a.sh", """echo "app.word = '$PG_WORD $PGUSER'" >$PGDATA/more.conf
+        echo "include '$PGDATA/more.conf'" >>$PGDATA/postgresql.conf
+        psql -d "$POSTGRES_DB" -c "CREATE ROLE app LOGIN PASSWORD 'app'" """)
     site.write(site.scripts / "5.sh", "touch /test/reached; sleep 600")
     site.write(site.scripts / "README", "no script")
+    for member in site.members:
+        member.variables.update(PG_WORD="kept", PGUSER="owner", TTORCH_POSTGRESQL_HBA="hostssl all app 192.0.2.0/24 scram-sha-256")
     for container in (*site.members, site.router):
         container.start()
     wait((site.shared / "reached").exists, "the last script runs")
@@ -80,18 +95,32 @@ def found_after_a_kill_and_a_failure(site):
     assert first.run("pg_isready").returncode != 0 and first.run("pg_isready", "-h", "db1").returncode != 0
     first.kill()
 
-    site.write(site.scripts / "5.sh", "exit 0")
+    options = first.volume / "pgdata/postmaster.opts"
+    own_options = options.read_bytes()
+    options.write_text("postgres\n", encoding="utf-8")
     first.start()
-    wait(lambda: "init script 5.sh has called exit; correct it" in first.run("ttorch", "check", "--local").stdout, "the failure is shown")
-    assert not any((member.volume / "pgdata/PG_VERSION").exists() for member in site.members)
-    first.send(signal.SIGTERM)
-    assert first.wait_exit() == 0
+    wait(lambda: "ttorch.unfinished" in first.run("ttorch", "status").stdout, "data that another server has used stays")
+    first.kill()
+    options.write_bytes(own_options)
+
+    for script, failure in (("psql -c \"SELECT 'TopSecret' oops oops\" postgres; exit 0", "init script 5.sh failed"),
+                            ("exit 0", "init script 5.sh has called exit"),
+                            (f"echo port=1 >>{VOLUME}/postgresql.conf", "postgresql.conf beside $PGDATA instead of in it")):
+        site.write(site.scripts / "5.sh", script)
+        first.start()
+        wait(lambda failure=failure: f"{failure}; correct it" in first.run("ttorch", "check", "--local").stdout, failure)
+        assert not any((member.volume / "pgdata/PG_VERSION").exists() for member in site.members) and "TopSecret" not in first.log()
+        first.send(signal.SIGTERM)
+        assert first.wait_exit() == 0
+    assert [path.parent.name for path in first.volume.glob("pgdata.un*/PG_VERSION")] == ["pgdata.unfinished-1"]
 
     (site.scripts / "5.sh").unlink()
     first.start()
     site.wait_healthy()
     assert wait(lambda: site.query("TABLE steps"), "rows") == [("sql 5MB",), ("sourced",), ("not sourced",), ("gzip",)]
     assert wait(lambda: site.query("SELECT datcollate::text FROM pg_database WHERE datname = 'my shop'"), "a row") == [("C",)]
+    assert wait(lambda: site.query("SHOW app.word"), "the included setting") == [("kept owner",)]
+    assert f"{VOLUME}/postgresql.conf has no effect" in first.log()
 
 
 def check_secrets_and_commands(site):
@@ -99,7 +128,8 @@ def check_secrets_and_commands(site):
     for text in (member.log(), *(read_proc(pid, name) for pid in member.processes() for name in ("environ", "cmdline"))):
         assert site.key not in text and site.password not in text
     assert "TTORCH_MEMBERS" in member.run("ttorch", "config", "import").stderr
-    assert "routers.token_file" in member.run("ttorch", "router", "remove", "app", "--yes").stderr
+    with pytest.raises(psycopg2.OperationalError, match="pg_hba.conf rejects"):
+        psycopg2.connect(host=f"{NETWORK}.{site.numbers[member.name]}", user="app", password="app", dbname="postgres", sslmode="disable")
     checked = member.run("ttorchd", "--check")
     assert checked.stdout.startswith("variables: valid"), checked.stderr
 
@@ -151,6 +181,18 @@ def lose_a_volume(site):
     assert wait(lambda: site.query("SELECT DISTINCT step FROM steps WHERE step = 'last'"), "the row") == [("last",)]
 
 
+def revoke_the_token_and_stop_in_a_pause(site):
+    member = site.primary()
+    assert member.run("ttorch", "router", "remove", "app", "--yes").returncode == 0
+    for each in site.members[1:]:
+        wait(lambda each=each: "this token of the router app was removed" in each.log(), f"{each.name} gives the token up")
+    assert not re.search(r"^app\b", member.run("ttorch", "router", "list").stdout, re.MULTILINE)
+    assert member.run("ttorch", "pause").returncode == 0
+    member.send(signal.SIGTERM)
+    assert member.wait_exit() == 0
+    assert not (member.volume / "pgdata/postmaster.pid").exists()
+
+
 @pytest.mark.limit(120)
 def test_the_life_of_a_cluster(site):
     found_after_a_kill_and_a_failure(site)
@@ -158,3 +200,4 @@ def test_the_life_of_a_cluster(site):
     replace_a_hung_daemon(site)
     stop_all_and_swap_addresses(site)
     lose_a_volume(site)
+    revoke_the_token_and_stop_in_a_pause(site)

@@ -26,6 +26,21 @@ def make_official_data(site, volume):
         hba.write("host all all all scram-sha-256\n")
 
 
+def test_data_with_an_unknown_sort_order_is_refused(site):
+    holder = site.members[0]
+    data = holder.volume / "pgdata"
+    site.top.chmod(0o755)
+    subprocess.run(as_postgres(postgres_programs() / "initdb", "-D", data, "-U", "owner", "--no-sync", "--locale=C"), cwd="/",
+                   capture_output=True, check=True)
+    subprocess.run(as_postgres(postgres_programs() / "postgres", "--single", "-D", data, "postgres"), cwd="/", capture_output=True,
+                   check=True, text=True, input="UPDATE pg_database SET datcollate = 'en_US.utf8' WHERE datname = 'postgres'\n"
+                   "DELETE FROM pg_collation WHERE collname ~ 'en_US'\n")  # musl leaves it so
+    assert re.search('the database "postgres" .* has not recorded the sort order', holder.refusal())
+    holder.start(TTORCH_ACCEPT_SORT_ORDER="true")
+    wait(lambda: "runs as member db1" in holder.log(), "it starts")
+    assert "can be wrong until you rebuild them" in holder.log()
+
+
 def test_data_of_the_official_image_is_adopted_and_a_member_joins(site):
     holder = site.members[1]
     make_official_data(site, holder.volume)

@@ -500,6 +500,10 @@ static void an_empty_lock_file_is_removed(void **state) {
     lock_files_clear(top, top, 1, &removed);
     assert_true(file_exists(path)); /* PostgreSQL removes such a file itself */
     unlink(path);
+    snprintf(path, sizeof path, "%s/.s.PGSQL.1.lock", top);
+    assert_int_equal(file_write(path, 0600, "1\n/data\n", &removed), OK); /* as the official container leaves it */
+    lock_files_clear(top, top, 1, &removed);
+    assert_false(file_exists(path));
 }
 
 /* ---- our own files ---- */

@@ -1,0 +1,52 @@
+#include "pgctl/repair/unfinished.h"
+
+#include <errno.h>
+#include <stdlib.h>
+
+#include "base/file.h"
+#include "base/path.h"
+#include "base/str.h"
+
+#define MARK_IN(directory) STR_FORMAT("%s/" UNFINISHED_MARK, directory)
+
+bool unfinished_is_marked(const char *directory) { return file_exists(MARK_IN(directory)); }
+
+/* rename replaces no directory that has an entry. */
+static status move_directory(const char *from, const char *to, struct error *error) {
+    if (rename(from, to) != 0)
+        return error_set(error, "could not rename %s to %s: %s", from, to, strerror(errno));
+    return file_sync_directory(to, error);
+}
+
+status unfinished_begin(const struct config *config, const char *fresh, struct error *error) {
+    return file_touch(MARK_IN(fresh), error) == OK ? move_directory(fresh, config->postgresql.data_directory, error)
+                                                   : FAILED;
+}
+
+status unfinished_end(const struct config *config, const char *fresh, struct error *error) {
+    if (move_directory(config->postgresql.data_directory, fresh, error) != OK ||
+        path_remove(MARK_IN(fresh), error) != OK)
+        return FAILED;
+    return directory_sync(fresh, error);
+}
+
+/* Each server writes its command line into postmaster.opts. */
+static bool has_run_elsewhere(const struct config *config) {
+    char *words = file_read(STR_FORMAT("%s/postmaster.opts", config->postgresql.data_directory));
+    bool is_foreign = words != NULL && words[0] != '\0' &&
+                      strstr(words, STR_FORMAT("%s/" UNFINISHED_SERVER, config->data_directory)) == NULL;
+    free(words);
+    return is_foreign;
+}
+
+status unfinished_set_aside(const struct config *config, char ret_path[static PATH_MAX], struct error *error) {
+    const char *data = config->postgresql.data_directory;
+    if (has_run_elsewhere(config))
+        return error_set(error, "a PostgreSQL has run in it after unfinished init scripts; to use it, remove %s",
+                         MARK_IN(data));
+    unsigned number = 0;
+    do
+        snprintf(ret_path, PATH_MAX, "%s.unfinished-%u", data, ++number);
+    while (file_exists(ret_path));
+    return move_directory(data, ret_path, error);
+}
