@@ -68,7 +68,7 @@ static const struct complaint_row complaint_rows[] = {
     {BASE DATA "xyzzy: 1\n",
      {"F:5:1: unknown setting \"xyzzy\" + Valid here: cluster, member, members, join, key_file, peer, "
       "data_directory, runtime_directory, socket, http, postgresql, replication, durability, lease, max_loss, "
-      "failover, probe, drain_timeout, watchdog, watchdog_device, publish, alerts, read, pgbouncer, dns."}},
+      "failover, probe, drain_timeout, watchdog, watchdog_device, publish, alerts, read, routers, pgbouncer, dns."}},
     /* DNS */
     {BASE DATA "dns: {zone: db.example.org, listen: [10.0.0.1, nobody]}\n",
      {"F:5:48: dns.listen: expected addresses such as [10.0.0.1, \"::1\"], found \"nobody\""}},
@@ -121,7 +121,7 @@ static const struct complaint_row complaint_rows[] = {
     {BASE DATA "\"a\\n\\e[31m\": 1\n",
      {"F:5:1: unknown setting \"a??[31m\" + Valid here: cluster, member, members, join, key_file, peer, "
       "data_directory, runtime_directory, socket, http, postgresql, replication, durability, lease, max_loss, "
-      "failover, probe, drain_timeout, watchdog, watchdog_device, publish, alerts, read, pgbouncer, dns."}},
+      "failover, probe, drain_timeout, watchdog, watchdog_device, publish, alerts, read, routers, pgbouncer, dns."}},
     {BASE DATA "lease: 2s\nlease: 3s\n", {"F:6:1: \"lease\" is set twice, first in line 5 + Remove one of them."}},
     {BASE DATA "http: {port: 1, port: 1}\n", {"F:5:17: \"port\" is set twice, first in line 5 + Remove one of them."}},
     {BASE DATA "replication: {password: hunter2}\n",
@@ -216,7 +216,7 @@ static const struct complaint_row complaint_rows[] = {
     {BASE DATA "cluster_name: x\nlease: [2s]\n",
      {"F:5:1: unknown setting \"cluster_name\" + Valid here: cluster, member, members, join, key_file, peer, "
       "data_directory, runtime_directory, socket, http, postgresql, replication, durability, lease, max_loss, "
-      "failover, probe, drain_timeout, watchdog, watchdog_device, publish, alerts, read, pgbouncer, dns.",
+      "failover, probe, drain_timeout, watchdog, watchdog_device, publish, alerts, read, routers, pgbouncer, dns.",
       "F:6:8: lease: expected a duration such as 500ms, 2s or 1min, found a list"}},
     {BASE DATA "lease: 2x\n", {"F:5:8: lease: expected a duration such as 500ms, 2s or 1min, found \"2x\""}},
     {BASE DATA "lease: 2000\n", {"F:5:8: lease: must be from 500ms to 1min, found \"2000\""}},
@@ -275,7 +275,8 @@ static const struct complaint_row complaint_rows[] = {
       "value"}},
     {BASE "postgresql:\n  data_directory: /pg\n  parameters:\n    work_mem:\n    Work_Mem: 1MB\n    work_mem: 2MB\n    a b: 1\n"
      "    1a: \"\"\n    d: {a: 1}\n",
-     {"F:7:14: postgresql.parameters: expected a value for each parameter (\"\" if it is empty), found nothing",
+     {"F:7:14: postgresql.parameters: expected a value for each parameter (\"\" if it is empty), found nothing + "
+      "\"work_mem\" has none. Write a space after its colon, and quote a value with commas.",
       "F:9:5: postgresql.parameters: work_mem is set twice + Remove one of them.",
       "F:10:5: postgresql.parameters: expected the name of a parameter such as work_mem, found \"a b\"",
       "F:11:5: postgresql.parameters: expected the name of a parameter such as work_mem, found \"1a\"",
