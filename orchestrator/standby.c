@@ -168,8 +168,10 @@ static struct next_op op_to_follow(struct core *core) {
     if (needs_proof && !is_verified)
         return next_op(OP_VERIFY, "its WAL may come from outside of ttorch");
     bool is_within = is_verified ? verdict == WAL_SAME : lineage_contains(topology, topology->epoch, position);
-    if (is_within || planted(FOLLOWCHK))
+    if (is_within || planted(FOLLOWCHK)) {
+        standby->must_rewind = false; /* a rewind that was reported as failed has done its work */
         return next_op(OP_FOLLOW, "its WAL matches the primary's history");
+    }
     if (!topology->open && !discard_is_named(core) && !planted(NOBROKEN))
         return no_op(); /* it could not be rewound yet, and the next failover may need its answer */
     standby->must_rewind = true;

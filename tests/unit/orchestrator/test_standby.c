@@ -761,6 +761,20 @@ static void test_a_rewind_that_failed_with_its_primary(void **state) {
     assert_int_equal(operation(), OP_COMPARE);
 }
 
+/* The rewind has rewound and started the server, and then missed its deadline. */
+static void test_a_failed_rewind_that_worked_is_not_repeated(void **state) {
+    (void)state;
+    member_starts(2);
+    it_was_stopped_to_be_rewound();
+    operation_ends((struct operation_result){.outcome = OUTCOME_FAILED});
+    it_is_on_the_timeline_of_m1();
+    assert_int_equal(operation(), OP_FOLLOW);
+    operation_ends((struct operation_result){0});
+    server_is_down();
+    primary_is_heard();
+    assert_int_equal(operation(), OP_COMPARE);
+}
+
 /* The history tells which WAL a rewind set aside. */
 static void test_diverged_wal_is_noted(void **state) {
     (void)state;
@@ -884,6 +898,7 @@ int main(void) {
         cmocka_unit_test(test_a_rewind_is_tried_for_a_while),
         cmocka_unit_test(test_so_it_is_when_an_epoch_waits_for_it),
         cmocka_unit_test(test_a_rewind_that_failed_with_its_primary),
+        cmocka_unit_test(test_a_failed_rewind_that_worked_is_not_repeated),
         cmocka_unit_test(test_diverged_wal_is_noted),
         cmocka_unit_test(test_admitted_when_open),
         cmocka_unit_test(test_started_hidden),
