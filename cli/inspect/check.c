@@ -82,7 +82,7 @@ static status check_member(const struct cluster_status *cluster, struct error *e
     if (!cluster->fresh || *self->name == '\0')
         return error_set(error, "%s",
                          *cluster->waiting != '\0' ? cluster->waiting : "this member has no contact with the majority");
-    if (!holds_data(self))
+    if (!holds_data(self) && STR_IS_ONE_OF(self->duty, "witness", "observer")) /* a new standby has no address yet */
         return OK;
     bool is_primary = strcmp(cluster->primary, self->name) == 0;
     if (is_primary ? status_accepts_writes(cluster)

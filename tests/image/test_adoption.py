@@ -55,4 +55,5 @@ def test_data_of_the_official_image_is_adopted_and_a_member_joins(site):
     assert "TTORCH_JOIN=true" in holder.run("ttorch", "member", "add", "twin").stdout
     site.members.append(Container(site, "twin", {**holder.variables, "TTORCH_MEMBERS": "db1,db2,db3,twin", "TTORCH_JOIN": "true"}))
     site.wait_healthy(site.members[-1].start())
+    assert (site.members[-1].volume / "pgdata/PG_VERSION").exists()
     wait(lambda: "make it name db1, db2, db3, twin" in holder.log(), "the log says that TTORCH_MEMBERS is incomplete")
