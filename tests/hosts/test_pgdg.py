@@ -7,7 +7,7 @@ import pytest
 import patronis
 import pgdg
 import readme
-from booted import NETWORK, waited
+from booted import NETWORK, SHARED, waited
 
 pytestmark = pytest.mark.limit(600)
 
@@ -159,15 +159,15 @@ def test_clone_rewind_restore(boot):
     first.boot()
     first.wait_up()
     hosts.wait_whole(120)
-    assert "rewind" in first.journal() and first.type(f"cat {data}/log/why.log") == "mine\n"
+    assert "m1 was rewound" in first.type("ttorch history") and first.type(f"cat {data}/log/why.log") == "mine\n"
 
-    first.type("ttorch switchover m1 --yes")
+    first.type("ttorch switchover --to m1 --yes")
     hosts.wait_whole()
-    hosts.type("install -d -o postgres /var/lib/pgsql/repository")
-    for host in others:
-        first.type(f"ttorch member set {host} --priority 0")
-    first.type("ttorch backup enable --repository /var/lib/pgsql/repository && ttorch backup now && ttorch backup drill", timeout=300)
-    assert "COPY public.kept" in first.type("ttorch backup restore --table kept --into /root/kept.sql >&2 && cat /root/kept.sql")
+    first.type(f"install -d -o postgres {SHARED}/repository && ttorch backup enable --repository {SHARED}/repository --yes && "
+               "ttorch backup now && ttorch backup drill", timeout=300)
+    first.type("ttorch backup restore --latest --table kept --into /root/kept.sql")
+    assert "COPY public.kept" in first.type("cat /root/kept.sql")
+    hosts.wait_whole()
     for host in hosts:
         host.type("ttorch release --yes")
     check_own_again(others[0], f"postgresql-{major}", data, major)
