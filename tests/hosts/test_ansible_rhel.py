@@ -44,16 +44,15 @@ def make_repository(play, name, packages):
 
 
 def imitate(play, package):
-    """Returns the version of PostgreSQL. No host has it, pgBackRest or curl until dnf installs them."""
-    play.hosts.type("apt-get install -qy --no-install-recommends dnf python3-dnf rpm curl pgbackrest")
+    """Returns the version of PostgreSQL. No host has it or pgBackRest until dnf installs them."""
+    play.hosts.type("apt-get install -qy --no-install-recommends dnf python3-dnf rpm pgbackrest")
     major, = {pgdg.install(host) for host in play.hosts}
-    play.hosts.type(f"mv /usr/pgsql-{major} /usr/bin/pgbackrest /usr/bin/curl /opt && rm /usr/bin/apt-get")
+    play.hosts.type(f"mv /usr/pgsql-{major} /usr/bin/pgbackrest /opt && rm /usr/bin/apt-get")
     needs = subprocess.run(["rpm", "--query", "--requires", "--package", package], capture_output=True, text=True, check=True).stdout
     of_pgdg = make_repository(play, "pgdg", [(f"postgresql{major}-server", [], f"mv /opt/pgsql-{major} /usr"),
                                              (f"postgresql{major}-contrib", [], ""), ("pgbackrest", [], "mv /opt/pgbackrest /usr/bin")])
     of_system = make_repository(play, "system", [
         ("system", [need for need in needs.splitlines() if not need.startswith("rpmlib")], ""),
-        ("curl-minimal", ["/usr/bin/curl"], "mv /opt/curl /usr/bin"),
         ("pgdg-redhat-repo", [], f"cat >/etc/yum.repos.d/pgdg.repo <<END\n{of_pgdg}END")])
     for host in play.hosts:
         host.write("/etc/yum.repos.d/system.repo", of_system)

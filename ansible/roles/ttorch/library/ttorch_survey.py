@@ -40,7 +40,7 @@ def main() -> None:
         "key_hashes": hash_keys(), "status": ask_status(module), "platform": platform, "new_directory": new_directory,
         "directories": {path: describe_directory(path) for path in paths if path},
         "has_router": ask_ttorch(module, "status", "--router") is not None,
-        "has_curl": module.get_bin_path("curl") is not None, "has_pgbackrest": module.get_bin_path("pgbackrest") is not None,
+        "has_pgbackrest": module.get_bin_path("pgbackrest") is not None,
         "backup_record": (read_text(BACKUP_RECORD) or "").strip()})
 
 

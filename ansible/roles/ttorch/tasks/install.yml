@@ -24,7 +24,7 @@
         msg: Set ttorch_postgresql_version. The default version of this system can be too old for ttorch.
       when: ttorch__server | length > 0 and not (ttorch__is_debian or ttorch__plan.version)
 
-    - name: Install PostgreSQL, curl for alerts, and pgBackRest for backups
+    - name: Install PostgreSQL, and pgBackRest for backups
       ansible.builtin.package:
         name: "{{ ttorch__server + ttorch__missing_tools }}"
       when: (ttorch__server + ttorch__missing_tools) | length > 0
