@@ -56,6 +56,41 @@ status servers_find(struct server *ret_server, const char *data_directory, pid_t
     return servers_visit(data_directory, postmaster, keep_best, ret_server, error);
 }
 
+/* ---- its settings ---- */
+
+static bool is_file_in(const char *path, const char *directory, const char *name) {
+    const char *slash = strrchr(path, '/');
+    return slash != NULL && strcmp(slash + 1, name) == 0 &&
+           is_same_directory(STR_FORMAT("%.*s", (int)(slash - path), path), directory);
+}
+
+bool servers_has_own_file_name(const struct server *server) {
+    return server->config_file[0] == '/' && strcmp(strrchr(server->config_file, '/'), "/postgresql.conf") != 0;
+}
+
+/* A released server reads ttorch_main.conf until its next start. */
+static bool hides_settings(const struct server *server, const char *data_directory, const char *config_file) {
+    const char *named = server->config_file;
+    if (!server->runs || is_file_in(config_file, data_directory, "postgresql.conf") ||
+        is_file_in(config_file, data_directory, "ttorch_main.conf"))
+        return false;
+    return named[0] != '/' ||
+           !is_file_in(config_file, STR_FORMAT("%.*s", (int)(strrchr(named, '/') - named), named), "postgresql.conf");
+}
+
+status servers_check_settings(const struct server *server, const char *data_directory, const char *config_file,
+                              struct error *error) {
+    bool has_own_name = servers_has_own_file_name(server);
+    if (server->is_debians || (!has_own_name && !hides_settings(server, data_directory, config_file)))
+        return OK;
+    return error_set_hint(
+        error,
+        "Name the file postgresql.conf. Set Type=exec, and let ExecStart run postgres without a script, with -D and "
+        "--config-file=ABSOLUTE_PATH. Then reload systemd, restart the unit, and repeat this command.",
+        "%s reads its settings in %s, where \"ttorch release\" could not write them back", server->unit,
+        has_own_name ? server->config_file : config_file);
+}
+
 /* ---- by name or port ---- */
 
 struct search {

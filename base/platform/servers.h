@@ -15,6 +15,13 @@ status servers_find_named(struct server *ret_server, const char *name, struct er
 /* Finds one that has a database, is stopped, and takes this port at the next boot. */
 bool servers_find_waiting(struct server *ret_server, unsigned port);
 
+/* Whether its unit names a settings file that is not called postgresql.conf. */
+bool servers_has_own_file_name(const struct server *server);
+/* A release writes the postgresql.conf that the unit names, or else that of the data directory. Fails if the unit
+ * would not read that file. `config_file` is that of the running PostgreSQL. */
+status servers_check_settings(const struct server *server, const char *data_directory, const char *config_file,
+                              struct error *error) must_check;
+
 /* Where a member's PostgreSQL is. `listen_addresses` is as in postgresql.conf. */
 struct server_place {
     const char *data_directory, *listen_addresses, *socket_directory;

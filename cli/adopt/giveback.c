@@ -10,6 +10,7 @@
 
 #include "base/file.h"
 #include "base/path.h"
+#include "base/platform/servers.h"
 #include "base/platform/starter.h"
 #include "base/silence.h"
 #include "base/str.h"
@@ -60,11 +61,16 @@ status giveback_find_home(const struct running *running, struct home *ret_home, 
         return FAILED;
     const char *file = home.heir.config_file, *name = strrchr(file, '/');
     STR_SET(home.directory, "%.*s", name != NULL ? (int)(name - file) : 0, file);
-    if (home.directory[0] != '/' || strcmp(name, "/postgresql.conf") != 0 ||
+    if (home.directory[0] != '/' || servers_has_own_file_name(&home.heir) ||
         path_is_same(home.directory, running->data_directory))
         STR_SET(home.directory, "%s", running->data_directory);
     else if (prepare_directory(running, &home, error) == FAILED)
         return FAILED;
+    if (servers_has_own_file_name(&home.heir))
+        fprintf(stderr,
+                "warning: %s reads %s, which does not get the current settings. Before its next start, let it read "
+                "%s/postgresql.conf.\n",
+                home.heir.unit, file, home.directory);
     *ret_home = home;
     return OK;
 }

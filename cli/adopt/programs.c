@@ -67,14 +67,19 @@ static status refuse_none(unsigned major, struct error *error) {
                       packages_install_server(major).text);
 }
 
+static status refuse_given(const char *given, struct error *error) {
+    (void)error_set(error, "--bin-directory: %s has no PostgreSQL server that runs", given);
+    if (file_exists(STR_FORMAT("%s/bin/postgres", given)))
+        return error_hint(error, "Use --bin-directory %s/bin.", given);
+    return error_hint(error, "Name the directory that has postgres and initdb, or omit the option.");
+}
+
 status programs_choose(char ret_programs[static PATH_MAX_LENGTH + 1], const char *given, const char *usual,
                        unsigned major, struct error *error) {
     const char *named = given != NULL ? given : usual;
     unsigned found = given != NULL ? layout_ask_major(given) : usual != NULL ? ask_major_as_user(usual) : 0;
     if (given != NULL && found == 0)
-        return error_set_hint(error,
-                              "Name the directory that has postgres and initdb; \"pg_config --bindir\" prints it.",
-                              "--bin-directory: %s has no PostgreSQL server that runs", given);
+        return refuse_given(given, error);
     if (given != NULL && major != 0 && found != major)
         return error_set(error, "--bin-directory: %s has PostgreSQL %u, but the cluster uses PostgreSQL %u", given,
                          found, major);

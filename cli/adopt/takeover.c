@@ -127,6 +127,16 @@ static status move_settings(const struct running *running, const char *state_dir
 
 /* ---- its unit ---- */
 
+/* Patroni's server goes back to no such unit. */
+status takeover_check_unit(const struct running *running, struct error *error) {
+    struct server server;
+    if (patroni_has_managed(running->data_directory))
+        return OK;
+    if (servers_find(&server, running->data_directory, running->pid, error) == FAILED)
+        return geteuid() == 0 ? FAILED : OK; /* other users cannot always ask systemd, and change no unit */
+    return servers_check_settings(&server, running->data_directory, running->config_file, error);
+}
+
 void takeover_say_found(const struct running *running) {
     struct patroni patroni;
     struct server server;

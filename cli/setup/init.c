@@ -253,7 +253,8 @@ static int adopt(const char *name, const char *member, const char *address) {
     if (programs_check_user(&error) == FAILED || running_find(&running, name, RUNNING_USER, &error) == FAILED ||
         (running.programs[0] != '\0' && programs_check(running.programs, &error) == FAILED) ||
         (given.patroni == NULL && patroni_check_absent(running.data_directory, &error) == FAILED) ||
-        former_check(running.data_directory, given.state_directory, running.pid, &error) == FAILED)
+        former_check(running.data_directory, given.state_directory, running.pid, &error) == FAILED ||
+        takeover_check_unit(&running, &error) == FAILED)
         return cli_failed(&error);
     if (running.standby)
         return cli_fail("Run \"ttorch init\" on the primary's host first, then \"ttorch member add\" there. It "

@@ -159,7 +159,8 @@ static int join(const struct key *invitation, PeerWelcome *welcome) {
         error_prefix(&error, "%s:%u", host, port);
         return cli_failed(&error);
     }
-    if (find_standby(welcome, &running, &error) == FAILED)
+    if (find_standby(welcome, &running, &error) == FAILED ||
+        (running.pid != 0 && takeover_check_unit(&running, &error) == FAILED))
         return cli_failed(&error);
     const struct newcomer newcomer = {.member = invitation->observer,
                                       .address = given.address != NULL ? given.address : interface,

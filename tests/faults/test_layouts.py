@@ -38,6 +38,7 @@ def on_bare_host(script):
 @pytest.mark.parametrize("before, options, said", [
     ("offer /opt/client", "", "dnf install postgresql18-server"),
     ("", "--bin-directory /opt/client", "/opt/client has no PostgreSQL server"),
+    ("mkdir /opt/17; mv /opt/pg /opt/17/bin", "--bin-directory /opt/17", "Use --bin-directory /opt/17/bin."),
     ("rm /opt/pg/pg_waldump", "--bin-directory /opt/pg", "/opt/pg/pg_waldump is missing"),
     ("chmod 700 /opt/pg", "--bin-directory /opt/pg", "cannot run /opt/pg/postgres"),
     ("offer /opt/pg; sed -i /^postgres:/d /etc/passwd", "", "useradd --system"),
@@ -47,6 +48,28 @@ def on_bare_host(script):
 ])
 def test_init_refuses_before_it_writes(before, options, said):
     assert said in on_bare_host(f"{before}\nif init {options}; then exit 1; fi; test ! -e /etc/ttorch; test -z \"$(ls /var/lib)\"")
+
+
+def test_init_refuses_a_unit_that_would_lose_its_settings():
+    """A script imitates systemctl, and a mount the server's cgroup. After the remedy, init gets as far as its question."""
+    said = on_bare_host("""
+        chmod 755 /opt; mkdir -p /run/systemd/system; install -d -o postgres /srv/pg /etc/pg /run/postgresql
+        printf '#!/bin/sh\\n[ $1 != show ] || cat /srv/unit\\n' >/opt/client/systemctl; chmod 755 /opt/client/systemctl
+        runuser -u postgres -- /opt/pg/initdb --no-sync /srv/pg/data >/dev/null
+        mv /srv/pg/data/postgresql.conf /etc/pg
+        runuser -u postgres -- /opt/pg/pg_ctl start -D /srv/pg/data -l /srv/pg/log -o --config-file=/etc/pg/postgresql.conf
+        pid=$(head -n 1 /srv/pg/data/postmaster.pid)
+        echo 0::/system.slice/shop.service >/srv/cgroup; mount --bind /srv/cgroup /proc/$pid/cgroup
+        for command in /opt/start-shop '/opt/pg/postgres -D /srv/pg/data --config-file=/etc/pg/postgresql.conf'; do
+            printf '%s\\n' Id=shop.service ActiveState=active MainPID=$pid "ExecStart={ argv[]=$command ; ignore_errors=no }" >/srv/unit
+            if init --adopt /srv/pg/data; then exit 1; fi
+            test ! -e /etc/ttorch; echo NEXT
+        done
+        runuser -u postgres -- /opt/pg/pg_ctl stop -D /srv/pg/data -m immediate
+        """)
+    script, direct, _ = said.split("NEXT")
+    assert "shop.service reads its settings in /etc/pg/postgresql.conf" in script and "Continue?" not in script, said
+    assert "shop.service will no longer start" in direct and "Continue?" in direct, said
 
 
 def test_init_records_pg_config_and_says_what_to_type():

@@ -208,6 +208,30 @@ static void units_are_known_by_what_they_start(void **state) {
     }
 }
 
+static void a_unit_must_read_what_a_release_writes(void **state) {
+    static const struct {
+        struct server server;
+        const char *in_use;
+        status wanted;
+    } rows[] = {
+        {{.runs = true, .config_file = "/data/postgresql.conf"}, "/data/postgresql.conf", OK},
+        {{.runs = true, .config_file = "/etc/pg/postgresql.conf"}, "/etc/pg/postgresql.conf", OK},
+        {{.runs = true, .config_file = "/etc/pg/postgresql.conf"}, "/data/ttorch_main.conf", OK},
+        {{.runs = true, .is_debians = true}, "/etc/postgresql/15/main/postgresql.conf", OK},
+        {{.runs = true}, "/data/postgresql.conf", OK},
+        {{.runs = false}, "/etc/pg/shop.conf", OK}, /* it has no unit */
+        {{.runs = true}, "/etc/pg/postgresql.conf", FAILED},
+        {{.runs = true}, "/data/shop.conf", FAILED},
+        {{.runs = true, .config_file = "pg/postgresql.conf"}, "/etc/pg/postgresql.conf", FAILED},
+        {{.runs = true, .config_file = "/data/postgresql.conf"}, "/etc/pg/postgresql.conf", FAILED},
+        {{.runs = false, .config_file = "/etc/pg/shop.conf"}, "/data/postgresql.conf", FAILED},
+    };
+    (void)state;
+    for (size_t i = 0; i < COUNT(rows); i++)
+        if (servers_check_settings(&rows[i].server, "/data", rows[i].in_use, NULL) != rows[i].wanted)
+            fail_msg("row %zu", i);
+}
+
 /* ---- firewalld and SELinux ---- */
 
 static const char *describe_service(void *user, const char *name) {
@@ -329,6 +353,7 @@ int main(void) {
         IN_ROOT(systemctl_is_named_only_where_it_works),
         IN_ROOT(start_conf_comes_back_as_it_was),
         IN_ROOT(units_are_known_by_what_they_start),
+        IN_ROOT(a_unit_must_read_what_a_release_writes),
         IN_ROOT(zones_decide_as_firewalld_does),
         IN_ROOT(selinux_is_seen),
         IN_ROOT(the_helper_copies_and_removes_without_following_links),
