@@ -145,6 +145,14 @@ static void find_missing_primary(struct conditions *found, const struct view *vi
              is_known ? ": " : "", cure.why);
 }
 
+static bool is_released(const struct view *view) { return view->topology->intent.kind == INTENT_RELEASE; }
+
+/* In a released cluster, ttorchd repairs nothing. This replaces the remedies of the conditions from `first` on. */
+static void advise_release(struct conditions *found, const struct view *view, unsigned first) {
+    for (unsigned i = first; i < found->count && is_released(view); i++)
+        snprintf(found->list[i].remedy, sizeof found->list[i].remedy, "ttorch release");
+}
+
 /* While a voter is silent or in maintenance, a cluster of three has no successor: that alert says enough. */
 static bool is_expected(const struct view *view) {
     for (unsigned i = 0; i < view->topology->members_count; i++) {
@@ -153,7 +161,7 @@ static bool is_expected(const struct view *view) {
             (view_observation(view, member->id) == NULL || topology_maintained(view->topology, member->id) != NULL))
             return true;
     }
-    return topology_is_paused(view->topology) || view->topology->intent.kind == INTENT_RELEASE;
+    return topology_is_paused(view->topology) || is_released(view);
 }
 
 /* A standby that gets its data just now. */
@@ -365,14 +373,17 @@ static void find_of_member(struct conditions *found, const struct view *view, co
     if (topology_maintained(view->topology, member->id) != NULL)
         return;
     if (seen == NULL) {
-        find_silent(found, view, member, config);
+        if (!is_released(view)) /* in a release, one ttorchd after the other leaves for good */
+            find_silent(found, view, member, config);
         return;
     }
     if (member->witness && member->id == view->self && view->reported != NULL)
         find_problems(found, member, view->reported->list, view->reported->count);
     find_problems(found, member, seen->problems, seen->problems_count);
+    unsigned before_server = found->count;
     if (!member->witness)
         find_of_server(found, view, member, seen, config);
+    advise_release(found, view, before_server);
     if (ahead_ms > SKEW_MAX_MS || ahead_ms < -SKEW_MAX_MS)
         find(found, CLOCK, member->name, "timedatectl set-ntp true",
              "the clock of %s is %.1f s %s those of the other members", member->name,
@@ -384,6 +395,7 @@ const struct conditions *conditions_find(const struct view *view, const struct c
     int64_t middle_clock_ms = view_middle_clock_ms(view);
     found.count = 0;
     find_of_cluster(&found, view, config);
+    advise_release(&found, view, 0);
     unsigned of_cluster = found.count;
     struct cure cure;
     bool is_known = of_cluster > 0 && cure_any(view, config, &cure);

@@ -4,8 +4,14 @@
 #include <string.h>
 
 #include "base/names.h"
+#include "model/jobs.h"
 
 #define COPY_TEXT(field, text) snprintf(field, sizeof(field), "%s", text)
+
+/* In a pause, the epoch of a stopped primary stays open, and whatever listens on its port was started by hand. */
+static bool is_out_of_service(const struct view *view, const Observation *seen) {
+    return seen->server == SERVER_DOWN && (seen->hand == HAND_SERVER || topology_is_paused(view->topology));
+}
 
 /* Returns whether readers can go there. */
 static bool add_server(Routes *routes, const struct view *view, const Member *member) {
@@ -19,7 +25,7 @@ static bool add_server(Routes *routes, const struct view *view, const Member *me
         COPY_TEXT(server->address, address);
     server->reads = view_check_reader(view, member, NULL) == OK;
     /* A primary that was started hidden rejects clients until a moment after its epoch has opened. */
-    server->drains = seen != NULL && (seen->draining || seen->hidden);
+    server->drains = seen != NULL && (seen->draining || seen->hidden || is_out_of_service(view, seen));
     return server->reads;
 }
 

@@ -20,6 +20,7 @@
 #include "cli/common/text.h"
 #include "config/marks.h"
 #include "model/backup_access.h"
+#include "model/jobs.h"
 
 static struct {
     bool yes, without_daemon;
@@ -35,22 +36,42 @@ static const struct option options[] = {
 
 /* ---- the cluster ---- */
 
+/* After the release, no ttorchd tells a standby that has just started which primary to follow. */
+static int refuse_during_restart(const struct cluster_status *own) {
+    size_t i;
+    const json_t *job;
+    json_array_foreach(own->jobs, i, job) {
+        JobKind kind = job_kind_named(text_of(job, "kind"));
+        bool is_for_later = *text_of(job, "now") == '\0' && number_of(job, "at_ms") > own->time_ms;
+        if ((kind == JOB_RESTART || kind == JOB_RECLONE) && !is_for_later)
+            return cli_fail("Wait until \"ttorch status\" no longer shows it, or run \"ttorch cancel\".",
+                            "a request is in progress: %s", text_of(job, "text"));
+    }
+    return EXIT_DONE;
+}
+
 /* From then on no daemon ends a PostgreSQL, and none takes another one's place. */
 static int release_cluster(const struct client *client, const struct cluster_status *own) {
     if (own->released)
         return EXIT_DONE;
+    if (refuse_during_restart(own) != EXIT_DONE)
+        return EXIT_FAILED;
     for (const struct member_status *member = own->members; member < own->members_end; member++)
         if (member_is_silent(member))
             printf(
                 "%s does not answer, and cannot be released later. Start it first, or keep its ttorchd off for good.\n",
                 member->name);
+        else if (holds_data(member) && strcmp(member->name, own->primary) != 0 &&
+                 strcmp(member->state, "streaming") != 0)
+            printf("%s does not stream (%s). After the release, ttorch does not make it follow the primary.\n",
+                   member->name, member->state);
     long long routers = number_of(json_object_get(own->json, "routers"), "count");
     if (routers > 0)
         printf("The cluster has %lld router%s; \"ttorch router list\" names them. Point applications at "
                "PostgreSQL directly first. A new cluster does not know a router: run \"ttorch leave\" on its "
                "host, then \"ttorch router add\" and \"ttorch join\" again.\n",
                routers, plural((unsigned long long)routers));
-    printf("Every PostgreSQL of %s keeps running without ttorch, and its standbys keep streaming. There is no "
+    printf("ttorch no longer starts, stops or repairs any PostgreSQL of %s. There is no "
            "automatic failover any more, and commits wait for no standby. PostgreSQL's own files get the parameters "
            "and access rules; alerts, publishing and tokens end. ",
            own->cluster);
@@ -242,8 +263,11 @@ static int release_host(const struct config *config) {
     }
     if (running.standby && running.primary_conninfo[0] == '\0')
         return cli_fail(
-            "Start ttorchd on all hosts, and release then. If that is impossible, promote only the host with the "
-            "highest pg_last_wal_replay_lsn(), or commits are lost, and let the others follow it.",
+            mark_is_set(config, MARK_RELEASED)
+                ? "Do not promote it: another host can be the primary. Set primary_conninfo here, and repeat this "
+                  "command. See \"Remove ttorch\" in docs/EXISTING_CLUSTERS.md."
+                : "Do not promote it: another host can be the primary. Start ttorchd on all hosts, and release then. "
+                  "If that is impossible, see \"Remove ttorch\" in docs/EXISTING_CLUSTERS.md.",
             "PostgreSQL is read-only, and follows no primary");
     if (drop_slots(&running, config, idle, sizeof idle, &error) == FAILED ||
         giveback_find_home(&running, &home, &error) == FAILED ||
@@ -257,7 +281,9 @@ static int release_host(const struct config *config) {
                "goes to "
                "%s/postgresql/postgresql.log.\n",
                (int)home.guard, config->data_directory);
-    if (running.standby)
+    if (running.standby && running.slot[0] == '\0')
+        printf("This standby uses no slot, so its primary can remove WAL that it needs. See primary_slot_name.\n");
+    else if (running.standby)
         printf("This standby needs the role %s and the slot %s on its primary, so ttorch keeps them.\n",
                config->replication.user, running.slot);
     if (idle[0] != '\0')
@@ -309,7 +335,7 @@ static int run(void) {
 const struct program verb_release = {
     .name = "ttorch release",
     .summary = "Remove ttorch from this host; PostgreSQL keeps running.",
-    .details = "Run it on each host, the primary's first. Nothing is restarted, and the standbys keep streaming.",
+    .details = "Run it on each host, the primary's first. Nothing is restarted.",
     .options = options,
     ASKS_DAEMON,
     .run = run,

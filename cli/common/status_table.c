@@ -504,7 +504,8 @@ void status_table_print(FILE *out, const struct cluster_status *cluster, bool co
                                                   {"Upstream", false}, {"Note", false}, {NULL, false}};
     print_headline(out, cluster, colours);
     print_pause(out, cluster, colours);
-    print_jobs(out, cluster, colours);
+    if (!cluster->released)
+        print_jobs(out, cluster, colours);
     print_doubts(out, cluster, colours);
     print_changes(out, cluster, colours);
     print_commits(out, cluster, colours);

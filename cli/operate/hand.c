@@ -138,7 +138,8 @@ static status check_request(const struct cluster_status *cluster, bool starts, s
 static void print_stop_plan(const struct cluster_status *cluster) {
     if (is_primary(cluster))
         printf("%s is the primary. Clients cannot write until you start it again, or the pause ends. Until then, "
-               "ttorch sends no new readers to the standbys either.\n",
+               "ttorch sends no new readers to the standbys either, and read.max_lag ends the sessions "
+               "of their readers, also direct ones.\n",
                given.member);
     else if (is_strict(cluster))
         printf("This ends the sessions on %s. Commits wait if no other standby streams.\n", given.member);

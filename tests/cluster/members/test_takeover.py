@@ -308,7 +308,8 @@ def test_a_witness_and_a_stopped_standby_are_released(make_cluster):
         standby.query("ALTER SYSTEM SET primary_conninfo = ''")
         standby.query("SELECT pg_reload_conf()")
         cluster.wait(lambda: not standby.query("SHOW primary_conninfo"), 10, "it is like a primary that was started by hand")
-        assert "follows no primary" in release_refused(standby)
+        said = release_refused(standby)
+        assert "follows no primary" in said and "Do not promote it" in said and "Set primary_conninfo" in said
         standby.query("ALTER SYSTEM SET primary_conninfo = %s", follows_by)
         standby.query("SELECT pg_reload_conf()")
         cluster.wait(lambda: standby.query("SHOW primary_conninfo"), 10, "it follows again")

@@ -503,6 +503,19 @@ static void test_only_an_obstacle_explains_that_nobody_takes_over(void **state) 
     free(listed);
 }
 
+static void test_a_released_cluster_has_one_remedy(void **state) {
+    struct world *w = *state;
+    m3_down(w);
+    w->view.members[1].age_ms = 60000;
+    w->topology.intent.kind = INTENT_RELEASE;
+    const struct conditions *found = conditions_find(&w->view, &w->config);
+    assert_true(found->count > 0);
+    for (unsigned i = 0; i < found->count; i++) {
+        assert_string_equal(found->list[i].remedy, "ttorch release");
+        assert_string_not_equal(found->list[i].member, "m2");
+    }
+}
+
 static void test_health(void **state) {
     struct world *w = *state;
     for (unsigned i = 0; i < sizeof healths / sizeof *healths; i++) {
@@ -765,6 +778,7 @@ int main(void) {
         TEST(test_history_as_patroni),
         TEST(test_metrics_lines),
         TEST(test_health),
+        TEST(test_a_released_cluster_has_one_remedy),
         TEST(test_only_an_obstacle_explains_that_nobody_takes_over),
         TEST(test_a_former_primary_gets_time_to_follow),
         TEST(test_why),

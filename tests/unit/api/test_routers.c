@@ -117,6 +117,13 @@ static void test_routes(void **state) {
     world.seen[0].hidden = true; /* it still rejects clients */
     assert_routes("m1 writes drains; m2 reads; m3 reads drains; m1:7432 ");
     world.seen[0].hidden = false;
+    world.seen[0].server = SERVER_DOWN;
+    world.seen[0].hand = HAND_SERVER;
+    static Routes routes;
+    routing_make(&world.view, &world.config, &routes);
+    assert_true(routes.servers[0].drains);
+    world.seen[0].server = SERVER_PRIMARY;
+    world.seen[0].hand = HAND_NONE;
     world.view.members[1].age_ms = world.view.members[2].age_ms = 60000;
     assert_routes("m1 writes reads; m2; m3; m1:7432 ");
     world.view.reading.waits = true;
