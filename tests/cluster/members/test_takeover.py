@@ -301,8 +301,8 @@ def test_a_witness_and_a_stopped_standby_are_released(make_cluster):
     assert "has no PostgreSQL" in release(witness) and not witness.config.exists()
     standby.stop()
     byhand.run(standby, postgres_programs() / "pg_ctl", "-D", standby.pgdata, "-w", "stop")
-    _, *words = release_refused(standby).split('"')[1].split()
-    byhand.run(standby, postgres_programs() / "pg_ctl", *words, "-l", standby.directory / "by-hand.log")
+    words = release_refused(standby).split("pg_ctl ")[1].split()
+    byhand.run(standby, postgres_programs() / "pg_ctl", *words)
     try:
         follows_by = standby.query("SHOW primary_conninfo")
         standby.query("ALTER SYSTEM SET primary_conninfo = ''")
