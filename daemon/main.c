@@ -15,7 +15,6 @@
 #include "daemon/check.h"
 #include "daemon/container/first_database.h"
 #include "daemon/container/official.h"
-#include "daemon/container/origin.h"
 #include "daemon/container/supervisor.h"
 #include "daemon/container/volume.h"
 #include "daemon/daemon.h"
@@ -75,7 +74,8 @@ static status check_container(const struct config *config, struct error *error) 
     struct official official;
     bool may_found = volume_is_new(config) && !config->join && !config->members[config->self].observer &&
                      config_member_has_data(&config->members[config->self]);
-    if (volume_check(config, error) != OK || official_read(&official, config, may_found, error) != OK)
+    if (volume_check(config, error) != OK || (may_found && official_check_locale(error) != OK) ||
+        official_read(&official, config, may_found, error) != OK)
         return FAILED;
     official_free(&official);
     return OK;
@@ -121,8 +121,7 @@ static int enter_container(struct config *config) {
         return fail(&error, EX_CONFIG);
     if (config_load(config, given.config, complain, NULL) != OK)
         return EX_CONFIG;
-    if (check_container(config, &error) != OK || volume_claim(config, &error) != OK ||
-        origin_check(config, &error) != OK)
+    if (check_container(config, &error) != OK || volume_claim(config, &error) != OK)
         return fail(&error, EX_CONFIG);
     volume_warn_of_strays(config);
     setenv(VARIABLE_PREFIX "DATA_DIRECTORY", config->data_directory, 1);
@@ -139,10 +138,11 @@ static int run(void) {
     variables_tell_ignored(complain, NULL);
     struct config *config = new_config();
     int exit_status = given.check ? check(config) : variables_in_container() ? enter_container(config) : 0;
+    const char *data = variables_in_container() ? STR_FORMAT("%s", config->postgresql.data_directory) : NULL;
     free(config);
     if (given.check || exit_status != 0)
         return exit_status;
-    return variables_in_container() || getpid() == 1 ? supervisor_run(run_daemon) : run_daemon();
+    return variables_in_container() || getpid() == 1 ? supervisor_run(run_daemon, data) : run_daemon();
 }
 
 /* ---- the two commands of a container ---- */

@@ -113,7 +113,7 @@ static bool suggest_name(struct variable *variable) {
 static bool is_of_others(const char *name, const char *value) {
     const char *rest = name + strlen(VARIABLE_PREFIX);
     return str_starts_with(rest, "ROUTER_") || environment_is_service_link(rest, value) ||
-           STR_IS_ONE_OF(rest, "CONTAINER", "ACCEPT_SORT_ORDER", "BACKUP_REMOTE", "POSTGRES", "RELEASE");
+           STR_IS_ONE_OF(rest, "CONTAINER", "ADOPT_DATA", "BACKUP_REMOTE", "POSTGRES", "RELEASE");
 }
 
 /* Returns the value of an entry NAME=VALUE, or NULL if it is not meant as a setting. An empty value counts as none. */

@@ -125,6 +125,19 @@ void official_free(struct official *official) {
     explicit_bzero(official, sizeof *official);
 }
 
+status official_check_locale(struct error *error) {
+    static const char *const names[] = {"LC_ALL", "LC_COLLATE", "LC_CTYPE"};
+    const char *language = getenv("LANG");
+    for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
+        const char *value = getenv(names[i]);
+        if (value != NULL && value[0] != '\0' && (language == NULL || strcmp(value, language) != 0))
+            return error_set_hint(
+                error, "Remove it. Set LANG, or use options such as POSTGRES_INITDB_ARGS=--lc-collate=C.",
+                "%s differs from LANG, and would have no effect on the locale of a new cluster", names[i]);
+    }
+    return OK;
+}
+
 /* ---- the command ---- */
 
 char *const *official_command(char *const *words, struct error *error) {

@@ -22,6 +22,8 @@ void official_give_back(void);
 status official_read(struct official *ret_official, const struct config *config, bool is_new,
                      struct error *error) must_check;
 void official_free(struct official *official);
+/* Fails if LC_ALL or the like asks for another locale than LANG, which alone reaches initdb. */
+status official_check_locale(struct error *error) must_check;
 
 /* Turns the command of a container into the program to run: "postgres" means ttorchd. NULL: the command is refused. */
 char *const *official_command(char *const *words, struct error *error);

@@ -17,6 +17,7 @@
 #include "base/log.h"
 #include "base/panic.h"
 #include "base/proc.h"
+#include "pgctl/repair/unfinished.h"
 
 #define HUNG_SECONDS 5
 #define STARTING_MS  20 /* between two looks whether a new daemon handles signals */
@@ -112,7 +113,7 @@ static void take_signals(struct supervisor *supervisor) {
     signal(SIGCHLD, SIG_DFL);
 }
 
-static int run_daemons(int (*daemon)(void)) {
+static int run_daemons(int (*daemon)(void), const char *data_directory) {
     struct supervisor supervisor = {.is_first = true};
     signs = mmap(NULL, sizeof *signs, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
     require(signs != MAP_FAILED);
@@ -125,6 +126,10 @@ static int run_daemons(int (*daemon)(void)) {
             return WEXITSTATUS(how);
         if (supervisor.is_stopping)
             return WTERMSIG(how) == SIGTERM || WTERMSIG(how) == SIGINT ? EXIT_SUCCESS : 128 + WTERMSIG(how);
+        if (data_directory != NULL && unfinished_is_marked(data_directory)) {
+            log_error("ttorchd has ended before the init scripts, so the container ends; start it again");
+            return EXIT_FAILURE;
+        }
         if (WIFSIGNALED(how))
             log_error("ttorchd was ended by signal %d, and starts again", WTERMSIG(how));
         supervisor.is_first = false;
@@ -156,8 +161,8 @@ static void stop_guard(void) {
     (void)TEMP_FAILURE_RETRY(waitpid(guard, NULL, 0));
 }
 
-int supervisor_run(int (*daemon)(void)) {
-    int exit_status = run_daemons(daemon);
+int supervisor_run(int (*daemon)(void), const char *data_directory) {
+    int exit_status = run_daemons(daemon, data_directory);
     stop_guard();
     return exit_status;
 }

@@ -6,7 +6,9 @@
 #pragma once
 
 /* Runs `daemon` in a child, again and again. Returns the child's exit status after a request to stop, or if it could
- * not start. Before that it stops a PostgreSQL that still runs. This process must have no threads. */
-int supervisor_run(int (*daemon)(void));
+ * not start. Before that it stops a PostgreSQL that still runs. This process must have no threads.
+ * It also returns if the daemon ends while init scripts work in `data_directory`, which is NULL outside of a container.
+ * Only the container's end stops all of their processes, which would otherwise write into the next attempt. */
+int supervisor_run(int (*daemon)(void), const char *data_directory);
 /* The daemon calls this when it handles signals, and then every second. Without a supervisor it does nothing. */
 void supervisor_note_life(void);

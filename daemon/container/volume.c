@@ -17,6 +17,7 @@
 #include "base/path.h"
 #include "base/str.h"
 #include "config/variables/container.h"
+#include "pgctl/host/tablespaces.h"
 #include "pgctl/repair/unfinished.h"
 #include "pgctl/settings/main_conf.h"
 
@@ -25,9 +26,9 @@
 #define INNER_VOLUME OUTER_VOLUME "/data"
 
 #define OPEN_DIRECTORIES 32
-#define SEARCH_DEPTH     4  /* of directories below a volume, in which PostgreSQL's data is looked for */
-#define TOP_MAX          40 /* with a longer path, the command would not fit into a hint */
-#define MOVING           CONTAINER_DATA_NAME ".to"
+#define SEARCH_DEPTH     4 /* of directories below a volume, in which PostgreSQL's data is looked for */
+#define MOVING           CONTAINER_DATA_NAME ".to" /* CONTAINERS.md has a command that gathers the data there */
+#define ADOPT            VARIABLE_PREFIX "ADOPT_DATA"
 
 #define PARENT_OF(path) STR_FORMAT("%.*s", strrchr(path, '/') > (path) ? (int)(strrchr(path, '/') - (path)) : 1, path)
 
@@ -44,7 +45,7 @@ bool volume_is_new(const struct config *config) {
 }
 
 /* Another PostgreSQL has made the data directory. ttorch's settings stay when an operator removes the label. */
-bool volume_has_foreign_data(const struct config *config) {
+static bool has_foreign_data(const struct config *config) {
     const char *data = config->postgresql.data_directory;
     return has_data(config) && has_file(data, "PG_VERSION") && !has_file(data, "ttorch.label") &&
            !has_file(data, PGCONF_MAIN) && !unfinished_is_marked(data);
@@ -114,8 +115,15 @@ static bool has_entries(const char *directory) {
     return false;
 }
 
-/* The command gathers the files in a new directory, and gives that its name last. So it overwrites nothing, and it can
- * be repeated after an interruption. */
+/* PostgreSQL's lock file does not protect against a server in another container. */
+static status check_stopped(const char *directory, struct error *error) {
+    if (!has_file(directory, "postmaster.pid"))
+        return OK;
+    return error_set_hint(
+        error, "Stop that container. If it was killed, start it with that directory as PGDATA, and stop it cleanly.",
+        "%s/postmaster.pid exists, so the PostgreSQL of another container may use this data", directory);
+}
+
 static status check_top(const struct config *config, struct error *error) {
     const char *data = config->postgresql.data_directory, *top = PARENT_OF(data);
     if (has_file(data, "ttorch.label") || has_file(data, PGCONF_MAIN) || !(is_cluster(top) || has_file(top, MOVING)))
@@ -123,18 +131,11 @@ static status check_top(const struct config *config, struct error *error) {
     if (has_entries(data))
         return error_set_hint(error, "Find out which one you need, and move the other one off this volume.",
                               "both %s and %s have data", top, data);
-    (void)error_set(error, "%s has PostgreSQL's data at its top, where ttorch could not replace it by a clone", top);
-    if (strlen(top) > TOP_MAX || top[strspn(top, "abcdefghijklmnopqrstuvwxyz0123456789/_-")] != '\0' ||
-        strcmp(data, STR_FORMAT("%s/" CONTAINER_DATA_NAME, top)) != 0 ||
-        strcmp(config->data_directory, STR_FORMAT("%s/ttorch", top)) != 0)
-        return error_hint(error, "Mount the volume at " INNER_VOLUME
-                                 ", set PGDATA to that, and set no other variable for directories.");
-    return error_hint(error,
-                      "Stop its server. Then run with the volume: cd %s && mkdir -p " MOVING " && find . -mindepth 1 "
-                      "-maxdepth 1 ! -name '" CONTAINER_DATA_NAME
-                      "*' ! -name ttorch ! -name lost+found -exec mv -nt " MOVING " {} + && mv -T " MOVING
-                      " " CONTAINER_DATA_NAME,
-                      top);
+    if (check_stopped(top, error) != OK)
+        return FAILED;
+    return error_set_hint(error,
+                          "Restore a dump into an empty volume, or see \"Data of another image\" in CONTAINERS.md.",
+                          "%s has PostgreSQL's data at its top, where ttorch could not replace it by a clone", top);
 }
 
 struct search {
@@ -149,7 +150,7 @@ static bool is_skipped(const struct search *search, const char *path) {
     struct stat info;
     return name[0] == '.' || strcmp(name, "lost+found") == 0 || lstat(path, &info) != 0 || !S_ISDIR(info.st_mode) ||
            path_is_same(path, config->data_directory) || unfinished_is_marked(path) ||
-           (search->skips_labelled && has_file(path, "ttorch.label"));
+           str_starts_with(name, BEFORE_PLACE) || (search->skips_labelled && has_file(path, "ttorch.label"));
 }
 
 /* Other images run as other users, so a closed directory can have data too. */
@@ -203,13 +204,23 @@ static status check_mounts(const char *data, struct error *error) {
     return error_hint(error, "Mount it at %s instead.", is_inside ? INNER_VOLUME : OUTER_VOLUME);
 }
 
-/* PostgreSQL's lock file does not protect against a server in another container. */
-static status check_foreign_server(const struct config *config, struct error *error) {
-    const char *data = config->postgresql.data_directory;
-    if (!volume_has_foreign_data(config) || !has_file(data, "postmaster.pid"))
+/* Only a running server could tell how the data was sorted, and its start would change the data. So the user decides.
+ */
+static status check_foreign_data(const struct config *config, struct error *error) {
+    const char *data = config->postgresql.data_directory, *adopts = getenv(ADOPT);
+    if (!has_foreign_data(config))
         return OK;
-    return error_set_hint(error, "Stop that container. If it has crashed, start it and stop it once more.",
-                          "%s/postmaster.pid exists, so the PostgreSQL of another container may use this data", data);
+    if (check_stopped(data, error) != OK)
+        return FAILED;
+    if (adopts != NULL && strcmp(adopts, "true") == 0)
+        return OK;
+    return error_set_hint(
+        error,
+        "If it ran on this image's base, with the same release of Debian, set " ADOPT "=true. Otherwise, and for "
+        "Alpine, restore a dump into an empty volume. See \"Data of another image\" in CONTAINERS.md.",
+        "%s has data that ttorch has never run; if another C library or ICU has sorted it, its indexes "
+        "would miss rows and admit duplicate keys here",
+        data);
 }
 
 /* ---- settings files beside the data directory ---- */
@@ -271,7 +282,7 @@ status volume_check(const struct config *config, struct error *error) {
         return FAILED;
     if (!has_data(config))
         return OK;
-    if (check_user(error) != OK || check_top(config, error) != OK || check_foreign_server(config, error) != OK)
+    if (check_user(error) != OK || check_top(config, error) != OK || check_foreign_data(config, error) != OK)
         return FAILED;
     return volume_is_new(config) && (check_other_places(config, error) != OK || check_mounts(data, error) != OK)
                ? FAILED
@@ -316,6 +327,10 @@ status volume_claim(const struct config *config, struct error *error) {
         return FAILED;
     if (has_data(config) && make_socket_directory(config->postgresql.socket_directory, error) != OK)
         return FAILED;
+    if (has_data(config) && has_file(data, "PG_VERSION") && stat(data, &info) == 0 && info.st_uid != geteuid()) {
+        errno = EPERM;
+        return refuse_access(data, error);
+    }
     if (!path_create_directory(own, 0700) || access(own, W_OK | X_OK) != 0)
         return refuse_access(own, error);
     int lock = open(own, O_RDONLY | O_DIRECTORY | O_CLOEXEC);

@@ -6,14 +6,13 @@
 
 /* As root: gives both directories to the user postgres, and becomes that user. Does nothing for other users. */
 status volume_leave_root(const struct config *config, struct error *error) must_check;
-/* Fails if this container would overlook data, or use that of another member. Changes nothing. */
+/* Fails if this container would overlook data, use that of another member, or adopt data without being told to.
+ * Changes nothing. */
 status volume_check(const struct config *config, struct error *error) must_check;
 /* Creates ttorch's directory, and locks it against other containers until this process and its forks have ended. */
 status volume_claim(const struct config *config, struct error *error) must_check;
 /* Whether this member has neither data nor a Raft log. */
 bool volume_is_new(const struct config *config);
-/* Whether it has a data directory that ttorch has never run. */
-bool volume_has_foreign_data(const struct config *config);
 /* Before initdb: fails if the volume has PostgreSQL's data, also that of an earlier cluster of ttorch. */
 status volume_check_empty(const struct config *config, struct error *error) must_check;
 

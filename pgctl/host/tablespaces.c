@@ -336,7 +336,7 @@ static status set_link_aside(const char *link, const char *kept, const char *liv
     }
     if (realpath(link, target) == NULL || is_ours(last_name(target), NULL))
         return OK;
-    snprintf(aside, sizeof aside, "%s/" OURS "before-%" PRIu32, target, number);
+    snprintf(aside, sizeof aside, "%s/" BEFORE_PLACE "%" PRIu32, target, number);
     return move_files(target, aside, major, error) == OK ? link_again(link, aside, error) : FAILED;
 }
 

@@ -9,7 +9,8 @@
 
 #include "base/error.h"
 
-#define BEFORE_INFIX ".before-" /* an old data directory that stays: `main.before-7` */
+#define BEFORE_INFIX ".before-"       /* an old data directory that stays: `main.before-7` */
+#define BEFORE_PLACE "ttorch-before-" /* and a number: its files in the location of a tablespace */
 
 #define TABLESPACES_MAX 64
 

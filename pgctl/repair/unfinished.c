@@ -6,6 +6,7 @@
 #include "base/file.h"
 #include "base/path.h"
 #include "base/str.h"
+#include "pgctl/host/tablespaces.h"
 
 #define MARK_IN(directory) STR_FORMAT("%s/" UNFINISHED_MARK, directory)
 
@@ -39,14 +40,25 @@ static bool has_run_elsewhere(const struct config *config) {
     return is_foreign;
 }
 
+static unsigned read_major(const char *directory) {
+    char *text = file_read(STR_FORMAT("%s/PG_VERSION", directory));
+    unsigned major = text != NULL ? (unsigned)strtoul(text, NULL, 10) : 0;
+    free(text);
+    return major;
+}
+
+/* The tablespaces outside of the directory move first, so that the next attempt finishes an interrupted move. The links
+ * to those inside can only follow the directory. */
 status unfinished_set_aside(const struct config *config, char ret_path[static PATH_MAX], struct error *error) {
     const char *data = config->postgresql.data_directory;
     if (has_run_elsewhere(config))
         return error_set(error, "a PostgreSQL has run in it after unfinished init scripts; to use it, remove %s",
                          MARK_IN(data));
-    unsigned number = 0;
+    unsigned number = 0, major = read_major(data);
     do
         snprintf(ret_path, PATH_MAX, "%s.unfinished-%u", data, ++number);
     while (file_exists(ret_path));
-    return move_directory(data, ret_path, error);
+    if (tablespaces_set_aside(data, data, number, major, error) != OK || move_directory(data, ret_path, error) != OK)
+        return FAILED;
+    return tablespaces_set_aside(ret_path, data, number, major, error);
 }

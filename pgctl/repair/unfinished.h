@@ -15,6 +15,7 @@ bool unfinished_is_marked(const char *directory);
 status unfinished_begin(const struct config *config, const char *fresh, struct error *error) must_check;
 /* Moves it back, and removes the mark. Only the process that has called unfinished_begin may call this. */
 status unfinished_end(const struct config *config, const char *fresh, struct error *error) must_check;
-/* Renames a data directory that has the mark. FAILED: it stays, for example because somebody has used it since. */
+/* Renames a data directory that has the mark, and moves its tablespaces aside. FAILED: for example because somebody has
+ * used it since. */
 status unfinished_set_aside(const struct config *config, char ret_path[static PATH_MAX],
                             struct error *error) must_check;

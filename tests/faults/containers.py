@@ -3,6 +3,7 @@ import contextlib
 import itertools
 import os
 import pathlib
+import re
 import secrets
 import shutil
 import signal
@@ -13,7 +14,7 @@ import time
 import psycopg2
 import psycopg2.errors
 
-from cluster import BUILD, postgres_programs, user
+from cluster import BUILD, SOURCE, postgres_programs, user
 from limit import PATIENCE, WaitedTooLong
 
 VOLUME = "/var/lib/postgresql/data"
@@ -59,6 +60,13 @@ def wait(predicate, what, seconds=30):
 
 def as_postgres(*words):
     return ["setpriv", f"--reuid={user().pw_uid}", f"--regid={user().pw_gid}", "--clear-groups", *words]
+
+
+def move_data(volume):
+    """Runs the manual's command for data at the top of a volume, as root."""
+    page = (SOURCE / "docs/CONTAINERS.md").read_text(encoding="utf-8")
+    command = re.search(f"```sh\n(cd {VOLUME} .*?)```", page, re.DOTALL)[1]
+    return subprocess.run(["sh", "-c", command.replace(VOLUME, str(volume))], check=False).returncode == 0
 
 
 def children(pid):

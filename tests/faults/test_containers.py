@@ -3,12 +3,11 @@ import gzip
 import os
 import re
 import signal
-import subprocess
 
 import psycopg2
 import pytest
 
-from containers import NETWORK, VOLUME, Container, Site, read_proc, wait
+from containers import NETWORK, VOLUME, Container, Site, move_data, read_proc, wait
 
 
 @pytest.fixture
@@ -32,6 +31,7 @@ def test_what_is_not_honoured_is_refused(site):
         ({"POSTGRES_INITDB_WALDIR": "/wal"}, "POSTGRES_INITDB_WALDIR is not supported"),
         ({"POSTGRES_INITDB_ARGS": "--pgdata=/other"}, "POSTGRES_INITDB_ARGS: --pgdata is not supported"),
         ({"POSTGRES_INITDB_ARGS": "--locale=$(id)"}, "could not split the value"),
+        ({"LC_COLLATE": "C"}, "LC_COLLATE differs from LANG"),
         ({"PGPORT": "5555"}, "PGPORT is not supported"),
     ]:
         assert message in member.refusal(**changes)
@@ -46,8 +46,15 @@ def test_a_volume_is_checked_before_it_is_used(site):
     assert f"{VOLUME} has PostgreSQL's data at its top" in first.refusal()
     assert f"{VOLUME} has PostgreSQL's data, but" in first.refusal(PGDATA="/var/lib/postgresql/18/docker")
     (first.volume / "ttorch").mkdir()
-    remedy = re.search(r"with the volume: (.*)", first.refusal())[1]
-    subprocess.run(["sh", "-c", remedy.replace(VOLUME, str(first.volume))], check=True)
+    (first.volume / "postmaster.pid").symlink_to("PG_VERSION")
+    assert f"{VOLUME}/postmaster.pid exists" in first.refusal()
+    (first.volume / "postmaster.pid").rename(first.volume / "pg_wal")
+    assert not move_data(first.volume) and (first.volume / "PG_VERSION").exists()
+    (first.volume / "pg_wal").unlink()
+    assert move_data(first.volume) and (first.volume / "pgdata").owner() == first.volume.owner()
+    os.chown(first.volume / "pgdata", 0, 0)
+    assert "set TTORCH_ADOPT_DATA=true" in first.refusal(root=True) and (first.volume / "pgdata").owner() == "root"
+    assert f"cannot write to {VOLUME}/pgdata" in first.refusal(TTORCH_ADOPT_DATA="true")
     assert [path.name for path in (first.volume / "pgdata").iterdir()] == ["PG_VERSION"]
     (first.volume / "PG_VERSION").write_text("15\n", encoding="utf-8")
     assert f"both {VOLUME} and {VOLUME}/pgdata have data" in first.refusal() and "mv " not in first.log()
@@ -84,6 +91,8 @@ def found_after_a_kill_and_a_failure(site):
     site.write(site.scripts / "4a.sh", """echo "app.word = '$PG_WORD $PGUSER'" >$PGDATA/more.conf
         echo "include '$PGDATA/more.conf'" >>$PGDATA/postgresql.conf
         psql -d "$POSTGRES_DB" -c "CREATE ROLE app LOGIN PASSWORD 'app'" """)
+    site.write(site.scripts / "4b.sh", f"""mkdir -p {VOLUME}/space
+        docker_process_sql -c "CREATE TABLESPACE space LOCATION '{VOLUME}/space'" -c "CREATE DATABASE far TABLESPACE space" """)
     site.write(site.scripts / "5.sh", "touch /test/reached; sleep 600")
     site.write(site.scripts / "README", "no script")
     for member in site.members:
@@ -93,7 +102,8 @@ def found_after_a_kill_and_a_failure(site):
     wait((site.shared / "reached").exists, "the last script runs")
     assert not any(container.is_healthy() for container in (*site.members, site.router))
     assert first.run("pg_isready").returncode != 0 and first.run("pg_isready", "-h", "db1").returncode != 0
-    first.kill()
+    os.kill(first.daemon(), signal.SIGKILL)
+    assert first.wait_exit() == 1 and "has ended before the init scripts" in first.log()
 
     options = first.volume / "pgdata/postmaster.opts"
     own_options = options.read_bytes()
@@ -113,7 +123,9 @@ def found_after_a_kill_and_a_failure(site):
         first.send(signal.SIGTERM)
         assert first.wait_exit() == 0
     assert [path.parent.name for path in first.volume.glob("pgdata.un*/PG_VERSION")] == ["pgdata.unfinished-1"]
+    assert list(first.volume.glob("space/ttorch-before-1/PG_*/*/PG_VERSION"))
 
+    (site.scripts / "4b.sh").unlink()
     (site.scripts / "5.sh").unlink()
     first.start()
     site.wait_healthy()

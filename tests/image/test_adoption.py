@@ -1,11 +1,10 @@
 """A volume of the official image becomes a cluster, which then grows. The containers are the imitations of tests/faults."""
-import re
 import subprocess
 
 import pytest
 
 from cluster import postgres_programs
-from containers import VOLUME, Container, Site, as_postgres, wait
+from containers import Container, Site, as_postgres, move_data, wait
 
 
 @pytest.fixture
@@ -26,29 +25,17 @@ def make_official_data(site, volume):
         hba.write("host all all all scram-sha-256\n")
 
 
-def test_data_with_an_unknown_sort_order_is_refused(site):
-    holder = site.members[0]
-    data = holder.volume / "pgdata"
-    site.top.chmod(0o755)
-    subprocess.run(as_postgres(postgres_programs() / "initdb", "-D", data, "-U", "owner", "--no-sync", "--locale=C"), cwd="/",
-                   capture_output=True, check=True)
-    subprocess.run(as_postgres(postgres_programs() / "postgres", "--single", "-D", data, "postgres"), cwd="/", capture_output=True,
-                   check=True, text=True, input="UPDATE pg_database SET datcollate = 'en_US.utf8' WHERE datname = 'postgres'\n"
-                   "DELETE FROM pg_collation WHERE collname ~ 'en_US'\n")  # musl leaves it so
-    assert re.search('the database "postgres" .* has not recorded the sort order', holder.refusal())
-    holder.start(TTORCH_ACCEPT_SORT_ORDER="true")
-    wait(lambda: "runs as member db1" in holder.log(), "it starts")
-    assert "can be wrong until you rebuild them" in holder.log()
-
-
 def test_data_of_the_official_image_is_adopted_and_a_member_joins(site):
     holder = site.members[1]
     make_official_data(site, holder.volume)
     site.write(site.scripts / "1.sql", "no SQL, so it must not run")
-    remedy = re.search(r"with the volume: (.*)", holder.refusal())[1]
-    subprocess.run(as_postgres("sh", "-c", remedy.replace(VOLUME, str(holder.volume))), cwd="/", check=True)
+    assert "data at its top" in holder.refusal()
+    assert move_data(holder.volume)
+    control = (holder.volume / "pgdata/global/pg_control").read_bytes()
+    assert "set TTORCH_ADOPT_DATA=true" in holder.refusal()
+    assert (holder.volume / "pgdata/global/pg_control").read_bytes() == control
     for container in (*site.members, site.router):
-        container.start()
+        container.start(TTORCH_ADOPT_DATA="true" if container is holder else None)
     site.wait_healthy()
     assert site.primary() is holder
 
