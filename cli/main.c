@@ -10,7 +10,7 @@
 #include "base/panic.h"
 #include "cli/common/cli.h"
 #include "cli/repository/backup_remote.h"
-#include "config/variables/container.h"
+#include "config/container/defaults.h"
 
 /* Every user of the host can read a program's arguments. The words behind "join" have a token, and those behind "set"
  * can have a password. So this program continues with copies, and overwrites what the list of processes shows. */

@@ -1,4 +1,4 @@
-/* One member's settings, read from one YAML file and from variables (config/variables/variables.h). Knows YAML and the
+/* One member's settings, read from one YAML file and from variables (config/variables.h). Knows YAML and the
  * table of settings; knows nothing of Raft or of PostgreSQL processes. All mistakes of a file are reported, each as one
  * line "file:line:column: what is wrong", with a hint that says what to write instead. */
 #pragma once

@@ -95,28 +95,6 @@ status config_load_text(struct config *ret_config, const char *file, const char 
     return config_parse(ret_config, file, text, strlen(text), false, tell, user);
 }
 
-/* A pipe or a device is none of our files, and could block. */
-status file_bytes(const char *file, char *bytes, size_t *ret_length, struct error *error) {
-    struct stat info;
-    size_t length = 0;
-    ssize_t got = 0;
-    int input = open(file, O_RDONLY | O_CLOEXEC | O_NONBLOCK | O_NOCTTY);
-    if (input < 0)
-        return error_set(error, "%s", strerror(errno));
-    if (fstat(input, &info) != 0 || !S_ISREG(info.st_mode)) {
-        close(input);
-        return error_set(error, "it is not a regular file");
-    }
-    while (length <= FILE_BYTES_MAX && (got = read(input, bytes + length, FILE_BYTES_MAX + 1 - length)) > 0)
-        length += (size_t)got;
-    status result = got < 0 ? error_set(error, "%s", strerror(errno)) : OK;
-    close(input);
-    while (length > 0 && bytes[length - 1] == 0x1A)
-        length--; /* Ctrl-Z, with which programs of DOS end a text */
-    *ret_length = length;
-    return result;
-}
-
 /* ---- with what the cluster has for all members ---- */
 
 static void keep_first(void *user, const char *line, const char *hint) {

@@ -5,7 +5,7 @@
 #include <yaml.h>
 
 #include "config/settings.h"
-#include "config/variables/values.h"
+#include "config/variable_values.h"
 
 #define COMPLAINTS_MAX   100 /* a file with more mistakes is something else than a configuration */
 #define COMPLAINT_MAX    (PATH_MAX_LENGTH + ERROR_TEXT_MAX + 32)

@@ -14,7 +14,7 @@
 #include "base/platform/layout.h"
 #include "base/platform/service.h"
 #include "base/str.h"
-#include "config/variables/values.h"
+#include "config/variable_values.h"
 #include "pgctl/pgctl.h"
 
 struct checker {

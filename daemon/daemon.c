@@ -16,7 +16,7 @@
 #include "base/version.h"
 #include "config/marks.h"
 #include "config/peer_keys.h"
-#include "config/variables/variables.h"
+#include "config/variables.h"
 #include "daemon/actions.h"
 #include "daemon/addresses.h"
 #include "daemon/backup.h"

@@ -9,7 +9,7 @@
 #include "base/str.h"
 #include "config/edit.h"
 #include "config/needs.h"
-#include "config/variables/values.h"
+#include "config/variable_values.h"
 #include "pgctl/settings/password.h"
 
 static const char *refusal(const struct core *core, const Member *member, uint32_t id) {

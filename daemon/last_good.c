@@ -10,7 +10,7 @@
 #include "base/sparse.h"
 #include "base/str.h"
 #include "config/edit.h"
-#include "config/variables/values.h"
+#include "config/variable_values.h"
 
 #define DIRECTORY      "last_good"
 #define STANDARD_STATE "/var/lib/ttorch" /* data_directory, if a file does not say another one */

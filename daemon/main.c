@@ -11,7 +11,7 @@
 #include "base/str.h"
 #include "base/version.h"
 #include "config/config.h"
-#include "config/variables/values.h"
+#include "config/variable_values.h"
 #include "daemon/check.h"
 #include "daemon/container/first_database.h"
 #include "daemon/container/official.h"

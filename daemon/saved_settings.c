@@ -9,7 +9,7 @@
 #include "base/str.h"
 #include "config/edit.h"
 #include "config/settings.h"
-#include "config/variables/values.h"
+#include "config/variable_values.h"
 #include "model/saved_settings.h"
 #include "net/token.h"
 

@@ -9,7 +9,7 @@
 
 #include "base/redact.h"
 #include "base/str.h"
-#include "config/variables/variables.h"
+#include "config/variables.h"
 #include "publish/closer.h"
 #include "publish/template.h"
 

@@ -12,7 +12,7 @@
 #include "base/str.h"
 #include "cli/common/router_place.h"
 #include "config/config.h"
-#include "config/variables/values.h"
+#include "config/variable_values.h"
 
 static struct {
     const char *config, *socket, *url, *ca, *cert, *key, *token_file;

@@ -19,7 +19,7 @@
 #include "cli/config/config_request.h"
 #include "cli/operate/restart.h"
 #include "config/config.h"
-#include "config/variables/variables.h"
+#include "config/variables.h"
 #include "model/document.h"
 
 #define REASON_BYTES   127

@@ -18,7 +18,7 @@
 #include "cli/demo/report.h"
 #include "cli/demo/screen.h"
 #include "cli/demo/watch.h"
-#include "config/variables/variables.h"
+#include "config/variables.h"
 
 #define STEP_MS        50     /* between two looks at the cluster */
 #define START_LIMIT_MS 120000 /* initdb and six clones on a small machine */

@@ -17,7 +17,7 @@
 #include "cli/config/config_request.h"
 #include "config/edit.h"
 #include "config/settings.h"
-#include "config/variables/values.h"
+#include "config/variable_values.h"
 #include "model/saved_settings.h"
 
 #define WAITING_PATH(config) STR_FORMAT("%s/" RESTORE_SETTINGS_FILE, (config)->data_directory)

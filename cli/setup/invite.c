@@ -7,7 +7,7 @@
 #include "cli/common/cli.h"
 #include "cli/common/text.h"
 #include "config/config.h"
-#include "config/variables/values.h"
+#include "config/variable_values.h"
 #include "net/keys.h"
 
 uint32_t invite_id(const struct client *client, const char *name) {

@@ -6,7 +6,7 @@
 #include "base/file.h"
 #include "cli/adopt/host.h"
 #include "cli/common/cli.h"
-#include "config/variables/variables.h"
+#include "config/variables.h"
 #include "net/keys.h"
 
 static const char default_file[] = "/etc/ttorch/cluster.key";

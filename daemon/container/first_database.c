@@ -19,7 +19,7 @@
 #include "base/subprocess.h"
 #include "daemon/container/official.h"
 #include "daemon/container/volume.h"
-#include "pgctl/repair/unfinished.h"
+#include "pgctl/host/unfinished.h"
 #include "pgctl/settings/hba.h"
 
 #define SCRIPTS       "/docker-entrypoint-initdb.d"

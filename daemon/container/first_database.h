@@ -2,7 +2,7 @@
  * the database, and the scripts in /docker-entrypoint-initdb.d.
  *
  * This runs in a child of ttorchd, with a server that only the scripts can reach. While they run, the directory is at
- * its final path (pgctl/repair/unfinished.h). Then it returns to `directory`, and ttorchd puts it in place after a
+ * its final path (pgctl/host/unfinished.h). Then it returns to `directory`, and ttorchd puts it in place after a
  * success. So a cluster has the effects of all scripts once, or no data. */
 #pragma once
 #include "config/config.h"

@@ -2,7 +2,7 @@
 #pragma once
 #include <wordexp.h>
 
-#include "config/variables/container.h"
+#include "config/container/defaults.h"
 
 /* What applies when the cluster's first data directory is made. */
 struct official {

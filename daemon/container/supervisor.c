@@ -17,7 +17,7 @@
 #include "base/log.h"
 #include "base/panic.h"
 #include "base/proc.h"
-#include "pgctl/repair/unfinished.h"
+#include "pgctl/host/unfinished.h"
 
 #define HUNG_SECONDS 5
 #define STARTING_MS  20 /* between two looks whether a new daemon handles signals */

@@ -16,9 +16,9 @@
 #include "base/mounted.h"
 #include "base/path.h"
 #include "base/str.h"
-#include "config/variables/container.h"
+#include "config/container/defaults.h"
 #include "pgctl/host/tablespaces.h"
-#include "pgctl/repair/unfinished.h"
+#include "pgctl/host/unfinished.h"
 #include "pgctl/settings/main_conf.h"
 
 /* The official image declares one of these as its volume: the first from PostgreSQL 18 on, the second up to 17. */

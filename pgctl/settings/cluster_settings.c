@@ -6,7 +6,7 @@
 #include "base/file.h"
 #include "base/str.h"
 #include "config/edit.h"
-#include "config/variables/values.h"
+#include "config/variable_values.h"
 #include "model/document.h"
 #include "pgctl/settings/text.h"
 

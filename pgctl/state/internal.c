@@ -10,7 +10,7 @@
 #include "pgctl/host/custody.h"
 #include "pgctl/host/mounts.h"
 #include "pgctl/host/room.h"
-#include "pgctl/repair/unfinished.h"
+#include "pgctl/host/unfinished.h"
 #include "pgctl/state/subscription_risk.h"
 
 #define ROOM_EVERY_MS     1000

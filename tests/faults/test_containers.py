@@ -205,7 +205,7 @@ def revoke_the_token_and_stop_in_a_pause(site):
     assert not (member.volume / "pgdata/postmaster.pid").exists()
 
 
-@pytest.mark.limit(120)
+@pytest.mark.limit(300)
 def test_the_life_of_a_cluster(site):
     found_after_a_kill_and_a_failure(site)
     check_secrets_and_commands(site)

@@ -4,9 +4,9 @@
 
 #include "base/file.h"
 #include "base/str.h"
+#include "config/container/defaults.h"
 #include "config/edit.h"
 #include "config/members.h"
-#include "config/variables/container.h"
 #include "tests/unit/config_world.h"
 
 #define KEY   "00112233445566778899aabbccddeeff00112233445566778899aabbccddeeff"

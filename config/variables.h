@@ -47,7 +47,7 @@ const char *variables_find(const char *file, const char *path);
 bool variables_replace_file(const char *file);
 /* Whether the entry NAME=VALUE of an environment gives a setting. */
 bool variable_is_setting(const char *entry);
-/* TTORCH_CONTAINER is set: see config/variables/container.h. */
+/* TTORCH_CONTAINER is set: see config/container/defaults.h. */
 bool variables_in_container(void);
 /* "members.db-1.peer" -> "TTORCH_MEMBERS_DB_1_PEER". */
 const char *variable_name(const char *path, char ret_name[static VARIABLE_NAME_MAX]);

@@ -1,6 +1,6 @@
 /* The values of variables as YAML, so that they pass through the same code as a settings file. */
 #pragma once
-#include "config/variables/variables.h"
+#include "config/variables.h"
 
 /* The value in one line, to be freed. `file` is the settings file to which the variable applies. NULL: it cannot be
  * used, and the error says why without showing a secret. */

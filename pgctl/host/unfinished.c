@@ -1,4 +1,4 @@
-#include "pgctl/repair/unfinished.h"
+#include "pgctl/host/unfinished.h"
 
 #include <errno.h>
 #include <stdlib.h>

@@ -1,4 +1,4 @@
-#include "config/variables/variables.h"
+#include "config/variables.h"
 
 #include <ctype.h>
 #include <errno.h>

@@ -1,4 +1,4 @@
-#include "config/variables/container.h"
+#include "config/container/defaults.h"
 
 #include <stdlib.h>
 #include <unistd.h>

@@ -7,7 +7,7 @@
  *
  * The host's name is the member's. */
 #pragma once
-#include "config/variables/variables.h"
+#include "config/variables.h"
 
 #define CONTAINER_DATA_NAME "pgdata"
 #define FIRST_DATABASE_OPTION \

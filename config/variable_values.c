@@ -1,4 +1,4 @@
-#include "config/variables/values.h"
+#include "config/variable_values.h"
 
 #include <errno.h>
 #include <unistd.h>
