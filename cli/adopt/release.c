@@ -44,7 +44,7 @@ static int refuse_during_restart(const struct cluster_status *own) {
         JobKind kind = job_kind_named(text_of(job, "kind"));
         bool is_for_later = *text_of(job, "now") == '\0' && number_of(job, "at_ms") > own->time_ms;
         if ((kind == JOB_RESTART || kind == JOB_RECLONE) && !is_for_later)
-            return cli_fail("Wait until \"ttorch status\" no longer shows it, or run \"ttorch cancel\".",
+            return cli_fail("Wait until \"ttorch status\" no longer shows it, and every standby streams.",
                             "a request is in progress: %s", text_of(job, "text"));
     }
     return EXIT_DONE;
@@ -79,6 +79,12 @@ static int release_cluster(const struct client *client, const struct cluster_sta
         return EXIT_FAILED;
     if (given.yes)
         puts("");
+    auto_status *now = NULL; /* a restart can have begun during the question */
+    struct error error;
+    if (status_get(client, &now, &error) != OK)
+        return cli_failed(&error);
+    if (refuse_during_restart(now) != EXIT_DONE)
+        return EXIT_FAILED;
     return cli_post(client, "/v1/release", json_object());
 }
 

@@ -290,6 +290,26 @@ def test_out_and_in_again_loses_and_revives_nothing(make_cluster):
     assert "backups are not enabled" in member.ttorch("backup", "restore", "--latest", "--yes", check=False).stderr
 
 
+def test_a_restart_that_begins_during_the_question_stops_a_release(make_cluster):
+    cluster = make_cluster(2, witness=True)
+    cluster.bootstrap()
+    cluster.wait_redundant()
+    primary, standby = cluster.primary(), cluster.standbys()[0]
+    with subprocess.Popen(primary.command("ttorch", "--config", primary.config, "release"), stdin=subprocess.PIPE,
+                          stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True, cwd=cluster.directory) as typed:
+        while typed.stdout.read(1) not in ("?", ""):
+            continue
+        standby.signal(signal.SIGSTOP)  # so the request cannot end
+        try:
+            primary.ttorch("restart", standby.name, "--at", "+1s", "--yes")
+            cluster.wait(lambda: (now := primary.status())["jobs"][0]["at_ms"] < now["time_ms"], 20, "the request is due")
+            said = typed.communicate("y\n", timeout=30)[1]
+        finally:
+            typed.kill()
+            standby.signal(signal.SIGCONT)
+    assert "a request is in progress: restart" in said and not primary.status()["released"]
+
+
 def test_a_witness_and_a_stopped_standby_are_released(make_cluster):
     cluster = make_cluster(2, witness=True)
     cluster.bootstrap()
