@@ -85,8 +85,9 @@ status servers_check_settings(const struct server *server, const char *data_dire
         return OK;
     return error_set_hint(
         error,
-        "Name the file postgresql.conf. Set Type=exec, and let ExecStart run postgres without a script, with -D and "
-        "--config-file=ABSOLUTE_PATH. Then reload systemd, restart the unit, and repeat this command.",
+        "Name the file postgresql.conf. Set Type=exec, User=postgres, KillMode=mixed and KillSignal=SIGINT, and let "
+        "ExecStart run postgres itself, with -D and --config-file=ABSOLUTE_PATH. Reload systemd, restart the unit, "
+        "and repeat this command.",
         "%s reads its settings in %s, where \"ttorch release\" could not write them back", server->unit,
         has_own_name ? server->config_file : config_file);
 }
