@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <stdlib.h>
 
+#include "base/directory.h"
 #include "base/file.h"
 #include "base/path.h"
 #include "base/str.h"
@@ -47,6 +48,16 @@ static unsigned read_major(const char *directory) {
     return major;
 }
 
+/* The user can have removed an earlier attempt's directory, and left the files of its tablespaces. */
+static bool is_number_taken(const char *data, unsigned number) {
+    const char *links = STR_FORMAT("%s/pg_tblspc", data);
+    DIRECTORY_FOREACH(entry, links) {
+        if (file_exists(STR_FORMAT("%s/" BEFORE_PLACE "%u", entry.path, number)))
+            return true;
+    }
+    return false;
+}
+
 /* The tablespaces outside of the directory move first, so that the next attempt finishes an interrupted move. The links
  * to those inside can only follow the directory. */
 status unfinished_set_aside(const struct config *config, char ret_path[static PATH_MAX], struct error *error) {
@@ -57,7 +68,7 @@ status unfinished_set_aside(const struct config *config, char ret_path[static PA
     unsigned number = 0, major = read_major(data);
     do
         snprintf(ret_path, PATH_MAX, "%s.unfinished-%u", data, ++number);
-    while (file_exists(ret_path));
+    while (file_exists(ret_path) || is_number_taken(data, number));
     if (tablespaces_set_aside(data, data, number, major, error) != OK || move_directory(data, ret_path, error) != OK)
         return FAILED;
     return tablespaces_set_aside(ret_path, data, number, major, error);
