@@ -1,5 +1,6 @@
 #include "daemon/container/official.h"
 
+#include <ctype.h>
 #include <stdlib.h>
 
 #include "base/str.h"
@@ -125,12 +126,22 @@ void official_free(struct official *official) {
     explicit_bzero(official, sizeof *official);
 }
 
+/* en_US.UTF-8 and en_US.utf8 are one locale. */
+static bool is_same_locale(const char *a, const char *b) {
+    for (;; a++, b++) {
+        a += *a == '-';
+        b += *b == '-';
+        if (*a == '\0' || tolower((unsigned char)*a) != tolower((unsigned char)*b))
+            return *a == *b;
+    }
+}
+
 status official_check_locale(struct error *error) {
     static const char *const names[] = {"LC_ALL", "LC_COLLATE", "LC_CTYPE"};
     const char *language = getenv("LANG");
     for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
         const char *value = getenv(names[i]);
-        if (value != NULL && value[0] != '\0' && (language == NULL || strcmp(value, language) != 0))
+        if (value != NULL && value[0] != '\0' && (language == NULL || !is_same_locale(value, language)))
             return error_set_hint(
                 error, "Remove it. Set LANG, or use options such as POSTGRES_INITDB_ARGS=--lc-collate=C.",
                 "%s differs from LANG, and would have no effect on the locale of a new cluster", names[i]);

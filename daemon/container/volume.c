@@ -17,6 +17,7 @@
 #include "base/path.h"
 #include "base/str.h"
 #include "config/container/defaults.h"
+#include "daemon/container/adoption.h"
 #include "pgctl/host/tablespaces.h"
 #include "pgctl/host/unfinished.h"
 #include "pgctl/settings/main_conf.h"
@@ -28,7 +29,6 @@
 #define OPEN_DIRECTORIES 32
 #define SEARCH_DEPTH     4 /* of directories below a volume, in which PostgreSQL's data is looked for */
 #define MOVING           CONTAINER_DATA_NAME ".to" /* CONTAINERS.md has a command that gathers the data there */
-#define ADOPT            VARIABLE_PREFIX "ADOPT_DATA"
 
 #define PARENT_OF(path) STR_FORMAT("%.*s", strrchr(path, '/') > (path) ? (int)(strrchr(path, '/') - (path)) : 1, path)
 
@@ -44,11 +44,19 @@ bool volume_is_new(const struct config *config) {
     return !file_exists(raft) && !has_file(config->postgresql.data_directory, "PG_VERSION");
 }
 
-/* Another PostgreSQL has made the data directory. ttorch's settings stay when an operator removes the label. */
-static bool has_foreign_data(const struct config *config) {
+static bool has_finished_data(const struct config *config) {
     const char *data = config->postgresql.data_directory;
-    return has_data(config) && has_file(data, "PG_VERSION") && !has_file(data, "ttorch.label") &&
-           !has_file(data, PGCONF_MAIN) && !unfinished_is_marked(data);
+    return has_data(config) && has_file(data, "PG_VERSION") && !unfinished_is_marked(data);
+}
+
+/* ttorch's settings stay when an operator removes the label. They also stay after a release, but then they only include
+ * postgresql.conf. */
+static bool is_own_data(const struct config *config) {
+    const char *data = config->postgresql.data_directory;
+    char *settings = file_read(STR_FORMAT("%s/" PGCONF_MAIN, data));
+    bool has_own_settings = settings != NULL && *str_next_line(settings) != '\0';
+    free(settings);
+    return has_file(data, "ttorch.label") || (has_own_settings && has_file(config->data_directory, "member"));
 }
 
 /* Finds the mount point that has `directory`. False: it is in the container's own file system. */
@@ -115,23 +123,16 @@ static bool has_entries(const char *directory) {
     return false;
 }
 
-/* PostgreSQL's lock file does not protect against a server in another container. */
-static status check_stopped(const char *directory, struct error *error) {
-    if (!has_file(directory, "postmaster.pid"))
-        return OK;
-    return error_set_hint(
-        error, "Stop that container. If it was killed, start it with that directory as PGDATA, and stop it cleanly.",
-        "%s/postmaster.pid exists, so the PostgreSQL of another container may use this data", directory);
-}
-
 static status check_top(const struct config *config, struct error *error) {
     const char *data = config->postgresql.data_directory, *top = PARENT_OF(data);
-    if (has_file(data, "ttorch.label") || has_file(data, PGCONF_MAIN) || !(is_cluster(top) || has_file(top, MOVING)))
+    const char *moving = STR_FORMAT("%s/" MOVING, top);
+    bool is_moving = has_entries(moving);
+    if (is_own_data(config) || !(is_cluster(top) || is_moving))
         return OK;
     if (has_entries(data))
         return error_set_hint(error, "Find out which one you need, and move the other one off this volume.",
-                              "both %s and %s have data", top, data);
-    if (check_stopped(top, error) != OK)
+                              "both %s and %s have data", is_cluster(top) ? top : moving, data);
+    if ((is_moving ? adoption_check_stopped(top, error) : adoption_check_data(config, top, error)) != OK)
         return FAILED;
     return error_set_hint(error,
                           "Restore a dump into an empty volume, or see \"Data of another image\" in CONTAINERS.md.",
@@ -206,19 +207,22 @@ static status check_mounts(const char *data, struct error *error) {
 
 /* Only a running server could tell how the data was sorted, and its start would change the data. So the user decides.
  */
-static status check_foreign_data(const struct config *config, struct error *error) {
-    const char *data = config->postgresql.data_directory, *adopts = getenv(ADOPT);
-    if (!has_foreign_data(config))
+static status check_data(const struct config *config, bool adopts, struct error *error) {
+    const char *data = config->postgresql.data_directory;
+    if (!has_finished_data(config))
         return OK;
-    if (check_stopped(data, error) != OK)
+    if (is_own_data(config))
+        return adoption_check_version(config, data, error);
+    if (adoption_check_data(config, data, error) != OK)
         return FAILED;
-    if (adopts != NULL && strcmp(adopts, "true") == 0)
+    if (adopts)
         return OK;
     return error_set_hint(
         error,
-        "If it ran on this image's base, with the same release of Debian, set " ADOPT "=true. Otherwise, and for "
+        "If it ran on this image's base, with the same release of Debian, set " ADOPT_VARIABLE
+        "=true. Otherwise, and for "
         "Alpine, restore a dump into an empty volume. See \"Data of another image\" in CONTAINERS.md.",
-        "%s has data that ttorch has never run; if another C library or ICU has sorted it, its indexes "
+        "%s has data from outside of this cluster; if another C library or ICU has sorted it, its indexes "
         "would miss rows and admit duplicate keys here",
         data);
 }
@@ -276,17 +280,26 @@ static status check_user(struct error *error) {
                           "user id %u has no name, and PostgreSQL needs one", (unsigned)geteuid());
 }
 
-status volume_check(const struct config *config, struct error *error) {
+static status check_contents(const struct config *config, bool adopts, struct error *error) {
     const char *data = config->postgresql.data_directory;
-    if (check_member(config, error) != OK)
-        return FAILED;
-    if (!has_data(config))
-        return OK;
-    if (check_user(error) != OK || check_top(config, error) != OK || check_foreign_data(config, error) != OK)
+    if (check_user(error) != OK || check_top(config, error) != OK || check_data(config, adopts, error) != OK)
         return FAILED;
     return volume_is_new(config) && (check_other_places(config, error) != OK || check_mounts(data, error) != OK)
                ? FAILED
                : OK;
+}
+
+/* With a wrong volume, the user would take a new, empty cluster for the adopted one. */
+status volume_check(const struct config *config, struct error *error) {
+    bool adopts;
+    if (adoption_read_wish(&adopts, error) != OK || check_member(config, error) != OK ||
+        (has_data(config) && check_contents(config, adopts, error) != OK))
+        return FAILED;
+    if (!adopts || has_finished_data(config))
+        return OK;
+    return error_set_hint(error, "Check the volume's name. Set the variable only for the member that has the old data.",
+                          ADOPT_VARIABLE " is set, but this member has no data to adopt in %s",
+                          config->postgresql.data_directory);
 }
 
 /* ---- taking it ---- */

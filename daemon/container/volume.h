@@ -6,8 +6,8 @@
 
 /* As root: gives both directories to the user postgres, and becomes that user. Does nothing for other users. */
 status volume_leave_root(const struct config *config, struct error *error) must_check;
-/* Fails if this container would overlook data, use that of another member, or adopt data without being told to.
- * Changes nothing. */
+/* Fails if this container would overlook data, use that of another member, or adopt data that is unfit or that it
+ * was not told to adopt. Changes nothing. */
 status volume_check(const struct config *config, struct error *error) must_check;
 /* Creates ttorch's directory, and locks it against other containers until this process and its forks have ended. */
 status volume_claim(const struct config *config, struct error *error) must_check;

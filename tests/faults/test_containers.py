@@ -3,11 +3,13 @@ import gzip
 import os
 import re
 import signal
+import subprocess
 
 import psycopg2
 import pytest
 
-from containers import NETWORK, VOLUME, Container, Site, move_data, read_proc, wait
+from cluster import postgres_programs
+from containers import NETWORK, VOLUME, Container, Site, as_postgres, move_data, read_proc, wait
 
 
 @pytest.fixture
@@ -32,6 +34,9 @@ def test_what_is_not_honoured_is_refused(site):
         ({"POSTGRES_INITDB_ARGS": "--pgdata=/other"}, "POSTGRES_INITDB_ARGS: --pgdata is not supported"),
         ({"POSTGRES_INITDB_ARGS": "--locale=$(id)"}, "could not split the value"),
         ({"LC_COLLATE": "C"}, "LC_COLLATE differs from LANG"),
+        ({"LANG": "C.utf8", "LC_ALL": "C.UTF-8", "PGPORT": "5555"}, "PGPORT is not supported"),
+        ({"TTORCH_ADOPT_DATA": "please"}, "TTORCH_ADOPT_DATA: expected true or false"),
+        ({"TTORCH_ADOPT_DATA": "True"}, "has no data to adopt"),
         ({"PGPORT": "5555"}, "PGPORT is not supported"),
     ]:
         assert message in member.refusal(**changes)
@@ -40,22 +45,67 @@ def test_what_is_not_honoured_is_refused(site):
     assert [path.name for path in member.volume.iterdir()] == ["lost+found"]
 
 
+def make_data(site, volume):
+    site.top.chmod(0o755)
+    (volume / "lost+found").rmdir()
+    subprocess.run(as_postgres(postgres_programs() / "initdb", "-D", volume, "--no-sync", "--locale=C"), cwd="/", capture_output=True,
+                   check=True)
+
+
+def check_unfit_data(member):
+    """Each fault is refused although the variable is set. The data is as before afterwards."""
+    data = member.volume / "pgdata"
+
+    def refuse():
+        return member.refusal(TTORCH_ADOPT_DATA="true")
+
+    for name in ("standby.signal", "recovery.signal", "backup_label", "patroni.dynamic.json", "postgresql-auto-failover.conf"):
+        (data / name).touch()
+        assert f"{name} exists, so" in refuse()
+        (data / name).unlink()
+    for name in ("global/pg_control", "pg_wal", "pg_hba.conf"):
+        (data / name).rename(data / "away")
+        assert name in refuse()
+        (data / "away").rename(data / name)
+    (data / "pg_tblspc/1").symlink_to("/missing")
+    assert "pg_tblspc/1 is missing, or leads" in refuse()
+    (data / "pg_tblspc/1").unlink()
+    control, version = (data / "global/pg_control").read_bytes(), (data / "PG_VERSION").read_bytes()
+    for state, message in ((2, "last ran as a standby"), (6, "was not shut down cleanly")):
+        (data / "global/pg_control").write_bytes(control[:16] + bytes([state]) + control[17:])
+        assert message in refuse()
+    (data / "global/pg_control").write_bytes(control)
+    (data / "PG_VERSION").write_bytes(b"13\n")
+    assert "has data of PostgreSQL 13" in member.refusal(root=True)
+    (data / "ttorch.label").touch()
+    assert "has data of PostgreSQL 13" in member.refusal()
+    (data / "ttorch.label").unlink()
+    (data / "PG_VERSION").write_bytes(version)
+    (data / "ttorch_main.conf").write_text("include 'postgresql.conf'\n", encoding="utf-8")  # as after a release
+    assert "set TTORCH_ADOPT_DATA=true" in member.refusal()
+    (data / "ttorch_main.conf").unlink()
+
+
 def test_a_volume_is_checked_before_it_is_used(site):
     first, second, _ = site.members
-    (first.volume / "PG_VERSION").write_text("15\n", encoding="utf-8")
+    make_data(site, first.volume)
     assert f"{VOLUME} has PostgreSQL's data at its top" in first.refusal()
     assert f"{VOLUME} has PostgreSQL's data, but" in first.refusal(PGDATA="/var/lib/postgresql/18/docker")
     (first.volume / "ttorch").mkdir()
     (first.volume / "postmaster.pid").symlink_to("PG_VERSION")
     assert f"{VOLUME}/postmaster.pid exists" in first.refusal()
-    (first.volume / "postmaster.pid").rename(first.volume / "pg_wal")
+    (first.volume / "postmaster.pid").rename(first.volume / "link")
     assert not move_data(first.volume) and (first.volume / "PG_VERSION").exists()
-    (first.volume / "pg_wal").unlink()
+    (first.volume / "link").unlink()
     assert move_data(first.volume) and (first.volume / "pgdata").owner() == first.volume.owner()
+    assert not move_data(first.volume) and not (first.volume / "pgdata.to").exists()
+    (first.volume / "pgdata.to").mkdir()
+    names = sorted(os.listdir(first.volume / "pgdata"))
+    check_unfit_data(first)
     os.chown(first.volume / "pgdata", 0, 0)
     assert "set TTORCH_ADOPT_DATA=true" in first.refusal(root=True) and (first.volume / "pgdata").owner() == "root"
     assert f"cannot write to {VOLUME}/pgdata" in first.refusal(TTORCH_ADOPT_DATA="true")
-    assert [path.name for path in (first.volume / "pgdata").iterdir()] == ["PG_VERSION"]
+    assert sorted(os.listdir(first.volume / "pgdata")) == names
     (first.volume / "PG_VERSION").write_text("15\n", encoding="utf-8")
     assert f"both {VOLUME} and {VOLUME}/pgdata have data" in first.refusal() and "mv " not in first.log()
     (first.volume / "pgroot/data").mkdir(parents=True)
