@@ -10,7 +10,7 @@ x-health: &health
 x-member: &member
   image: localhost/ttorch
   restart: unless-stopped
-  environment:
+  environment: &variables # to give one member more: environment: {<<: *variables, NAME: value}
     TTORCH_MEMBERS: db1,db2,db3
     TTORCH_KEY_FILE: /run/secrets/key
     TTORCH_ROUTERS_TOKEN_FILE: /run/secrets/token

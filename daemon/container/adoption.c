@@ -88,12 +88,22 @@ static status check_place(const char *path, struct error *error) {
                                 "%s is missing, or leads to a place that this container lacks", path);
 }
 
+/* A volume with a mistyped name is there, but empty. */
+static status check_tablespace(const char *link, struct error *error) {
+    DIRECTORY_FOREACH(entry, link) {
+        if (str_starts_with(entry.name, "PG_"))
+            return OK;
+    }
+    return error_set_hint(error, "Mount the volume of that tablespace where the old container had it.",
+                          "the tablespace %s has no data in this container", link);
+}
+
 static status check_parts(const char *directory, struct error *error) {
     const char *links = STR_FORMAT("%s/pg_tblspc", directory);
     if (!datadir_has_settings(directory))
         return error_set(error, "%s " DATADIR_LACKS_SETTINGS, directory);
     DIRECTORY_FOREACH(entry, links) {
-        if (check_place(entry.path, error) != OK)
+        if (check_tablespace(entry.path, error) != OK)
             return FAILED;
     }
     return check_place(STR_FORMAT("%s/pg_wal", directory), error);

@@ -49,14 +49,10 @@ static bool has_finished_data(const struct config *config) {
     return has_data(config) && has_file(data, "PG_VERSION") && !unfinished_is_marked(data);
 }
 
-/* ttorch's settings stay when an operator removes the label. They also stay after a release, but then they only include
- * postgresql.conf. */
+/* ttorch's settings stay when an operator removes the label. */
 static bool is_own_data(const struct config *config) {
     const char *data = config->postgresql.data_directory;
-    char *settings = file_read(STR_FORMAT("%s/" PGCONF_MAIN, data));
-    bool has_own_settings = settings != NULL && *str_next_line(settings) != '\0';
-    free(settings);
-    return has_file(data, "ttorch.label") || (has_own_settings && has_file(config->data_directory, "member"));
+    return has_file(data, "ttorch.label") || (main_conf_is_in_use(data) && has_file(config->data_directory, "member"));
 }
 
 /* Finds the mount point that has `directory`. False: it is in the container's own file system. */

@@ -256,6 +256,12 @@ static void adopt_running(struct pgctl *pgctl) {
     }
 }
 
+/* The former container can start again while this one waits for the other members. Its processes are invisible here. */
+static bool other_container_may_run(const char *data_directory) {
+    return variables_in_container() && !main_conf_is_in_use(data_directory) &&
+           file_exists(STR_FORMAT("%s/postmaster.pid", data_directory));
+}
+
 static void adopt(struct pgctl *pgctl) {
     struct error error;
     bool runs_as_primary = pgctl_server_running(pgctl) && pgctl->facts.server == SERVER_PRIMARY;
@@ -269,6 +275,11 @@ static void adopt(struct pgctl *pgctl) {
     }
     if (pgctl_server_running(pgctl) && pgctl->facts.taken_over) {
         adopt_running(pgctl);
+        return;
+    }
+    if (other_container_may_run(pgctl->config->postgresql.data_directory)) {
+        op_refuse(pgctl, "the data has postmaster.pid, so the PostgreSQL of another container may use it; stop that "
+                         "container cleanly, and remove it");
         return;
     }
     if (op_need_down(pgctl) == FAILED)

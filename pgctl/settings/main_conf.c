@@ -161,3 +161,10 @@ status pgconf_clean_auto(const char *data_directory, struct error *error) {
     free(text);
     return result;
 }
+
+bool main_conf_is_in_use(const char *data_directory) {
+    char *settings = file_read(STR_FORMAT("%s/" PGCONF_MAIN, data_directory));
+    bool has_settings = settings != NULL && *str_next_line(settings) != '\0';
+    free(settings);
+    return has_settings;
+}

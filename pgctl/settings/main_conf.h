@@ -24,3 +24,5 @@ status pgconf_include_again(const char *data_directory, const char *pgconf_path,
 status pgconf_clean_auto(const char *data_directory, struct error *error) must_check;
 /* After initdb: lets each line of the log name its user and database, as in Debian's clusters. */
 status pgconf_add_defaults(const char *data_directory, struct error *error) must_check;
+/* Whether that file has ttorch's settings. After a release it only includes postgresql.conf. */
+bool main_conf_is_in_use(const char *data_directory);

@@ -67,9 +67,10 @@ def check_unfit_data(member):
         (data / name).rename(data / "away")
         assert name in refuse()
         (data / "away").rename(data / name)
-    (data / "pg_tblspc/1").symlink_to("/missing")
-    assert "pg_tblspc/1 is missing, or leads" in refuse()
-    (data / "pg_tblspc/1").unlink()
+    for place in ("/missing", "../pg_twophase"):  # the second is empty
+        (data / "pg_tblspc/1").symlink_to(place)
+        assert "pg_tblspc/1 has no data" in refuse()
+        (data / "pg_tblspc/1").unlink()
     control, version = (data / "global/pg_control").read_bytes(), (data / "PG_VERSION").read_bytes()
     for state, message in ((2, "last ran as a standby"), (6, "was not shut down cleanly")):
         (data / "global/pg_control").write_bytes(control[:16] + bytes([state]) + control[17:])

@@ -34,8 +34,16 @@ def test_data_of_the_official_image_is_adopted_and_a_member_joins(site):
     control = (holder.volume / "pgdata/global/pg_control").read_bytes()
     assert "set TTORCH_ADOPT_DATA=true" in holder.refusal()
     assert (holder.volume / "pgdata/global/pg_control").read_bytes() == control
+    holder.start(TTORCH_ADOPT_DATA="true")
+    wait(lambda: "runs as member db2" in holder.log(), "it has passed the checks of its start")
+    lock = holder.volume / "pgdata/postmaster.pid"
+    lock.write_text("4000\n", encoding="utf-8")  # the old container is started again
     for container in (*site.members, site.router):
-        container.start(TTORCH_ADOPT_DATA="true" if container is holder else None)
+        if container is not holder:
+            container.start()
+    wait(lambda: "another container may use it" in holder.log(), "it refuses to adopt the data")
+    assert lock.exists() and not (holder.volume / "pgdata/ttorch.label").exists()
+    lock.unlink()
     site.wait_healthy()
     assert site.primary() is holder
 
