@@ -102,8 +102,8 @@ static status check_parts(const char *directory, struct error *error) {
     const char *links = STR_FORMAT("%s/pg_tblspc", directory);
     if (!datadir_has_settings(directory))
         return error_set(error, "%s " DATADIR_LACKS_SETTINGS, directory);
-    DIRECTORY_FOREACH(entry, links) {
-        if (check_tablespace(entry.path, error) != OK)
+    DIRECTORY_FOREACH(entry, links) { /* PostgreSQL names them by numbers, and ignores other files */
+        if (entry.name[strspn(entry.name, "0123456789")] == '\0' && check_tablespace(entry.path, error) != OK)
             return FAILED;
     }
     return check_place(STR_FORMAT("%s/pg_wal", directory), error);

@@ -278,8 +278,7 @@ static void adopt(struct pgctl *pgctl) {
         return;
     }
     if (other_container_may_run(pgctl->config->postgresql.data_directory)) {
-        op_refuse(pgctl, "the data has postmaster.pid, so the PostgreSQL of another container may use it; stop that "
-                         "container cleanly, and remove it");
+        op_refuse(pgctl, "another container has left postmaster.pid; stop it, and restart this one");
         return;
     }
     if (op_need_down(pgctl) == FAILED)

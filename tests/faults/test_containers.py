@@ -67,10 +67,14 @@ def check_unfit_data(member):
         (data / name).rename(data / "away")
         assert name in refuse()
         (data / "away").rename(data / name)
+    (data / "pg_tblspc/.DS_Store").touch()
     for place in ("/missing", "../pg_twophase"):  # the second is empty
         (data / "pg_tblspc/1").symlink_to(place)
         assert "pg_tblspc/1 has no data" in refuse()
         (data / "pg_tblspc/1").unlink()
+    (data / "pg_wal").rename(data / "away")  # it is checked after the tablespaces
+    assert "pg_wal is missing" in refuse()
+    (data / "away").rename(data / "pg_wal")
     control, version = (data / "global/pg_control").read_bytes(), (data / "PG_VERSION").read_bytes()
     for state, message in ((2, "last ran as a standby"), (6, "was not shut down cleanly")):
         (data / "global/pg_control").write_bytes(control[:16] + bytes([state]) + control[17:])
@@ -87,6 +91,7 @@ def check_unfit_data(member):
     (data / "ttorch_main.conf").unlink()
 
 
+@pytest.mark.limit(240)
 def test_a_volume_is_checked_before_it_is_used(site):
     first, second, _ = site.members
     make_data(site, first.volume)

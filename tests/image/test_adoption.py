@@ -41,7 +41,7 @@ def test_data_of_the_official_image_is_adopted_and_a_member_joins(site):
     for container in (*site.members, site.router):
         if container is not holder:
             container.start()
-    wait(lambda: "another container may use it" in holder.log(), "it refuses to adopt the data")
+    wait(lambda: "another container has left postmaster.pid" in holder.log(), "it refuses to adopt the data")
     assert lock.exists() and not (holder.volume / "pgdata/ttorch.label").exists()
     lock.unlink()
     site.wait_healthy()
