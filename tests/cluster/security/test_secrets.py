@@ -123,15 +123,15 @@ def test_no_secret_is_shown(pair):
         pair.wait(lambda: PLANTED <= problems(pair), 90, "status reports what was planted")
         assert ask(member, "/v1/alerts/test", {}, member.ttorch("token", "add", "tester", "--operate").strip())[0] == 202
         request = b""
-        while b"this is a test" not in request:  # curl waits for the answer, so it is in the list of processes
+        while b"this is a test" not in request:  # the sender waits for the answer, so it is in the list of processes
             with webhook.accept()[0] as connection:
                 processes, request = arguments_of_processes(pair), connection.recv(1 << 16)
                 if b"{" not in request:
                     request += connection.recv(1 << 16)
                 connection.sendall(b"HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n")
     head, _, alert = request.decode().partition("\r\n\r\n")
-    assert head.startswith("POST /hooks/hush5?key=hush6 ") and "curl" in processes
-    found = outputs(pair) | {"an alert": alert, "curl": processes}
+    assert head.startswith("POST /hooks/hush5?key=hush6 ") and "alert --post" in processes
+    found = outputs(pair) | {"an alert": alert, "processes": processes}
     assert {where: SECRET.findall(text) for where, text in found.items() if "hush" in text or token in text} == {}
     assert "changed settings: alerts.webhook" in found["ttorch history"]
 

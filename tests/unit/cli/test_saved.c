@@ -195,10 +195,16 @@ static void test_a_restore_finds_what_the_host_lacks(void **state) {
     assert_non_null(strstr(lacks.missing, "no_WHERE"));
     join_find_lacks(&lacks, "libc\tC\t5\t100\t? abc\tshop\n", NULL, true);
     assert_true(lacks.other_glibc[0] == '\0' && lacks.missing[0] == '\0');
-    join_find_lacks(&lacks, "processor\tarchitecture\t0\t0\tvax\tall data\n", NULL, true);
+    join_find_lacks(&lacks,
+                    "processor\tarchitecture\t0\t0\tvax\t"
+                    "the data\n",
+                    NULL, true);
     assert_non_null(strstr(lacks.missing, "the architecture vax"));
-    join_find_lacks(&lacks, STR_FORMAT("processor\tarchitecture\t0\t0\t%s\tall data\n", need_own_architecture()), NULL,
-                    true);
+    join_find_lacks(&lacks,
+                    STR_FORMAT("processor\tarchitecture\t0\t0\t%s\t"
+                               "the data\n",
+                               need_own_architecture()),
+                    NULL, true);
     assert_string_equal(lacks.missing, "");
 }
 

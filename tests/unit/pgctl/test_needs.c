@@ -17,7 +17,9 @@
     "library\t/nonexistent/gis\t16384\t0\t\t" \
     "the database shop\n"
 
-#define PROCESSOR(architecture) "processor\tarchitecture\t0\t0\t" architecture "\tall data\n"
+#define PROCESSOR(architecture)                         \
+    "processor\tarchitecture\t0\t0\t" architecture "\t" \
+    "the data\n"
 
 static void stop_here(struct pgctl *ended) { pgctl_tell_facts(ended); }
 
