@@ -19,11 +19,20 @@ static bool needs_escape(unsigned character) {
            character == 0xFEFF || character == 0xFFFE || character == 0xFFFF;
 }
 
+/* Returns 1 for a byte that begins no whole character of UTF-8. Such a byte is copied, and the reader refuses it. */
+static unsigned measure_character(const unsigned char *at) {
+    unsigned length = *at < 0xC0 ? 1 : *at < 0xE0 ? 2 : *at < 0xF0 ? 3 : 4;
+    for (unsigned i = 1; i < length; i++)
+        if ((at[i] & 0xC0) != 0x80)
+            return 1;
+    return length;
+}
+
 static void write_quoted(FILE *out, const char *text) {
     fputc('"', out);
     for (const unsigned char *at = (const unsigned char *)text; *at != '\0';) {
-        unsigned length = *at < 0x80 ? 1 : *at < 0xE0 ? 2 : *at < 0xF0 ? 3 : 4;
-        unsigned character = length == 1   ? *at
+        unsigned length = measure_character(at);
+        unsigned character = *at < 0x80    ? *at
                              : length == 2 ? (*at & 0x1Fu) << 6 | (at[1] & 0x3Fu)
                              : length == 3 ? (*at & 0x0Fu) << 12 | (at[1] & 0x3Fu) << 6 | (at[2] & 0x3Fu)
                                            : 0x10000;
