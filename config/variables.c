@@ -147,9 +147,9 @@ static struct variable *insert_variable(unsigned at, const struct variable *vari
 }
 
 static void check_twice(struct variable *variable) {
-    for (const struct variable *other = known.list; other < known.list + known.count; other++)
-        if (other->setting == variable->setting && strcmp(other->member, variable->member) == 0)
-            (void)error_set_hint(&variable->fault, "Remove one of them.", "%s is set too", other->name);
+    for (unsigned i = 0; i < known.count; i++)
+        if (known.list[i].setting == variable->setting && strcmp(known.list[i].member, variable->member) == 0)
+            (void)error_set_hint(&variable->fault, "Remove one of them.", "%s is set too", known.list[i].name);
 }
 
 /* The list of members comes first, because the settings of single members change it. */
@@ -263,7 +263,8 @@ status variable_hide(const char *name, struct error *error) {
 
 void variables_take(const char *(*file)(void)) {
     variables_read(environ, file);
-    for (struct variable *variable = known.list; variable < known.list + known.count; variable++) {
+    for (unsigned i = 0; i < known.count; i++) {
+        struct variable *variable = &known.list[i];
         bool is_secret = variable->is_content ||
                          (variable->setting != NULL && holds_secret(variable->setting) && !variable->names_file);
         if (!is_secret || replace_by_file(variable->name, variable->value, &variable->fault) != OK ||
