@@ -154,7 +154,7 @@ static void take_webhook(struct notify *notify) {
     redact_text(notify->webhook_name);
 }
 
-/* Only `ttorch` has an HTTP client. If it is not beside ttorchd, the PATH can have it. */
+/* ttorchd has no HTTP client, so it runs `ttorch`. It looks for that program beside itself, and then in the PATH. */
 status notify_reload(struct notify *notify, struct error *error) {
     static char program_path[PATH_MAX];
     static char *const post[] = {program_path, "alert", "--post", NULL};

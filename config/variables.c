@@ -190,7 +190,8 @@ static void forget_variables(void) {
     memset(&known, 0, sizeof known);
 }
 
-/* A hook gets TTORCH_CLUSTER and TTORCH_MEMBER as news. They must not override a file that the hook names. */
+/* ttorchd sets TTORCH_CLUSTER and TTORCH_MEMBER for a hook, to describe the event. If the hook runs `ttorch`, they must
+ * not override its settings file. */
 void variables_read(char *const *environment, const char *(*file)(void)) {
     bool in_hook = has_entry(environment, VARIABLE_PREFIX "EPOCH=");
     struct variable variable;

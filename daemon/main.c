@@ -112,8 +112,8 @@ static int run_daemon(void) {
     return EX_CONFIG; /* systemd does not try again then */
 }
 
-/* Returns 0, or the exit status. Root changes no owner on a volume that is then refused. ttorch's own programs never
- * get PGDATA, so they get the two directories that come from it. */
+/* Returns 0, or the exit status. As root, ttorchd checks the volume before it changes any owner. It does not pass
+ * PGDATA to its own programs, so it passes the two directories that it derives from PGDATA. */
 static int enter_container(struct config *config) {
     struct error error;
     bool is_read = config_load_for_client(config, given.config, ignore, NULL) == OK;

@@ -35,7 +35,7 @@ void servers_warn_of_boot(const struct server_place *place, bool asks_systemd, c
 struct words servers_advise(const struct server *server, const char *verb);
 /* The command after which it no longer starts at boot. */
 struct words servers_advise_no_boot(const struct server *server);
-/* The command that gets it out of the way for good. */
+/* Returns the command that an operator types so that this server no longer conflicts with ttorch. */
 struct words servers_advise_removal(const struct server *server);
 /* The command that ends the PostgreSQL or Patroni of a unit for good; "" if the unit does not exist for them. */
 struct words servers_advise_for_unit(const char *unit);

@@ -148,7 +148,7 @@ static pid_t fork_server(const struct job *job) {
     _exit(EXIT_FAILURE);
 }
 
-/* The last line of the lock file is the server's state. */
+/* PostgreSQL writes its state into the last line of postmaster.pid. */
 static bool is_ready(const struct job *job) {
     char *text = file_read(STR_FORMAT("%s/postmaster.pid", job->directory));
     bool has_word = text != NULL && strstr(text, "\nready") != NULL;
