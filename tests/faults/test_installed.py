@@ -289,7 +289,7 @@ def test_a_backup_is_restored_by_hand_on_the_primary(three):
     for host in three.members:
         host.start()
     three.wait_new_primary(old, 20)
-    old.type(f"rm -r {DATA_DISK}/main /var/lib/archive")
+    old.type(f"mv {DATA_DISK}/main {DATA_DISK}/away; rm -r {DATA_DISK}/away /var/lib/archive")  # ttorchd writes into main
 
 
 # ---- roles and databases ----

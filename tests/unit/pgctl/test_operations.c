@@ -209,12 +209,19 @@ static void must_fail(struct host *host, struct operation operation, const char 
         fail_msg("\"%s\" does not say \"%s\"", result.error.text, why);
 }
 
+static bool has_no_upstream(const struct host *host) { return sql(host, "SHOW primary_conninfo")[0] == '\0'; }
+
 /* The position of a standby is final only once it has no upstream, whoever has named one. */
 static void an_upstream_of_somebody_else_is_taken_back(void) {
     include_line(&b, "primary_conninfo = 'host=127.0.0.1 port=1'\n");
-    must_fail(&b, detach(2), "something overrides primary_conninfo");
     expected = "reverted primary_conninfo = '***' (extra.conf, line 1): ttorch sets it";
+    struct operation_result first = run(&b, detach(2));
+    if (first.outcome == OUTCOME_FAILED)
+        assert_non_null(strstr(first.error.text, "something overrides primary_conninfo"));
+    else /* A late look after the last reload has found the line before the operation did. */
+        assert_true(has_taken_back(&b) && has_no_upstream(&b));
     until(has_taken_back, &b, "says nothing of it");
+    until(has_no_upstream, &b, "is not reloaded");
     must(&b, detach(2));
     assert_string_equal(sql(&b, "SHOW primary_conninfo"), "");
     must(&b, follow(&a, "b_1_3", 3));
