@@ -17,6 +17,7 @@
 #include "base/log.h"
 #include "base/panic.h"
 #include "base/path.h"
+#include "base/period.h"
 #include "base/sparse.h"
 #include "base/str.h"
 #include "config/marks.h"
@@ -30,11 +31,9 @@
 #define SETTINGS_FILE   "%s/pgbackrest.conf"
 #define FIRST_LINE      "# Written by ttorchd for the backups of "
 #define OWN_ARCHIVE     "# PostgreSQL archives by a command of its own\n"
-#define CLEAN_EVERY     msec(60000)
 #define GAPS_MAX        6 /* each gap in a row doubles the time to the next check, and so to the next backup */
 #define QUEUE_MIN_MB    256
 #define CHECK_ALL_EVERY msec(300000)
-#define CHECK_EVERY     msec(30000)
 #define AGAIN           msec(300000) /* after a backup that failed */
 
 #define ARCHIVE_WAIT "false" /* an archive_command with which PostgreSQL keeps all WAL */
@@ -258,7 +257,8 @@ static void check_archive(struct daemon *daemon, bool has_changed) {
     if (has_changed || check->epoch != daemon->core.topology.epoch || !backup_promises_wal(&daemon->core)) {
         child_cancel(&check->child);
         *check = (struct archive_check){.epoch = daemon->core.topology.epoch,
-                                        .again_at = time_now() + (CHECK_EVERY << daemon->backup.gaps)};
+                                        .again_at = time_now() +
+                                                    (msec(period_ms(PERIOD_ARCHIVE_CHECK)) << daemon->backup.gaps)};
     }
     if (check->child == NULL && time_now() >= check->anew_at) { /* the repository can lose what it has had */
         check->anew_at = time_now() + CHECK_ALL_EVERY;
@@ -268,7 +268,7 @@ static void check_archive(struct daemon *daemon, bool has_changed) {
         return;
     if (check->child != NULL || time_now() < check->again_at || daemon->core.facts.archived.lsn <= check->from)
         return;
-    check->again_at = time_now() + CHECK_EVERY;
+    check->again_at = time_now() + msec(period_ms(PERIOD_ARCHIVE_CHECK));
     check->to = daemon->core.facts.archived.lsn;
     snprintf(name, sizeof name, ARCHIVE_CHECK "%s %s", lsn_text(check->from, from), lsn_text(check->to, to));
     (void)spawn(daemon, &check->child, name, on_checked);
@@ -300,7 +300,7 @@ static bool clean_is_due(struct daemon *daemon) {
     bool works = topology->open && !topology->sealed && topology->restoring == 0;
     if (!works || daemon->backup.cleaned_at == 0)
         daemon->backup.cleaned_at = time_now();
-    if (time_now() < daemon->backup.cleaned_at + CLEAN_EVERY)
+    if (time_now() < daemon->backup.cleaned_at + msec(period_ms(PERIOD_RESTORE_CLEANUP)))
         return false;
     daemon->backup.cleaned_at = time_now();
     return something_is_left(daemon->config);

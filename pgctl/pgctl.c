@@ -8,6 +8,7 @@
 
 #include "base/panic.h"
 #include "base/path.h"
+#include "base/period.h"
 #include "base/platform/helper.h"
 #include "base/platform/servers.h"
 #include "base/str.h"
@@ -17,8 +18,6 @@
 #include "pgctl/settings/hba.h"
 #include "pgctl/state/internal.h"
 #include "pgctl/watch/files.h"
-
-#define BOOT_LOOK_MS 30000
 
 /* ---- operations ---- */
 
@@ -179,7 +178,7 @@ static void tell_of_boot(struct pgctl *pgctl, const char *text) {
     if (strcmp(STR_SET(pgctl->facts.stranger_at_boot, "%s", text), before) != 0 && text[0] != '\0')
         pgctl_notice(pgctl, "%s", text);
     if (text[0] != '\0')
-        uv_timer_start(&pgctl->boot_tick, look_at_boot, BOOT_LOOK_MS, 0);
+        uv_timer_start(&pgctl->boot_tick, look_at_boot, period_ms(PERIOD_BOOT_CHECK), 0);
 }
 
 static void on_boot_seen(void *user, const struct child_result *result) { tell_of_boot(user, result->output); }

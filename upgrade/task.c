@@ -8,6 +8,7 @@
 #include <string.h>
 #include <sys/socket.h>
 
+#include "base/point.h"
 #include "base/str.h"
 #include "pgctl/host/side_files.h"
 
@@ -48,6 +49,7 @@ void task_step(struct task *task, const char *format, ...) {
     vsnprintf(task->report.step, sizeof task->report.step, format, arguments);
     va_end(arguments);
     task_tell(task, task->report.state);
+    point_reach("upgrade", task->report.step);
 }
 
 void task_add_finding(struct task *task, const struct error *error) {

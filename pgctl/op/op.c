@@ -8,6 +8,7 @@
 #include <time.h>
 
 #include "base/panic.h"
+#include "base/point.h"
 #include "base/str.h"
 #include "pgctl/host/custody.h"
 #include "pgctl/repair/leftovers.h"
@@ -200,6 +201,7 @@ void op_enter(struct pgctl *pgctl, int state) {
     pgctl->op.state = state;
     pgctl->op.looks = 0;
     pgctl->op.copying_since = 0;
+    point_reach(operation_kind_name(pgctl->op.operation.kind), current(pgctl)->name);
     current(pgctl)->enter(pgctl);
 }
 

@@ -3,16 +3,16 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/period.h"
 #include "base/str.h"
 #include "net/row.h"
 #include "pgctl/rehearsal/serving.h"
 #include "pgctl/state/internal.h"
 
-#define SEARCH_MS      4000
-#define ROUND_TIME     msec(1000)
-#define ROUND_LEAST    10            /* databases, however slow the host is */
-#define SEARCH_CHANGED msec(50000)   /* rounds come more often while there is a problem */
-#define SEARCH_ANYWAY  msec(3600000) /* with track_counts = off no database seems to change */
+#define SEARCH_MS     4000
+#define ROUND_TIME    msec(1000)
+#define ROUND_LEAST   10            /* databases, however slow the host is */
+#define SEARCH_ANYWAY msec(3600000) /* with track_counts = off no database seems to change */
 
 /* The columns of locales differ between releases, so they are read as JSON. The collation with the oid 100 is the
  * database's default. pg_depend has the uses of all collations but the few that PostgreSQL has built in. The locales
@@ -136,7 +136,7 @@ static char *gather(const struct pgctl *pgctl) {
 static bool is_due(const struct pgctl *pgctl, const struct served_database *database) {
     bool has_changed = strcmp(database->changes, database->searched_changes) != 0;
     bool is_urgent = pgctl->rehearsal.rounds == 0 || database->outdated[0] != '\0';
-    nsec pause = !has_changed ? SEARCH_ANYWAY : is_urgent ? 0 : SEARCH_CHANGED;
+    nsec pause = !has_changed ? SEARCH_ANYWAY : is_urgent ? 0 : msec(period_ms(PERIOD_NEEDS_SEARCH));
     return database->searched_at == 0 || (database->searched_at < pgctl->rehearsal.serving.searches_began &&
                                           time_now() >= database->searched_at + pause);
 }

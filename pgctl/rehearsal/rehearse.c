@@ -3,17 +3,17 @@
 
 #include <string.h>
 
+#include "base/period.h"
+#include "base/point.h"
 #include "pgctl/rehearsal/readable.h"
 #include "pgctl/rehearsal/rehearse_checks.h"
 #include "pgctl/state/internal.h"
 #include "pgctl/watch/rehearse_start.h"
 
-#define ROUND_MS   60000
-#define TROUBLE_MS 10000 /* while there are problems: somebody may be solving them */
-#define FIRST_MS   200   /* after a start: from then on there is a way in, whatever happens */
-#define CHANGE_MS  1000  /* by then an editor has written the whole file */
-#define BUSY_MS    100   /* an operation is under way */
-#define AWAITED_MS 5000  /* a rolling restart waits no longer for a round: a file may change all the time */
+#define FIRST_MS   200  /* after a start: from then on there is a way in, whatever happens */
+#define CHANGE_MS  1000 /* by then an editor has written the whole file */
+#define BUSY_MS    100  /* an operation is under way */
+#define AWAITED_MS 5000 /* a rolling restart waits no longer for a round: a file may change all the time */
 
 static void tick(uv_timer_t *timer);
 
@@ -34,10 +34,11 @@ static void round_end(struct pgctl *pgctl) {
         rehearsal->awaited_until = 0;
     }
     pgctl_tell_facts(pgctl);
+    point_reach("rehearsal", "end");
     const struct serving *serving = &rehearsal->serving;
     bool has_work = rehearsal->found.count > 0 || serving->problems.count > 0 || serving->is_behind ||
                     serving->is_awaited || rehearsal->lacks_list;
-    begin_in(pgctl, again ? CHANGE_MS : has_work ? TROUBLE_MS : ROUND_MS);
+    begin_in(pgctl, again ? CHANGE_MS : period_ms(has_work ? PERIOD_REHEARSAL_TROUBLE : PERIOD_REHEARSAL));
 }
 
 /* Reports a problem that prevents a takeover at once. The rest of the round may take seconds, and in that time the
@@ -90,6 +91,7 @@ static void tick(uv_timer_t *timer) {
         begin_in(pgctl, BUSY_MS);
         return;
     }
+    point_reach("rehearsal", "begin");
     watch_files(pgctl);
     memset(&pgctl->rehearsal.found, 0, sizeof pgctl->rehearsal.found);
     pgctl->rehearsal.check = -1;

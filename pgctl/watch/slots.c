@@ -6,6 +6,8 @@
 #include <string.h>
 
 #include "base/file.h"
+#include "base/period.h"
+#include "base/point.h"
 #include "base/str.h"
 #include "net/row.h"
 #include "pgctl/host/room.h"
@@ -18,7 +20,6 @@
 #include "pgctl/watch/files.h"
 #include "pgctl/watch/rehearse_reach.h"
 
-#define ROUND_MS      10000
 #define RETRY_MS      1000 /* after a round in which something failed */
 #define STATEMENT_MS  10000
 #define CHECKPOINT_MS 3600000
@@ -258,8 +259,13 @@ static void round_end(struct pgctl *pgctl, bool failed) {
     statements_forget(keeper);
     if (failed)
         keeper->login_made = false;
+    point_reach("slots", "end");
     log_shorten(pgctl->log_path, LOG_BYTES_MAX);
-    uv_timer_start(&keeper->tick, tick, keeper->again ? 0 : failed || subscribers_wait(pgctl) ? RETRY_MS : ROUND_MS, 0);
+    uv_timer_start(&keeper->tick, tick,
+                   keeper->again                       ? 0
+                   : failed || subscribers_wait(pgctl) ? RETRY_MS
+                                                       : period_ms(PERIOD_SLOTS),
+                   0);
     keeper->again = false;
 }
 
@@ -497,6 +503,7 @@ static void round_begin(struct pgctl *pgctl) {
         keeper->login_made = keeper->checkpointed = false;
     if (!keeper->known || !pgctl->probe.answered || !pgctl_server_running(pgctl))
         return; /* slots_look_soon is called when that changes */
+    point_reach("slots", "begin");
     watch_slots(pgctl);
     session_ask(keeper->session, slots_sql, STATEMENT_MS, slots_read, pgctl);
 }

@@ -4,12 +4,12 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/period.h"
 #include "net/row.h"
 #include "pgctl/state/internal.h"
 #include "pgctl/subscribers/slot_kinds.h"
 
 #define SEARCH_MS      10000
-#define SEARCH_CHANGED msec(20000)  /* a database in which rows were written is searched again after this */
 #define SEARCH_ANYWAY  msec(600000) /* with track_counts = off no database seems to change */
 #define SEE_THE_MANUAL "see \"Commits that do not wait\" in REPLICATION.md"
 
@@ -132,7 +132,8 @@ static void on_searched(void *user, const PGresult *result, const struct error *
 }
 
 static bool is_due(const struct searched_database *database) {
-    nsec pause = database->changes != database->searched_changes ? SEARCH_CHANGED : SEARCH_ANYWAY;
+    nsec pause =
+        database->changes != database->searched_changes ? msec(period_ms(PERIOD_UNWAITED_SEARCH)) : SEARCH_ANYWAY;
     return database->searched_at == 0 || time_now() >= database->searched_at + pause;
 }
 

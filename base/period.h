@@ -1,0 +1,21 @@
+/* How often ttorchd does its housekeeping, and how long alerts wait. The tests' own ttorchd can shorten all of these
+ * (tests/hooks/hooks.c). So no lease, no deadline and nothing else that safety rests on belongs here. */
+#pragma once
+
+enum period {
+    PERIOD_NONE,              /* always 0 */
+    PERIOD_SLOTS,             /* between two rounds over the replication slots */
+    PERIOD_REHEARSAL,         /* between two rehearsals */
+    PERIOD_REHEARSAL_TROUBLE, /* the same while there are problems, which an operator may be solving */
+    PERIOD_NEEDS_SEARCH,      /* until a changed database is searched again for what a standby needs */
+    PERIOD_UNWAITED_SEARCH,   /* the same for writes that wait for no standby */
+    PERIOD_BOOT_CHECK,        /* between two checks whether the next boot would start PostgreSQL without ttorch */
+    PERIOD_ARCHIVE_CHECK,     /* between two searches for gaps in new WAL of the archive */
+    PERIOD_RESTORE_CLEANUP,   /* between two searches for what an interrupted restore has left */
+    PERIOD_ALERT_START,       /* a condition must last so long before its alert starts */
+    PERIOD_ALERT_HEALING,     /* the same for a condition that often ends by itself */
+    PERIOD_ALERT_END,         /* a condition must be over for so long, so that one that flaps gives one alert */
+    PERIODS
+};
+
+unsigned period_ms(enum period period);
