@@ -3,9 +3,10 @@
  * api/notify.c sends the messages. */
 #pragma once
 #include "api/conditions.h"
+#include "base/period.h"
 
-#define ALERT_END_MS   15000 /* so long a condition must be over: what comes and goes is told once */
-#define ALERT_TOLD_MAX 32    /* alerts of which an observation says that they were told */
+#define ALERT_END_MS   period_ms(PERIOD_ALERT_END)
+#define ALERT_TOLD_MAX 32 /* alerts of which an observation says that they were told */
 
 enum alert_way { ALERT_BY_COMMAND, ALERT_BY_WEBHOOK, ALERT_WAYS };
 

@@ -93,6 +93,17 @@ void api_changed(struct api *api) {
     tell_dashboards(api);
 }
 
+void api_caught_up(struct api *api) {
+    struct http_server *servers[SERVERS_MAX];
+    struct routes *routes = &api->routes;
+    routes->rounds_ended++;
+    routes->filled_at = 0;
+    for (unsigned i = open_servers(api, servers); i-- > 0;)
+        http_serve_postponed(servers[i], routes->rounds_ended);
+    if (routes->rounds_wanted > routes->rounds_ended)
+        routes->callbacks.catch_up(routes->user);
+}
+
 void api_problems(const struct api *api, struct problems *problems) { problems_join(problems, &api->routes.problems); }
 
 void api_tell_others(const struct api *api, Observation *observation) {

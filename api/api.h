@@ -81,6 +81,8 @@ struct api_callbacks {
      * outcome from the status and the history. */
     void (*request)(void *user, const struct api_request *request, api_answer_callback *answer, void *context);
     void (*notice)(void *user, const char *text);
+    /* Learns what the other members know by now, and calls api_caught_up later. No second call comes before that. */
+    void (*catch_up)(void *user);
 };
 
 struct api;
@@ -91,6 +93,8 @@ status api_open(struct api **ret_api, uv_loop_t *loop, const struct config *conf
                 const struct api_callbacks *callbacks, void *user, struct error *error) must_check;
 /* Clients that wait for a change of the topology get it now. */
 void api_changed(struct api *api);
+/* Serves the requests that have waited for the `catch_up` callback. */
+void api_caught_up(struct api *api);
 /* Adds what publishing, certificates and the disk need from an operator. */
 void api_problems(const struct api *api, struct problems *problems);
 /* Adds what the core does not know: which alerts were told, for the next member that tells them; and the problems of a

@@ -6,6 +6,7 @@
 
 #include "api/follow.h"
 #include "api/upgrade/progress.h"
+#include "base/period.h"
 #include "base/str.h"
 #include "model/delay/delay.h"
 #include "model/jobs.h"
@@ -25,9 +26,6 @@
 #define IN_PLACE_MAX_MS   (15 * 60000) /* and so does pg_upgrade */
 #define GIVEN_UP_SHOWN_MS (24 * 3600000)
 #define UNFINISHED_DAYS   7
-
-#define START_MS 5000  /* so long a condition must last before its alert starts, */
-#define HEALS_MS 30000 /* and so long one that often ends by itself */
 
 /* The conditions that this module finds. The problems that members report bring their own kind and severity. */
 enum kind {
@@ -60,31 +58,31 @@ enum kind {
 static const struct {
     const char *name;
     enum severity severity; /* the least; thresholds can raise it */
-    unsigned delay_ms;      /* 0 = it never starts an alert */
+    enum period delay;      /* PERIOD_NONE = it never starts an alert */
 } kinds[KINDS] = {
-    [NO_MAJORITY] = {"no_majority", SEVERITY_CRITICAL, START_MS},
-    [NO_PRIMARY] = {"no_primary", SEVERITY_CRITICAL, START_MS},
-    [FOLLOWS] = {"follows", SEVERITY_WARNING, 0},
-    [DEGRADED] = {"degraded", SEVERITY_CRITICAL, HEALS_MS},
-    [WEAKENED] = {"weakened", SEVERITY_CRITICAL, HEALS_MS},
-    [NO_TAKEOVER] = {"no_takeover", SEVERITY_WARNING, HEALS_MS},
-    [PAUSED] = {"paused", SEVERITY_WARNING, 0},
-    [COMMITS_WAIT] = {"commits_wait", SEVERITY_CRITICAL, START_MS},
-    [UNREACHABLE] = {"unreachable", SEVERITY_CRITICAL, START_MS},
-    [OBSERVER_SILENT] = {"observer_silent", SEVERITY_WARNING, 0},
-    [NOT_JOINED] = {"not_joined", SEVERITY_WARNING, 0},
-    [DOWN] = {"down", SEVERITY_CRITICAL, HEALS_MS},
-    [NOT_STREAMING] = {"not_streaming", SEVERITY_WARNING, HEALS_MS},
-    [TROUBLE] = {"trouble", SEVERITY_WARNING, 0},
-    [LAG] = {"lag", SEVERITY_WARNING, HEALS_MS},
-    [RESPONSE] = {"response", SEVERITY_WARNING, HEALS_MS},
-    [CLOCK] = {"clock", SEVERITY_WARNING, HEALS_MS},
-    [SITE_SILENT] = {"site_silent", SEVERITY_CRITICAL, START_MS},
-    [SITE_LAG] = {"site_lag", SEVERITY_WARNING, HEALS_MS},
-    [TASK_FAILS] = {"upgrade_task", SEVERITY_WARNING, HEALS_MS},
-    [NO_WAY_BACK] = {"upgrade_way_back", SEVERITY_WARNING, HEALS_MS},
-    [GIVEN_UP] = {"upgrade_failed", SEVERITY_WARNING, START_MS},
-    [UNFINISHED] = {"upgrade_unfinished", SEVERITY_WARNING, START_MS},
+    [NO_MAJORITY] = {"no_majority", SEVERITY_CRITICAL, PERIOD_ALERT_START},
+    [NO_PRIMARY] = {"no_primary", SEVERITY_CRITICAL, PERIOD_ALERT_START},
+    [FOLLOWS] = {"follows", SEVERITY_WARNING, PERIOD_NONE},
+    [DEGRADED] = {"degraded", SEVERITY_CRITICAL, PERIOD_ALERT_HEALING},
+    [WEAKENED] = {"weakened", SEVERITY_CRITICAL, PERIOD_ALERT_HEALING},
+    [NO_TAKEOVER] = {"no_takeover", SEVERITY_WARNING, PERIOD_ALERT_HEALING},
+    [PAUSED] = {"paused", SEVERITY_WARNING, PERIOD_NONE},
+    [COMMITS_WAIT] = {"commits_wait", SEVERITY_CRITICAL, PERIOD_ALERT_START},
+    [UNREACHABLE] = {"unreachable", SEVERITY_CRITICAL, PERIOD_ALERT_START},
+    [OBSERVER_SILENT] = {"observer_silent", SEVERITY_WARNING, PERIOD_NONE},
+    [NOT_JOINED] = {"not_joined", SEVERITY_WARNING, PERIOD_NONE},
+    [DOWN] = {"down", SEVERITY_CRITICAL, PERIOD_ALERT_HEALING},
+    [NOT_STREAMING] = {"not_streaming", SEVERITY_WARNING, PERIOD_ALERT_HEALING},
+    [TROUBLE] = {"trouble", SEVERITY_WARNING, PERIOD_NONE},
+    [LAG] = {"lag", SEVERITY_WARNING, PERIOD_ALERT_HEALING},
+    [RESPONSE] = {"response", SEVERITY_WARNING, PERIOD_ALERT_HEALING},
+    [CLOCK] = {"clock", SEVERITY_WARNING, PERIOD_ALERT_HEALING},
+    [SITE_SILENT] = {"site_silent", SEVERITY_CRITICAL, PERIOD_ALERT_START},
+    [SITE_LAG] = {"site_lag", SEVERITY_WARNING, PERIOD_ALERT_HEALING},
+    [TASK_FAILS] = {"upgrade_task", SEVERITY_WARNING, PERIOD_ALERT_HEALING},
+    [NO_WAY_BACK] = {"upgrade_way_back", SEVERITY_WARNING, PERIOD_ALERT_HEALING},
+    [GIVEN_UP] = {"upgrade_failed", SEVERITY_WARNING, PERIOD_ALERT_START},
+    [UNFINISHED] = {"upgrade_unfinished", SEVERITY_WARNING, PERIOD_ALERT_START},
 };
 
 const char *severity_name(enum severity severity) {
@@ -95,8 +93,8 @@ const char *severity_name(enum severity severity) {
 uint64_t condition_delay_ms(const struct alert *alert) {
     for (enum kind kind = 0; kind < KINDS; kind++)
         if (strcmp(kinds[kind].name, alert->kind) == 0)
-            return kinds[kind].delay_ms;
-    return START_MS;
+            return period_ms(kinds[kind].delay);
+    return period_ms(PERIOD_ALERT_START);
 }
 
 const char *condition_reason(const struct alert *alert) { return alert->text + alert->reason_at; }
@@ -131,7 +129,7 @@ static struct alert *add_row(struct conditions *found, const struct alert *row) 
 
 __attribute__((format(printf, 5, 6))) static struct alert *
 find(struct conditions *found, enum kind kind, const char *member, const char *remedy, const char *format, ...) {
-    struct alert row = {.severity = kinds[kind].severity, .is_quiet = kinds[kind].delay_ms == 0};
+    struct alert row = {.severity = kinds[kind].severity, .is_quiet = kinds[kind].delay == PERIOD_NONE};
     snprintf(row.kind, sizeof row.kind, "%s", kinds[kind].name);
     snprintf(row.member, sizeof row.member, "%s", member);
     snprintf(row.remedy, sizeof row.remedy, "%s", remedy);

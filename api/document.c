@@ -55,6 +55,20 @@ static json_t *trials(const struct view *view) {
     return list;
 }
 
+/* The members whose PostgreSQL runs, and is not known to have loaded the recorded settings. */
+static json_t *loading(const struct view *view) {
+    json_t *list = json_array();
+    for (unsigned i = 0; i < view->topology->members_count; i++) {
+        const Member *member = &view->topology->members[i];
+        const Observation *seen = view_observation(view, member->id);
+        if (seen == NULL || (seen->server != SERVER_PRIMARY && seen->server != SERVER_STANDBY))
+            continue;
+        if (seen->restart_unchecked || seen->applied_index < view->topology->document_index)
+            json_array_append_new(list, json_text(member->name));
+    }
+    return list;
+}
+
 /* What single hosts have instead of the cluster's values: set by ALTER SYSTEM, or in their own settings files. */
 static json_t *differences(const struct view *view, bool by_file) {
     json_t *list = json_array();
@@ -74,7 +88,7 @@ static json_t *differences(const struct view *view, bool by_file) {
 
 char *document_json(const struct view *view) {
     const struct document *document = view->document;
-    return json_print(json_pack("{s:o, s:I, s:I, s:I, s:o, s:o, s:o, s:o, s:o, s:s, s:I, s:I, s:s}", "cluster",
+    return json_print(json_pack("{s:o, s:I, s:I, s:I, s:o, s:o, s:o, s:o, s:o, s:s, s:I, s:I, s:s, s:o}", "cluster",
                                 json_text(view->topology->cluster_name), "index", (json_int_t)document->index, "draft",
                                 (json_int_t)document->draft, "trial", (json_int_t)document->trial, "settings",
                                 settings(document), "changes", changes(document), "trials", trials(view), "altered",
@@ -82,7 +96,7 @@ char *document_json(const struct view *view) {
                                 durability_name(view->topology->settings.durability), "lease_ms",
                                 (json_int_t)view->topology->settings.lease_ms, "max_loss_bytes",
                                 (json_int_t)view->topology->settings.max_loss_bytes, "failover",
-                                failover_mode_name(view->topology->settings.failover)));
+                                failover_mode_name(view->topology->settings.failover), "loading", loading(view)));
 }
 
 /* {"draft": N, "step": "add", "text": "+all work_mem 64MB\n"}, then the steps "try" and "record" with "was" and

@@ -33,7 +33,8 @@ struct stream {
 };
 
 /* READING -> ANSWERED            the handler answered at once
- * READING -> WAITING -> ANSWERED it answers later: the connection is suspended meanwhile */
+ * READING -> WAITING -> ANSWERED it answers later: the connection is suspended meanwhile
+ * READING -> WAITING -> READING  it has postponed the request, and gets it again */
 enum exchange_state { EXCHANGE_READING, EXCHANGE_WAITING, EXCHANGE_ANSWERED };
 
 struct http_private {
@@ -301,6 +302,23 @@ static void stream_wake(struct http_private *private) {
 static void run_resumed(struct http_server *server) {
     if (server->resumed)
         uv_timer_start(&server->timer, on_timer, 0, 0);
+}
+
+void http_postpone(struct http_exchange *exchange, uint64_t turn) {
+    exchange->turn = turn;
+    exchange->private->handed = false;
+}
+
+void http_serve_postponed(struct http_server *server, uint64_t turn) {
+    struct http_private *private;
+    LIST_FOREACH(private, &server->exchanges, link) {
+        if (private->state != EXCHANGE_WAITING || private->exchange.turn != turn)
+            continue;
+        private->state = EXCHANGE_READING;
+        MHD_resume_connection(private->connection);
+        server->resumed = true;
+    }
+    run_resumed(server);
 }
 
 static void streams_wake(struct http_server *server, bool ping) {

@@ -33,6 +33,8 @@ struct http_exchange {
     bool local;  /* came over the unix socket */
     bool secure; /* over TLS */
 
+    uint64_t turn; /* for which it was postponed; 0 = it was not */
+
     struct http_private *private;
 };
 
@@ -47,6 +49,10 @@ void http_answer_text(struct http_exchange *exchange, unsigned http_status, cons
 /* A part of the page for browsers. They get a policy with it: nothing from elsewhere is loaded or run, and no other
  * page may frame it. */
 void http_answer_page(struct http_exchange *exchange, const char *type, char *text);
+
+/* Instead of an answer: the handler gets the request again after http_serve_postponed with this `turn`. */
+void http_postpone(struct http_exchange *exchange, uint64_t turn);
+void http_serve_postponed(struct http_server *server, uint64_t turn);
 
 /* What a stream tells of. */
 enum http_channel { CHANNEL_TOPOLOGY, CHANNEL_DASHBOARD, HTTP_CHANNELS };

@@ -527,6 +527,15 @@ static void serve(struct routes *routes, struct http_exchange *exchange, const s
         request(routes, exchange, route);
 }
 
+/* A round that is under way may have begun before the caller's last command returned, so the request needs the next. */
+static void catch_up_first(struct routes *routes, struct http_exchange *exchange) {
+    bool is_under_way = routes->rounds_wanted > routes->rounds_ended;
+    routes->rounds_wanted = routes->rounds_ended + 1 + is_under_way;
+    http_postpone(exchange, routes->rounds_wanted);
+    if (!is_under_way)
+        routes->callbacks.catch_up(routes->user);
+}
+
 void routes_serve(void *user, struct http_exchange *exchange) {
     struct routes *routes = user;
     const struct page_part *part = page_find(exchange->path);
@@ -547,6 +556,8 @@ void routes_serve(void *user, struct http_exchange *exchange) {
     else if (!takes(route, exchange->method))
         answer_error(exchange, 405, reads(route->method) ? "GET, HEAD, OPTIONS" : "POST, OPTIONS",
                      "%s takes %s, not %.20s", route->path, route->method, exchange->method);
+    else if (exchange->turn == 0 && http_header(exchange, "Ttorch-Catch-Up") != NULL)
+        catch_up_first(routes, exchange); /* before the rights: the last command may have added or revoked the token */
     else if (may_ask(routes, exchange, route->needs))
         serve(routes, exchange, route);
 }

@@ -48,6 +48,7 @@ static size_t encode(const struct daemon *daemon, const Message *message, uint8_
         return message_encode(message, bytes, size);
     complete = *message;
     api_tell_others(daemon->api, &complete.body.observation);
+    complete.body.observation.tells_progress = true;
     complete.body.observation.backs_up = daemon->backup.child != NULL;
     return message_encode(&complete, bytes, size);
 }

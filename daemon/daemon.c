@@ -139,6 +139,7 @@ static void drain(struct daemon *daemon) {
     sleep_until(daemon, daemon->core.wake_at);
     source_settle(daemon);
     publish_changed(daemon->publish);
+    catch_up_settle(daemon);
 }
 
 static void rejoin_if_asked(struct daemon *daemon) {
@@ -516,6 +517,7 @@ static void start_handles(struct daemon *daemon) {
     uv_timer_init(daemon->loop, &daemon->bootstrap_timer);
     names_open(daemon);
     knocks_open(daemon);
+    catch_up_open(daemon);
     routers_open(daemon, view_fill);
     daemon->before_poll.data = daemon->after_poll.data = daemon->wake.data = daemon;
     daemon->watchdog.data = daemon->bootstrap_timer.data = daemon;
@@ -553,6 +555,7 @@ static void close_handles(struct daemon *daemon) {
     uv_close((uv_handle_t *)&daemon->bootstrap_timer, NULL);
     names_close(daemon);
     knocks_close(daemon);
+    catch_up_close(daemon);
     routers_close(daemon);
     close_signals(daemon);
     uv_run(daemon->loop, UV_RUN_DEFAULT);

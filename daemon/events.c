@@ -295,6 +295,8 @@ static void on_message(void *user, const char *from, const uint8_t *bytes, size_
     if (message_decode(&item->message, bytes, length, &error) != OK) {
         log_warning("from %s: %s", from, error.text);
         item->event.kind = EVENT_TICK;
+    } else if (catch_up_hear(daemon, from, &item->message)) {
+        item->event.kind = EVENT_TICK;
     } else if (item->message.which_body == Message_survivor_tag) {
         survey_hear(daemon, from, &item->message.body.survivor);
     } else if (item->message.which_body == Message_recover_order_tag) {
@@ -615,4 +617,5 @@ void events_watch_restore(struct daemon *daemon) {
     free(request);
 }
 
-const struct api_callbacks daemon_api_callbacks = {.view = view_fill, .request = on_request, .notice = on_notice};
+const struct api_callbacks daemon_api_callbacks = {
+    .view = view_fill, .request = on_request, .notice = on_notice, .catch_up = catch_up_begin};

@@ -4,6 +4,7 @@
 
 #include "api/api.h"
 #include "config/config.h"
+#include "daemon/catch_up.h"
 #include "daemon/inbox.h"
 #include "daemon/knocks.h"
 #include "model/document.h"
@@ -38,6 +39,7 @@ struct daemon {
 
     struct peers *peers;
     struct knocking knocking;
+    struct catch_up catch_up;
     uint64_t members_index; /* of the members that they know */
     bool follows_present;   /* and this was no older state of the cluster */
     struct consensus *consensus;

@@ -132,6 +132,10 @@ static status read_answer(const struct answer *answer, long http_status, json_t 
     return OK;
 }
 
+/* A command must see the effect of earlier ones, so ttorchd catches up with the other members before its first answer.
+ * That can take a second during a failover, which callers with their own time limit do not have. */
+static char caught_up[sizeof(struct client)]; /* the address of the daemon that has done so last */
+
 static status ask(const struct client *client, const char *path, const char *body, long *ret_http_status,
                   json_t **ret_json, struct error *error) {
     CURL *curl = curl_easy_init();
@@ -140,6 +144,10 @@ static status ask(const struct client *client, const char *path, const char *bod
     struct answer answer = {0};
     aim(curl, client, path, &answer);
     struct curl_slist *headers = curl_slist_append(NULL, "Content-Type: application/json");
+    const char *address = client->url[0] != '\0' ? client->url : client->socket_path;
+    bool catches_up = client->timeout_ms == 0 && strcmp(address, caught_up) != 0;
+    if (catches_up)
+        headers = curl_slist_append(headers, "Ttorch-Catch-Up: 1");
     curl_easy_setopt(curl, CURLOPT_HTTPHEADER, headers);
     if (client->token[0] != '\0') {
         curl_easy_setopt(curl, CURLOPT_HTTPAUTH, CURLAUTH_BEARER);
@@ -148,6 +156,8 @@ static status ask(const struct client *client, const char *path, const char *bod
     if (body != NULL)
         curl_easy_setopt(curl, CURLOPT_POSTFIELDS, body);
     CURLcode code = curl_easy_perform(curl);
+    if (catches_up && code == CURLE_OK)
+        snprintf(caught_up, sizeof caught_up, "%s", address);
     *ret_http_status = 0;
     curl_easy_getinfo(curl, CURLINFO_RESPONSE_CODE, ret_http_status);
     status result = code != CURLE_OK ? unreachable(curl, client, code, error)

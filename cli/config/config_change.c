@@ -27,6 +27,7 @@
 #define PART_BYTES     3500 /* of one request */
 #define TRIED_WITHIN   (30 * NSEC_PER_SEC)
 #define TURN_WITHIN    (3 * NSEC_PER_SEC)
+#define LOADED_WITHIN  (5 * NSEC_PER_SEC)
 #define PENDING_WITHIN (10 * NSEC_PER_SEC)
 #define RESTART_S      3600
 
@@ -407,6 +408,22 @@ static status wait_recorded(const struct client *client, int64_t number, bool *r
     return error_set(error, "this member does not have the change yet; \"ttorch config history\" will show it");
 }
 
+/* The next command of a script can need the new value or access rule on any member. */
+static void wait_loaded(const struct client *client) {
+    for (nsec deadline = time_now() + LOADED_WITHIN;; cli_wait()) {
+        json_auto_t *config = NULL;
+        if (client_get(client, "/v1/config", &config, NULL) != OK)
+            return; /* the change may have moved the address of the API */
+        const json_t *loading = json_object_get(config, "loading");
+        if (json_array_size(loading) > 0 && time_now() < deadline)
+            continue;
+        for (size_t i = 0; i < json_array_size(loading); i++)
+            printf("%s has not confirmed the new settings yet; see \"ttorch status\".\n",
+                   json_string_value(json_array_get(loading, i)));
+        return;
+    }
+}
+
 /* `lowers`: nothing counts until the primary knows that it must restart first. */
 static unsigned count_pending(const struct client *client, bool lowers) {
     auto_status *cluster = NULL;
@@ -578,6 +595,8 @@ static int run_parts(const struct config_request *request, const char *text, con
     }
     if (strcmp(text_of(core, "durability"), "strict") == 0 && wait_for_strict(client, &error) != OK)
         return cli_failed(&error);
+    if (draft != 0)
+        wait_loaded(client);
     if (restarts > 0)
         return restart(client, restarts, lowers, &answer);
     printf("Recorded.\n");
