@@ -41,5 +41,6 @@ demo_lib = static_library('demo', 'demo/cluster.c', 'demo/demo.c', 'demo/faults.
                           'demo/processes.c', 'demo/report.c', 'demo/screen.c', 'demo/watch.c',
                           dependencies: demo_deps, include_directories: root)
 demo_dep = declare_dependency(link_with: demo_lib, dependencies: demo_deps)
-verbs_dep = declare_dependency(sources: files('verbs.c'), dependencies: demo_dep, include_directories: root)
+verbs_lib = static_library('verbs', 'verbs.c', dependencies: demo_dep, include_directories: root)
+verbs_dep = declare_dependency(link_whole: verbs_lib, dependencies: demo_dep, include_directories: root)
 ttorch = executable('ttorch', 'main.c', dependencies: verbs_dep, include_directories: root, install: true)

@@ -6,6 +6,8 @@ info:
     HTTP API of one member. Reading needs no token, unless http.read_needs_token is set. Changes need a token with the
     right "operate" or "admin". On ttorchd's unix socket, the user and group of the caller decide. The checks for load
     balancers never need a token. They answer GET, HEAD and OPTIONS with 200 (yes) or 503 (no), as Patroni does.
+    With the header "Ttorch-Catch-Up: 1", a member first catches up with the others, for one second at most. Its answer then
+    shows the changes that other members have confirmed before. The checks for load balancers ignore this header.
 servers:
   - url: http://localhost:8008
 paths:
@@ -1145,6 +1147,7 @@ components:
         settings: {type: array, items: {type: object, properties: {scope: {type: string}, name: {type: string}, value: {type: string}}}}
         changes: {type: array, items: {type: object, properties: {number: {type: integer}, time_ms: {type: integer}, reason: {type: string}, lines: {type: array, items: {type: string}}}}}
         trials: {type: array, items: {type: object, properties: {member: {type: string}, done: {type: boolean}, fault: {type: string}, restarts: {type: boolean}, lowers: {type: boolean, description: "the primary restarts first"}, overridden: {type: string, description: "names of the draft for which the own settings file of this member has another value; where a variable has that value, the name of the variable"}}}}
+        loading: {type: array, description: "members whose running PostgreSQL has not confirmed these settings yet", items: {type: string}}
         altered: {type: array, description: "what ALTER SYSTEM has set on single hosts", items: {type: object, properties: {member: {type: string}, name: {type: string}, value: {type: string}}}}
         overrides: {type: array, description: "what the settings files of single hosts set instead of the cluster", items: {type: object, properties: {member: {type: string}, name: {type: string}, value: {type: string}}}}
         durability: {type: string, enum: [quorum, strict, async]}

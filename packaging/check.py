@@ -34,6 +34,7 @@ def find_faults(program: str) -> list[str]:
     faults += sorted({f"has {name} of another TLS library" for name, _ in symbols if OTHER_TLS.fullmatch(name)})[:3]
     faults += [f"lacks {what}" for what, pattern in HARDENING.items() if not re.search(pattern, elf)]
     faults += [f"has {entry}" for entry in re.findall(r"\((RPATH|RUNPATH|TEXTREL)\)", elf)]
+    faults += sorted({f"has {name}, which is only for tests" for name, _ in symbols if name.startswith("__wrap_")})
     if ".symtab" not in elf:
         faults.append("has no symbol table, so its contents are unknown")
     return [f"{program} {fault}" for fault in faults]

@@ -1,8 +1,9 @@
 # The same source as a later release, with one more command: for clusters whose members are upgraded one by one.
 executable('ttorchd-next', daemon_sources, orchestrator_sources, model_sources, dependencies: daemon_deps,
-           c_args: '-DNEXT_PROTOCOL')
+           c_args: ['-DNEXT_PROTOCOL', '-U_FORTIFY_SOURCE', '-w'], override_options: ['optimization=0', 'debug=false'])
 # Runs the steps of upgrade/carry/ for tests/cluster/upgrade/test_carry.py.
 executable('carrier', 'cluster/upgrade/carrier.c', dependencies: upgrade_dep)
+subdir('hooks')
 subdir('sim')
 subdir('unit')
 subdir('fuzz')

@@ -9,13 +9,11 @@ application_packages=(libhikaricp-java libslf4j-java) # for ./dev bench apps, be
 # ---- real faults and the simulator, for as long as wanted ----
 
 soak() {
-    local packages
-    build
-    mapfile -t packages < <(missing "${soak_packages[@]}")
-    [ ${#packages[@]} = 0 ] || install "${packages[@]}"
+    build_programs
+    need "${soak_packages[@]}"
+    setup_clusters
     can_isolate || fail "soak wants root, and namespaces; ./dev sim does not"
-    setup_locale
-    exec "${isolated[@]}" "$python" tests/faults/soak.py "$@"
+    exec tests/run/isolate.sh "$python" tests/faults/soak.py "$@"
 }
 
 # ---- fuzzers: inputs from outside, made up and changed for as long as wanted ----
@@ -35,7 +33,7 @@ fuzz_one() { # fuzz_one NAME SECONDS: what is new is kept in build-fuzz/, the se
 }
 
 fuzz() {
-    local names=() seconds=600 packages name failed=0
+    local names=() seconds=600 name failed=0
     while [ $# != 0 ]; do
         case $1 in
         --seconds) seconds=${2:?--seconds wants a number}; shift ;;
@@ -48,10 +46,8 @@ fuzz() {
         names=("${names[@]#tests/fuzz/fuzz_}")
         names=("${names[@]%.c}")
     fi
-    mapfile -t packages < <(missing "${fuzz_packages[@]}")
-    [ ${#packages[@]} = 0 ] || install "${packages[@]}"
-    setup
-    [ -f build-fuzz/build.ninja ] || CC=clang quietly /usr/bin/meson setup build-fuzz -Dfuzz=true
+    need "${fuzz_packages[@]}"
+    CC=clang configure_with_tests build-fuzz -Dfuzz=true
     ninja -C build-fuzz --quiet "${names[@]/#/tests/fuzz/fuzz_}"
     for name in "${names[@]}"; do
         fuzz_one "$name" "$seconds" || failed=1
@@ -62,11 +58,12 @@ fuzz() {
 # ---- planted bugs: does a test notice? ----
 
 mutate() {
-    local packages apart=() # a bug in the guard may kill processes that are not its own
+    local apart=() # a bug in the guard may kill processes that are not its own
     [ "$(id -u)" != 0 ] || apart=(unshare --mount --pid --fork --kill-child --mount-proc)
-    mapfile -t packages < <(missing "${mutate_packages[@]}")
-    [ ${#packages[@]} = 0 ] || install "${packages[@]}"
-    setup
+    need "${mutate_packages[@]}"
+    setup_compiler
+    setup_clusters
+    need "${test_build_packages[@]}" "${unit_packages[@]}"
     nice "${apart[@]}" "$python" tests/mutate/mutate.py "$@"
 }
 
@@ -75,7 +72,7 @@ mutate() {
 # Debian's Patroni and etcd are unpacked, not installed: else this machine would run them as its services.
 setup_peers() {
     local new fetch package
-    export TTORCH_PEERS=${TTORCH_ROOTS:-/var/cache/ttorch-test-hosts}/peers
+    export TTORCH_PEERS=$TTORCH_ROOTS/peers
     [ ! -d "$TTORCH_PEERS/usr/lib/python3/dist-packages/etcd" ] || return 0
     say "unpacking into $TTORCH_PEERS: patroni, etcd-server"
     new=$TTORCH_PEERS.new
@@ -90,18 +87,18 @@ setup_peers() {
 }
 
 setup_applications() {
-    local packages
     setup_clients
-    mapfile -t packages < <(missing "${application_packages[@]}")
-    [ ${#packages[@]} = 0 ] || install "${packages[@]}"
+    need "${application_packages[@]}"
 }
 
 bench() {
-    build
+    build_programs
+    setup_clusters
+    case ${1:-} in apps | proxy | publish | read | rolling | upgrade | all) setup_servers; need bind9-dnsutils ;; esac
     if can_isolate; then
         case ${1:-} in apps | peers | all) setup_peers ;; esac
         case ${1:-} in apps | all) setup_applications ;; esac
-        exec "${isolated[@]}" "$python" tests/bench/bench.py "$@"
+        exec tests/run/isolate.sh "$python" tests/bench/bench.py "$@"
     fi
     exec "$python" tests/bench/bench.py "$@" # what wants hosts says so
 }

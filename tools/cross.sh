@@ -64,22 +64,21 @@ endian = 'little'
 END
 }
 
-cross() { # cross [MESON OPTION...]: into build-arm64/; the options count for the first build
-    local packages root
-    setup
-    mapfile -t packages < <(missing "${cross_packages[@]}")
-    [ ${#packages[@]} = 0 ] || install "${packages[@]}"
+cross() { # cross [MESON OPTION...]: into build-arm64/
+    local root
+    setup_compiler
+    need "${cross_packages[@]}"
     root=$(arm64_root build)
     mkdir -p build-arm64
     [ -f build-arm64/build.ninja ] || write_cross_file "$root" >build-arm64/cross.ini
-    build build-arm64 --cross-file build-arm64/cross.ini -Dtests=false -Dstatic_raft=true "$@"
+    configure build-arm64 --cross-file build-arm64/cross.ini -Dtests=false -Dstatic_raft=true "$@"
+    compile build-arm64
     say "built the programs for arm64 in build-arm64/"
 }
 
-test_arm64() { # test_arm64 [PYTEST ARGUMENT...]
-    local packages root
-    mapfile -t packages < <(missing "${emulator_packages[@]}")
-    [ ${#packages[@]} = 0 ] || install "${packages[@]}"
-    root=$(arm64_root guest "${guest_packages[@]}") || return
-    TTORCH_GUEST=$root "$python" -m pytest -p no:cacheprovider -q --junit-xml build-arm64/arm64.xml tests/arm64 "$@"
+prepare_arm64() {
+    cross
+    need "${emulator_packages[@]}"
+    TTORCH_GUEST=$(arm64_root guest "${guest_packages[@]}")
+    export TTORCH_GUEST
 }

@@ -7,9 +7,8 @@ root_packages=(mmdebstrap) # a whole Debian in a directory, where packages are b
 releases=(bookworm trixie forky) # of Debian: there is a package for each
 
 deb_in_roots() { # deb_in_roots --all|RELEASE...: into build/RELEASE/, each in a clean Debian; twice, and lintian looks
-    local packages release
-    mapfile -t packages < <(missing "${root_packages[@]}")
-    [ ${#packages[@]} = 0 ] || install "${packages[@]}"
+    local release
+    need "${root_packages[@]}"
     [ "$1" != --all ] || set -- "${releases[@]}"
     for release; do
         say "the package for Debian $release"
@@ -18,11 +17,10 @@ deb_in_roots() { # deb_in_roots --all|RELEASE...: into build/RELEASE/, each in a
     done
 }
 deb() { # into build/, from what git has and what is new; with the machine's own libraries
-    local packages source
+    local source
     [ $# = 0 ] || { deb_in_roots "$@"; return; }
-    setup
-    mapfile -t packages < <(missing "${deb_packages[@]}")
-    [ ${#packages[@]} = 0 ] || install "${packages[@]}"
+    setup_compiler
+    need "${deb_packages[@]}"
     source=$(mktemp -d)
     trap "rm -rf $source" EXIT
     mkdir -p build "$source/ttorch"
@@ -55,7 +53,7 @@ package_in_debian_12() (
     cp -r "$root/portable/build/package" build/
 )
 package() { # package [--clean] [--sources]: into build/package/
-    local packages option options=() clean=
+    local option options=() clean=
     for option; do
         case $option in
         --clean) clean=yes ;;
@@ -64,14 +62,12 @@ package() { # package [--clean] [--sources]: into build/package/
         esac
     done
     if [ -z "$clean" ] && grep -qx VERSION_CODENAME=bookworm /etc/os-release; then
-        mapfile -t packages < <(missing "${build_packages[@]}" "${portable_packages[@]}")
-        [ ${#packages[@]} = 0 ] || install "${packages[@]}"
-        have_raft || install_raft
+        setup_compiler
+        need "${portable_packages[@]}"
         quietly packaging/build.sh build-portable build/package "${options[@]}"
     else
         need_root "a Debian 12 in a directory"
-        mapfile -t packages < <(missing "${root_packages[@]}")
-        [ ${#packages[@]} = 0 ] || install "${packages[@]}"
+        need "${root_packages[@]}"
         [ -n "$(debian_mirror "$(sed -n 's/^VERSION_CODENAME=//p' /etc/os-release)")" ] || quietly apt_get update
         say "building in a clean Debian 12"
         package_in_debian_12 "${options[@]}"
@@ -79,8 +75,9 @@ package() { # package [--clean] [--sources]: into build/package/
     say "built $(echo build/package/*)"
 }
 
-release() { # what main is becomes the version that debian/changelog names
+release() { # release [--continue]: what main is becomes the version that debian/changelog names
     local version
+    need git dpkg-dev
     version=$(dpkg-parsechangelog --show-field Version)
     [ "$(git branch --show-current)" = main ] || fail "release: this is not the branch main"
     [ -z "$(git status --porcelain)" ] || fail "release: commit first"
@@ -88,7 +85,7 @@ release() { # what main is becomes the version that debian/changelog names
         fail "release: debian/changelog still says that $version is UNRELEASED"
     ! git rev-parse --quiet --verify "refs/tags/v$version" >/dev/null || fail "release: there is a tag v$version already"
     lint
-    run_tests
+    run_tests release "$@"
     deb --all
     package --clean --sources
     git tag --annotate "v$version" --message "$(awk -v version="$version" '/^## / { here = $2 == version; next } here' CHANGELOG.md)"

@@ -3,14 +3,18 @@
 
 python=/usr/bin/python3 # Debian's, with Debian's modules; PATH may have another one first
 build_packages=(gcc libc6-dev meson ninja-build pkgconf libuv1-dev libpq-dev libyaml-dev libsystemd-dev
-    libmicrohttpd-dev libgnutls28-dev libjansson-dev libcurl4-openssl-dev libldns-dev nanopb libnanopb-dev
-    protobuf-compiler python3-protobuf libcmocka-dev libseccomp-dev)
-run_packages=(postgresql-common pgbackrest python3-pytest python3-pytest-xdist python3-psycopg2 python3-yaml systemd procps iproute2 util-linux
-    bind9-dnsutils e2fsprogs strace openssl curl locales python3-pysyncobj)
-client_packages=(python3-flask python3-sqlalchemy python3-django python3-dj-database-url python3-asyncpg python3-psycopg libpostgresql-jdbc-java
-    chromium chromium-driver python3-selenium) # and Java, Node
-server_packages=(bind9 knot pgbouncer haproxy prometheus patroni) # only tests run them, with files of their own
+    libmicrohttpd-dev libgnutls28-dev libjansson-dev libcurl4-openssl-dev nanopb libnanopb-dev
+    protobuf-compiler python3-protobuf libseccomp-dev)
+test_build_packages=(libcmocka-dev libldns-dev)
+runner_packages=(git iproute2 util-linux mount procps python3-pytest python3-psycopg2 python3-yaml)
+unit_packages=(systemd openssl)
+cluster_packages=(pgbackrest e2fsprogs strace openssl curl locales tzdata)
 model_packages=(spin) # with gcc and cpp, which are there
+client_packages=(python3-flask python3-sqlalchemy python3-django python3-dj-database-url python3-asyncpg python3-psycopg libpostgresql-jdbc-java
+    chromium chromium-driver python3-selenium bind9-dnsutils python3-pysyncobj) # and Java, Node
+server_packages=(bind9 knot pgbouncer haproxy prometheus patroni) # only tests run them, with files of their own
+export TTORCH_ROOTS=${TTORCH_ROOTS:-/var/cache/ttorch-test-hosts} # other versions of PostgreSQL, and whole Debian systems
+installed_list=/var/cache/ttorch-dev-packages # what ./dev has installed, for ./dev clean
 raft_wanted=0.22.1
 
 installed_version() { dpkg-query -W -f '${db:Status-Status} ${Version}' "$1" 2>/dev/null | sed -n 's/^installed //p'; }
@@ -31,6 +35,12 @@ install() {
     # Without package lists, or with such old ones that the mirror has moved on: update first.
     apt_get install --no-install-recommends --download-only "$@" >/dev/null 2>&1 </dev/null || quietly apt_get update
     quietly apt_get install --no-install-recommends "$@"
+    printf '%s\n' "$@" >>$installed_list
+}
+need() { # need PACKAGE...: installs those that are missing
+    local packages
+    mapfile -t packages < <(missing "$@")
+    [ ${#packages[@]} = 0 ] || install "${packages[@]}"
 }
 
 # Debian's package creates and starts a server of its own when it is installed first. We have no use for it, so it is
@@ -97,6 +107,7 @@ install_raft_from_backports() {
     say "installing from $release-backports (this machine's apt sources stay as they are): libraft-dev"
     quietly "${apt[@]}" update
     quietly "${apt[@]}" install --no-install-recommends -t "$release-backports" libraft-dev
+    echo libraft-dev >>$installed_list
     rm -rf "$dir"
 }
 
@@ -117,14 +128,28 @@ setup_locale() {
     quietly localedef -i en_US -f UTF-8 en_US.UTF-8
 }
 
-setup() {
+setup_compiler() {
+    need "${build_packages[@]}"
+    have_raft || install_raft
+}
+setup_postgres() { have_postgres || install_postgres; }
+setup_clusters() {
+    setup_postgres
+    need "${runner_packages[@]}" "${cluster_packages[@]}"
+    setup_locale
+}
+setup_servers() {
     local packages
-    mapfile -t packages < <(missing "${build_packages[@]}" "${run_packages[@]}" "${model_packages[@]}")
-    [ ${#packages[@]} = 0 ] || install "${packages[@]}"
+    need systemd
     mapfile -t packages < <(missing "${server_packages[@]}")
     [ ${#packages[@]} = 0 ] || install_servers "${packages[@]}"
-    have_raft || install_raft
-    have_postgres || install_postgres
+}
+
+# Without micromamba, the tests say which versions they have left out.
+setup_postgres_versions() { # setup_postgres_versions VERSION...
+    local version
+    [ "$(id -u)" = 0 ] && command -v micromamba >/dev/null || return 0
+    for version; do quietly tests/postgres.sh "$version"; done
 }
 
 # What only test_clients.py, test_flask.py and test_patroni.py in tests/cluster/ need. Debian's `pg` wants Debian's Node;
@@ -146,5 +171,17 @@ setup_clients() {
     command -v javac >/dev/null || packages+=(default-jdk-headless)
     [ ${#packages[@]} = 0 ] || install "${packages[@]}"
     have_node_pg || install_node_pg
-    setup_locale
+}
+
+clean() {
+    local package packages=()
+    rm -rf build build-*
+    say "removed build/ and build-*/"
+    [ ! -d "$TTORCH_ROOTS" ] ||
+        say "$(du -sh "$TTORCH_ROOTS" 2>/dev/null | cut -f1) of programs and systems for tests stay. To remove them: rm -r $TTORCH_ROOTS"
+    ! compgen -G "$TTORCH_ROOTS/*/conda-meta" >/dev/null || say "micromamba keeps its downloads. To remove them: micromamba clean --all"
+    while read -r package; do
+        [ -z "$(installed_version "$package")" ] || packages+=("$package")
+    done < <(sort -u $installed_list 2>/dev/null)
+    [ ${#packages[@]} = 0 ] || say "the packages that ./dev has installed stay. To remove them: apt-get autoremove ${packages[*]}"
 }

@@ -55,7 +55,6 @@ struct demo {
     struct ledger *ledger;
     struct demo_report report;
     json_t *status; /* as of the last step; NULL when no daemon answers */
-    char told[512]; /* its summary, as last told */
     bool started;   /* all members stream: a daemon that ends by itself from now on is started again */
     unsigned restarts;
     int signal_fd;
@@ -109,15 +108,11 @@ static void print_ledger_line(FILE *out, const struct demo *demo) {
 }
 
 static void demo_draw(struct demo *demo) {
-    char *text = NULL, summary[sizeof demo->told];
+    char *text = NULL, summary[512];
     size_t size;
-    status_summary(demo->status, summary, sizeof summary);
-    if (!demo->screen.live) {
-        if (strcmp(summary, demo->told) != 0)
-            screen_say(&demo->screen, "  %s", summary);
-        memcpy(demo->told, summary, sizeof summary);
+    if (!demo->screen.live)
         return;
-    }
+    status_summary(demo->status, summary, sizeof summary);
     FILE *out = open_memstream(&text, &size);
     require(out != NULL);
     fputc('\n', out);
@@ -147,8 +142,11 @@ static status demo_await(struct demo *demo, bool (*reached)(struct demo *demo), 
                          struct error *error) {
     const nsec limit = time_now() + msec(limit_ms);
     do {
-        if (time_now() > limit)
-            return error_set(error, "%s: not within %llu s", what, (unsigned long long)limit_ms / 1000);
+        if (time_now() > limit) {
+            char summary[256];
+            status_summary(demo->status, summary, sizeof summary);
+            return error_set(error, "%s: not within %llu s (%s)", what, (unsigned long long)limit_ms / 1000, summary);
+        }
         if (demo_step(demo, error) != OK)
             return FAILED;
     } while (!reached(demo));

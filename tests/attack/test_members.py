@@ -51,8 +51,14 @@ class Attack:
 
     def replace(self, to):
         """Connects with the cluster's key in the name of a voter that is silent for as long."""
+        # A member closes a connection that crosses its own dial to that voter, also for a moment after that dial has succeeded.
+        self.cluster.wait(lambda: to.log().rpartition(f"connected to {self.quiet}")[0].endswith("LOG: "), 10, f"{to} does not dial")
         self.quiet.signal(signal.SIGSTOP)
-        return self.connect(to, self.cluster_key).hello(self.quiet)
+
+        def connect():
+            peer = self.connect(to, self.cluster_key).hello(self.quiet)
+            return peer.receive(HELLO) and peer
+        return self.cluster.wait(connect, 10, f"{to} accepts the connection")
 
     def logged(self, member, why):
         """One line says from where it came, and what it was."""

@@ -64,8 +64,8 @@ class Measured(Production, Upgrading):
         finally:
             seed.run("pg_ctl", "--timeout=3600", "stop")
 
-    def wait(self, predicate, timeout, what):
-        return super().wait(predicate, timeout + self.slack, what)
+    def wait(self, predicate, timeout, what, despite=()):
+        return super().wait(predicate, timeout + self.slack, what, despite)
 
     def hosts_conninfo(self):
         hosts, ports = (",".join(str(getattr(member, key)) for member in self.members) for key in ("address", "port"))

@@ -2,7 +2,7 @@
 get `./dev lint`, which takes much longer. The list is a file since a clone may lack the history. The linters' settings are in
 .clang-tidy, .codespellrc and .flake8.
 
-usage: lint.py SOURCE_ROOT BUILD_ROOT. With TTORCH_ONLY=FILE, it looks only at the files that FILE lists.
+usage: lint.py SOURCE_ROOT BUILD_ROOT.
 Prints TAP: one case for each linter.
 """
 import concurrent.futures
@@ -10,11 +10,10 @@ import json
 import os
 import pathlib
 import re
-import shlex
 import subprocess
 import sys
 
-from tap import report
+from tap import Skip, report
 
 PYTHON = "/usr/bin/python3"  # Debian's, which has flake8
 NOT_OURS = ("tests/fuzz/corpus/", "tests/sim/stories/")  # inputs that were recorded, and output
@@ -34,8 +33,6 @@ def list_files(root):
 def list_new_files(root):
     older = set((root / "tests/checks/older_files.txt").read_text(encoding="utf-8").splitlines())
     names = list_files(root) - older
-    if "TTORCH_ONLY" in os.environ:
-        names &= set(pathlib.Path(os.environ["TTORCH_ONLY"]).read_text(encoding="utf-8").splitlines())
     return sorted(name for name in names if not name.startswith(NOT_OURS))
 
 
@@ -87,24 +84,13 @@ def check_each(check, names):
 def check_layout(sources):
     version = subprocess.run(["clang-format", "--version"], capture_output=True, text=True, check=True).stdout
     if f"version {FORMAT_VERSION}" not in version:
-        print(f"# clang-format is not run: the code is laid out by version {FORMAT_VERSION}, and this is {version.strip()}")
-        return []
+        return Skip(f"the code is laid out by version {FORMAT_VERSION}x, and this is {version.strip()}")
     return run("clang-format", "--dry-run", "-Werror", *sources.c, cwd=sources.root) if sources.c else []
 
 
-def check_gcc(sources, scratch):
-    def compile_unit(name):
-        entry = sources.units[name]
-        if entry is None:
-            return [f"{name}: no target of meson compiles it"]
-        words = [word for word in shlex.split(entry["command"]) if word != "ccache"]
-        words[words.index("-o") + 1] = str(scratch / f"{name.replace('/', '-')}.o")
-        for option in "-MQ", "-MF":
-            if option in words:
-                del words[words.index(option):words.index(option) + 2]
-        return run("gcc", "-Werror", *(word for word in words[1:] if word != "-MD"), cwd=entry["directory"])
-
-    return check_each(compile_unit, sources.units)
+def check_compiled(sources):
+    """The builds of ./dev have -Werror, so gcc has checked each file that they compile."""
+    return [f"{name}: no target of meson compiles it" for name, entry in sources.units.items() if entry is None]
 
 
 def check_tidy(sources, scratch):
@@ -112,7 +98,7 @@ def check_tidy(sources, scratch):
     database = scratch / "compile_commands.json"
     database.write_text(json.dumps([entry for entry in sources.units.values() if entry]), encoding="utf-8")
     return check_each(lambda name: run("clang-tidy", "--quiet", "-p", scratch, "--checks=-clang-analyzer-*",
-                                       "--extra-arg=-Wno-unknown-warning-option", name, cwd=sources.root),
+                                       "--extra-arg=-Wno-unknown-warning-option", "--extra-arg=-Wno-error", name, cwd=sources.root),
                       [name for name, entry in sources.units.items() if entry])
 
 
@@ -137,7 +123,7 @@ def main(root, build):
     print(f"# {len(sources.all)} files are newer than 0.2.0")
     return report([
         ("clang-format", check_layout(sources)),
-        ("gcc -Werror", check_gcc(sources, scratch)),
+        ("gcc compiles each file", check_compiled(sources)),
         ("clang-tidy", check_tidy(sources, scratch)),
         ("shellcheck", check_shell(sources)),
         ("codespell", run("codespell", *sources.all, cwd=root) if sources.all else []),

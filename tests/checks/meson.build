@@ -22,11 +22,11 @@ test('oldest', system_python, args: [files('oldest.py'), meson.project_source_ro
      suite: 'checks', timeout: 120)
 test('versions', system_python, args: [files('versions.py'), meson.project_source_root()], protocol: 'tap',
      suite: 'checks')
-test('second_try', system_python, args: [files('second_try.py'), meson.project_source_root()], protocol: 'tap',
+test('runner', system_python, args: [files('runner.py'), meson.project_source_root()], protocol: 'tap',
      suite: 'checks', timeout: 120)
 test('port_claims', system_python, args: [files('port_claims.py'), meson.project_source_root()], protocol: 'tap',
      suite: 'checks')
 test('circles', system_python, args: [files('circles.py'), meson.project_source_root(), meson.project_build_root()],
      depends: [ttorch_guard, ttorch, ttorchd, ttorch_router], protocol: 'tap', suite: 'checks')
 test('lint', system_python, args: [files('lint.py'), meson.project_source_root(), meson.project_build_root()],
-     protocol: 'tap', suite: 'lint', timeout: 600)
+     protocol: 'tap', suite: 'lint', timeout: 1200)

@@ -16,11 +16,11 @@ class _UnixConnection(http.client.HTTPConnection):
         self.sock.connect(self.path)
 
 
-def get_text(socket_path, resource, timeout=2, method="GET", body=None):
+def get_text(socket_path, resource, timeout=2, method="GET", body=None, catch_up=False):
     """The answer as (HTTP status, text); OSError or HTTPException when nobody answers."""
     connection = _UnixConnection(str(socket_path), timeout)
     try:
-        connection.request(method, resource, body)
+        connection.request(method, resource, body, {"Ttorch-Catch-Up": "1"} if catch_up else {})
         response = connection.getresponse()
         return response.status, response.read().decode()
     finally:
@@ -38,9 +38,9 @@ def open_stream(socket_path, resource, timeout):
         connection.close()
 
 
-def get(socket_path, resource, timeout=2):
+def get(socket_path, resource, timeout=2, catch_up=False):
     """The same as (HTTP status, JSON)."""
-    status, text = get_text(socket_path, resource, timeout)
+    status, text = get_text(socket_path, resource, timeout, catch_up=catch_up)
     return status, json.loads(text)
 
 

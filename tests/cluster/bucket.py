@@ -3,7 +3,7 @@ import subprocess
 import time
 
 from cluster import SOURCE, give
-from limit import PATIENCE, WaitedTooLong
+from limit import WaitedTooLong
 from ports import free_ports
 
 KEY, SECRET = "ttorch", "a-secret-of-tests"
@@ -35,7 +35,7 @@ class Bucket:
         request = ["curl", "--silent", "--fail", "--insecure", "--noproxy", "*", "--aws-sigv4", "aws:amz:us-east-1:s3", "--user",
                    f"{KEY}:{SECRET}", "--header", "x-amz-content-sha256: UNSIGNED-PAYLOAD", "--request", "PUT",
                    f"https://{self.address}:{self.port}/backups"]
-        deadline = time.monotonic() + PATIENCE * 20
+        deadline = time.monotonic() + 20
         while subprocess.run(request, stdout=subprocess.DEVNULL, check=False).returncode != 0:
             if time.monotonic() > deadline:
                 raise WaitedTooLong("the S3 server does not answer")

@@ -12,7 +12,6 @@ import shutil
 import signal
 import subprocess
 import tempfile
-import threading
 import time
 
 import psycopg2
@@ -20,41 +19,23 @@ import psycopg2.errors
 import yaml
 
 import api
+import barrier
+import copies
 import processes
 from ledger import Ledger, Reader, first_number
-from limit import PATIENCE, WaitedTooLong
+from limit import WaitedTooLong
+from points import Points
 from ports import free_ports
+from waiting import evaluate, note_absence
 
 SOURCE = pathlib.Path(__file__).resolve().parents[2]
 BUILD = SOURCE / os.environ.get("TTORCH_BUILD", "build")
 PROGRAMS = ("daemon/ttorchd", "guard/ttorch-guard", "cli/ttorch")
 PASSWORD = "only for this test"
 
-# What a look at the cluster raises while no member is fresh (None has no rows), while a status lacks a row or still names
-# a lost member, while a server restarts, before a standby has replayed a new table, or before a file is written.
-# `Cluster.wait` looks again, unless such errors last for PASSING_SECONDS.
-PASSING_ERRORS = (TypeError, AttributeError, LookupError, StopIteration, psycopg2.OperationalError, psycopg2.errors.UndefinedTable,
-                  FileNotFoundError)
-PASSING_SECONDS = 8
-APPLY_SECONDS = 1  # a member that has not applied an entry by then is frozen or cut off
 # The pgBackRest of `./dev test --neighbours` comes first, for ttorchd and for all commands of the tests.
 NEIGHBOURS = f"{os.environ['TTORCH_NEIGHBOURS']}:" if "TTORCH_NEIGHBOURS" in os.environ else ""
 os.environ["PATH"] = NEIGHBOURS + os.environ["PATH"]
-
-
-class Polling(threading.local):
-    """Counts the loops of this thread that look at a cluster again by themselves."""
-
-    depth = 0
-
-    def __enter__(self):
-        self.depth += 1
-
-    def __exit__(self, *_error):
-        self.depth -= 1
-
-
-polling = Polling()
 
 
 def postgres_programs():
@@ -105,6 +86,7 @@ class Member:
     clients = "127.0.0.1/32"  # who may log in without a password
 
     observer = False
+    catches_up = False  # whether `get` asks as the command line does; benchmarks and soaks need an answer at once
     release = "ttorchd"  # which of the cluster's programs is its daemon
 
     def __init__(self, cluster, name, peer_port, postgres_port):
@@ -115,6 +97,7 @@ class Member:
         self.pgdata = self.directory / "data"
         self.socket = self.directory / "ttorchd.sock"
         self.topology_file = self.directory / "ttorch" / "topology.json"
+        self.points = Points(self)
         self.daemon = None
 
     def __repr__(self):
@@ -179,7 +162,8 @@ class Member:
             self.daemon = subprocess.Popen(
                 self.daemon_command(), cwd=self.cluster.directory,
                 stdin=subprocess.DEVNULL, stdout=log, stderr=log, start_new_session=True,
-                env={"PATH": f"{NEIGHBOURS}/usr/bin:/bin", "LC_ALL": "C.UTF-8", "TTORCH_TEST": f"{self.directory}/"})
+                env={"PATH": f"{NEIGHBOURS}/usr/bin:/bin", "LC_ALL": "C.UTF-8", "TTORCH_TEST": f"{self.directory}/",
+                     "TEST_POINTS": str(self.points.directory), **({"TEST_SHORT_PERIODS": "1"} if self.cluster.short_periods else {})})
 
     def signal(self, number):
         self.daemon.send_signal(number)
@@ -192,9 +176,9 @@ class Member:
     def wait_exit(self, timeout=30):
         """For an end that is expected; returns the exit status."""
         try:
-            status = self.daemon.wait(PATIENCE * timeout)
+            status = self.daemon.wait(timeout)
         except subprocess.TimeoutExpired:
-            raise WaitedTooLong(f"{self}: ttorchd did not exit in {PATIENCE * timeout} s") from None
+            raise WaitedTooLong(f"{self}: ttorchd did not exit in {timeout} s") from None
         self.daemon = None
         return status
 
@@ -257,9 +241,9 @@ class Member:
     def get(self, resource, timeout=2):
         """JSON of a resource, None when nobody answers."""
         try:
-            return api.get(self.socket, resource, timeout)[1]
+            return api.get(self.socket, resource, timeout, self.catches_up)[1]
         except (OSError, http.client.HTTPException, ValueError):
-            return None
+            return note_absence(None)
 
     def status(self):
         return self.get("/v1/status")
@@ -300,12 +284,10 @@ class Member:
             connection.close()
 
     def ttorch(self, *words, timeout=60, check=True):
-        """Runs the command-line tool against this member and returns what it printed. The other members have applied what
-        it recorded."""
+        """Runs the command-line tool against this member and returns what it printed."""
         done = subprocess.run(self.command("ttorch", "--config", self.config, *words), stdin=subprocess.DEVNULL,
                               capture_output=True, text=True, timeout=timeout, cwd=self.cluster.directory,
                               check=False)
-        self.cluster.wait_applied(self)
         if check:
             assert done.returncode == 0, f"ttorch {' '.join(words)}: exit {done.returncode}\n{done.stdout}{done.stderr}"
             return done.stdout
@@ -317,17 +299,17 @@ class Cluster:
     PostgreSQL (`readers`) and without. Options are merged into every member's file."""
 
     member_type = Member
-    place = os.environ.get("TTORCH_PLACE", "/tmp")  # where its directory is made
-    gap_seconds = 0  # outside of `wait`, `status` and `primary` look again for so long before they return None
+    place = "/tmp"  # where its directory is made
+    short_periods = False  # set by the mark of that name
 
     def __init__(self, data=3, witness=False, readers=0, observers=0, **options):
-        self.directory = pathlib.Path(tempfile.mkdtemp(prefix="tt-", dir=self.place))
-        give(self.directory)
         self.options = options
-        self._applied = None  # the index that `wait_applied` has waited for last
+        can_be_copied = data <= 3 and not readers and not observers and self._is_common() and copies.claim_place()
+        self.directory = copies.PLACE if can_be_copied else pathlib.Path(tempfile.mkdtemp(prefix="tt-", dir=self.place))
+        give(self.directory)
         kinds = data * [(True, False)] + int(witness) * [(False, False)] + readers * [(True, True)] + \
             observers * [(False, True)]
-        ports = iter(free_ports(2 * len(kinds)))
+        ports = iter(copies.PORTS if can_be_copied else free_ports(2 * len(kinds)))
         self.members = []
         for number, (has_data, observer) in enumerate(kinds, 1):
             member = self.member_type(self, f"m{number}", next(ports), next(ports) if has_data else None)
@@ -336,11 +318,16 @@ class Cluster:
         self._copy_programs()
         self._write_files()
         self._ledgers = []
+        self._first_files = copies.digest_files(self) if can_be_copied else None
+
+    def _is_common(self):
+        """Whether several tests have a cluster with these settings."""
+        return not self.options and type(self).__base__ is object
 
     def _copy_programs(self):
         """The checkout may lie where `user()` cannot go, such as /root."""
         (self.directory / "bin").mkdir()
-        for program in PROGRAMS:
+        for program in "tests/hooks/ttorchd", "guard/ttorch-guard", "cli/ttorch":
             shutil.copy2(BUILD / program, self.directory / "bin")
 
     def _write_files(self):
@@ -397,6 +384,12 @@ class Cluster:
         return self
 
     def bootstrap(self):
+        """Like `found`, but a common shape starts from a copy (copies.py), unless the test has changed its files."""
+        if self._first_files is not None and self._first_files == copies.digest_files(self):
+            copies.fill(self)
+        return self.found()
+
+    def found(self):
         """Starts all members and waits for full redundancy."""
         self.start()
         self.wait_redundant(60)
@@ -479,33 +472,19 @@ class Cluster:
 
     # ---- what it says ----
 
-    def _look_past_gap(self, look):
-        """A member becomes fresh, or learns of an open epoch, a moment after a test has seen the cause elsewhere."""
-        deadline = time.monotonic() + (0 if polling.depth else self.gap_seconds)
-        while not (result := look()) and time.monotonic() < deadline and any(member.runs() for member in self.members):
-            time.sleep(0.03)
-        return result
-
     def status(self):
         """What a member in touch with a quorum says; None if there is none."""
-        return self._look_past_gap(self._fresh_status)
-
-    def _fresh_status(self):
         for member in self.members:
             if member.runs():
                 status = member.status()
                 if status and status["fresh"]:
                     return status
-        return None
+        return note_absence(None)
 
     def primary(self):
         """The member to which clients are pointed, None if there is none."""
-        return self._look_past_gap(self._open_primary)
-
-    def _open_primary(self):
-        with polling:
-            status = self.status()
-        return self[status["primary"]] if status and status["open"] and status["primary"] else None
+        status = self.status()
+        return self[status["primary"]] if status and status["open"] and status["primary"] else note_absence(None)
 
     def standbys(self):
         primary = self.primary()
@@ -514,7 +493,7 @@ class Cluster:
     def row(self, member):
         """The member's row of the status."""
         status = self.status()
-        return next((row for row in status["members"] if row["name"] == member.name), None) if status else None
+        return note_absence(next((row for row in status["members"] if row["name"] == member.name), None)) if status else None
 
     def epoch(self):
         status = self.status()
@@ -546,49 +525,30 @@ class Cluster:
 
     # ---- waiting ----
 
-    def wait(self, predicate, timeout, what):
-        """Polls until the predicate returns something true, and returns that."""
-        deadline, failing_since = time.monotonic() + PATIENCE * timeout, None
+    def wait(self, predicate, timeout, what, despite=()):
+        """Polls until the predicate returns something true, and returns that. `despite` names errors that mean "not yet"."""
+        deadline = time.monotonic() + timeout
         while True:
-            try:
-                with polling:
-                    if result := predicate():
-                        return result
-                failing_since = None
-            except PASSING_ERRORS:
-                failing_since = failing_since or time.monotonic()
-                if time.monotonic() > min(deadline, failing_since + PASSING_SECONDS):
-                    raise
+            result, error = evaluate(predicate, despite)
+            if result:
+                return result
             if failed := [member.last_words() for member in self.members if member.has_failed()]:
                 raise AssertionError(f"ttorchd has ended by itself, while waiting for: {what}: {failed}")
             if time.monotonic() > deadline:
-                raise WaitedTooLong(f"not within {PATIENCE * timeout} s: {what}")
-            time.sleep(0.03)
+                raise WaitedTooLong(f"not within {timeout} s: {what}") from error
+            time.sleep(0.05)
 
-    def wait_applied(self, source):
-        """Lets the voters apply as much of the log as `source` has, because each does so at its own time. Those that are
-        down or cut off stay behind."""
-        known = source.get("/v1/status", APPLY_SECONDS) or {}
-        if not known.get("fresh") or known["index"] == self._applied:
-            return
-        heard = {row["name"] for row in known["members"] if row["state"] != "unreachable"} - {source.name}
-        for member in self.voters:
-            deadline = time.monotonic() + APPLY_SECONDS
-            while member.name in heard and time.monotonic() < deadline:
-                status = member.get("/v1/status", APPLY_SECONDS) or {}
-                if not status.get("fresh") or status["index"] >= known["index"]:
-                    break
-                time.sleep(0.005)
-        self._applied = known["index"]
+    def settle(self, *rounds, timeout=30):
+        """Returns when each member that runs has applied the log, replayed the WAL that streams to it, and published its
+        files. `rounds` can name "slots" and "rehearsal": each server has then also had a new round of that work."""
+        barrier.settle(self, rounds, timeout)
 
     def wait_redundant(self, timeout=40):
         self.wait(self.is_redundant, timeout, "one primary, and every member follows it")
 
     def _wait_primary(self, find, timeout, what):
-        """Waits until the member that `find` returns lets clients in, and the others know of it."""
-        primary = self.wait(lambda: (found := find()) and found.takes_writers() and found, timeout, what)
-        self.wait_applied(primary)
-        return primary
+        """Waits until the member that `find` returns lets clients in."""
+        return self.wait(lambda: (found := find()) and found.takes_writers() and found, timeout, what)
 
     def wait_new_primary(self, old, timeout=15):
         return self._wait_primary(lambda: (now := self.primary()) is not old and now, timeout, f"a primary other than {old}")

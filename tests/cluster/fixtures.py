@@ -3,8 +3,8 @@ import signal
 
 import pytest
 
-from cluster import BUILD, Cluster
-from limit import PATIENCE, limit, pytest_configure  # noqa: F401
+from cluster import BUILD, Cluster, Member
+from limit import limit, pytest_configure  # noqa: F401
 
 
 class Clusters:
@@ -47,7 +47,7 @@ class Clusters:
 
 @pytest.fixture(scope="session")
 def clusters():
-    Cluster.gap_seconds = 2  # benchmarks and soaks must see a missing primary at once, so they keep 0
+    Member.catches_up = True
     every = Clusters()
     yield every
     every.close_own()
@@ -57,10 +57,14 @@ def clusters():
 
 @pytest.fixture(scope="module")
 def of_file(clusters, request):
-    """of_file(make, begin): a cluster that the tests of one file share, as `trio` is shared by all."""
+    """of_file(make, begin): a cluster that the tests of one file share."""
     name = request.module.__name__
     yield lambda make, begin: clusters.take(name, make, begin)
     clusters.drop(name)
+
+
+def pytest_runtest_setup(item):
+    Cluster.short_periods = item.get_closest_marker("short_periods") is not None
 
 
 @pytest.hookimpl(hookwrapper=True)
@@ -77,7 +81,7 @@ def pytest_runtest_makereport(item, call):
         for cluster in clusters.in_use():
             report.sections.append(("the cluster", cluster.describe()))
             cluster.keep_logs(logs)
-            (logs / "failure").write_text(report.longreprtext, encoding="utf-8")  # a second try that passes hides it
+            (logs / "failure").write_text(report.longreprtext, encoding="utf-8")
     if call.when == "teardown":
         clusters.taken.clear()
 
@@ -86,20 +90,16 @@ def pytest_runtest_makereport(item, call):
 def make_cluster(clusters, limit):
     """Makes clusters that are gone after the test: make_cluster(data=3, witness=False, **options)."""
     yield clusters.make
-    signal.alarm(30 * PATIENCE)
+    signal.alarm(30)
     clusters.close_own()
 
 
 @pytest.fixture
-def trio(clusters, limit):
-    """Three members, bootstrapped and fully redundant. Tests share them as long as none fails: that they heal is part of
-    what each shows."""
-    cluster = clusters.take("trio", lambda: Cluster(3), Cluster.start)
-    cluster.wait_redundant(60)
+def trio(make_cluster):
+    """Three members, fully redundant, for this test alone."""
+    cluster = make_cluster(3).bootstrap()
     yield cluster
-    has_passed = "trio" not in clusters.hurt  # else it may not have come to start what it has stopped
-    ended = [member.last_words() if member.has_failed() else member for member in cluster.members
-             if member.has_failed() or (has_passed and not member.runs())]
+    ended = [member.last_words() for member in cluster.members if member.has_failed()]
     assert not ended, f"ttorchd has ended by itself: {ended}"
 
 

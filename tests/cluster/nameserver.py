@@ -6,7 +6,7 @@ import subprocess
 import time
 
 from cluster import SOURCE, as_user, free_ports, give, neighbour
-from limit import PATIENCE, WaitedTooLong
+from limit import WaitedTooLong
 
 SOA, TXT, SRV = 6, 16, 33
 RCODES = {0: "NOERROR", 1: "FORMERR", 2: "SERVFAIL", 3: "NXDOMAIN", 4: "NOTIMP", 5: "REFUSED"}
@@ -79,7 +79,7 @@ class NameServer:
         with self.log_file.open("ab") as log:
             self.process = subprocess.Popen(as_user(self.command), cwd=self.directory, stdin=subprocess.DEVNULL, stdout=log,
                                             stderr=log)
-        deadline = time.monotonic() + PATIENCE * 10
+        deadline = time.monotonic() + 10
         while rcode(self.port, *probe.split()) != "NOERROR":
             assert self.process.poll() is None, self.log_file.read_text(encoding="utf-8")
             if time.monotonic() > deadline:

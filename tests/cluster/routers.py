@@ -25,14 +25,14 @@ class Router:
     """Keywords are settings: `max_connections=2` sets TTORCH_ROUTER_MAX_CONNECTIONS, and None leaves one out. Without a
     `token`, it is added to the cluster under `name`, and removed at the end of `with`."""
 
-    def __init__(self, cluster, name=None, token=None, **settings):
+    def __init__(self, cluster, name=None, token=None, build=BUILD, **settings):
         number = next(_numbers)
         self.cluster, self.name, self.is_added = cluster, name or f"app{number}", token is None
         self.directory = cluster.directory / f"router{number}"
         self.directory.mkdir()
         give(self.directory)
         self.log_file = cluster.directory / f"router{number}.log"
-        self.program = shutil.copy2(BUILD / "router/ttorch-router", self.directory)
+        self.program = shutil.copy2(build / "router/ttorch-router", self.directory)
         self.token = token or re.search(r"TTORCH_ROUTER_TOKEN=(\S+)", cluster.primary().ttorch("router", "add", self.name))[1]
         port, read_port = free_ports(2)
         self.settings = {"members": ",".join(f"{member.address}:{member.peer_port}" for member in cluster.voters),
@@ -113,11 +113,11 @@ class Router:
         return subprocess.run(as_user([self.cluster.program("ttorch"), *words]), stdout=subprocess.PIPE, text=True, timeout=60, check=True,
                               env={**os.environ, "TTORCH_ROUTER_DIRECTORY": str(self.directory)}, cwd=self.directory).stdout
 
-    def wait(self, predicate, what, timeout=20):
+    def wait(self, predicate, what, timeout=20, despite=()):
         def look():
             assert self.process.poll() is None, f"{self.name} has ended with {self.process.returncode}:\n{self.log()}"
             return predicate()
-        return self.cluster.wait(look, timeout, f"{self.name}: {what}")
+        return self.cluster.wait(look, timeout, f"{self.name}: {what}", despite)
 
     def wait_routes(self):
         """Waits until it sends writes to the present primary, and reads to all members that stream. The router follows the voter

@@ -15,7 +15,7 @@ import psycopg2
 import psycopg2.errors
 
 from cluster import BUILD, SOURCE, postgres_programs, user
-from limit import PATIENCE, WaitedTooLong
+from limit import WaitedTooLong
 
 VOLUME = "/var/lib/postgresql/data"
 PROGRAMS = ("daemon/ttorchd", "guard/ttorch-guard", "cli/ttorch", "router/ttorch-router")
@@ -50,7 +50,7 @@ exec chroot . "$@"
 
 
 def wait(predicate, what, seconds=30):
-    deadline = time.monotonic() + PATIENCE * seconds
+    deadline = time.monotonic() + seconds
     while not (result := predicate()):
         if time.monotonic() > deadline:
             raise WaitedTooLong(what)
@@ -121,7 +121,7 @@ class Container:
         return found
 
     def wait_exit(self):
-        status = self.process.wait(PATIENCE * 30)
+        status = self.process.wait(30)
         self.process = None
         subprocess.run(["ip", "link", "delete", self.link], stderr=subprocess.DEVNULL, check=False)  # the kernel does that later
         return status
@@ -147,7 +147,7 @@ class Container:
     def run(self, *words):
         """As `docker exec`."""
         return subprocess.run(["nsenter", "-t", str(self.first()), "-m", "-u", "-i", "-n", "-p", "-r", "-w", *as_postgres(*words)],
-                              env=self.environment(), stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=PATIENCE * 60,
+                              env=self.environment(), stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=60,
                               check=False)
 
     def is_healthy(self):

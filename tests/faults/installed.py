@@ -17,7 +17,6 @@ from hosts import NETNS, ControlGroups, Network, address  # first: it knows wher
 import processes
 from cluster import Cluster, Member, as_user, postgres_programs
 from disks import run
-from limit import PATIENCE
 
 DOMAIN = "example.test"
 PASSWORD = "of-the-superuser"
@@ -86,7 +85,7 @@ class InstalledHost(Member):
     def type(self, line, check=True):
         """Returns what it printed; without `check`, the finished process, whose `stdout` has its errors, too."""
         done = subprocess.run(self.enter("sh", "-ec", line), stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
-                              stderr=subprocess.STDOUT, text=True, timeout=PATIENCE * 40, check=False)
+                              stderr=subprocess.STDOUT, text=True, timeout=40, check=False)
         assert not check or done.returncode == 0, f"{self}: {line}: exit {done.returncode}\n{done.stdout}"
         return done.stdout if check else done
 

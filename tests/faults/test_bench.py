@@ -1,6 +1,4 @@
-"""Every verb of `./dev bench` still measures: one tiny round of each. What they find is for `./dev bench` itself, so they
-may disturb each other, and run several at once."""
-import concurrent.futures
+"""Every verb of `./dev bench` still measures: one tiny round of each. What they find is for `./dev bench` itself."""
 import json
 import os
 import re
@@ -13,9 +11,7 @@ from cluster import SOURCE
 
 BENCH = SOURCE / "tests/bench/bench.py"
 PAGE = SOURCE / "docs/PERFORMANCE.md"
-# As ./dev does; the network and the mounts of the other tests here are in use.
-ISOLATED = ["unshare", "--mount", "--net", "--pid", "--ipc", "--fork", "--kill-child", "--mount-proc",
-            "bash", "-c", '"$@"; exit $?', "hosts"]  # the first process reaps what others leave: Patroni waits for that
+ISOLATED = [SOURCE / "tests/run/isolate.sh"]  # as ./dev does
 
 # What is asked for, and keys for which a row of the answer must have a value.
 TINY = {
@@ -46,13 +42,6 @@ def bench(*words, isolated=True):
                           stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True, check=False, env=dict(os.environ))
 
 
-@pytest.fixture(scope="module")
-def runs():
-    """What each verb printed, or will."""
-    with concurrent.futures.ThreadPoolExecutor(max_workers=3) as executor:
-        yield {verb: executor.submit(bench, verb, "--json", *words) for verb, (words, _) in TINY.items()}
-
-
 def test_verbs_are_listed():
     """So that one that is added is tried here, too."""
     listed = bench(isolated=False).stdout
@@ -74,16 +63,13 @@ def lacks(run, verb):
     return [key for key in TINY[verb][1] if all(row.get(key) is None for row in run["rows"])]
 
 
-@pytest.mark.limit(180)
+@pytest.mark.limit(360)
 @pytest.mark.parametrize("verb", TINY)
-def test_tiny_round(runs, verb, tmp_path):
+def test_tiny_round(verb, tmp_path):
     """Its JSON is whole, and makes the page's table."""
-    done = runs[verb].result()
+    done = bench(verb, "--json", *TINY[verb][0])
     assert done.returncode == 0, done.stderr
     run = json.loads(done.stdout)
-    if lacks(run, verb):  # Patroni gives up where several of these run at once
-        done = bench(verb, "--json", *TINY[verb][0])
-        run = json.loads(done.stdout)
     assert run["verb"] == verb and run["rows"], done.stdout
     assert not [text for text in run["notes"] if "VIOLATION" in text or "ended early" in text]
     assert not lacks(run, verb), done.stdout

@@ -5,7 +5,6 @@ import pytest
 
 import hosts  # noqa: F401: first, because it knows where the others are
 from cluster import BUILD, postgres_programs
-from limit import PATIENCE
 
 # The directory of the programs is not called bin, so they look for their other files where they were built to be.
 HOST = """
@@ -28,9 +27,9 @@ offer() { printf '#!/bin/sh\\necho %s\\n' "$1" >/opt/client/pg_config; chmod 755
 def on_bare_host(script):
     alone = ["unshare", "--mount", "--net", "--pid", "--ipc", "--fork", "--mount-proc", "--kill-child"]
     variables = {"PATH": "/opt/ttorch:/opt/client:/usr/sbin:/usr/bin", "LC_ALL": "C.UTF-8", "BUILD": BUILD,
-                 "PROGRAMS": postgres_programs(), "LIMIT": str(int(PATIENCE * 30))}
+                 "PROGRAMS": postgres_programs(), "LIMIT": "30"}
     done = subprocess.run([*alone, "bash", "-c", HOST + script], env=variables, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
-                          stderr=subprocess.STDOUT, text=True, timeout=PATIENCE * 60, check=False)
+                          stderr=subprocess.STDOUT, text=True, timeout=60, check=False)
     assert done.returncode == 0, done.stdout
     return done.stdout
 

@@ -7,7 +7,7 @@ import pytest
 from sites import EAST, WEST, Sites
 
 
-@pytest.mark.limit(150)
+@pytest.mark.limit(300)
 def test_a_move_ends_at_the_old_site_if_the_link_is_cut(shared, limit):
     shared.drop()  # there is one network
     with contextlib.closing(Sites(east=3, west=2, round_trip=0.15)) as sites:

@@ -7,7 +7,6 @@ import subprocess
 import pytest
 
 from cluster import BUILD, SOURCE
-from limit import PATIENCE
 
 CHAPTER = (SOURCE / "docs/INSTALL.md").read_text(encoding="utf-8").split("\n## From source\n")[1].split("\n## ")[0]
 PACKAGES, _CLONE, SET_UP, INSTALL, SET_UP_ELSEWHERE, _DISABLE, UNINSTALL = re.findall(r"^# (.*)$", CHAPTER, re.MULTILINE)
@@ -27,7 +26,7 @@ exec cat
 
 def type_line(line, *prefix, cwd=None, fails=False, **variables):
     done = subprocess.run([*prefix, "sh", "-ec", line], cwd=cwd, env=ENVIRONMENT | variables, stdin=subprocess.DEVNULL, text=True,
-                          stdout=subprocess.PIPE, stderr=subprocess.STDOUT, timeout=PATIENCE * 80, check=False)
+                          stdout=subprocess.PIPE, stderr=subprocess.STDOUT, timeout=80, check=False)
     assert (done.returncode != 0) == fails, f"{line}: exit {done.returncode}\n{done.stdout}"
     return done.stdout
 

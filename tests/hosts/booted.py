@@ -23,7 +23,7 @@ from cluster import BUILD  # noqa: E402
 from disks import run  # noqa: E402
 from hosts import NETNS, Network  # noqa: E402
 from ledger import Ledger  # noqa: E402
-from limit import PATIENCE, WaitedTooLong  # noqa: E402
+from limit import WaitedTooLong  # noqa: E402
 
 ROOTS = pathlib.Path(os.environ["TTORCH_ROOTS"]) if "TTORCH_ROOTS" in os.environ else None
 NETWORK = "10.0.0"  # as in the README; it exists inside of the private network namespace only
@@ -53,10 +53,10 @@ exec systemd-nspawn --quiet --directory="$HOST/root" --machine="$NAME" --hostnam
 
 def waited(predicate, timeout, what):
     """What the predicate returns once that is true."""
-    deadline = time.monotonic() + PATIENCE * timeout
+    deadline = time.monotonic() + timeout
     while not (result := predicate()):
         if time.monotonic() > deadline:
-            raise WaitedTooLong(f"{what}: not within {PATIENCE * timeout} s")
+            raise WaitedTooLong(f"{what}: not within {timeout} s")
         time.sleep(0.05)
     return result
 
@@ -139,7 +139,7 @@ class Host:
 
     def wait_rebooted(self):
         """After `reboot` was typed: systemd-nspawn ends with a status of its own, and we are the machine's firmware."""
-        assert self.machine.wait(PATIENCE * 60) == REBOOT_STATUS
+        assert self.machine.wait(60) == REBOOT_STATUS
         self.boot()
         self.wait_up()
 
@@ -156,12 +156,12 @@ class Host:
     def ask(self, *words, timeout=30):
         """What a program prints, whatever its exit status."""
         return subprocess.run(self.command(*words), stdin=subprocess.DEVNULL, capture_output=True, text=True,
-                              timeout=PATIENCE * timeout, check=False).stdout
+                              timeout=timeout, check=False).stdout
 
     def type(self, line, timeout=120, fails=False, answer=""):
         """A line in a root shell; it must succeed, or fail. `answer` is for a program that asks."""
         done = subprocess.run(self.command("bash", "-c", line), input=answer, stdout=subprocess.PIPE,
-                              stderr=subprocess.STDOUT, text=True, timeout=PATIENCE * timeout, check=False)
+                              stderr=subprocess.STDOUT, text=True, timeout=timeout, check=False)
         assert (done.returncode != 0) == fails, f"{self}# {line}\nexit {done.returncode}\n{done.stdout}"
         return done.stdout
 

@@ -19,7 +19,7 @@ RELEASE = os.environ["TTORCH_RELEASE"]
 
 def pytest_configure(config):
     limits.pytest_configure(config)
-    config.addinivalue_line("markers", "ci: the choice that every run of ./dev test takes")
+    config.addinivalue_line("markers", "everyday: ./dev test all runs it; only a release runs the other scenarios")
 
 
 def begin(hosts):

@@ -20,13 +20,13 @@ if [ ! -e "$root/made" ]; then
 fi
 
 if [ "$release" = "$own" ]; then # built here: that is quicker
-    [ -n "${TTORCH_PACKAGES_ARE_BUILT:-}" ] || ./dev deb
+    ./dev deb
     package=$(echo build/ttorch_*.deb) # the only one
 else
     tests/hosts/package.sh "$release" --once
     package=$(echo build/"$release"/ttorch_*.deb)
 fi
-[ -n "${TTORCH_PACKAGES_ARE_BUILT:-}" ] || ./dev package
+./dev package
 rm -f "$root"/root/ttorch_*.deb
 cp "$package" "$root/root/"
 inside "$root" sh -c 'fetch() {

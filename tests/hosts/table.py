@@ -1,5 +1,5 @@
 """Prints what each scenario cost, from pytest's junit files: the longest time without an acknowledged write, and how many
-acknowledged rows are lost. A file for each release of Debian, BUILD/hosts-RELEASE.xml.
+acknowledged rows are lost. Each file's name ends in its release of Debian: -RELEASE.xml.
 """
 import pathlib
 import sys
@@ -20,7 +20,9 @@ def read(file):
 
 
 def main(files):
-    releases = {path.stem.removeprefix("hosts-"): read(path) for path in map(pathlib.Path, files) if path.exists()}
+    releases = {}
+    for path in map(pathlib.Path, files):
+        releases.setdefault(path.stem.rpartition("-")[2], {}).update(read(path))
     scenarios = list(dict.fromkeys(name for rows in releases.values() for name in rows))
     lines = [["scenario", *(text for release in releases for text in (
         f"Debian {NUMBERS.get(release, release)}: writes paused for, s", "rows lost"))]]

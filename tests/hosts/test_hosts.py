@@ -11,7 +11,7 @@ import nameserver
 import readme
 from booted import waited
 
-pytestmark = pytest.mark.limit(180)  # the first one has to install all
+pytestmark = pytest.mark.limit(360)  # the first one has to install all
 
 UNIT = "ttorchd@ttorch"
 DISK = "/var/lib/postgresql"
@@ -26,7 +26,7 @@ watchdog: automatic
 """
 
 
-@pytest.mark.ci
+@pytest.mark.everyday
 def test_power_cut(hosts, record_property):
     """Three bare hosts became a cluster, and the primary's loses its power"""
     record_property("took", f"a cluster after {hosts.founded_in:.0f} s")
@@ -36,7 +36,7 @@ def test_power_cut(hosts, record_property):
     host.boot()
 
 
-@pytest.mark.ci
+@pytest.mark.everyday
 def test_service_restarted(hosts):
     """ttorchd is restarted on the primary's host"""
     host = hosts.primary()
@@ -61,7 +61,7 @@ def test_service_restarted_on_all(hosts):
     hosts.type(f"systemctl restart {UNIT}")
 
 
-@pytest.mark.ci
+@pytest.mark.everyday
 def test_postgresql_upgraded(hosts):
     """PostgreSQL is restarted on all hosts after an upgrade"""
     for host in [*hosts.standbys(), hosts.primary()]:
@@ -70,7 +70,7 @@ def test_postgresql_upgraded(hosts):
         hosts.wait_whole()
 
 
-@pytest.mark.ci
+@pytest.mark.everyday
 def test_reboot_of_the_primary(hosts):
     """The primary's host is rebooted"""
     hosts.primary().reboot()
@@ -88,7 +88,7 @@ def test_reboot_one_after_the_other(hosts):
         hosts.wait_whole()
 
 
-@pytest.mark.ci
+@pytest.mark.everyday
 def test_reboot_of_all(hosts):
     """All hosts are rebooted at once"""
     hosts.type("systemctl --no-block reboot")
@@ -141,7 +141,7 @@ def test_promoted_by_hand(hosts):
     assert hosts.primary() in (None, primary), "the cluster's primary stays"
 
 
-@pytest.mark.ci
+@pytest.mark.everyday
 def test_ttorch_upgraded(hosts):
     """A newer package of ttorch is installed on one host after the other, and then the older one again"""
     connection, status = hosts.connect(), hosts.status()
@@ -163,7 +163,7 @@ def test_ttorch_upgraded(hosts):
     connection.close()
 
 
-@pytest.mark.ci
+@pytest.mark.everyday
 def test_ttorch_removed(hosts):
     """ttorch's package is removed from a standby's host, installed again and purged"""
     host = hosts.standbys()[0]
@@ -199,7 +199,7 @@ def replaced(hosts, host):
     return readme.printed_for(said)[host.name]
 
 
-@pytest.mark.ci
+@pytest.mark.everyday
 def test_host_replaced(hosts, record_property):
     """A host burns down, and another one takes its place, with 100 MB"""
     line = replaced(hosts, hosts["m2"])

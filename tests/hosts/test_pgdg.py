@@ -73,7 +73,7 @@ def check_own_again(host, unit, data, major):
     assert unit_of(host, data) == f"{unit}.service"
 
 
-@pytest.mark.ci
+@pytest.mark.everyday
 def test_adopt_reboot_release(boot):
     """A running PostgreSQL in PGDG's layout is adopted, rebooted and released"""
     hosts, major = boot(1)

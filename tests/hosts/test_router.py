@@ -114,7 +114,7 @@ def test_router_on_an_applications_host(hosts, application_host):
     hosts["m1"].type(documented("ROUTER.md", "Remove a router")[1], answer="y\n")
 
 
-@pytest.mark.ci
+@pytest.mark.everyday
 def test_router_on_a_members_host(hosts):
     """A router is set up on a standby's host, restarted and upgraded in a transaction, and removed"""
     host, join = hosts.standbys()[0], add_router(hosts)

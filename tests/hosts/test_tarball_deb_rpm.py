@@ -185,7 +185,7 @@ def check_installer(host):
     host.type("rm -r /etc/ttorch /opt/taken")
 
 
-@pytest.mark.ci
+@pytest.mark.everyday
 def test_installer_and_switches(shared, limit):
     """The tarball's installer refuses what it cannot do; a running member changes to the portable .deb, to Debian's package and back"""
     hosts = shared.bootstrap(1)

@@ -8,7 +8,7 @@ import time
 import pytest
 
 import readme
-from booted import HERE, ROOTS, waited
+from booted import ROOTS, waited
 from cluster import SOURCE
 
 PAGE = (SOURCE / "docs/UPGRADE.md").read_text(encoding="utf-8")
@@ -23,7 +23,7 @@ def find_programs(old):
     new = max(NAMED, old + 1)
     root = ROOTS / f"postgres-{new}"
     if not (root / "bin" / "postgres").exists():
-        pytest.skip(f"PostgreSQL {new} of conda-forge is missing; {HERE.parent}/postgres.sh {new} fetches it")
+        pytest.skip(f"PostgreSQL {new} is missing")
     return new, root
 
 
@@ -89,7 +89,7 @@ def operator(shared, limit):
     shared.drop()
 
 
-@pytest.mark.ci
+@pytest.mark.everyday
 @pytest.mark.limit(900)
 def test_default_method(operator, record_property):
     """major upgrade, way back, and upgrade again"""

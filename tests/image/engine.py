@@ -42,7 +42,7 @@ def remove_groups():
 class Engine:
     def __init__(self):
         assert os.environ.get("TTORCH_ISOLATED"), "run ./dev test image"
-        self.top = pathlib.Path(tempfile.mkdtemp(prefix="tt-image-", dir=os.environ.get("TTORCH_PLACE", "/var/tmp")))
+        self.top = pathlib.Path(tempfile.mkdtemp(prefix="tt-image-", dir="/var/tmp"))
         self.top.chmod(0o755)
         self.project = self.top / "shop"
         self.project.mkdir()

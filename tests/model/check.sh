@@ -20,7 +20,7 @@ compile() {
     rm -f pan*
     # shellcheck disable=SC2086
     if ! { cpp -P -undef ${2:-} "$here/$1.pml" >model.pml && spin -a model.pml &&
-        nice -n 19 gcc -O2 -w -DSAFETY -DCOLLAPSE -DNOREDUCE -DMEMLIM=3500 -o pan pan.c; } >compile.log 2>&1; then
+        gcc -O2 -w -DSAFETY -DCOLLAPSE -DNOREDUCE -DMEMLIM=3500 -o pan pan.c; } >compile.log 2>&1; then
         cat compile.log
         echo "Bail out! $1.pml cannot be compiled"
         exit 1
@@ -34,7 +34,7 @@ expect() {
     expected=$1
     what=$2
     shift 2
-    said=$(env "$@" nice -n 19 ./pan -E -m1000000 -w22 2>&1)
+    said=$(env "$@" ./pan -E -m1000000 -w22 2>&1)
     states=$(echo "$said" | sed -n 's/^ *\([0-9]*\) states, stored.*/\1/p')
     seconds=$(echo "$said" | sed -n 's/^pan: elapsed time \([^ ]*\) .*/\1/p')
     case $said in

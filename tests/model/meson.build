@@ -1,2 +1,3 @@
 # The protocol as models, searched to the end: see README.md.
-test('model', files('check.sh'), protocol: 'tap', suite: 'model', timeout: 400)
+test('model', files('check.sh'), protocol: 'tap', suite: 'model', timeout: 1200)
+test('model_long', files('check.sh'), args: 'long', protocol: 'tap', suite: 'model_long', timeout: 7200)

@@ -176,7 +176,7 @@ class Copy:
                               stderr=subprocess.DEVNULL, check=False).returncode == 0
 
     def compile(self):
-        return self.run("ninja", "-C", self.build, *PRODUCT, "tests/sim/sim") and self.run("ninja", "-C", self.sanitized)
+        return self.run("ninja", "-C", self.build, *PRODUCT, "tests/hooks/ttorchd", "tests/sim/sim") and self.run("ninja", "-C", self.sanitized)
 
     def begin(self, command, env):
         scratch = pathlib.Path(tempfile.mkdtemp(dir=self.build))

@@ -25,6 +25,7 @@ class Release:
 RELEASES = (
     Release("0.2.0", "98053ae9e68d9fb4ec62b1c2fa875565d5cd34a2", 1),
     Release("0.3.0", "203060d9d39639537de984d81fad4756471ef41c", 2),
+    Release("0.4.0", "f438b0dcb0fed5123bf5d2d6a09d725a789abe88", 3),
 )
 TARGETS = (*PROGRAMS, "config/settings-table")
 
@@ -56,12 +57,11 @@ def require_commit(release):
 
 
 class Programs:
-    """A release's source and its programs, in build/released/ or in $TTORCH_ROOTS, where later runs find them."""
+    """A release's source and its programs, in build/released/, where later runs find them."""
 
     def __init__(self, release):
         self.release = release
-        place = pathlib.Path(os.environ.get("TTORCH_ROOTS", BUILD)).resolve()
-        self.directory = place / "released" / f"{release}-{self._system()}"
+        self.directory = BUILD / "released" / f"{release}-{self._system()}"
         self.source, self.build = self.directory / "source", self.directory / "build"
 
     @staticmethod
@@ -80,8 +80,8 @@ class Programs:
             self._do("git", "-c", "safe.directory=*", "-C", SOURCE, "archive", "--output", archive, self.release.commit)
             self._do("tar", "-C", self.source, "-xf", archive)
             archive.unlink()
-            self._do("/usr/bin/meson", "setup", self.build, self.source, "-Dtests=false", "--buildtype=plain")
-            self._do("ninja", "-C", self.build, *TARGETS)
+            self._do("/usr/bin/meson", "setup", self.build, self.source, "-Dtests=false", "--buildtype=plain", "-Dc_args=-w -pipe")
+            self._do("ninja", "-C", self.build, *TARGETS, *(["router/ttorch-router"] if (self.source / "router").exists() else []))
             (self.directory / "complete").touch()
         return self
 
@@ -89,3 +89,8 @@ class Programs:
         done = run(*map(str, command))
         if done.returncode != 0:
             raise NotBuilt(f"release {self.release}: {command[0]} failed:\n{(done.stdout + done.stderr)[-3000:]}")
+
+
+if __name__ == "__main__":  # ./dev test builds them first, because several tests run at once
+    for each in RELEASES:
+        Programs(each).make()

@@ -1,6 +1,7 @@
 """What operators have recorded with release 0.3.0 or later stays in force after the upgrade: settings, jobs, slots and backups."""
 import json
 
+import psycopg2
 import pytest
 
 from cluster import BUILD, give
@@ -14,6 +15,7 @@ HOSTSSL = "hostssl all app 127.0.0.0/8 scram-sha-256"
 def cluster(request, clusters, limit):
     made = ReleasedCluster(Programs(request.param).make().build, 2, lease="2s", postgresql={
         "hba": ["host all postgres 127.0.0.0/8 trust"], "parameters": {"wal_level": "logical"}})
+    made.is_of_0_3 = request.param.version == "0.3.0"
     clusters.own.append(made)
     yield made
     clusters.close_own()
@@ -26,7 +28,7 @@ def record(cluster):
     host.ttorch("config", "set", "--yes", "app.key=hush")
     repository.mkdir()
     give(repository)
-    settings.write_text("repo1-retention-full=4\nrepo1-cipher-pass=ignored\n", encoding="utf-8")
+    settings.write_text("repo1-retention-full=4\nrepo1-cipher-pass=a passphrase\n", encoding="utf-8")
     host.ttorch("backup", "enable", "--yes", "--repository", str(repository), "--settings", str(settings), timeout=120)
     cluster.wait_redundant(60)
     host = cluster.primary()  # the slot comes last, because a switchover of release 0.3.0 can lose it
@@ -48,18 +50,20 @@ def check_backups(cluster):
     files = [member.directory / "ttorch/pgbackrest.conf" for member in cluster.members]
     cluster.wait(lambda: not any("retention-full-type=time" in file.read_text(encoding="utf-8") for file in files), 10,
                  "the number counts full backups")
-    cluster.wait(lambda: "not encrypted, although" in host.ttorch("status"), 20, "the missing encryption is reported")
+    cluster.wait(lambda: ("not encrypted, although" in host.ttorch("status")) == cluster.is_of_0_3, 20,
+                 "only a missing encryption is reported")
     assert "kept for 4 full backups" in host.ttorch("status")
     host.ttorch("backup", "restore", "--latest", "--table", "orders", "--into", str(dump), timeout=150)
     assert len([line for line in dump.read_text(encoding="utf-8").splitlines() if line.isdigit()]) == 100
 
 
 def check_whole_restore(cluster, label, new):
-    """As after the loss of all hosts. The release's backup has no settings."""
+    """As after the loss of all hosts. A backup of release 0.3.0 has no settings."""
     member = new.bootstrap().primary()
-    member.ttorch("backup", "enable", "--yes", "--repository", str(cluster.directory / "repository"), timeout=120, check=False)
+    passphrase = () if cluster.is_of_0_3 else ("--settings", str(cluster.directory / "more.conf"))
+    member.ttorch("backup", "enable", "--yes", "--repository", str(cluster.directory / "repository"), *passphrase, timeout=120, check=False)
     done = member.ttorch("backup", "restore", "--latest", "--backup", label, "--yes", timeout=180, check=False)
-    assert done.returncode == 0 and "the backup has no settings of the cluster" in done.stderr, done
+    assert done.returncode == 0 and ("the backup has no settings of the cluster" in done.stderr) == cluster.is_of_0_3, done
     assert member.query("SELECT count(*) FROM orders") == 100
 
 
@@ -67,8 +71,13 @@ def check_settings(cluster):
     host = cluster.primary()
     assert "hush" not in json.dumps(host.get("/v1/history")) and "hush" in host.ttorch("config", "history")
     for member in cluster.members:
-        cluster.wait(lambda member=member: f"without TLS: {HOSTSSL}" in member.ttorch("config", "show"), 20, "the line is exempt")
-        member.connect(user="app", password="word", sslmode="disable").close()
+        if cluster.is_of_0_3:
+            cluster.wait(lambda member=member: f"without TLS: {HOSTSSL}" in member.ttorch("config", "show"), 20, "the line is exempt")
+            member.connect(user="app", password="word", sslmode="disable").close()
+        else:
+            with pytest.raises(psycopg2.OperationalError, match="pg_hba.conf"):
+                member.connect(user="app", password="word", sslmode="disable")
+        member.connect(user="app", password="word", sslmode="require").close()
         assert member.query("SHOW work_mem") == "11MB"
     host.ttorch("config", "undo", "--yes")
     assert "app.key" not in host.ttorch("config", "show")

@@ -26,7 +26,7 @@ def assert_refused(cluster, names):
     assert "the cluster has no sites" in first.run("switchover --site west --yes").stderr
 
 
-@pytest.mark.limit(120)
+@pytest.mark.limit(240)
 def test_sites_wait_for_the_upgrade(clusters, release, limit):
     cluster = ReleasedCluster(release.build, 1, True, 0, 1).publish()
     clusters.own.append(cluster)

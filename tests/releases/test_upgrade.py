@@ -212,7 +212,7 @@ def restart_as_the_package_does(cluster, host, needs_pause):
         assert "The pause has ended" in host.ttorch("resume", "--yes")
 
 
-@pytest.mark.limit(160)
+@pytest.mark.limit(320)
 def test_upgrade_under_load(cluster, released):
     """Members, tokens and rules were recorded by the old programs, one member joined, and all settings files are theirs."""
     old_protocol = released.release.protocol

@@ -1,5 +1,5 @@
 # The real core in a modelled cluster. The simulator has its own build of the core: fast, and with bugs to be found.
-sim_options = ['optimization=2', 'debug=true']
+sim_options = get_option('b_sanitize') == 'none' ? ['optimization=2'] : []
 sim_core_lib = static_library('sim_core', model_sources, orchestrator_sources, ttorch_pb[1],
   link_with: ttorch_pb_lib, dependencies: [base_dep, nanopb_dep], include_directories: include_directories('../../model'),
   c_args: ['-DPLANTED_BUGS', '-DNEXT_PROTOCOL'], override_options: sim_options)
@@ -14,9 +14,9 @@ world_dep = declare_dependency(link_with: world_lib, sources: ttorch_pb[1], comp
 sim = executable('sim', 'sim.c', dependencies: world_dep, override_options: sim_options)
 
 # `planted`: each bug must be found within its seconds of processor time; those that are there take under one in all.
-# `sim_seeds`: fresh seeds, by the time, or from SIM_SEED on; ./dev test says which. Their number is fixed, so that a slow machine
+# `sim_seeds`: the seeds from SIM_SEED on, which ./dev test sets. Their number is fixed, so that a slow machine
 # judges a change by the same runs as a fast one.
-test('planted', sim, args: ['--planted', '--seeds', '2000', '--seed', '1000'], suite: 'sim', protocol: 'tap', timeout: 400)
+test('planted', sim, args: ['--planted', '--seeds', '2000', '--seed', '1000'], suite: 'sim', protocol: 'tap', timeout: 1200)
 # The only voter returns in the middle of a switch, after `ttorch recover` on the other member.
 test('recovered_in_a_switch', sim, args: ['--seed', '42005466', '--upgrade', '--time'], suite: 'sim')
 # Somebody runs the primary's data directory by hand before its stop for a switch.

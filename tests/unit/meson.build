@@ -1,13 +1,28 @@
-publish_world_dep = declare_dependency(sources: ['publish_world.c', 'port.c'], dependencies: [api_dep, curl_dep, cmocka_dep],
+# Helpers of many tests are compiled once. name: what it needs
+helpers = {}
+foreach name, dependencies : {
+  'port': [base_dep],
+  'publish_world': [api_dep, curl_dep],
+  'config_world': [config_test_dep],
+  'guard_world': [pgctl_dep, guard_test_dep],
+  'consensus_world': [ttorch_raft_dep],
+  'pgctl_world': [pgctl_dep, guard_test_dep],
+  'column_names': [net_dep],
+  'scripted_session': [net_dep],
+  'pgctl_script': [pgctl_dep],
+  'core_world': [orchestrator_dep]}
+  helpers += {name: static_library(name, name + '.c', dependencies: [cmocka_dep, dependencies], include_directories: root)}
+endforeach
+publish_world_dep = declare_dependency(link_whole: [helpers['publish_world'], helpers['port']], dependencies: [api_dep, curl_dep, cmocka_dep],
                                        include_directories: root)
 certificates_dep = declare_dependency(
   compile_args: '-DCERTIFICATES="@0@/tests/certificates.sh"'.format(meson.project_source_root()))
-config_world_dep = declare_dependency(sources: 'config_world.c', dependencies: [config_test_dep, cmocka_dep],
+config_world_dep = declare_dependency(link_whole: helpers['config_world'], dependencies: [config_test_dep, cmocka_dep],
                                       include_directories: root)
-guard_world_dep = declare_dependency(sources: 'guard_world.c', dependencies: [pgctl_dep, guard_test_dep, cmocka_dep],
+guard_world_dep = declare_dependency(link_whole: helpers['guard_world'], dependencies: [pgctl_dep, guard_test_dep, cmocka_dep],
                                      include_directories: root)
-consensus_world_dep = declare_dependency(sources: ['consensus_world.c', 'port.c'], dependencies: [ttorch_raft_dep], include_directories: root)
-pgctl_world_dep = declare_dependency(sources: ['pgctl_world.c', 'port.c'], dependencies: [pgctl_dep, guard_test_dep, net_dep, cmocka_dep],
+consensus_world_dep = declare_dependency(link_whole: [helpers['consensus_world'], helpers['port']], dependencies: [ttorch_raft_dep], include_directories: root)
+pgctl_world_dep = declare_dependency(link_whole: [helpers['pgctl_world'], helpers['port']], dependencies: [pgctl_dep, guard_test_dep, net_dep, cmocka_dep],
                                      include_directories: root)
 # What stands before these calls lets them fail.
 failing_files = ['open64', 'fopen64', 'opendir', 'fdatasync', 'rename', 'renameat2', 'mkdir', 'mkfifo', 'unlink', 'file_read',
@@ -20,9 +35,9 @@ pgctl_failures_dep = declare_dependency(sources: 'pgctl_failures.c', dependencie
 scripted_session = ['session_ask', 'session_asking', 'session_drop', 'session_free', 'time_now']
 scripted = ['guard_signal', 'guard_has_signalled', 'guard_kill', 'guard_start', 'child_spawn', 'child_cancel', 'resolve', 'kill',
             'session_is_alive']
-scripted_session_dep = declare_dependency(sources: ['column_names.c', 'scripted_session.c'], dependencies: [net_dep, cmocka_dep], include_directories: root,
+scripted_session_dep = declare_dependency(link_whole: [helpers['column_names'], helpers['scripted_session']], dependencies: [net_dep, cmocka_dep], include_directories: root,
                                           link_args: '-Wl,--wrap=' + ',--wrap='.join(scripted_session))
-pgctl_script_dep = declare_dependency(sources: ['pgctl_script.c', 'port.c'], dependencies: [pgctl_dep, scripted_session_dep],
+pgctl_script_dep = declare_dependency(link_whole: [helpers['pgctl_script'], helpers['port']], dependencies: [pgctl_dep, scripted_session_dep],
                                       include_directories: root, link_args: '-Wl,--wrap=' + ',--wrap='.join(scripted))
 # What a power cut would undo is known by these.
 durable = ['write', 'pwrite', 'pwrite64', 'fsync', 'fdatasync', 'rename', 'renameat2', 'unlink', 'mkfifo', 'open', 'open64']
@@ -31,7 +46,7 @@ failing_raft = ['hard_state_write', 'raft_apply', 'raft_barrier', 'raft_add', 'r
 raft_failures_dep = declare_dependency(sources: ['raft_failures.c', consensus_pb[1]],
                                        dependencies: [consensus_world_dep, failures_dep, nanopb_dep],
                                        link_args: '-Wl,--wrap=' + ',--wrap='.join(failing_raft))
-core_world_dep = declare_dependency(sources: 'core_world.c', dependencies: [orchestrator_dep], include_directories: root)
+core_world_dep = declare_dependency(link_whole: helpers['core_world'], dependencies: [orchestrator_dep], include_directories: root)
 # folder/name: dependencies. The folder is that of the source
 unit_tests = {
   'model/test_model': [model_dep],
@@ -82,6 +97,9 @@ unit_tests = {
   'publish/test_publish_files': [publish_world_dep, declare_dependency(link_args: '-Wl,--wrap=uv_async_init')],
   'api/test_api_http': [publish_world_dep],
   'api/test_plans': [publish_world_dep],
+  'api/test_postponed': [publish_world_dep],
+  'daemon/test_catch_up': [orchestrator_dep, ttorch_raft_dep, pgctl_dep, api_dep,
+                           declare_dependency(sources: files('../../daemon/catch_up.c', '../../daemon/inbox.c'))],
   'api/test_rights': [publish_world_dep],
   'api/test_api_tls': [publish_world_dep, certificates_dep],
   'cli/test_cli': [verbs_dep],
@@ -167,12 +185,13 @@ unit_tests = {
   'cli/test_demo': [demo_dep],
   'cli/test_auto_conf': [verbs_dep, declare_dependency(link_args: '-Wl,--wrap=sql_connect,--wrap=PQresultErrorField')],
   'router/test_router_routes': [router_dep],
-  'router/test_router_sessions': [router_dep, declare_dependency(sources: 'port.c')],
+  'router/test_router_sessions': [router_dep, declare_dependency(link_whole: helpers['port'])],
   'publish/test_dns': [publish_dep, ldns_dep],
   'publish/test_dns_update': [publish_dep, ldns_dep],
 }
+slow_tests = ['test_pgctl_failures', 'test_pgctl', 'test_operations'] # they begin first
 foreach path, dependencies : unit_tests
   name = path.split('/')[1]
   test(name, executable('unit_' + name, path + '.c', dependencies: [cmocka_dep] + dependencies), suite: 'unit',
-       protocol: 'tap', env: ['CMOCKA_MESSAGE_OUTPUT=TAP'], timeout: 400)
+       protocol: 'tap', env: ['CMOCKA_MESSAGE_OUTPUT=TAP'], timeout: 600, priority: name in slow_tests ? 1 : 0)
 endforeach

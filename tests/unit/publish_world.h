@@ -27,6 +27,7 @@ struct world {
     Observation seen[MEMBERS_MAX];
     struct facts facts;
     unsigned notices;
+    unsigned catch_ups;         /* rounds that the API has asked for */
     unsigned closed;            /* of the two parts */
     struct api_request request; /* the last one */
     struct api_answer answer;   /* what to answer */

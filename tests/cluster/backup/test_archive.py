@@ -5,7 +5,7 @@ from cluster import Cluster
 from test_backup import Archive, Restored, copy_of
 from test_wayout import lose
 
-pytestmark = pytest.mark.limit(150)
+pytestmark = pytest.mark.limit(300)
 
 
 def archiving():

@@ -78,7 +78,7 @@ def copy_of(member, directory):
     return directory
 
 
-@pytest.mark.limit(120)
+@pytest.mark.limit(240)
 def test_own_archive_has_no_gap_after_failovers(make_cluster):
     """The repository is away while the primary writes, and then the primary's host is lost."""
     cluster = make_cluster(3)

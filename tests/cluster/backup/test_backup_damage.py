@@ -15,7 +15,7 @@ import processes
 from cluster import give, postgres_programs
 from test_backup import archive_all
 from test_backup_requests import AT_CHECKPOINT
-from test_restore_interrupted import restore_that_has_stopped_the_cluster, slow_to_stop, write
+from test_restore_interrupted import restore_that_has_stopped_the_cluster, write
 
 
 def enable(cluster, retention):
@@ -234,7 +234,7 @@ def test_a_restore_that_is_given_up_costs_no_backup(make_cluster):
     member, (needed,) = cluster.standbys()[0], labels(old)
     moment = write(cluster, "DELETE FROM stock")
     archive_all(cluster)
-    with slow_to_stop(member), restore_that_has_stopped_the_cluster(member, moment), member.frozen():
+    with member.points.hold("stop: senders") as point, restore_that_has_stopped_the_cluster(member, moment), point.frozen():
         advice = cluster.wait(lambda: re.search(r"failover --to.*", old.ttorch("failover", check=False).stdout), 60,
                               "ttorch failover names a member")
         old.ttorch(*advice[0].split(), "--yes", timeout=60)

@@ -46,7 +46,7 @@ def option_in_force(member, name):
     return values.get("current", values.get("default"))
 
 
-@pytest.mark.limit(150)
+@pytest.mark.limit(300)
 def test_a_passphrase_encrypts(member):
     repository, other = new_repository(member, "encrypted"), new_repository(member, "other")
     assert "spelling" in refusal(member, repository, "repo1-cypher-pass=hush\n")

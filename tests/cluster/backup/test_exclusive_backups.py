@@ -7,7 +7,7 @@ from cluster import give
 from test_newer_versions import MAJOR
 from test_start import is_open
 
-pytestmark = [pytest.mark.limit(120), pytest.mark.skipif(MAJOR > 14, reason="only PostgreSQL 14 has them")]
+pytestmark = [pytest.mark.limit(240), pytest.mark.skipif(MAJOR > 14, reason="only PostgreSQL 14 has them")]
 
 
 def begin_backup(cluster):

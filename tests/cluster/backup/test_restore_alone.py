@@ -5,7 +5,7 @@ from cluster import give
 from test_backup_damage import enable
 
 
-@pytest.mark.limit(180)
+@pytest.mark.limit(360)
 def test_a_survivor_that_has_restarted(make_cluster):
     cluster = make_cluster(2, witness=True)
     member = enable(cluster, "repo1-retention-full=2")

@@ -33,17 +33,6 @@ def write(cluster, statement):
 
 
 @contextlib.contextmanager
-def slow_to_stop(member):
-    """Its PostgreSQL cannot shut down. So a restore there does not finish before the test has frozen the member."""
-    checkpointer = member.query("SELECT pid FROM pg_stat_activity WHERE backend_type = 'checkpointer'")
-    processes.send([checkpointer], signal.SIGSTOP)
-    try:
-        yield
-    finally:
-        processes.send([checkpointer], signal.SIGCONT)
-
-
-@contextlib.contextmanager
 def restore_that_has_stopped_the_cluster(member, moment):
     stops = member.log().count("back to a backup")
     command = member.command("ttorch", "--config", member.config, "backup", "restore", "--to-time", moment, "--yes")
@@ -76,8 +65,8 @@ def test_a_failover_undoes_the_restore(cluster):
     moment = write(cluster, "CREATE TABLE undone AS SELECT 1 AS id")
     old.query("DELETE FROM undone")
     archive_all(cluster)
-    with slow_to_stop(member), restore_that_has_stopped_the_cluster(member, moment) as restore:
-        with member.frozen():
+    with member.points.hold("stop: senders") as point, restore_that_has_stopped_the_cluster(member, moment) as restore:
+        with point.frozen():
             advice = cluster.wait(lambda: re.search(r"failover --to.*", old.ttorch("failover", check=False).stdout), 60,
                                   "ttorch failover names a member")
             assert "gives the restore up" in advice.string and "nothing is lost" not in advice.string
@@ -86,8 +75,7 @@ def test_a_failover_undoes_the_restore(cluster):
     assert restore.returncode == 1 and "a failover has undone the restore" in said, said
     cluster.wait_redundant(120)
     assert cluster.primary().query("SELECT count(*) FROM undone") == 0
-    # If the failover came before the swap, the restored data still waits, and the member would refuse another restore.
-    shutil.rmtree(member.directory / "data.next", ignore_errors=True)
+    shutil.rmtree(member.directory / "data.next")  # or this member would refuse the next test's restore
 
 
 @pytest.mark.limit(300)

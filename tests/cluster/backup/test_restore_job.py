@@ -49,7 +49,6 @@ def restore_that_fetches(member, table):
         os.close(slave)
         try:
             cluster.wait((gate / "began").exists, 60, "pgBackRest restores")
-            cluster.wait_applied(member)  # the tests ask the other members about the job
             yield run, terminal, gate / "go"
         finally:
             if run.poll() is None:

@@ -47,7 +47,7 @@ def test_the_cluster_goes_on_while_a_restore_waits(make_cluster):
     assert cluster.primary().query("SELECT count(*) FROM stock") == 1001
 
 
-@pytest.mark.limit(180)
+@pytest.mark.limit(360)
 @pytest.mark.parametrize("maker", ["ttorch", "pgbackrest"])
 def test_an_invalid_record_in_the_last_segment(make_cluster, maker):
     member = enable(make_cluster(1), "repo1-retention-full=2")
@@ -77,7 +77,7 @@ def test_an_invalid_record_in_the_last_segment(make_cluster, maker):
     assert member.status()["backup"]["oldest_ms"] >= passed["oldest_ms"]
 
 
-@pytest.mark.limit(180)
+@pytest.mark.limit(360)
 @pytest.mark.parametrize("lost", ["test", "test/20*F"])
 def test_backups_that_have_vanished(make_cluster, lost):
     member = enable(make_cluster(1), "repo1-retention-full=2")

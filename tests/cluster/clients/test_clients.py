@@ -252,7 +252,7 @@ def held_up(cluster, tmp_path_factory):
             yield busy
 
 
-@pytest.mark.limit(180)
+@pytest.mark.limit(360)
 @pytest.mark.parametrize("name", parameters(name for name in PAGES if name not in ONE_TIMEOUT_FOR_ALL | ONE_HOST))
 def test_first_host_is_silent(cluster, held_up, name):
     """It costs time, and nothing else."""
@@ -303,7 +303,7 @@ def test_the_urls_for_dns_refuse_a_former_primary(cluster, tmp_path, limit):
     assert done.stdout.split() == ["refused", "connected"]
 
 
-@pytest.mark.limit(120)
+@pytest.mark.limit(240)
 def test_pgbouncer_in_front_of_the_router(cluster, limit):
     """No member knows of it. It has the configuration that `ttorch` prints on a host with nothing but a router."""
     cluster.wait_redundant(60)

@@ -259,7 +259,6 @@ def test_updates_refused(served):
     assert "BADSIG" not in row_of(leader)["error"]
 
 
-@pytest.mark.limit(60)
 def test_killed_primary_and_no_quorum(served):
     """Comes last: the cluster is not whole afterwards."""
     old, epoch = served.primary(), served.epoch()

@@ -37,7 +37,7 @@ def cluster(of_file, limit):
     return of_file(lambda: Cluster(3), begin)
 
 
-@pytest.mark.limit(120)
+@pytest.mark.limit(240)
 @pytest.mark.parametrize("name", PROGRAMS)
 def test_program(cluster, tmp_path, name):
     file, command = PROGRAMS[name]

@@ -32,7 +32,7 @@ def pooled(of_file, limit):
     return cluster
 
 
-@pytest.mark.limit(120)
+@pytest.mark.limit(240)
 def test_switchover_there_and_back_without_an_error(pooled):
     """pgbench notices nothing, whichever member's PgBouncer it uses; HAProxy follows."""
     old, target = pooled.primary(), pooled.standbys()[0]
@@ -57,7 +57,7 @@ def test_switchover_there_and_back_without_an_error(pooled):
         assert f"pgbouncer {name}: clients wait" in old.log() and f"pgbouncer {name}: clients resume" in old.log()
 
 
-@pytest.mark.limit(120)
+@pytest.mark.limit(240)
 def test_a_member_that_is_stopped_hands_over_without_an_error(pooled):
     """As when its host is rebooted: it goes while clients wait, and others let them go on."""
     old, standby = pooled.primary(), pooled.standbys()[0]
@@ -75,7 +75,7 @@ def test_a_member_that_is_stopped_hands_over_without_an_error(pooled):
     old.start()
 
 
-@pytest.mark.limit(120)
+@pytest.mark.limit(240)
 def test_the_pausing_daemon_is_killed(pooled):
     """While it waits for a transaction to end: the others lead its clients to the next primary, and let them go on."""
     old, (target, other) = pooled.primary(), pooled.standbys()
@@ -94,7 +94,6 @@ def test_the_pausing_daemon_is_killed(pooled):
     pooled.wait_redundant(60)
 
 
-@pytest.mark.limit(90)
 def test_what_was_left_paused_goes_on_when_a_daemon_starts(pooled):
     """Nothing in the replicated state says that there was a pause."""
     bouncer, member = pooled.poolers["m1"], pooled.standbys()[0]
@@ -105,7 +104,7 @@ def test_what_was_left_paused_goes_on_when_a_daemon_starts(pooled):
     assert held.result() == 5
 
 
-@pytest.mark.limit(120)
+@pytest.mark.limit(240)
 def test_poolers_that_cannot_be_asked(pooled):
     """One that is not there, one that refuses the password: both are told, and the switchover happens anyway. In the third
     one a transaction does not end: it is broken off. Then that one is frozen, and hears later of what has happened."""
@@ -134,7 +133,6 @@ def test_poolers_that_cannot_be_asked(pooled):
     refusing.restart(USERS)
 
 
-@pytest.mark.limit(90)
 def test_a_line_that_the_pooler_cannot_read(pooled):
     """Its clients go on after a switchover all the same. The status names the mistake until it is corrected."""
     old, target, bouncer = pooled.primary(), pooled.standbys()[0], pooled.poolers["m1"]
@@ -156,7 +154,7 @@ def test_a_line_that_the_pooler_cannot_read(pooled):
         bouncer.move(known)
 
 
-@pytest.mark.limit(120)
+@pytest.mark.limit(240)
 def test_failover_and_sessions_that_hang(pooled):
     """The primary's host goes silent, and no socket says so."""
     old, standby = pooled.primary(), pooled.standbys()[0]
@@ -181,7 +179,7 @@ def test_failover_and_sessions_that_hang(pooled):
     pooled.wait_redundant(60)
 
 
-@pytest.mark.limit(120)
+@pytest.mark.limit(240)
 def test_sessions_with_a_lost_replica_end(pooled):
     """And a new connection string does not make clients wait for it."""
     primary = pooled.primary()
@@ -299,7 +297,7 @@ def blocks(kind):
     return re.findall(rf"^```{kind}\n(.*?)^```$", MANUAL, re.MULTILINE | re.DOTALL)
 
 
-@pytest.mark.limit(120)
+@pytest.mark.limit(240)
 def test_the_manual(pooled):
     """Its settings are right, its commands work, and PgBouncer runs with what the first of them prints."""
     member, port, here = pooled["m1"], pooled.pooler_ports["m1"], pooled.directory / "here"

@@ -182,7 +182,7 @@ def await_all(cluster, primary, seen):
     cluster.wait(look, 15, "every form names the new primary")
 
 
-@pytest.mark.limit(120)
+@pytest.mark.limit(240)
 def test_every_form_follows_a_failover(make_cluster):
     cluster = publish_everything(make_cluster(3)).bootstrap()
     old = cluster.primary()
@@ -215,7 +215,6 @@ def test_every_form_follows_a_failover(make_cluster):
     cluster.wait_redundant()
 
 
-@pytest.mark.limit(90)
 def test_without_quorum_nobody_is_named(make_cluster):
     cluster = publish_everything(make_cluster(3)).bootstrap()
     last = cluster.primary()
@@ -232,7 +231,6 @@ def test_without_quorum_nobody_is_named(make_cluster):
     check_api(last)
 
 
-@pytest.mark.limit(90)
 def test_what_cannot_be_published_is_told(make_cluster):
     """An unwritable path, a hook that is none, an occupied port: the rest goes on."""
     cluster = make_cluster(1)

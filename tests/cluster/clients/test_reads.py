@@ -146,7 +146,7 @@ FORMS = {
 }
 
 
-@pytest.mark.limit(120)
+@pytest.mark.limit(240)
 def test_sessions_are_spread_evenly(served):
     """Also with a libpq that takes the first host of each list."""
     served.wait(served.haproxy.leads_right, 30, "HAProxy leads to a replica")
@@ -231,7 +231,7 @@ def is_ended(connection):
     return False
 
 
-@pytest.mark.limit(120)
+@pytest.mark.limit(240)
 def test_a_replica_that_replays_nothing_serves_nobody(served):
     """PostgreSQL itself goes on to tell no lag. Status and load balancers say why the replica is left out."""
     stuck, good = served.standbys()
@@ -261,7 +261,7 @@ def test_a_replica_that_replays_nothing_serves_nobody(served):
     writer.close()
 
 
-@pytest.mark.limit(120)
+@pytest.mark.limit(240)
 def test_what_clients_meet_is_told(served):
     """Refused logins, and the query for which a replay waits; `ttorch check` has it, too."""
     primary, replica = served.primary(), served.standbys()[0]

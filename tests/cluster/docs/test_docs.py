@@ -22,13 +22,14 @@ def tour():
     return [line[2:] for block in blocks for line in block.splitlines() if line.startswith("$ ")]
 
 
-@pytest.mark.limit(180)
+@pytest.mark.limit(360)
 def test_tour():
     assert len(tour()) > 8
     directory = pathlib.Path(tempfile.mkdtemp(prefix="tour-", dir="/tmp"))
     directory.rmdir()  # the demo makes it
     script = "\n".join(["set -euo pipefail", *(f"echo '#### {number}'\n{command}" for number, command in enumerate(tour()))])
-    script = script.replace("/tmp/tour", str(directory)).replace("$PWD/build/cli", str(BUILD / "cli"))
+    script = script.replace("/tmp/tour", str(directory)).replace("$PWD/build-demo/cli", str(BUILD / "cli"))
+    script = script.replace("./dev demo", f"{BUILD}/cli/ttorch demo")  # a test compiles nothing beside other clusters
     try:
         done = subprocess.run(["timeout", "-k", "5", "500", "/bin/bash", "-c", script], cwd=SOURCE,
                               stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False)

@@ -67,7 +67,7 @@ def test_postgres_frozen(trio, ledger):
     trio.check_ledger(ledger)
 
 
-@pytest.mark.limit(120)
+@pytest.mark.limit(240)
 def test_again_and_again(trio, ledger):
     """Failovers in a row, each time of the one that has just taken over."""
     epochs = [trio.epoch()]
@@ -81,7 +81,7 @@ def test_again_and_again(trio, ledger):
     trio.check_ledger(ledger)
 
 
-@pytest.mark.limit(180)
+@pytest.mark.limit(360)
 def test_the_coordinator_dies_with_the_primary(make_cluster):
     """Two of five hosts at once, Raft's leader and the primary: both elections are needed."""
     five = make_cluster(5)

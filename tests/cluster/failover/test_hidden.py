@@ -12,7 +12,7 @@ def port_reached(dsn):
         return connection.info.port
 
 
-@pytest.mark.limit(120)
+@pytest.mark.limit(240)
 def test_readers_get_past_a_hidden_primary(make_cluster):
     """The primary crashes while the other daemons hang. Their servers still answer."""
     cluster = make_cluster(3).bootstrap()

@@ -284,7 +284,7 @@ def test_a_standby_was_cut_off_at_the_beginning_of_the_new_timeline(pair):
     assert standby.log().count("it must be rewound") == rewinds
 
 
-@pytest.mark.limit(120)
+@pytest.mark.limit(240)
 @pytest.mark.parametrize("is_stop_heard", [True, False], ids=["ttorch stop", "ttorchd stops first"])
 def test_async_waits_for_a_primary_that_ran_by_hand(make_cluster, is_stop_heard):
     """The standby answers long before it, and seems to lack nothing."""

@@ -48,7 +48,7 @@ def history(cluster):
     return cluster.primary().get("/v1/history")["history"]
 
 
-@pytest.mark.limit(180)
+@pytest.mark.limit(360)
 def test_killed_primary_shows_nothing_that_is_undone(trio):
     """Eight writers, and a reader on each member. When a killed primary comes back, nobody sees the commits that only it
     has: it is rewound before it lets anybody in."""
@@ -69,7 +69,8 @@ def test_killed_primary_shows_nothing_that_is_undone(trio):
 
 
 @pytest.mark.parametrize("loses_power", [False, True], ids=["PostgreSQL killed", "host lost for a while"])
-@pytest.mark.limit(180)
+@pytest.mark.limit(360)
+@pytest.mark.short_periods
 def test_busy_primary_is_rewound(make_cluster, loses_power):
     """A rewind begins at the last checkpoint that both had. Where much is written that was gigabytes of WAL ago: who had not
     kept it would have to clone, for hours if the data is large."""
@@ -81,7 +82,7 @@ def test_busy_primary_is_rewound(make_cluster, loses_power):
     writer.start()
     old.query("CHECKPOINT")  # much is written between its beginning and its end
     writer.join()
-    time.sleep(11)  # slots are looked at every ten seconds, and may give back what was written before
+    cluster.settle("slots")  # a round may give back what was written before
     epoch = cluster.epoch()
     diverge(old)
     if loses_power:
@@ -94,7 +95,7 @@ def test_busy_primary_is_rewound(make_cluster, loses_power):
         new.query("CHECKPOINT")
         new.query("SELECT pg_switch_wal()")
     if loses_power:
-        time.sleep(11)
+        cluster.settle("slots")
         new.query("CHECKPOINT")
         old.start()
     cluster.wait_redundant(60)
@@ -111,7 +112,7 @@ def answer(member):
         return str(error)
 
 
-@pytest.mark.limit(180)
+@pytest.mark.limit(360)
 def test_undecided_primary_lets_nobody_in(make_cluster):
     """The only standby is gone, and `strict` waits for it. The primary falls, and has commits that nobody acknowledged:
     it is chosen again, and shown to nobody before its new epoch is open."""

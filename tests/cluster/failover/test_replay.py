@@ -39,7 +39,7 @@ CONFLICTS = {
 
 
 @pytest.mark.parametrize("before, reads, writes, waits_for", CONFLICTS.values(), ids=CONFLICTS)
-@pytest.mark.limit(120)
+@pytest.mark.limit(240)
 def test_a_report_does_not_hold_up_a_failover(make_cluster, before, reads, writes, waits_for):
     """Only who stands in the way of the replay is ended, and only once the primary is gone."""
     cluster = make_cluster(3, postgresql={"parameters": PATIENT}).bootstrap()
@@ -98,7 +98,7 @@ class SlowReplay:
             self.thread.join()
 
 
-@pytest.mark.limit(120)
+@pytest.mark.limit(240)
 def test_only_who_is_chosen_has_to_replay(make_cluster):
     """Both standbys have all WAL when the primary dies in a bulk load, and one of them has replayed nothing of it."""
     # A test write at the moment of the kill could reach only the slow standby, which would then have the most WAL.
@@ -121,7 +121,7 @@ def test_only_who_is_chosen_has_to_replay(make_cluster):
     cluster.wait_redundant(60)
 
 
-@pytest.mark.limit(120)
+@pytest.mark.limit(240)
 def test_status_says_what_a_takeover_would_cost(trio):
     """Little, until both standbys have much to replay, and again once they have done it."""
     def time_ms():
@@ -154,7 +154,7 @@ def replays_with(primary, standby, value):
         return False  # it restarts
 
 
-@pytest.mark.limit(180)
+@pytest.mark.limit(360)
 def test_more_connections_on_the_primary(make_cluster):
     """PostgreSQL pauses the replay for ever. The standbys start again with as much, and never both at once."""
     cluster = make_cluster(3).bootstrap()
@@ -174,7 +174,7 @@ def test_more_connections_on_the_primary(make_cluster):
     assert not any("none" in entry["reason"] for entry in rules)
 
 
-@pytest.mark.limit(180)
+@pytest.mark.limit(360)
 def test_more_connections_while_a_standby_was_away(make_cluster):
     """Its WAL tells on the way that the primary has more now, and PostgreSQL gives up: it is started with as much at once."""
     cluster = make_cluster(3).bootstrap()
@@ -193,7 +193,7 @@ def test_more_connections_while_a_standby_was_away(make_cluster):
     assert "start failed" not in away.log()
 
 
-@pytest.mark.limit(180)
+@pytest.mark.limit(360)
 def test_more_connections_and_one_standby(make_cluster):
     """Its restart would leave commits without a standby: it says what to type."""
     cluster = make_cluster(2, witness=True)

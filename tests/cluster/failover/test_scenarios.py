@@ -137,7 +137,7 @@ def test_defaults_of_the_superuser_change_nothing(make_cluster):
     cluster.wait_redundant(60)
 
 
-@pytest.mark.limit(120)
+@pytest.mark.limit(240)
 def test_slots_of_users(make_cluster):
     """Those that users have made are theirs. They are on the member where they were made, before and after a failover."""
     # A test write at the moment of the kill could miss the standby. The rewind would then remove the slots.
@@ -164,7 +164,7 @@ def test_slots_of_users(make_cluster):
     assert old.query(theirs) == "theirs theirs_logical"
 
 
-@pytest.mark.limit(120)
+@pytest.mark.limit(240)
 def test_postgres_that_does_not_start(trio, ledger):
     """Another one takes over, the member says what is wrong, and follows once that is repaired."""
     old = trio.primary()
@@ -180,7 +180,7 @@ def test_postgres_that_does_not_start(trio, ledger):
     trio.check_ledger(ledger)
 
 
-@pytest.mark.limit(120)
+@pytest.mark.limit(240)
 def test_priority_0_is_never_promoted(make_cluster):
     """It votes, acknowledges, and stays a standby: at the bootstrap, after a failover, and when asked."""
     cluster = make_cluster(3)

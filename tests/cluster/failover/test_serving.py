@@ -233,7 +233,7 @@ def test_join_checks_the_host_first(cluster):
     primary.ttorch("member", "remove", "m4", "--yes")
 
 
-@pytest.mark.limit(150)
+@pytest.mark.limit(300)
 def test_a_standby_with_another_processor_is_passed_over(cluster):
     """Under setarch, the kernel names another architecture."""
     primary, (foreign, other) = cluster.primary(), cluster.standbys()
@@ -275,7 +275,7 @@ def test_damaged_pages_count_until_a_clone(cluster):
     wait_until_solved(cluster, damaged, "damaged_pages")
 
 
-@pytest.mark.limit(180)
+@pytest.mark.limit(360)
 def test_the_hosts_are_upgraded_as_the_page_says(cluster):
     page = (SOURCE / "docs/OS_UPGRADE.md").read_text(encoding="utf-8")
     (cluster.directory / "refresh.sql").write_text(re.search(r"```sql\n(.*?)```", page, re.DOTALL)[1])

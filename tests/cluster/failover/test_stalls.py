@@ -17,7 +17,7 @@ from cluster import PASSWORD, Cluster, Member, as_user, free_ports, give, postgr
 from poolers import PgBouncer
 from test_strangers import command_of
 
-pytestmark = pytest.mark.limit(150)
+pytestmark = pytest.mark.limit(300)
 
 STALL = 7  # seconds; ttorch gives up a silent standby after 5
 ROWS = 40_000  # of 1 kB: more than the kernel's buffers take

@@ -24,7 +24,7 @@ def check_returns(cluster, commit):
     cluster.wait(lambda: not commit.is_alive(), 10, "the commit returns")
 
 
-@pytest.mark.limit(180)
+@pytest.mark.limit(360)
 def test_strict_from_the_first_commit_on_and_after_a_restore(make_cluster):
     cluster = make_cluster(1, durability="strict").start()
     cluster.wait(lambda: "every commit on m1 waits" in cluster.members[0].ttorch("doctor", check=False).stdout, 30,

@@ -4,7 +4,7 @@ import pytest
 WRITTEN = 12_000_000  # more than the kernel's buffers take: the standby can still read those after the primary's death
 
 
-@pytest.mark.limit(120)
+@pytest.mark.limit(240)
 def test_a_restarted_witness_remembers_what_the_standby_lacks(make_cluster):
     """The standby is off, and its own memory could only say that it lacks nothing."""
     cluster = make_cluster(2, witness=True, durability="async", max_loss="1MB", lease="1s").start()

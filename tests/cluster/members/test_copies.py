@@ -21,7 +21,7 @@ def settings_of(port):
         return dict(cursor.fetchall())
 
 
-@pytest.mark.limit(150)
+@pytest.mark.limit(300)
 def test_a_copy_has_nothing_to_do_with_its_member(trio):
     """It is started as any PostgreSQL, while its member runs and while it is off: it uses its own files, and follows
     nobody. So it acknowledges no commit in the name of the member."""
@@ -46,7 +46,7 @@ def test_a_copy_has_nothing_to_do_with_its_member(trio):
     trio.wait_redundant(60)
 
 
-@pytest.mark.limit(120)
+@pytest.mark.limit(240)
 def test_a_copy_that_an_older_release_has_made(trio):
     """Its postgresql.conf includes ttorch's settings. They do not lead to the member's data."""
     standby, copy = trio.standbys()[0], trio.directory / "older"

@@ -9,7 +9,7 @@ from cluster import as_user, postgres_programs
 from test_histories import pg_ctl, write_alone
 
 
-@pytest.mark.limit(120)
+@pytest.mark.limit(240)
 def test_the_primary_is_lost_during_a_reclone(make_cluster):
     """The last commits are on the primary, and on the member that is being cloned from a standby that lacks them."""
     cluster = make_cluster(3, replication={"clone_rate": "50MB"}).bootstrap()
@@ -42,7 +42,7 @@ def test_a_cancelled_reclone_keeps_the_data(trio):
     trio.wait(lambda: not (cloned.directory / "data.new").exists(), 10, "the unfinished copy is removed")
 
 
-@pytest.mark.limit(120)
+@pytest.mark.limit(240)
 def test_a_promoted_standby_is_replaced_only_after_it_has_left_the_rule(trio, ledger):
     standby = trio.standbys()[0]
     before = len(standby.log())
@@ -64,7 +64,7 @@ def put_back_during_a_reclone(cloned, saved):
     cluster.wait(lambda: "reclone of" in cloned.log() and not primary.status()["jobs"], 60, "the job ends")
 
 
-@pytest.mark.limit(120)
+@pytest.mark.limit(240)
 def test_a_reclone_keeps_a_directory_that_is_put_back_meanwhile(make_cluster):
     """The operator has confirmed the removal of another one."""
     cluster = make_cluster(2, witness=True).bootstrap()
@@ -82,7 +82,7 @@ def test_a_reclone_keeps_a_directory_that_is_put_back_meanwhile(make_cluster):
     assert list(cloned.directory.glob("data*/only_here"))
 
 
-@pytest.mark.limit(120)
+@pytest.mark.limit(240)
 def test_a_reclone_keeps_a_copy_of_the_same_directory_that_is_put_back_meanwhile(make_cluster):
     """Its label is the same."""
     cluster = make_cluster(2, witness=True).bootstrap()
@@ -98,7 +98,7 @@ def test_a_reclone_keeps_a_copy_of_the_same_directory_that_is_put_back_meanwhile
     assert list(cloned.directory.glob("data.before-*/only_here"))
 
 
-@pytest.mark.limit(120)
+@pytest.mark.limit(240)
 def test_a_directory_that_runs_by_hand_during_its_clone_is_kept(make_cluster):
     """Its first commits were set aside before the clone began. The later ones are only in the directory."""
     cluster = make_cluster(3).bootstrap()

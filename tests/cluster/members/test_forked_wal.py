@@ -12,7 +12,7 @@ def lsn(text):
     return int(high, 16) << 32 | int(low, 16)
 
 
-@pytest.mark.limit(120)
+@pytest.mark.limit(240)
 @pytest.mark.parametrize("lost", ["one page", "the rest"])
 def test_the_first_segment_of_a_timeline_is_incomplete(make_cluster, lost):
     cluster = make_cluster(3).bootstrap()

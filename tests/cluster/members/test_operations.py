@@ -11,7 +11,7 @@ def started(cluster):
     return {member.name: member.query("SELECT pg_postmaster_start_time()::text") for member in cluster.data_members}
 
 
-@pytest.mark.limit(120)
+@pytest.mark.limit(240)
 def test_all_restart_in_turn(trio, ledger):
     """The primary last, after another one took over; and the coordinator's daemon dies in the middle of it."""
     before, old = started(trio), trio.primary()
@@ -28,7 +28,7 @@ def test_all_restart_in_turn(trio, ledger):
     trio.check_ledger(ledger)
 
 
-@pytest.mark.limit(120)
+@pytest.mark.limit(240)
 def test_a_restart_says_what_it_waits_for(trio):
     """One standby is away. Then the other one is needed."""
     primary, (away, other) = trio.primary(), trio.standbys()
@@ -46,7 +46,7 @@ def test_a_restart_says_what_it_waits_for(trio):
     assert started(trio) == before
 
 
-@pytest.mark.limit(120)
+@pytest.mark.limit(240)
 def test_maintenance_of_the_primary(trio, ledger):
     old = trio.primary()
     assert "takes over first" in old.ttorch("maintenance", old.name, "--yes")
@@ -61,7 +61,7 @@ def test_maintenance_of_the_primary(trio, ledger):
     trio.check_ledger(ledger)
 
 
-@pytest.mark.limit(120)
+@pytest.mark.limit(240)
 def test_a_member_without_a_majority_says_so(trio):
     """Its status is not fresh either, but no lease of its own has ended."""
     alone = trio.standbys()[0]
@@ -76,7 +76,7 @@ def test_a_member_without_a_majority_says_so(trio):
     trio.wait_redundant(60)
 
 
-@pytest.mark.limit(120)
+@pytest.mark.limit(240)
 def test_nothing_happens_in_a_pause(trio, ledger):
     """ttorchd is stopped on every host, and PostgreSQL runs on. One that dies stays down until the pause ends."""
     old, (standby, _) = trio.primary(), trio.standbys()

@@ -33,7 +33,7 @@ def started(member):
     return member.query("SELECT pg_postmaster_start_time()::text")
 
 
-@pytest.mark.limit(150)
+@pytest.mark.limit(300)
 def test_each_server_is_stopped_checked_and_started(trio, ledger):
     """The primary writes again under the rule, and its guard has the deadline of the pause: it runs without any daemon."""
     primary, (first, second) = trio.primary(), trio.standbys()
@@ -82,7 +82,7 @@ def test_each_server_is_stopped_checked_and_started(trio, ledger):
     trio.check_ledger(ledger)
 
 
-@pytest.mark.limit(150)
+@pytest.mark.limit(300)
 def test_servers_that_were_started_by_hand_are_taken_back(trio, ledger):
     """By `ttorch start` during the pause, and by `ttorch resume`."""
     primary, (first, second) = trio.primary(), trio.standbys()
@@ -105,7 +105,7 @@ def test_servers_that_were_started_by_hand_are_taken_back(trio, ledger):
     trio.check_ledger(ledger)
 
 
-@pytest.mark.limit(150)
+@pytest.mark.limit(300)
 def test_the_end_of_a_pause_waits_for_pg_checksums(trio, ledger):
     """A start would write pages that the program has already passed."""
     primary, (standby, _) = trio.primary(), trio.standbys()
@@ -125,7 +125,7 @@ def test_the_end_of_a_pause_waits_for_pg_checksums(trio, ledger):
     trio.check_ledger(ledger)
 
 
-@pytest.mark.limit(150)
+@pytest.mark.limit(300)
 def test_a_standby_whose_wal_was_reset_is_cloned_as_the_error_says(trio):
     primary, (standby, _) = trio.primary(), trio.standbys()
     primary.ttorch("pause", "1h")
@@ -139,7 +139,7 @@ def test_a_standby_whose_wal_was_reset_is_cloned_as_the_error_says(trio):
     trio.wait_redundant(60)
 
 
-@pytest.mark.limit(150)
+@pytest.mark.limit(300)
 @pytest.mark.parametrize("lost", [False, True], ids=["PostgreSQL dies", "the host is lost"])
 def test_a_pause_ends_on_time_although_all_daemons_restart(trio, ledger, lost):
     primary, (standby, _) = trio.primary(), trio.standbys()
@@ -166,7 +166,7 @@ def test_a_pause_ends_on_time_although_all_daemons_restart(trio, ledger, lost):
     trio.check_ledger(ledger)
 
 
-@pytest.mark.limit(150)
+@pytest.mark.limit(300)
 def test_an_operator_ends_the_pause_of_a_primary_that_is_off(trio, ledger):
     primary, (standby, _) = trio.primary(), trio.standbys()
     primary.ttorch("pause", "7d")
@@ -187,7 +187,7 @@ def test_an_operator_ends_the_pause_of_a_primary_that_is_off(trio, ledger):
     trio.check_ledger(ledger)
 
 
-@pytest.mark.limit(150)
+@pytest.mark.limit(300)
 def test_servers_that_were_promoted_by_hand_are_stopped(trio, ledger):
     """Both still run at the end of the pause: a standby under its guard, and the primary without one."""
     primary, (standby, _) = trio.primary(), trio.standbys()

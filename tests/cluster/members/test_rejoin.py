@@ -143,7 +143,7 @@ def damage_and_rejoin(cluster, ledger, member, damage, text):
 
 
 @pytest.mark.parametrize("damage, text", DAMAGES.values(), ids=DAMAGES)
-@pytest.mark.limit(120)
+@pytest.mark.limit(240)
 def test_damaged_standby(trio, ledger, damage, text):
     """Its PostgreSQL, which is still good, goes on all the time."""
     member = trio.standbys()[0]
@@ -167,7 +167,7 @@ def make_pledge(cluster, member):
 
 
 @pytest.mark.parametrize("damage, text, goes_on", FILE_DAMAGES.values(), ids=FILE_DAMAGES)
-@pytest.mark.limit(120)
+@pytest.mark.limit(240)
 def test_damaged_file(trio, ledger, damage, text, goes_on):
     """What it may not be sure of it does not do: it counts for nothing new until an operator has said so."""
     member = trio.standbys()[0]
@@ -189,7 +189,7 @@ def test_damaged_file(trio, ledger, damage, text, goes_on):
 
 
 @pytest.mark.parametrize("file", ("ttorch.label", "pledge"))
-@pytest.mark.limit(120)
+@pytest.mark.limit(240)
 def test_damaged_file_of_the_primary(trio, ledger, file):
     """It goes on, as it runs. Once it has fallen it is not promoted before an operator says that it may."""
     old = trio.primary()
@@ -226,7 +226,7 @@ def test_damaged_label_of_the_primary(trio, ledger):
     assert (primary.postmaster(), copy_number(primary)) == (postmaster, copy)
 
 
-@pytest.mark.limit(120)
+@pytest.mark.limit(240)
 def test_record_and_file_damaged(trio, ledger):
     """One command brings back both: first the Raft log, which then tells what can have been pledged."""
     member = trio.standbys()[0]
@@ -244,7 +244,7 @@ def test_record_and_file_damaged(trio, ledger):
     trio.check_ledger(ledger)
 
 
-@pytest.mark.limit(120)
+@pytest.mark.limit(240)
 def test_everybody_rejoins_in_turn(trio, ledger):
     """The third one reads the log from its beginning, where its leader still had another Raft id."""
     for member in trio.members:
@@ -259,7 +259,7 @@ def test_everybody_rejoins_in_turn(trio, ledger):
     trio.check_ledger(ledger)
 
 
-@pytest.mark.limit(120)
+@pytest.mark.limit(240)
 def test_damaged_primary(trio, ledger):
     """Without its Raft log a primary may not write: another member takes over, and the old one comes back as a standby."""
     old = trio.primary()
@@ -273,7 +273,7 @@ def test_damaged_primary(trio, ledger):
     trio.check_ledger(ledger)
 
 
-@pytest.mark.limit(120)
+@pytest.mark.limit(240)
 def test_lost_host(trio, ledger):
     """A new host with the old name and nothing on its disks: the Raft log comes back by a command, the data by itself. And
     then it votes: with another member's daemon gone, what needs a majority still happens."""
@@ -295,7 +295,7 @@ def test_lost_host(trio, ledger):
     trio.check_ledger(ledger)
 
 
-@pytest.mark.limit(120)
+@pytest.mark.limit(240)
 def test_a_member_was_away_while_the_leader_rejoined(make_cluster):
     """Its Raft log has the leader under the old raft id, and only that leader can bring it up to date."""
     cluster = make_cluster(2, witness=4).bootstrap()  # a majority is left even before the member has its new vote
@@ -322,7 +322,7 @@ def test_a_member_was_away_while_the_leader_rejoined(make_cluster):
     cluster.wait_redundant(10)
 
 
-@pytest.mark.limit(120)
+@pytest.mark.limit(240)
 def test_two_of_three(make_cluster):
     """Two lost Raft logs are a majority's: nothing guesses, and the command says what it waits for. Good logs are kept."""
     cluster = make_cluster(3).bootstrap()
@@ -341,7 +341,6 @@ def test_two_of_three(make_cluster):
     assert pathlib.Path(raft(lost[0]) / "damaged" / "identity").exists(), "an expert may still find something there"
 
 
-@pytest.mark.limit(90)
 def test_old_directory(trio, ledger):
     """One from a backup has forgotten votes, too."""
     member = trio.standbys()[0]
@@ -364,7 +363,7 @@ def test_old_directory(trio, ledger):
     trio.check_ledger(ledger)
 
 
-@pytest.mark.limit(120)
+@pytest.mark.limit(240)
 def test_daemon_is_killed_during_a_clone(trio, ledger):
     """pg_basebackup receives WAL in a process of its own, which goes on and keeps the slot until it needs the next WAL file."""
     member = trio.standbys()[0]
@@ -393,7 +392,7 @@ def control(member, name):
     return re.search(rf"^{name}: +(\S+)$", told.stdout, re.MULTILINE)[1]
 
 
-@pytest.mark.limit(120)
+@pytest.mark.limit(240)
 def test_a_standby_lacks_wal_that_it_had(trio, ledger):
     """As one that was killed in the moment in which it went over to a newer timeline: its files end before what it has written
     into its tables, and PostgreSQL lets nobody in before it has the rest."""

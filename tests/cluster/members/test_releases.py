@@ -21,7 +21,7 @@ def reasons(member):
     return [entry["reason"] for entry in history["history"]] if history else []
 
 
-@pytest.mark.limit(150)
+@pytest.mark.limit(300)
 def test_one_after_the_other(make_cluster):
     """Under load. The leader is upgraded first, so that the later release leads while an older one is there, and while it is
     off. The new command is used as soon as all know it, and once. Who goes back to the older release then is refused."""

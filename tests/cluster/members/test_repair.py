@@ -12,7 +12,7 @@ import processes
 from cluster import give
 
 
-@pytest.mark.limit(120)
+@pytest.mark.limit(240)
 def test_slot_and_wal_are_gone(make_cluster):
     """What the standby still needs is nowhere: it is cloned."""
     cluster = make_cluster(3, postgresql={"parameters": {"min_wal_size": "32MB", "max_wal_size": "48MB",
@@ -151,7 +151,7 @@ def checkpoint_across_segments(member):
     return redo
 
 
-@pytest.mark.limit(120)
+@pytest.mark.limit(240)
 @pytest.mark.parametrize("logged", ["here", "elsewhere"])
 def test_wal_for_a_rewind_is_gone(make_cluster, logged):
     """From where the histories part it is all there, but not from where recovery begins, before the last checkpoint that
@@ -185,7 +185,7 @@ def counts(cluster):
     return {member.name: member.query("SELECT count(*) FROM held") for member in cluster.data_members}
 
 
-@pytest.mark.limit(180)
+@pytest.mark.limit(360)
 def test_tablespaces(make_cluster):
     """They go through clones, failovers and rewinds. Here all members have them in one place, which no other cluster
     does: each has a directory of its own below it, and what a clone leaves behind goes."""

@@ -14,7 +14,7 @@ from cluster import as_user, free_ports, give, postgres_programs
 from steady import Steady
 from test_strangers import command_of, ctl, pid_in
 
-pytestmark = pytest.mark.limit(180)
+pytestmark = pytest.mark.limit(360)
 
 
 def in_production(member):
@@ -269,7 +269,7 @@ def test_in_and_out_again(make_cluster):
     assert sizes[1] == sizes[2]
 
 
-@pytest.mark.limit(150)
+@pytest.mark.limit(300)
 def test_out_and_in_again_loses_and_revives_nothing(make_cluster):
     """A dump beside ttorchd's files, the settings of the archive, and a line of pg_hba.conf that was removed."""
     cluster = make_cluster(1)

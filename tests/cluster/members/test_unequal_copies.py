@@ -8,7 +8,7 @@ from byhand import run
 from cluster import postgres_programs
 
 
-@pytest.mark.limit(150)
+@pytest.mark.limit(300)
 def test_a_member_without_checksums_is_cloned_instead_of_rewound(trio):
     standby = trio.standbys()[0]
     standby.stop()
@@ -25,7 +25,7 @@ def test_a_member_without_checksums_is_cloned_instead_of_rewound(trio):
     assert standby.query("SHOW data_checksums") == "on"
 
 
-@pytest.mark.limit(150)
+@pytest.mark.limit(300)
 def test_a_clone_that_lacks_a_linked_database_replaces_nothing(trio):
     primary, cloned = trio.primary(), trio.standbys()[0]
     before = (cloned.pgdata / "global" / "pg_control").stat().st_ino
@@ -44,7 +44,7 @@ def test_a_clone_that_lacks_a_linked_database_replaces_nothing(trio):
     primary.query("DROP DATABASE moved WITH (FORCE)")
 
 
-@pytest.mark.limit(150)
+@pytest.mark.limit(300)
 def test_an_operators_copies_beside_the_data_stay(trio):
     primary, member = trio.primary(), trio.standbys()[0]
     copies = [member.directory / name for name in ("data.old", "data.new")]
@@ -73,7 +73,7 @@ def test_psql_takes_the_database_from_either_side(trio):
     primary.query('DROP DATABASE "it\'s a=b" WITH (FORCE)')
 
 
-@pytest.mark.limit(150)
+@pytest.mark.limit(300)
 def test_a_member_that_never_finishes_its_start_is_cloned_on_request(trio):
     """The probe's query needs this index, and a login does not."""
     primary, damaged = trio.primary(), trio.standbys()[0]
@@ -86,7 +86,7 @@ def test_a_member_that_never_finishes_its_start_is_cloned_on_request(trio):
     trio.wait_redundant(60)
 
 
-@pytest.mark.limit(150)
+@pytest.mark.limit(300)
 def test_commits_by_hand_beyond_the_limit_keep_the_whole_directory(trio):
     primary, promoted = trio.primary(), trio.standbys()[0]
     promoted.write_config(postgresql={"diverged_keep": "64MB"})

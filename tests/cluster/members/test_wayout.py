@@ -11,7 +11,7 @@ from cluster import give
 from test_founding import writes
 
 
-@pytest.mark.limit(180)
+@pytest.mark.limit(360)
 def test_failover_with_loss(make_cluster):
     """Two of three data directories are lost, and the third lacks what was acknowledged last: nobody becomes primary
     until a person accepts that loss, and never with a larger one."""
@@ -57,7 +57,7 @@ def test_failover_with_loss(make_cluster):
     assert any(entry["lost_bytes"] >= loss["lost_bytes"] for entry in survivor.get("/v1/history")["history"])
 
 
-@pytest.mark.limit(180)
+@pytest.mark.limit(360)
 def test_a_backup_is_put_back(make_cluster):
     """All data directories are lost. With a backup in one of them the cluster goes on from there, once somebody says so."""
     cluster = make_cluster(3).bootstrap()

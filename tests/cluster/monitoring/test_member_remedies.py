@@ -86,7 +86,7 @@ CASES = [
 ]
 
 
-@pytest.mark.limit(180)
+@pytest.mark.limit(360)
 @pytest.mark.parametrize(("kind", "cause"), CASES, ids=[f"{kind}-{cause.__name__}" for kind, cause in CASES])
 def test_the_remedy_ends_the_problem(cluster, kind, cause):
     check_remedy(cluster, kind, cause)

@@ -53,7 +53,7 @@ def wait_counted(member, role):
     member.cluster.wait(is_counted, 30, f"the login of {role} is reported")
 
 
-@pytest.mark.limit(150)
+@pytest.mark.limit(300)
 def test_alerts_reach_each_service(member):
     """Each new service gets the open alert, whether the former one has taken it or not."""
     wait = member.cluster.wait

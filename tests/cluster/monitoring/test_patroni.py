@@ -69,7 +69,7 @@ def expect_duties(cluster):
         expect(member, OK, "node_tl_has_changed", "--timeline", str(cluster.status()["timeline"]))
 
 
-@pytest.mark.limit(180)
+@pytest.mark.limit(360)
 def test_every_service(monitored):
     standby, other = monitored.standbys()
     settings = config_hash(standby)

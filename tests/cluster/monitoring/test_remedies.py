@@ -176,7 +176,7 @@ def check_remedy(cluster, kind, cause):
     cluster.wait(lambda: find_condition(primary, kind) is None, 60, f"{kind} has ended")
 
 
-@pytest.mark.limit(180)
+@pytest.mark.limit(360)
 @pytest.mark.parametrize(("kind", "cause"), CASES, ids=[f"{kind}-{cause.__name__}" for kind, cause in CASES])
 def test_the_remedy_ends_the_condition(make_cluster, kind, cause):
     check_remedy(make_cluster(3).bootstrap(), kind, cause)

@@ -68,7 +68,7 @@ def test_what_is_checked(make_cluster):
     assert "replication.password_file is missing: without key_file, standbys need a password" in certified.complaint(member)
 
 
-@pytest.mark.limit(120)
+@pytest.mark.limit(240)
 def test_members(make_cluster):
     """Nobody speaks for another. A certificate that runs out is told, and renewed while a client writes."""
     cluster = make_cluster(3, observers=1)
@@ -93,7 +93,7 @@ def test_members(make_cluster):
     cluster.check_ledger(ledger)
 
 
-@pytest.mark.limit(120)
+@pytest.mark.limit(240)
 def test_from_the_key_to_certificates(make_cluster):
     """While a client writes: new settings on every host, and a reload. Then each daemon connects anew, with what it has now."""
     cluster = make_cluster(3).bootstrap()

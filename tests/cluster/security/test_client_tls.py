@@ -153,7 +153,7 @@ client.connect().then(() => "connected", error => error.code).then(result => { c
 """
 
 
-@pytest.mark.limit(180)
+@pytest.mark.limit(360)
 def test_clients_verify_through_a_router(pair):
     with RouterHost(pair, "app1") as host:
         printed = pair.wait(lambda: "verify-full" in (now := host.join(host.ports())) and now, 30, "the URLs verify")
@@ -187,7 +187,7 @@ def test_clients_verify_through_a_router(pair):
             pair.members[0].ttorch("config", "unset", "--yes", "publish.router_host")
 
 
-@pytest.mark.limit(180)
+@pytest.mark.limit(360)
 def test_renewal_and_expiry(pair):
     issue(pair, "ending", days=1)
     link(pair, "ending", "key")

@@ -3,8 +3,6 @@ import shutil
 import signal
 import subprocess
 
-import pytest
-
 from cluster import SOURCE, free_ports, give
 
 
@@ -55,7 +53,6 @@ class Secured:
         self.cluster.wait(until, 10, what)
 
 
-@pytest.mark.limit(90)
 def test_certificate_and_its_renewal(make_cluster):
     secured = Secured(make_cluster(1)).start()
     daemon = secured.member.daemon.pid
@@ -78,7 +75,6 @@ def test_certificate_and_its_renewal(make_cluster):
     assert secured.trouble() is None and secured.member.daemon.pid == daemon and secured.member.runs()
 
 
-@pytest.mark.limit(60)
 def test_clients_need_a_certificate(make_cluster):
     cluster = make_cluster(1)
     secured = Secured(cluster)

@@ -21,7 +21,7 @@ def check_restore_with_private_settings(member):
     assert "4711" in dump.read_text(encoding="utf-8")
 
 
-@pytest.mark.limit(180)
+@pytest.mark.limit(360)
 def test_a_command_does_not_mix_two_clusters(make_cluster):
     here, other = make_cluster(1).bootstrap().primary(), make_cluster(1).bootstrap().primary()
     repository = here.cluster.directory / "repository"

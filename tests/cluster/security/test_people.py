@@ -40,7 +40,7 @@ class People:
         return subprocess.run(member.command("ttorch", *words), capture_output=True, text=True, timeout=60, check=False)
 
 
-@pytest.mark.limit(120)
+@pytest.mark.limit(240)
 def test_a_token_is_good_everywhere_until_it_is_revoked(make_cluster):
     people = People(make_cluster(3))
     cluster = people.cluster
@@ -56,7 +56,6 @@ def test_a_token_is_good_everywhere_until_it_is_revoked(make_cluster):
     old = cluster.primary()
     done = people.ask(second, deploy, "switchover", "--yes")
     assert done.returncode == 0, done.stderr
-    cluster.wait_applied(second)
     assert cluster.primary() is not old
     assert "deploy (token) asked to switch from" in people.ask(third, None, "history").stdout
     assert "deploy" in first.ttorch("token", "list")
@@ -79,7 +78,6 @@ def ask_as(member, user, group, *words):
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="only root can be somebody else")
-@pytest.mark.limit(90)
 def test_groups_on_the_socket(make_cluster):
     """games is in the group that may read, man in the one that may operate, news in neither."""
     cluster = make_cluster(2, socket={"read_group": "floppy", "operate_group": "operator"}).bootstrap()

@@ -111,7 +111,7 @@ def insist(cluster):
         "channel_binding=require" in standby.query("SHOW primary_conninfo") for standby in cluster.standbys())
 
 
-@pytest.mark.limit(150)
+@pytest.mark.limit(300)
 def test_tls_comes_to_one_member_after_the_other(make_cluster):
     """While a client writes: by a restart of each daemon, as when a release without TLS is replaced, the primary's first.
     And it goes again, by a reload."""

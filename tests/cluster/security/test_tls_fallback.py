@@ -31,7 +31,6 @@ def restart_with(member, **settings):
     member.cluster.wait_new_epoch(epoch, 40)
 
 
-@pytest.mark.limit(90)
 def test_a_new_certificate_stays_if_other_settings_are_wrong(member):
     """The library stops the first start, and the cipher the second."""
     new, ciphers = make_certificate(member, "new"), member.query("SHOW ssl_ciphers")
@@ -40,7 +39,6 @@ def test_a_new_certificate_stays_if_other_settings_are_wrong(member):
     assert member.query("SHOW ssl_cert_file") == new
 
 
-@pytest.mark.limit(90)
 def test_each_wrong_setting_gets_its_former_value(member):
     """PostgreSQL complains of one at each start. Its log is CSV, as on many hosts."""
     curve = "ssl_groups" if int(member.query("SHOW server_version_num")) >= 180000 else "ssl_ecdh_curve"
@@ -51,7 +49,6 @@ def test_each_wrong_setting_gets_its_former_value(member):
     assert {name: member.query(f"SHOW {name}") for name in wrong} == former
 
 
-@pytest.mark.limit(90)
 def test_a_failed_passphrase_command_is_not_shown(member):
     plain, locked = make_certificate(member, "plain"), member.directory / "locked.pem"
     subprocess.run(["openssl", "pkey", "-in", plain, "-aes128", "-passout", "pass:word", "-out", locked], check=True)
@@ -62,7 +59,6 @@ def test_a_failed_passphrase_command_is_not_shown(member):
     assert "S3CRET" not in member.log() + str(member.status())
 
 
-@pytest.mark.limit(90)
 def test_settings_of_commands_are_tried(member):
     """The first is no command, although its name has that word. PostgreSQL 16 and later can end on the second."""
     member.ttorch("config", "set", "ssl_passphrase_command_supports_reload=on", "--yes")

@@ -11,7 +11,7 @@ def has_rule(member):
     return RULE in (member.pgdata / "pg_hba.conf").read_text()
 
 
-@pytest.mark.limit(120)
+@pytest.mark.limit(240)
 def test_a_removed_rule_goes_although_the_password_is_unreadable(make_cluster):
     cluster = make_cluster(3)
     for member in cluster.members:

@@ -6,7 +6,7 @@ import subprocess
 
 import pytest
 
-pytestmark = pytest.mark.limit(120)
+pytestmark = pytest.mark.limit(240)
 
 ADMITS, REJECTS, OTHER = "host all bob 10.9.0.0/16 trust", "host all bob all reject", "host all eve 10.8.0.0/16 scram-sha-256"
 

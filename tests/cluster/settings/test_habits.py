@@ -14,7 +14,7 @@ from test_start import begin_long_job
 from test_strangers import ctl
 from test_takeover import init_command, take_over
 
-pytestmark = pytest.mark.limit(150)
+pytestmark = pytest.mark.limit(300)
 
 
 def test_a_server_with_minimal_wal_is_adopted(make_cluster):

@@ -9,7 +9,7 @@ def problems(cluster, member):
     return " ".join(f"{problem['text']} {problem['remedy']}" for problem in row["problems"])
 
 
-@pytest.mark.limit(150)
+@pytest.mark.limit(300)
 def test_restarted_with_a_key_that_cannot_be_used(trio, ledger):
     """A program gives the key a wrong mode on all hosts, and restarts ttorchd everywhere."""
     key, epoch = trio.members[0].key_file(), trio.epoch()

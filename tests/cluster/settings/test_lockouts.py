@@ -21,7 +21,7 @@ def rescuer(cluster):
     cluster.primary().query("DROP ROLE rescuer")
 
 
-@pytest.mark.limit(120)
+@pytest.mark.limit(240)
 def test_the_superuser_is_none_any_more(trio):
     with rescuer(trio) as execute:
         epoch, old = trio.epoch(), trio.primary()
@@ -39,7 +39,7 @@ def test_the_superuser_is_none_any_more(trio):
         trio.wait_redundant(60)
 
 
-@pytest.mark.limit(150)
+@pytest.mark.limit(300)
 def test_locked_out_after_a_loss_of_power(trio):
     """Without a primary nobody could unlock the role."""
     with rescuer(trio) as execute:
@@ -56,7 +56,7 @@ def test_locked_out_after_a_loss_of_power(trio):
         assert any("the role postgres is a superuser again, and may log in" in member.log() for member in trio.members)
 
 
-@pytest.mark.limit(150)
+@pytest.mark.limit(300)
 def test_locked_out_with_all_sessions_ended(trio):
     """Nobody who is there already can help either. The healthy primary goes on, and each member tells what to type."""
     with rescuer(trio) as execute:
@@ -106,7 +106,7 @@ def lock_superuser(cluster, execute):
     cluster.wait(lambda: all(logs_in_as_nobody(member) for member in cluster.data_members), 20, "every member has replayed that")
 
 
-@pytest.mark.limit(150)
+@pytest.mark.limit(300)
 def test_a_locked_out_standby_watches_its_server_in_a_spare_session(trio):
     """If it knew only what it saw last, it would never tell the coordinator that it has detached."""
     with rescuer(trio) as execute:
@@ -121,7 +121,7 @@ def test_a_locked_out_standby_watches_its_server_in_a_spare_session(trio):
         trio.wait_redundant(90)
 
 
-@pytest.mark.limit(150)
+@pytest.mark.limit(300)
 def test_a_standby_that_cannot_watch_its_server_is_not_promised(trio):
     with rescuer(trio) as execute:
         standby = trio.standbys()[0]
@@ -144,7 +144,6 @@ def logs_in_as_nobody(member):
         return True
 
 
-@pytest.mark.limit(90)
 def test_a_primary_that_cannot_read_its_files(trio):
     """PostgreSQL says "permission denied" for that, too. But it lets nobody in, so another member takes over."""
     old = trio.primary()

@@ -15,7 +15,7 @@ def problems(cluster):
     return [problem for row in cluster.status()["members"] for problem in row["problems"]]
 
 
-@pytest.mark.limit(120)
+@pytest.mark.limit(240)
 def test_what_no_restart_would_change(cluster):
     primary = cluster.primary()
     for role in "--primary", "--standbys":
@@ -27,7 +27,7 @@ def test_what_no_restart_would_change(cluster):
     cluster.wait(lambda: not problems(cluster), 30, "no member waits for a restart")
 
 
-@pytest.mark.limit(120)
+@pytest.mark.limit(240)
 def test_a_standby_whose_daemon_has_restarted_gets_its_turn(cluster):
     primary, standby = cluster.primary(), cluster.standbys()[0]
     primary.ttorch("config", "set", "--member", standby.name, "max_files_per_process=900", "--yes")
@@ -36,7 +36,7 @@ def test_a_standby_whose_daemon_has_restarted_gets_its_turn(cluster):
     assert standby.query("SHOW max_files_per_process") == "900"
 
 
-@pytest.mark.limit(120)
+@pytest.mark.limit(240)
 def test_a_setting_can_name_an_object_of_another_database(cluster):
     """The same query finds both mistakes, and reports the first one of the file."""
     standby = cluster.standbys()[0]

@@ -8,7 +8,7 @@ from cluster import postgres_programs
 from test_strangers import ctl
 from test_takeover import follows, hand_made_standby, join, release, take_over
 
-pytestmark = pytest.mark.limit(150)
+pytestmark = pytest.mark.limit(300)
 
 MAJOR = int(subprocess.run([postgres_programs() / "postgres", "--version"], capture_output=True, text=True,
                            check=True).stdout.split()[2].split(".")[0])

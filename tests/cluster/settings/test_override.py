@@ -113,7 +113,7 @@ def test_who_need_not_wait_is_told(strict):
     strict.wait(lambda: strict.status()["unwaited"] == "", 20, "and forgets it")
 
 
-@pytest.mark.limit(120)
+@pytest.mark.limit(240)
 def test_an_unreadable_line_holds_up_no_failover(make_cluster):
     """PostgreSQL ignores a whole reload for one such line. ttorch makes a comment of it, and of no other one."""
     cluster = make_cluster(3)

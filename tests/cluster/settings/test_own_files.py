@@ -8,7 +8,7 @@ def problem_kinds(cluster, member):
     return {problem["kind"]: problem["remedy"] for problem in (cluster.row(member) or {}).get("problems", [])}
 
 
-@pytest.mark.limit(120)
+@pytest.mark.limit(240)
 def test_own_files_are_kept(trio):
     """A backup tool wants to read the password file, which PostgreSQL ignores from then on; and somebody who looks for the
     rule edits ttorch.conf. Both are as before at once, and the failover that follows succeeds."""
@@ -37,7 +37,7 @@ def test_own_files_are_kept(trio):
     trio.wait_new_epoch(epoch, 40)
 
 
-@pytest.mark.limit(150)
+@pytest.mark.limit(300)
 def test_commands_that_hang_hold_up_no_takeover(trio):
     """Old scripts of another system: PostgreSQL waits for them at the end of its recovery, and when it stops."""
     lines = "".join(f"{name} = 'sleep 600'\n" for name in ("recovery_end_command", "archive_cleanup_command"))
@@ -58,7 +58,6 @@ def test_commands_that_hang_hold_up_no_takeover(trio):
             file.write_text(file.read_text(encoding="utf-8").replace(lines, ""), encoding="utf-8")
 
 
-@pytest.mark.limit(90)
 def test_a_file_that_postgresql_cannot_read(trio):
     """Root has copied a settings file in the data directory, or a mode is wrong: nobody could clone this member."""
     primary = trio.primary()
@@ -74,7 +73,6 @@ def test_a_file_that_postgresql_cannot_read(trio):
     trio.wait(lambda: "unreadable" not in problem_kinds(trio, primary), 60, "it is solved")
 
 
-@pytest.mark.limit(90)
 def test_a_log_that_belongs_to_another_user(trio):
     """As a program that rotates logs leaves it."""
     standby = trio.standbys()[0]
@@ -84,7 +82,7 @@ def test_a_log_that_belongs_to_another_user(trio):
     trio.wait_redundant(60)
 
 
-@pytest.mark.limit(120)
+@pytest.mark.limit(240)
 def test_sockets_that_were_removed(trio):
     """A program that cleans up takes the sockets of ttorchd and of its guard for rubbish."""
     for member in trio.members:

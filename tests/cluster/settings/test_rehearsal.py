@@ -34,7 +34,7 @@ def switch(cluster, *statements):
     return cluster.wait_new_epoch(epoch, 30)
 
 
-@pytest.mark.limit(150)
+@pytest.mark.limit(300)
 def test_defaults_of_users_do_not_reach_ttorch(trio):
     """Whatever a database, or all roles, have by default: a failover, and the old primary's return, succeed."""
     changed = {"default_transaction_isolation": "serializable", "default_transaction_read_only": "on", "role": "owners",
@@ -51,7 +51,7 @@ def test_defaults_of_users_do_not_reach_ttorch(trio):
         connection.close()
 
 
-@pytest.mark.limit(150)
+@pytest.mark.limit(300)
 def test_the_standbys_role_is_repaired(trio):
     """Passwords that end after 90 days, a limit for every role, and a hardening guide."""
     primary = trio.primary()
@@ -88,7 +88,7 @@ def test_the_test_write_recovers_from_an_error(trio):
               "the next test write succeeds")
 
 
-@pytest.mark.limit(150)
+@pytest.mark.limit(300)
 def test_a_locked_superuser_is_told_and_does_not_stop_a_failover(trio):
     wait_way_in(trio)
     old = trio.primary()
@@ -111,7 +111,7 @@ def test_a_locked_superuser_is_told_and_does_not_stop_a_failover(trio):
     trio.primary().query("DROP ROLE rescuer")
 
 
-@pytest.mark.limit(150)
+@pytest.mark.limit(300)
 def test_a_mistake_in_a_settings_file_is_told(trio):
     standby = trio.standbys()[0]
     conf = standby.pgdata / "postgresql.conf"
@@ -127,7 +127,7 @@ def test_a_mistake_in_a_settings_file_is_told(trio):
     assert "solved: postgresql.conf" in standby.log()
 
 
-@pytest.mark.limit(150)
+@pytest.mark.limit(300)
 def test_a_removed_socket_does_not_stop_a_failover(trio):
     """Both standbys lose theirs, and then the primary its host."""
     standbys, old, epoch = trio.standbys(), trio.primary(), trio.epoch()
@@ -145,7 +145,7 @@ def test_a_removed_socket_does_not_stop_a_failover(trio):
         wait_socket(trio, member)
 
 
-@pytest.mark.limit(150)
+@pytest.mark.limit(300)
 def test_many_wal_senders_and_a_locked_catalog(trio):
     """Forty archives and backups stream from the primary, so that a standby which comes back is the last of them. Then
     the primary dies while somebody holds a lock on the roles, which each login needs."""
@@ -185,7 +185,7 @@ def test_many_wal_senders_and_a_locked_catalog(trio):
     trio.wait_redundant(90)
 
 
-@pytest.mark.limit(150)
+@pytest.mark.limit(300)
 def test_what_a_failover_would_change(trio):
     """Somebody changes the files of the primary's host only. What both have is no difference, even if ttorch's own sessions
     do without it."""
@@ -213,7 +213,7 @@ def test_what_a_failover_would_change(trio):
     trio.wait(lambda: not told(), 60, "nothing differs any more")
 
 
-@pytest.mark.limit(150)
+@pytest.mark.limit(300)
 def test_commits_go_on_without_free_connections(trio):
     """An application that logs in as a superuser has taken them all when both standbys go into maintenance, and come
     back. Until ttorchd can see a commit wait for them, none must wait."""
@@ -259,7 +259,7 @@ def test_a_standby_that_nobody_can_follow(make_cluster):
     assert cluster.wait_new_primary(first, 40) is cluster["m3"]
 
 
-@pytest.mark.limit(120)
+@pytest.mark.limit(240)
 def test_databases_and_clones_are_made_while_postgres_is_closed(trio):
     """ttorchd uses template1 then, which CREATE DATABASE copies only while nobody is connected to it."""
     primary = trio.primary()

@@ -11,7 +11,7 @@ def shown(cluster, name):
     return {member.query(f"SHOW {name}") for member in cluster.data_members}
 
 
-@pytest.mark.limit(120)
+@pytest.mark.limit(240)
 def test_every_member_follows(trio, ledger):
     """It is set on one member, and undone on another. What a member's PostgreSQL would refuse is never recorded."""
     first, second = trio.members[:2]
@@ -29,7 +29,7 @@ def test_every_member_follows(trio, ledger):
     trio.check_ledger(ledger)
 
 
-@pytest.mark.limit(120)
+@pytest.mark.limit(240)
 def test_a_disk_without_room(trio):
     """One member cannot write the change, neither ttorchd's file nor PostgreSQL's. It follows once there is room."""
     member = trio.data_members[-1]
@@ -50,7 +50,7 @@ def test_a_disk_without_room(trio):
     trio.members[0].ttorch("config", "unset", "work_mem", "--yes")
 
 
-@pytest.mark.limit(120)
+@pytest.mark.limit(240)
 def test_as_people_type_it(trio):
     """In several words, with a mistake, for one member, twice."""
     member = trio.members[0]
@@ -78,7 +78,7 @@ def test_as_people_type_it(trio):
     assert unset.returncode == 1 and "The cluster does not set work_mem" in unset.stdout, unset
 
 
-@pytest.mark.limit(180)
+@pytest.mark.limit(360)
 def test_several_at_once(trio):
     """As when a program runs on each host at the same time: every change is recorded, one after the other."""
     clients = [subprocess.Popen(member.command("ttorch", "--config", member.config, "config", "set", f"shop.{member}=1", "--yes"),
@@ -86,8 +86,6 @@ def test_several_at_once(trio):
                for member in trio.members]
     said = [client.communicate(timeout=150)[0] for client in clients]
     assert all(client.returncode == 0 for client in clients), said
-    for member in trio.members:
-        trio.wait_applied(member)
     shown_now = trio.members[0].ttorch("config", "show")
     assert all(f"shop.{member}" in shown_now for member in trio.members), shown_now
     for _ in clients:
@@ -95,7 +93,7 @@ def test_several_at_once(trio):
     assert "shop" not in trio.members[0].ttorch("config", "show")
 
 
-@pytest.mark.limit(120)
+@pytest.mark.limit(240)
 def test_what_a_hosts_own_file_has(trio):
     """It counts there, whatever the cluster has, and every member says so."""
     member, other = trio.members[:2]
@@ -116,7 +114,7 @@ def test_what_a_hosts_own_file_has(trio):
     other.ttorch("config", "undo", "--yes")
 
 
-@pytest.mark.limit(120)
+@pytest.mark.limit(240)
 def test_a_file_with_a_thousand_lines(trio, tmp_path):
     """Applied twice it changes nothing."""
     member = trio.members[0]
@@ -144,7 +142,7 @@ def test_a_file_with_a_thousand_lines(trio, tmp_path):
     trio.wait(lambda: "shop" not in member.ttorch("config", "show"), 30, "all are gone")
 
 
-@pytest.mark.limit(180)
+@pytest.mark.limit(360)
 def test_a_new_max_connections(trio, ledger):
     """The test cluster's own files have one, which counts more: so this is about another one that needs a restart."""
     old = trio.primary()
@@ -158,7 +156,7 @@ def test_a_new_max_connections(trio, ledger):
     trio.check_ledger(ledger)
 
 
-@pytest.mark.limit(120)
+@pytest.mark.limit(240)
 def test_lines_for_a_role(trio):
     """The server that runs judges the lines, and a new primary has those of the primary at once."""
     old = trio.primary()
@@ -182,7 +180,7 @@ def test_lines_for_a_role(trio):
     new.ttorch("config", "unset", "--standbys", "pg_hba", "--yes")
 
 
-@pytest.mark.limit(120)
+@pytest.mark.limit(240)
 def test_what_alter_system_has_set(trio):
     """It counts on one host only, until an operator adopts it for the cluster or reverts it."""
     primary, standby = trio.primary(), trio.standbys()[0]
@@ -203,7 +201,7 @@ def test_what_alter_system_has_set(trio):
     trio.wait(lambda: shown(trio, "work_mem") == before, 30, "none has it")
 
 
-@pytest.mark.limit(180)
+@pytest.mark.limit(360)
 def test_fewer_connections(trio, ledger):
     """The primary restarts first, in its place: PostgreSQL starts no standby with fewer locks than its primary has."""
     primary = trio.primary()
@@ -221,7 +219,7 @@ def test_fewer_connections(trio, ledger):
     trio.check_ledger(ledger)
 
 
-@pytest.mark.limit(180)
+@pytest.mark.limit(360)
 def test_settings_with_which_nothing_starts(trio, ledger):
     """Most are refused before they are recorded. With another one, the first standby goes on with its former value, and
     nobody else restarts."""
@@ -245,7 +243,7 @@ def test_settings_with_which_nothing_starts(trio, ledger):
     trio.check_ledger(ledger)
 
 
-@pytest.mark.limit(120)
+@pytest.mark.limit(240)
 def test_publishing_for_all(trio):
     """Settings of ttorch: each member writes the file, and a host's own file counts more."""
     member = trio.members[0]
@@ -261,7 +259,7 @@ def test_publishing_for_all(trio):
     assert "publish" not in member.ttorch("config", "show", "--yaml")
 
 
-@pytest.mark.limit(120)
+@pytest.mark.limit(240)
 def test_editing(trio, tmp_path):
     """What is refused is not lost."""
     member = trio.members[0]

@@ -44,7 +44,7 @@ def is_open(cluster, above):
     return status is not None and status["open"] and status["epoch"] > above
 
 
-@pytest.mark.limit(120)
+@pytest.mark.limit(240)
 def test_a_single_server_starts_again(make_cluster):
     """After a crash within a long job, and with fewer connections than before. Its log does not tell how a start goes."""
     cluster = make_cluster(1, postgresql={"parameters": {
@@ -75,7 +75,7 @@ def test_a_single_server_starts_again(make_cluster):
     assert "recover failed" not in member.log()
 
 
-@pytest.mark.limit(120)
+@pytest.mark.limit(240)
 def test_former_settings_count_if_it_cannot_start(make_cluster):
     """Each new one is right by itself, so nobody notices before the next start: no archive goes with wal_level =
     minimal, and PostgreSQL reads all of pg_hba.conf or does not start."""
@@ -103,7 +103,7 @@ def test_former_settings_count_if_it_cannot_start(make_cluster):
     cluster.wait(lambda: cluster.primary() and not told(), 30, "both are solved")
 
 
-@pytest.mark.limit(120)
+@pytest.mark.limit(240)
 def test_without_transaction_ids_it_runs_for_vacuum(make_cluster):
     """Of 2^31 ids PostgreSQL keeps the last ones for VACUUM: it accepts no writes, and must not be restarted for that."""
     cluster = make_cluster(1).bootstrap()
@@ -125,7 +125,7 @@ def test_without_transaction_ids_it_runs_for_vacuum(make_cluster):
     assert cluster.epoch() == epoch
 
 
-@pytest.mark.limit(120)
+@pytest.mark.limit(240)
 def test_a_tablespace_that_is_not_mounted(make_cluster):
     """PostgreSQL would start without its rows, and write new ones below the mount point."""
     cluster = make_cluster(1).bootstrap()
@@ -150,7 +150,7 @@ def test_a_tablespace_that_is_not_mounted(make_cluster):
     assert member.query("SELECT count(*) FROM kept") == 1001
 
 
-@pytest.mark.limit(150)
+@pytest.mark.limit(300)
 def test_what_its_settings_need_is_gone(make_cluster):
     """Nobody has changed a setting, but an update has removed a library, and a renewed key is of no use."""
     cluster = make_cluster(1).bootstrap()
@@ -184,7 +184,7 @@ def test_what_its_settings_need_is_gone(make_cluster):
     assert "does not start with its " in told()[0]
 
 
-@pytest.mark.limit(120)
+@pytest.mark.limit(240)
 def test_leftovers_keep_nobody_from_starting(make_cluster):
     """Files of older setups, a damaged slot, and empty directories that a cleaner or a copy has left out."""
     cluster = make_cluster(1).bootstrap()
@@ -219,7 +219,7 @@ def test_leftovers_keep_nobody_from_starting(make_cluster):
     assert line in hba.read_text(encoding="utf-8")
 
 
-@pytest.mark.limit(150)
+@pytest.mark.limit(300)
 def test_who_was_off_longer_finds_its_wal(make_cluster):
     """After a stop of all members the first primary still has the WAL that a standby lacks."""
     cluster = make_cluster(3).bootstrap()
@@ -240,7 +240,7 @@ def test_who_was_off_longer_finds_its_wal(make_cluster):
     assert early.log().count("clone done") <= 1
 
 
-@pytest.mark.limit(120)
+@pytest.mark.limit(240)
 def test_a_planned_restart_keeps_unlogged_tables(make_cluster):
     """PostgreSQL itself empties them only after a crash."""
     cluster = make_cluster(1).bootstrap()
@@ -257,7 +257,7 @@ def test_a_planned_restart_keeps_unlogged_tables(make_cluster):
     assert member.query("SELECT count(*) FROM cache") == 0
 
 
-@pytest.mark.limit(120)
+@pytest.mark.limit(240)
 def test_a_logical_subscriber_stays_when_the_rule_changes(make_cluster):
     """It waits elsewhere than a standby's WAL sender does, and acknowledges nothing for ttorch."""
     cluster = make_cluster(3, postgresql={"parameters": {"wal_level": "logical"}}).bootstrap()

@@ -6,7 +6,7 @@ from cluster import free_ports
 from two_sites import TwoSites
 
 
-@pytest.mark.limit(120)
+@pytest.mark.limit(240)
 def test_members_are_grouped_by_site(of_file, limit):
     port = free_ports(1)[0]
 

@@ -6,7 +6,7 @@ from cluster import postgres_programs
 from two_sites import TwoSites
 
 
-@pytest.mark.limit(150)
+@pytest.mark.limit(300)
 def test_a_promoted_standby_is_passed_over_and_a_second_recovery_is_given_up(of_file, limit):
     cluster = of_file(lambda: TwoSites(2, 2, witness=True), TwoSites.start)
     cluster.wait_redundant(60)

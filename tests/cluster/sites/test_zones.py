@@ -2,7 +2,7 @@
 import pytest
 
 
-@pytest.mark.limit(150)
+@pytest.mark.limit(300)
 def test_the_loss_of_the_primarys_zone_needs_no_command(make_cluster):
     cluster = make_cluster(4, witness=True).bootstrap()
     primary, (neighbour, *others) = cluster.primary(), cluster.standbys()

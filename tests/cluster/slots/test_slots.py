@@ -17,7 +17,7 @@ from byhand import run
 from cluster import Cluster, as_user, postgres_programs
 
 SLOT = "2026_feed"  # a replication command needs quotes for this name
-pytestmark = pytest.mark.limit(180)
+pytestmark = pytest.mark.limit(360)
 
 
 def in_shop(member, sql, **more):

@@ -21,7 +21,7 @@ def is_reported(cluster, member):
     return any(problem["kind"] == "subscription_at_risk" for problem in cluster.row(member)["problems"])
 
 
-@pytest.mark.limit(120)
+@pytest.mark.limit(240)
 def test_the_status_and_the_history_name_the_risk(strict):
     primary, standbys = strict.primary(), strict.standbys()
     primary.query("CREATE SUBSCRIPTION feed CONNECTION 'host=/nonexistent' PUBLICATION feed "

@@ -1,7 +1,6 @@
 """Two plain servers of different versions, one made of the other by pg_upgrade, and carrier.c between them."""
 import contextlib
 import json
-import os
 import pathlib
 import shutil
 import signal
@@ -12,8 +11,7 @@ import time
 import psycopg2
 
 from cluster import BUILD, as_user, give
-from limit import PATIENCE
-from upgrading import programs, skip_outdated
+from upgrading import programs
 
 SETTINGS = """
 wal_level = logical
@@ -29,7 +27,7 @@ PAST_THE_GUARD = "SET session_replication_role = replica"
 
 
 def wait(condition, what):
-    deadline = time.monotonic() + 60 * PATIENCE
+    deadline = time.monotonic() + 60
     while not condition():
         assert time.monotonic() < deadline, f"waited in vain for this: {what}"
         time.sleep(0.02)
@@ -81,7 +79,7 @@ class Pair:
     """`fill(server)` makes the data in the old version. The new one then follows it, until `turn`."""
 
     def __init__(self):
-        self.directory = pathlib.Path(tempfile.mkdtemp(prefix="ttorch-", dir=os.environ.get("TTORCH_PLACE")))
+        self.directory = pathlib.Path(tempfile.mkdtemp(prefix="ttorch-"))
         self.live = self.side = self.carrier = None
         (self.directory / "data.upgrade").mkdir()
         shutil.copy(BUILD / "tests/carrier", self.directory)
@@ -94,7 +92,6 @@ class Pair:
         assert done.returncode == 0, "\n".join([done.stdout[-500:], done.stderr, *(log.read_text(errors="replace")[-900:] for log in logs)])
 
     def build(self, old, new, fill):
-        skip_outdated(old, new)
         self.live, self.side = Server(self, old), Server(self, new)
         self.live.start()
         fill(self.live)

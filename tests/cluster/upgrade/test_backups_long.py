@@ -1,6 +1,5 @@
 """Restores and restore tests that meet another major version."""
 import contextlib
-import os
 import pathlib
 import signal
 import subprocess
@@ -12,7 +11,7 @@ from cluster import give
 from test_backups_across_versions import NEW, OLD, await_backup, listed
 from upgrading import make_upgrading  # noqa: F401
 
-pytestmark = pytest.mark.skipif(not os.environ.get("TTORCH_UPGRADE_LONG"), reason="set TTORCH_UPGRADE_LONG=1")
+pytestmark = pytest.mark.release
 
 
 @pytest.mark.limit(400)

@@ -1,6 +1,5 @@
 """What the checks have found can change before the switch."""
 import json
-import os
 import subprocess
 
 import pytest
@@ -8,7 +7,7 @@ import pytest
 from cluster import as_user
 from upgrading import NEW, OLD, make_upgrading, programs  # noqa: F401
 
-pytestmark = pytest.mark.skipif(not os.environ.get("TTORCH_UPGRADE_LONG"), reason="set TTORCH_UPGRADE_LONG=1")
+pytestmark = pytest.mark.release
 
 
 def assert_called_off(cluster, words):

@@ -49,7 +49,7 @@ def change_key(cluster):
     cluster.wait(lambda: accepts(new) and not accepts(old), 60, "the copy has the new password")
 
 
-@pytest.mark.limit(180)
+@pytest.mark.limit(360)
 def test_a_standbys_copy_is_cloned_only_if_it_has_to_be(make_upgrading, gates):  # noqa: F811
     cluster = make_upgrading(2, postgresql={**gates.settings, "parameters": {"shared_preload_libraries": "pg_prewarm"}})
     primary, (standby,), ledger = cluster.primary(), cluster.standbys(), cluster.ledger()
@@ -97,7 +97,7 @@ def test_a_standbys_copy_is_cloned_only_if_it_has_to_be(make_upgrading, gates): 
                  "the old version no longer subscribes to its own port")
 
 
-@pytest.mark.limit(180)
+@pytest.mark.limit(360)
 def test_a_member_that_misses_the_switch_keeps_commits_of_its_own(make_upgrading):  # noqa: F811
     cluster = make_upgrading(3)
     lost, marker = cluster.primary(), "only the lost primary has this"

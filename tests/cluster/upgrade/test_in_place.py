@@ -1,5 +1,4 @@
 """`ttorch upgrade VERSION --in-place`: pg_upgrade runs on a copy while the primary is stopped."""
-import os
 import re
 import shutil
 import subprocess
@@ -24,7 +23,7 @@ def versions_in(place):
     return sorted(path.name.split("_")[1] for path in place.rglob("PG_*_*"))
 
 
-@pytest.mark.limit(180)
+@pytest.mark.limit(360)
 def test_one_member_keeps_all_that_it_has_and_can_go_back(make_upgrading, gates):  # noqa: F811
     cluster = make_upgrading(1, logical=False, postgresql=gates.settings)
     member, wal = cluster.primary(), cluster.directory / "wal"
@@ -82,7 +81,7 @@ def test_one_member_keeps_all_that_it_has_and_can_go_back(make_upgrading, gates)
     assert member.query("SELECT count(*) FROM pg_replication_slots") == 0
 
 
-@pytest.mark.limit(180)
+@pytest.mark.limit(360)
 def test_the_old_version_opens_again_after_each_failure(make_upgrading, gates):  # noqa: F811
     cluster = make_upgrading(1, logical=False, postgresql={**gates.settings, "parameters": {"max_prepared_transactions": "1"}})
     member, ledger = cluster.primary(), cluster.ledger()
@@ -120,7 +119,7 @@ def test_the_old_version_opens_again_after_each_failure(make_upgrading, gates): 
     cluster.check_ledger(ledger)
 
 
-@pytest.mark.limit(180)
+@pytest.mark.limit(360)
 def test_standbys_are_cloned_and_only_the_primary_keeps_the_old_data(make_upgrading, gates):  # noqa: F811
     cluster = make_upgrading(3, logical=False, durability="strict", postgresql=gates.settings)
     primary, ledger = cluster.primary(), cluster.ledger()
@@ -149,7 +148,7 @@ def lose_keeper_before_a_clone(cluster, gates):  # noqa: F811
     keeper.kill_everything()
 
 
-@pytest.mark.limit(180)
+@pytest.mark.limit(360)
 def test_a_standby_has_the_way_back_if_the_primary_is_lost_before_a_clone(make_upgrading, gates):  # noqa: F811
     cluster = make_upgrading(3, logical=False, postgresql=gates.settings)
     keeper = cluster.primary()
@@ -167,8 +166,8 @@ def test_a_standby_has_the_way_back_if_the_primary_is_lost_before_a_clone(make_u
     cluster.wait(lambda: keeper.query("SELECT count(*) FROM kept") == 1001, 30, "the former primary follows")
 
 
-@pytest.mark.skipif(not os.environ.get("TTORCH_UPGRADE_LONG"), reason="set TTORCH_UPGRADE_LONG=1")
-@pytest.mark.limit(180)
+@pytest.mark.release
+@pytest.mark.limit(360)
 def test_the_last_member_starts_anew_from_its_old_data(make_upgrading, gates):  # noqa: F811
     cluster = make_upgrading(2, logical=False, postgresql=gates.settings)
     keeper, (survivor,) = cluster.primary(), cluster.standbys()

@@ -95,7 +95,7 @@ def frozen_task(member):
         processes.send([pid], signal.SIGCONT)
 
 
-@pytest.mark.limit(180)
+@pytest.mark.limit(360)
 def test_each_step_continues_or_begins_again(make_upgrading):  # noqa: F811
     cluster = make_upgrading(1, old=OLD, new=NEW)
     member = cluster["m1"]

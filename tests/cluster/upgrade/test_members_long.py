@@ -1,5 +1,4 @@
 """Members that leave and return during an upgrade."""
-import os
 import shutil
 
 import pytest
@@ -7,7 +6,7 @@ import pytest
 import processes
 from upgrading import NEW, OLD, make_upgrading  # noqa: F401
 
-pytestmark = pytest.mark.skipif(not os.environ.get("TTORCH_UPGRADE_LONG"), reason="set TTORCH_UPGRADE_LONG=1")
+pytestmark = pytest.mark.release
 
 LOGICAL_SLOTS = "SELECT count(*) FROM pg_replication_slots WHERE slot_type = 'logical'"
 

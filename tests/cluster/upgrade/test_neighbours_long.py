@@ -1,6 +1,4 @@
-"""Remote sites, delayed replicas and an archive that fails, during upgrades. These run only with TTORCH_UPGRADE_LONG=1."""
-import os
-
+"""Remote sites, delayed replicas and an archive that fails, during upgrades."""
 import pytest
 
 from test_backups_across_versions import await_backup, listed, restored_words
@@ -8,7 +6,7 @@ from test_delay import steady_commits, wait_replay
 from two_sites import TwoSites
 from upgrading import NEW, OLD, Upgrading, make_upgrading  # noqa: F401
 
-pytestmark = pytest.mark.skipif(not os.environ.get("TTORCH_UPGRADE_LONG"), reason="TTORCH_UPGRADE_LONG is not set")
+pytestmark = pytest.mark.release
 
 
 class Sited(TwoSites, Upgrading):

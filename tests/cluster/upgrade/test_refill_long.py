@@ -1,12 +1,11 @@
 """The old version gets all rows again after a change of the primary."""
 import json
-import os
 
 import pytest
 
 from upgrading import NEW, OLD, make_upgrading  # noqa: F401
 
-pytestmark = pytest.mark.skipif(not os.environ.get("TTORCH_UPGRADE_LONG"), reason="it takes minutes; set TTORCH_UPGRADE_LONG=1")
+pytestmark = pytest.mark.release
 
 # The first row of `child` takes as long to copy as a large table.
 SCHEMA = """

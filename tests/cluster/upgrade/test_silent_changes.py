@@ -1,7 +1,6 @@
 """Schemas with which pg_upgrade or logical replication would change results without an error."""
 import contextlib
 import json
-import os
 from concurrent.futures import ThreadPoolExecutor
 
 import psycopg2
@@ -208,7 +207,7 @@ def test_the_repeated_checks_give_way_to_a_transaction(make_upgrading):  # noqa:
     assert member.query("SELECT sum(deadlocks) FROM pg_stat_database") == 0
 
 
-@pytest.mark.skipif(not os.environ.get("TTORCH_UPGRADE_LONG"), reason="set TTORCH_UPGRADE_LONG=1")
+@pytest.mark.release
 def test_the_build_and_the_switch_check_the_minor_release_again(make_upgrading, gates):  # noqa: F811
     """A host that joins after the checks can have other programs."""
     directory, release = make_directory(gates.directory / "15"), gates.directory / "release"

@@ -9,11 +9,11 @@ import pytest
 
 from upgrading import NEW, make_upgrading  # noqa: F401
 
-pytestmark = pytest.mark.skipif(not os.environ.get("TTORCH_UPGRADE_LONG"), reason="set TTORCH_UPGRADE_LONG=1")
+pytestmark = pytest.mark.release
 SLOW_SECONDS = 35  # more than the limits for a stop and for a switchover
 
 
-@pytest.mark.limit(180)
+@pytest.mark.limit(360)
 def test_an_upgrade_in_place_waits_for_a_slow_stop(make_upgrading):  # noqa: F811
     cluster = make_upgrading(3, logical=False)
     primary = cluster.primary()

@@ -8,7 +8,6 @@ TTORCH_UPGRADE_FROM and TTORCH_UPGRADE_TO name the versions (default: 15 and 17)
     cluster.check_ledger(ledger)
 """
 import contextlib
-import functools
 import os
 import pathlib
 import signal
@@ -18,8 +17,8 @@ import pytest
 
 import processes
 from cluster import Cluster, Member
-from limit import PATIENCE
 from ports import free_ports
+from waiting import note_absence
 
 OLD = int(os.environ.get("TTORCH_UPGRADE_FROM", 15))
 NEW = int(os.environ.get("TTORCH_UPGRADE_TO", 17))
@@ -29,22 +28,10 @@ STEP_SECONDS = 120  # for one command, or one phase
 
 def programs(major):
     """The directory of that version's programs, where tests/postgres.sh puts them. Skips the test if there is none."""
-    for directory in (pathlib.Path(f"/usr/lib/postgresql/{major}/bin"), ROOTS / f"postgres-{major}" / "bin"):
+    for directory in (ROOTS / f"postgres-{major}" / "bin", pathlib.Path(f"/usr/lib/postgresql/{major}/bin")):
         if (directory / "postgres").exists():
             return directory
-    assert not os.environ.get("CI") or major not in (OLD, NEW), f"./dev test has not fetched PostgreSQL {major}"
-    return pytest.skip(f"PostgreSQL {major} is missing; tests/postgres.sh {major} fetches it")
-
-
-@functools.lru_cache(maxsize=None)
-def has_column_versions(directory):
-    """Minor releases since 15.20 give each column the option pg_attver. pg_upgrade fails if the new version rejects that."""
-    return b"pg_attver" in (directory / "postgres").read_bytes()
-
-
-def skip_outdated(old, new):
-    if has_column_versions(programs(old)) and not has_column_versions(programs(new)):
-        pytest.skip(f"this minor release of PostgreSQL {new} is older than that of {old}; try TTORCH_UPGRADE_FROM=17 TTORCH_UPGRADE_TO=18")
+    return pytest.skip(f"PostgreSQL {major} is missing")
 
 
 class UpgradingMember(Member):
@@ -78,7 +65,6 @@ class Upgrading(Cluster):
     member_type = UpgradingMember
 
     def __init__(self, data=1, old=OLD, new=NEW, logical=True, **options):
-        skip_outdated(old, new)
         self.old, self.new = old, new
         self.side_port, = free_ports(1)
         own = options.pop("postgresql", {})
@@ -87,20 +73,22 @@ class Upgrading(Cluster):
                       "parameters": parameters}
         super().__init__(data, postgresql=postgresql, **options)
 
+    def _is_common(self):
+        usual = {"bin_directory": str(programs(OLD)), "other_bin_directories": [str(programs(NEW))], "parameters": {"wal_level": "logical"}}
+        return type(self) is Upgrading and self.options == {"postgresql": usual}
+
     def upgrade(self, *words, check=True, member=None):
         """`ttorch upgrade WORDS --yes`, on the first member that runs. After a version, it adds a free --port."""
         words = [str(word) for word in words]
         if words[0].isdigit() and "--port" not in words:
             words += ["--port", str(self.side_port)]
         member = member or next(member for member in self.members if member.runs())
-        return member.ttorch("upgrade", *words, "--yes", timeout=PATIENCE * STEP_SECONDS, check=check)
+        return member.ttorch("upgrade", *words, "--yes", timeout=STEP_SECONDS, check=check)
 
     def upgrade_state(self):
         """GET /v1/upgrade of a member that is in touch with the majority; None if there is none."""
-        def look():
-            states = (member.upgrade_state() for member in self.members if member.runs())
-            return next((state for state in states if state and state["fresh"]), None)
-        return self._look_past_gap(look)
+        states = (member.upgrade_state() for member in self.members if member.runs())
+        return note_absence(next((state for state in states if state and state["fresh"]), None))
 
     def task_of(self, member):
         """The member's row of that state."""

@@ -1,0 +1,28 @@
+"""Which errors of a predicate mean "not yet" to `Cluster.wait`. All others fail the test at once."""
+import threading
+
+import psycopg2
+
+RESTARTS = psycopg2.OperationalError  # for `despite`: the server that the predicate asks restarts during this wait
+
+_look = threading.local()
+
+
+def note_absence(answer):
+    """Returns the answer. None says that no daemon answers, none is fresh, or there is no such primary or row."""
+    if answer is None:
+        _look.lacks_answer = True
+    return answer
+
+
+def evaluate(predicate, despite):
+    """Returns the predicate's result, and the error that counts as a false one: one of `despite`, or the use of an absent answer."""
+    _look.lacks_answer = False
+    try:
+        return predicate(), None
+    except despite as error:
+        return None, error
+    except (TypeError, AttributeError) as error:
+        if not _look.lacks_answer:
+            raise
+        return None, error

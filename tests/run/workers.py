@@ -1,0 +1,95 @@
+"""Runs parts side by side, each in namespaces of its own if this user can make them."""
+import concurrent.futures
+import contextlib
+import json
+import os
+import pathlib
+import re
+import signal
+import subprocess
+import sys
+import tempfile
+import threading
+import time
+
+from parts import ENVIRONMENT, SOURCE, Case
+from results import Result
+
+sys.path.append(str(SOURCE / "tests/cluster"))
+
+import processes  # noqa: E402
+
+ISOLATE = str(SOURCE / "tests/run/isolate.sh")
+COMPUTING = ("lint", "model", "sim")
+# Kinds that run together, and how many of their parts for each processor. Nothing that computes runs beside real leases.
+STAGES = (((*COMPUTING, "unit", "checks"), 2), (("releases", "cluster"), 2), (("faults",), 1), (("hosts", "image", "arm64"), 0))
+PROCESSORS = min(len(os.sched_getaffinity(0)), 4)
+# These keep their files on a disk. All others kill processes and never a disk, so memory serves them as well, and faster.
+ON_DISK = re.compile(r"tests/(faults|hosts|image|arm64)/|unit/test_(consensus|disk|raft)")
+MEMORY_KB_A_PROCESSOR = 6 << 20
+CLEANUP_SECONDS = 30
+
+
+def can_isolate():
+    return subprocess.run([ISOLATE, "true"], stderr=subprocess.DEVNULL, check=False).returncode == 0
+
+
+def has_memory():
+    available = re.search(r"MemAvailable: *(\d+)", pathlib.Path("/proc/meminfo").read_text(encoding="ascii"))
+    return int(available[1]) > PROCESSORS * MEMORY_KB_A_PROCESSOR
+
+
+class Workers:
+    def __init__(self, journal, is_isolated):
+        self.journal, self.is_isolated, self.has_memory = journal, is_isolated, has_memory()
+        self.interrupted = threading.Event()
+
+    def run(self, parts, tell):
+        """Calls `tell` with each result."""
+        with tempfile.TemporaryDirectory(prefix="ttorch-tests-", dir="/var/tmp") as scratch:
+            for kinds, share in STAGES:
+                with concurrent.futures.ThreadPoolExecutor(share * PROCESSORS or 1) as pool:
+                    try:
+                        futures = [pool.submit(self._run_part, part, scratch) for part in parts if part.kind in kinds]
+                        for future in concurrent.futures.as_completed(futures):
+                            tell(future.result())
+                    except BaseException:
+                        self.interrupted.set()
+                        pool.shutdown(cancel_futures=True)
+                        raise
+
+    def _run_part(self, part, scratch):
+        if part.left_out:
+            return Result(part.kind, part.title, [Case(part.name, "skipped", part.left_out)])
+        log, record = self.journal.find_file(part.title, "log"), self.journal.find_file(part.title, "cases")
+        record.write_bytes(b"")
+        variables = {**ENVIRONMENT, **part.variables, "TEST_RECORD": str(record), "TEST_CASES": json.dumps(part.cases)}
+        command, began = part.command, time.monotonic()
+        if part.kind == "hosts":  # for tests/hosts/table.py
+            command = [*command, "-o", "junit_family=xunit1", f"--junit-xml={self.journal.find_file(part.title, 'xml')}"]
+        with tempfile.TemporaryDirectory(dir=scratch) as tmp, log.open("wb") as output:
+            if self.is_isolated:
+                os.chmod(tmp, 0o1777)
+                command = [ISOLATE, "--tmp", "memory" if self.has_memory and not ON_DISK.match(part.name) else tmp, *command]
+                variables["TEST_COPIES"] = scratch
+            if part.kind in COMPUTING:  # the unit tests beside it have deadlines
+                command = ["nice", "-n", "10", *command]
+            process = subprocess.Popen(command, env=variables, stdin=subprocess.DEVNULL, stdout=output, stderr=output)
+            failure, used = self._wait(process, part.limit_seconds)
+        cases = part.read_cases(log.read_text(encoding="utf-8", errors="replace"), record.read_text(encoding="utf-8"), failure)
+        record.unlink()
+        return Result(part.kind, part.title, cases, part.variant, round(time.monotonic() - began, 1), round(used, 1))
+
+    def _wait(self, process, limit_seconds):
+        """Returns how it has failed, or "", and its processor time. Popen's own wait would not give that time."""
+        deadline, signals = time.monotonic() + limit_seconds, [signal.SIGTERM, signal.SIGKILL]
+        is_stopped = False
+        while not (ended := os.wait4(process.pid, os.WNOHANG))[0]:
+            if signals and (time.monotonic() > deadline or (self.interrupted.is_set() and not is_stopped)):
+                with contextlib.suppress(PermissionError):
+                    processes.send(processes.descendants(process.pid), signals.pop(0))
+                deadline, is_stopped = time.monotonic() + CLEANUP_SECONDS, True
+            time.sleep(0.05)
+        process.returncode = os.waitstatus_to_exitcode(ended[1])
+        failure = f"stopped after {limit_seconds} s" if is_stopped else f"exit status {process.returncode}" if process.returncode else ""
+        return failure, ended[2].ru_utime + ended[2].ru_stime
