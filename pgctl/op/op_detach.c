@@ -11,6 +11,7 @@
 #include "pgctl/op/op_programs.h"
 #include "pgctl/op/unblock.h"
 #include "pgctl/state/internal.h"
+#include "pgctl/watch/oldest_wal.h"
 
 struct detach_state {
     uint64_t replayed;        /* at the last look, without a receiver */

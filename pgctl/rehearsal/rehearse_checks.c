@@ -26,6 +26,7 @@
 #include "pgctl/settings/text.h"
 #include "pgctl/state/internal.h"
 #include "pgctl/watch/login.h"
+#include "pgctl/watch/oldest_wal.h"
 #include "pgctl/watch/rehearse_reach.h"
 
 #define LOGIN_MS    3000 /* for an answer to a new session */

@@ -16,6 +16,7 @@
 #include "pgctl/watch/closed.h"
 #include "pgctl/watch/files.h"
 #include "pgctl/watch/login.h"
+#include "pgctl/watch/oldest_wal.h"
 #include "pgctl/watch/rehearse_start.h"
 
 /* How long to wait before the next look */
@@ -653,14 +654,6 @@ static void on_durable_tick(uv_timer_t *timer) {
         uv_timer_start(timer, on_durable_tick, pgctl->config->probe_interval_ms, 0);
     else
         begin_durable_write(pgctl);
-}
-
-/* The column has the name of a segment without its timeline: "0000000A000000FF". */
-uint64_t result_oldest_lsn(const PGresult *result) {
-    unsigned high, low;
-    if (sscanf(row_text(result, 0, "oldest_segment"), "%8X%8X", &high, &low) != 2)
-        return 0;
-    return ((uint64_t)high << 32) + low * row_number(result, 0, "segment_size");
 }
 
 static void on_durable_written(void *user, const PGresult *result, const struct error *error) {

@@ -62,9 +62,3 @@ void facts_forget_inside(struct facts *facts);
 #define SQL_WRITE                                                                                                  \
     "pg_logical_emit_message((SELECT max(age(datfrozenxid)) FROM pg_catalog.pg_database) < 2144000000, 'ttorch', " \
     "'')"
-
-/* Two columns of a question, and what they say: where the oldest WAL segment begins that is there; 0 = none is. */
-#define SQL_OLDEST_WAL                                                                                    \
-    "(SELECT min(substr(name, 9)) FROM pg_ls_waldir() WHERE name ~ '^[0-9A-F]{24}$') AS oldest_segment, " \
-    "pg_size_bytes(current_setting('wal_segment_size')) AS segment_size"
-uint64_t result_oldest_lsn(const PGresult *result);

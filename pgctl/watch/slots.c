@@ -18,6 +18,7 @@
 #include "pgctl/subscribers/statements.h"
 #include "pgctl/watch/address.h"
 #include "pgctl/watch/files.h"
+#include "pgctl/watch/oldest_wal.h"
 #include "pgctl/watch/rehearse_reach.h"
 
 #define RETRY_MS      1000 /* after a round in which something failed */
@@ -43,8 +44,8 @@ static const char slots_sql[] =
     "old_sender, "
     "NOT active AND coalesce(xmin, catalog_xmin) IS NOT NULL AS holds_rows, "
     "NOT active AND restart_lsn IS NOT NULL AND "
-    "coalesce(current_setting('idle_replication_slot_timeout', true), '0') <> '0' AS expires "
-    "FROM pg_replication_slots WHERE NOT temporary AND starts_with(slot_name, "
+    "coalesce(current_setting('idle_replication_slot_timeout', true), '0') <> '0' AS expires, " SQL_OLDEST_WAL
+    " FROM pg_replication_slots WHERE NOT temporary AND starts_with(slot_name, "
     "CASE slot_type WHEN 'physical' THEN 'ttorch_' ELSE '" SLOTS_OF_UPGRADE "' END)";
 
 /* A dead connection keeps the member's slot until wal_sender_timeout, and PostgreSQL refuses the member for so long.
@@ -149,8 +150,16 @@ static bool is_of_upgrade(const struct pgctl *pgctl, const char *slot) {
     return str_starts_with(slot, SLOTS_OF_UPGRADE) && (pgctl->slots.wanted.is_upgrading || pgctl->facts.has_side);
 }
 
+/* The durable write reads this, too. But an idle primary makes no such write, and its checkpoints still remove WAL. */
+static void note_oldest_wal(struct pgctl *pgctl, const PGresult *found) {
+    uint64_t oldest = PQntuples(found) > 0 ? result_oldest_lsn(found) : 0;
+    if (is_primary(pgctl) && pgctl->facts.durable_seen && oldest > pgctl->facts.oldest_lsn)
+        pgctl->facts.oldest_lsn = oldest;
+}
+
 static void want_slots(struct pgctl *pgctl, const PGresult *found) {
     struct slots_keeper *keeper = &pgctl->slots;
+    note_oldest_wal(pgctl, found);
     want_archive_slot(pgctl, found);
     for (int row = 0; row < PQntuples(found); row++)
         if (!is_peers(&keeper->wanted, row_text(found, row, "name")) &&

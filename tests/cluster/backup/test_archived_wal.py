@@ -18,7 +18,7 @@ def enable_backups(cluster):
 @pytest.fixture
 def pair(of_file, limit):
     """Two members with data and a witness: each commit depends on the one standby."""
-    cluster = of_file(lambda: Cluster(2, witness=True, postgresql={"slot_keep": "64MB"}), enable_backups)
+    cluster = of_file(lambda: Cluster(2, witness=True, postgresql={"slot_keep": "64MB", "parameters": {"autovacuum": "off"}}), enable_backups)
     cluster.wait_redundant(60)
     return cluster
 
@@ -40,7 +40,10 @@ def test_a_standby_that_is_too_far_behind_keeps_its_data(pair):
     first = archive_segment(pair, primary)
 
     def is_removed():
+        """The checkpoint comes after ttorchd's last test write, so an idle primary must notice what it has removed."""
         archive_segment(pair, primary)
+        last = primary.query("SET synchronous_commit = local; SELECT txid_current()")
+        pair.wait(lambda: primary.query("SELECT txid_snapshot_xmax(txid_current_snapshot())") > last + 1, 30, "a test write")
         primary.query("CHECKPOINT")
         return not (primary.pgdata / "pg_wal" / first).exists()
 
