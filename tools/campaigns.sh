@@ -12,6 +12,7 @@ soak() {
     build_programs
     need "${soak_packages[@]}"
     setup_clusters
+    prepare minio
     can_isolate || fail "soak wants root, and namespaces; ./dev sim does not"
     exec tests/run/isolate.sh "$python" tests/faults/soak.py "$@"
 }

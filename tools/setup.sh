@@ -145,10 +145,11 @@ setup_servers() {
     [ ${#packages[@]} = 0 ] || install_servers "${packages[@]}"
 }
 
+can_fetch() { [ "$(id -u)" = 0 ] && command -v micromamba >/dev/null; } # from conda-forge
 # Without micromamba, the tests say which versions they have left out.
 setup_postgres_versions() { # setup_postgres_versions VERSION...
     local version
-    [ "$(id -u)" = 0 ] && command -v micromamba >/dev/null || return 0
+    can_fetch || return 0
     for version; do quietly tests/postgres.sh "$version"; done
 }
 

@@ -27,7 +27,8 @@ prepare() { # prepare NEED: one line of `tests/run/main.py --needs`
     postgres=*) setup_postgres_versions "${1#*=}" ;;
     neighbours=*) quietly tests/neighbours.sh "${1#*=}"; TTORCH_NEIGHBOURS=$(tests/neighbours.sh "${1#*=}"); export TTORCH_NEIGHBOURS ;;
     hosts=*) prepare_hosts "${1#*=}" ;;
-    el9) ! command -v micromamba >/dev/null || quietly tests/hosts/el9.sh ;;
+    minio) ! can_fetch || quietly tests/minio.sh ;;
+    el9) ! can_fetch || quietly tests/hosts/el9.sh ;;
     image) prepare_image ;;
     arm64) prepare_arm64 ;;
     *) fail "the tests need $1, which tools/test.sh does not know" ;;
@@ -49,4 +50,5 @@ setup() { # all that `./dev test all` needs when another user than root runs it
     setup_servers
     setup_clients
     setup_postgres_versions 14 15 17 18
+    prepare minio
 }

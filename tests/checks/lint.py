@@ -17,6 +17,7 @@ from tap import Skip, report
 
 PYTHON = "/usr/bin/python3"  # Debian's, which has flake8
 NOT_OURS = ("tests/fuzz/corpus/", "tests/sim/stories/")  # inputs that were recorded, and output
+TIDY_BATCH = 20  # files for one process: its start takes nearly as long as a file
 FORMAT_VERSION = "14."  # others lay out some files differently
 
 
@@ -97,9 +98,10 @@ def check_tidy(sources, scratch):
     """The checks that can fail. The analyzer's cannot, and take twenty times as long: ./dev lint shows them."""
     database = scratch / "compile_commands.json"
     database.write_text(json.dumps([entry for entry in sources.units.values() if entry]), encoding="utf-8")
-    return check_each(lambda name: run("clang-tidy", "--quiet", "-p", scratch, "--checks=-clang-analyzer-*",
-                                       "--extra-arg=-Wno-unknown-warning-option", "--extra-arg=-Wno-error", name, cwd=sources.root),
-                      [name for name, entry in sources.units.items() if entry])
+    names = [name for name, entry in sources.units.items() if entry]
+    return check_each(lambda batch: run("clang-tidy", "--quiet", "-p", scratch, "--checks=-clang-analyzer-*",
+                                        "--extra-arg=-Wno-unknown-warning-option", "--extra-arg=-Wno-error", *batch, cwd=sources.root),
+                      [names[first:first + TIDY_BATCH] for first in range(0, len(names), TIDY_BATCH)])
 
 
 def check_shell(sources):

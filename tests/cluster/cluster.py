@@ -32,6 +32,7 @@ SOURCE = pathlib.Path(__file__).resolve().parents[2]
 BUILD = SOURCE / os.environ.get("TTORCH_BUILD", "build")
 PROGRAMS = ("daemon/ttorchd", "guard/ttorch-guard", "cli/ttorch")
 PASSWORD = "only for this test"
+NO_TLS = " sslmode=disable"  # for clients that connect again and again: the handshake would cost the most
 
 # The pgBackRest of `./dev test --neighbours` comes first, for ttorchd and for all commands of the tests.
 NEIGHBOURS = f"{os.environ['TTORCH_NEIGHBOURS']}:" if "TTORCH_NEIGHBOURS" in os.environ else ""
@@ -586,12 +587,12 @@ class Cluster:
         """One for each member whose rows stay once it has shown them; of rows with numbers above `above`."""
         members = [member for member in self.data_members if not member.observer]
         promised = len(members) <= 3 and self.options.get("durability") != "async"
-        return [Reader(member.name, member.conninfo(), above) for member in members if promised]
+        return [Reader(member.name, member.conninfo() + NO_TLS, above) for member in members if promised]
 
     def ledger(self, writers=1):
         """Makes the ledger's table, and starts writers and a reader on each member."""
         self.primary().query("CREATE TABLE IF NOT EXISTS ledger (number bigint); TRUNCATE ledger")
-        ledger = Ledger([member.conninfo() for member in self.data_members], writers=writers,
+        ledger = Ledger([member.conninfo() + NO_TLS for member in self.data_members], writers=writers, retry_pause=0.1,
                         readers=self.readers(first_number())).start()
         self._ledgers.append(ledger)
         self.wait_ledger(ledger, lambda: len(ledger.acknowledged) > 20, 10)

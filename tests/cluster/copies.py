@@ -30,7 +30,7 @@ def digest_files(cluster):
     """Of all that decides what a founding makes. The keys are random, and come with the copy."""
     digest = hashlib.sha256()
     for path in sorted(cluster.directory.rglob("*")):
-        digest.update(f"{path} {path.lstat().st_mode} {path.lstat().st_size if path.is_file() else 0}".encode())
+        digest.update(f"{path} {path.is_mount()} {path.lstat().st_mode} {path.lstat().st_size if path.is_file() else 0}".encode())
         if path.suffix == ".yaml":
             digest.update(path.read_bytes())
     return digest.hexdigest()

@@ -20,6 +20,7 @@ import psycopg2.extensions
 CONNECT_TIMEOUT = 0.5  # a host that is frozen answers nothing
 WRITE_TIMEOUT = 1.0  # then it tries the next one; whether that row is in, it does not know
 READ_PAUSE = 0.01
+PRIMARY_PAUSE = 0.2
 VISIBLE_WITHIN = 5.0  # a standby may show a row before its commit has returned on the primary
 UNSURE = "might not have been replicated"  # PostgreSQL's warning when a wait was cancelled: no acknowledgement
 
@@ -95,6 +96,8 @@ class Reader:
             for number in numbers or ():
                 if is_standby and number > self.above:
                     self._seen.setdefault(number, where)
+        if not is_standby:  # it becomes one only by a restart, which ends this connection
+            select.select([connection], [], [], PRIMARY_PAUSE)
 
     def rows_seen(self):
         with self._seen_lock:
@@ -124,9 +127,10 @@ class Reader:
 class Ledger:
     """`conninfos`: one a data member. `readers` are started and stopped with it."""
 
-    def __init__(self, conninfos, pause=0.005, writers=1, readers=()):
+    def __init__(self, conninfos, pause=0.005, writers=1, readers=(), retry_pause=0):
         self.conninfos = conninfos
         self.pause = pause
+        self.retry_pause = retry_pause  # added while no server takes writes: each attempt starts a backend on all of them
         self.acknowledged = []  # (number, when), in order
         self.last_error = ""
         self.readers = readers
@@ -197,6 +201,6 @@ class Ledger:
                 connection.close()
                 connection = None
                 continue
-            self._stop.wait(self.pause)
+            self._stop.wait(self.pause + (self.retry_pause if connection is None else 0))
         if connection is not None:
             connection.close()

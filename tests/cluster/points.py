@@ -25,11 +25,14 @@ class Point:
 
     @contextlib.contextmanager
     def frozen(self):
-        """The whole member freezes at this point, and continues after the block."""
+        """The whole member freezes at this point. After the block, it first learns what has happened, and then continues."""
         self.wait()
+        cluster = self.member.cluster
         with self.member.frozen():
-            self.release()
             yield
+            index = cluster.wait(cluster.status, 30, "a member that reaches the majority")["index"]
+        cluster.wait(lambda: self.member.status()["index"] >= index, 30, f"{self.member} applies the log")
+        self.release()
 
     def release(self):
         self.armed.unlink(missing_ok=True)

@@ -24,10 +24,13 @@ int LLVMFuzzerTestOneInput(const char *bytes, __SIZE_TYPE__ length) { return byt
 if get_option('fuzz') and not cc.links(fuzz_probe, args: fuzz_arguments, name: 'libFuzzer')
   error('-Dfuzz=true needs clang with libFuzzer: CC=clang, package libclang-rt-14-dev (clang on Debian)')
 endif
+# A replay needs no coverage, so it links these libraries instead of compiling their sources again.
+replay_libraries = {'config': config_dep, 'variables': config_dep, 'edit': config_dep, 'state': model_dep}
 foreach name, parts : fuzz_targets
   source = 'fuzz_' + name + '.c'
   test('replay_' + name,
-       executable('replay_' + name, source, 'replay.c', parts[0], dependencies: parts[1], include_directories: root),
+       executable('replay_' + name, source, 'replay.c', name in replay_libraries ? [] : parts[0],
+                  dependencies: [parts[1], replay_libraries.get(name, [])], include_directories: root),
        args: meson.current_source_dir() / 'corpus' / name, suite: 'fuzz', timeout: 60)
   if get_option('fuzz')
     executable('fuzz_' + name, source, parts[0], dependencies: parts[1], include_directories: root,

@@ -2,7 +2,7 @@
 import subprocess
 import time
 
-from booted import DATA, PATIENCE
+from booted import DATA
 
 # When, in seconds after the line was typed: in its own work, while ttorchd starts, while data is copied.
 WAYS = {"Ctrl-C": (0.1, 0.4, 1.5, 4), "kill -9": (0.05, 0.2, 1, 3), "a power cut": (0.3, 3), "a power cut of the primary's host": (2,)}
@@ -17,7 +17,7 @@ def cut_power(host, line, after, victim):
     victim.power_cut()
     victim.boot()
     victim.wait_up()
-    typed.wait(PATIENCE * 120)
+    typed.wait(120)
 
 
 def break_off(host, line, how, primary=None):

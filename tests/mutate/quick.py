@@ -95,7 +95,8 @@ class QuickCopy:
                 if bug[0] == file:
                     text[bug[1]] = either(text, bug[1], bug[3], f"is_planted({bug[1] + 1})")
             text[text.index("")] = IS_PLANTED.format(file=file, length=len(file) + 1)
-            (self.source / file).write_text("\n".join(text), encoding="utf-8")
+            # build/ has -Werror. Flag 3 makes the file a system header, for which gcc prints no warnings.
+            (self.source / file).write_text(f'# 1 "{file}" 3\n' + "\n".join(text), encoding="utf-8")
 
     def errors(self, bugs):
         """Where the compiler found some, as of a change that makes no sense in its line."""

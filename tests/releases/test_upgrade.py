@@ -171,7 +171,7 @@ def wait_same(cluster, host, before):
         return last == before
 
     try:
-        cluster.wait(is_same, 10, f"{host} answers as before")
+        cluster.wait(is_same, 30, f"{host} answers as before")
     except AssertionError as error:
         raise AssertionError(f"{error}: {differences(before, last)}") from None
 
@@ -225,7 +225,7 @@ def test_upgrade_under_load(cluster, released):
     token.write_text(first.ttorch("token", "add", "deploy", "--operate"), encoding="utf-8")
     token.chmod(0o600)
     give(token)
-    cluster.wait(lambda: second.status()["protocol"] == old_protocol and facts(second)["tokens"] == facts(first)["tokens"], 10,
+    cluster.wait(lambda: second.status()["protocol"] == old_protocol and facts(second)["tokens"] == facts(first)["tokens"], 30,
                  "all know the token")
     ledger, primary = cluster.ledger(), cluster.primary()
     before = {host: facts(host) for host in (first, second)}

@@ -87,7 +87,7 @@ def main():
     os.umask(0o022)
     options, began, is_isolated = read_options(), time.monotonic(), can_isolate()
     journal = Journal(SOURCE / "build/test-results" / (options.what or "test"))
-    seed = journal.resume(digest_source()) if options.continues else f"{int(time.time())}000000"
+    seed = journal.resume(digest_source()) if options.continues else str(int(time.time()))
     groups = list_groups(options, seed)
     if options.needs:
         print(*dict.fromkeys(need for group in groups if is_isolated or group.kind not in sizes.ROOT_KINDS for need in group.list_needs()))

@@ -9,6 +9,7 @@ import sys
 
 SOURCE = pathlib.Path(__file__).resolve().parents[2]
 PYTEST = (sys.executable, "-m", "pytest", "-p", "no:cacheprovider", "-p", "record_cases", "--rootdir", ".", "--strict-markers")
+SHORTEST_LIMIT = 300  # seconds; a limit ends a program that hangs, and a busy machine must not reach it
 # No other variable of the caller reaches a test. docs/TESTING.md describes those that people set.
 PASSED_ON = ("PATH", "HOME", "TTORCH_ROOTS", "TTORCH_PEERS", "TTORCH_GUEST", "TTORCH_NEIGHBOURS", "TTORCH_ROUNDS", "TTORCH_ANSIBLE",
              "TTORCH_UPGRADE_FROM", "TTORCH_UPGRADE_TO")
@@ -81,7 +82,7 @@ def find_cause(output):
 def list_meson_parts(kind, build, suites, variables):
     tests = json.loads((SOURCE / build / "meson-info/intro-tests.json").read_text(encoding="utf-8"))
     return [Part(kind, f"{kind}/{test['name']}", ["env", "-C", build, *test["cmd"]], {**test["env"], **variables},
-                 limit_seconds=test["timeout"])
+                 limit_seconds=max(test["timeout"], SHORTEST_LIMIT))
             for test in sorted(tests, key=lambda test: -test["priority"]) if test["suite"][0].partition(":")[2] in suites]
 
 

@@ -7,7 +7,8 @@ import sys
 
 from parts import SOURCE, Part, collect_cases, list_meson_parts, make_pytest_parts
 
-FIXED_SEED = "20261230000000"
+FIXED_SEED = "1"  # the first of the simulator; `./dev mutate` begins there, too
+FRESH_RUNS = 3
 ROOTS = pathlib.Path(os.environ.get("TTORCH_ROOTS", "/var/cache/ttorch-test-hosts"))
 UPGRADE_VERSIONS = ("14", "15", "17", "18", os.environ.get("TTORCH_UPGRADE_FROM", "15"), os.environ.get("TTORCH_UPGRADE_TO", "17"))
 MESON_KINDS = ("lint", "model", "sim", "unit", "checks")
@@ -19,7 +20,7 @@ NEEDS = {  # see `prepare` in tools/test.sh
     "releases": (*CLUSTERS, "released"), "cluster": CLUSTERS, "faults": ("programs", "clusters"), "hosts": CLUSTERS,
     "image": ("image",), "arm64": ("arm64",),
 }
-NEEDS_BEYOND_CHOSEN = {"cluster": ("servers", "clients"), "faults": ("servers", "clients", "peers")}
+NEEDS_BEYOND_CHOSEN = {"cluster": ("servers", "clients", "minio"), "faults": ("servers", "clients", "peers", "minio"), "hosts": ("minio",)}
 
 
 @dataclasses.dataclass
@@ -99,7 +100,7 @@ def list_groups(size, fresh_seed):
     for_release, chosen = size == "release", read_chosen()
     groups = [*(Group(kind, for_release=for_release) for kind in MESON_KINDS), *chosen]
     if size:
-        groups += [Group("sim", names=("sim_seeds",), seed=fresh_seed),
+        groups += [*(Group("sim", names=("sim_seeds",), seed=f"{fresh_seed}{run}00000") for run in range(FRESH_RUNS)),
                    *(Group(kind, is_rest=True, for_release=for_release) for kind in ("releases", "cluster", "faults"))]
     if size == "all":
         groups += [Group("hosts")]

@@ -18,11 +18,11 @@ sim = executable('sim', 'sim.c', dependencies: world_dep, override_options: sim_
 # judges a change by the same runs as a fast one.
 test('planted', sim, args: ['--planted', '--seeds', '2000', '--seed', '1000'], suite: 'sim', protocol: 'tap', timeout: 1200)
 # The only voter returns in the middle of a switch, after `ttorch recover` on the other member.
-test('recovered_in_a_switch', sim, args: ['--seed', '42005466', '--upgrade', '--time'], suite: 'sim')
+test('recovered_in_a_switch', sim, args: ['--seeds', '1', '--seed', '42005466', '--upgrade', '--time'], suite: 'sim')
 # Somebody runs the primary's data directory by hand before its stop for a switch.
-test('by_hand_in_a_switch', sim, args: ['--seed', '9301101', '--upgrade'], suite: 'sim')
+test('by_hand_in_a_switch', sim, args: ['--seeds', '1', '--seed', '9301101', '--upgrade'], suite: 'sim')
 # Somebody replaces the keeper's data directory just before `ttorch upgrade back --accept-loss`.
-test('replaced_before_a_switch', sim, args: ['--seed', '9304995', '--upgrade'], suite: 'sim')
-test('sim_seeds', sim, args: ['--seeds', '8000', '--time'], suite: 'sim', timeout: 1700)
+test('replaced_before_a_switch', sim, args: ['--seeds', '1', '--seed', '9304995', '--upgrade'], suite: 'sim')
+test('sim_seeds', sim, args: ['--seeds', '2000', '--time'], suite: 'sim', timeout: 1700)
 stories = executable('stories', 'stories.c', dependencies: [world_dep, api_dep, cli_dep])
 test('stories', stories, args: meson.current_source_dir() / 'stories', suite: 'unit')

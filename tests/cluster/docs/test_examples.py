@@ -34,7 +34,7 @@ def from_cloud_init():
 def test_settings(write, tmp_path_factory):
     directory = tmp_path_factory.mktemp("example")
     for path in directory.parents:
-        if path.name.startswith(("pytest-", "popen-")):
+        if path.name.startswith("pytest-"):
             path.chmod(0o755)
     give(directory)
     text = write()

@@ -1,4 +1,5 @@
 """`ttorch upgrade VERSION --in-place`: pg_upgrade runs on a copy while the primary is stopped."""
+import contextlib
 import re
 import shutil
 import subprocess
@@ -8,7 +9,7 @@ import pytest
 from gates import gates, make_directory  # noqa: F401
 from upgrading import NEW, OLD, make_upgrading  # noqa: F401
 
-ICU = "SELECT pg_collation_actual_version('pg_catalog.\"en-x-icu\"'::regcollation)"
+ICU = "SELECT pg_collation_actual_version('pg_catalog.\"und-x-icu\"'::regcollation)"
 
 
 def move_wal(member, disk):
@@ -36,10 +37,7 @@ def test_one_member_keeps_all_that_it_has_and_can_go_back(make_upgrading, gates)
     member.query(f"CREATE TABLESPACE early LOCATION '{early}'")
     member.query("CREATE UNLOGGED TABLE scratch (n int PRIMARY KEY USING INDEX TABLESPACE early);"
                  "INSERT INTO scratch SELECT generate_series(1, 1000)")
-    member.query("CREATE TABLE words AS SELECT 'a' AS word; CREATE INDEX sorted ON words (word COLLATE \"en-x-icu\")")
-    if OLD >= 17:  # 18 knows a capital of this letter
-        member.query("CREATE TABLE letters AS SELECT chr(411) COLLATE pg_c_utf8 AS letter; CREATE INDEX ON letters (upper(letter))")
-    ledger, icu, index = cluster.ledger(), member.query(ICU), member.query("SELECT pg_relation_filenode('sorted')")
+    ledger = cluster.ledger()
 
     with gates.hold(cluster, "initdb") as command:  # the copy must not replay this, so it is made again
         member.query(f"CREATE TABLESPACE late LOCATION '{late}'")
@@ -52,9 +50,6 @@ def test_one_member_keeps_all_that_it_has_and_can_go_back(make_upgrading, gates)
     assert member.query("SELECT count(*) FROM scratch JOIN newer USING (n)") == 1000
     assert member.query("SET enable_seqscan = off; SELECT n FROM scratch WHERE n = 500") == 500
     assert member.query("SELECT current_setting('work_mem') || ' ' || current_setting('lock_timeout')") == "7MB 77s"
-    assert (member.query("SELECT pg_relation_filenode('sorted')") == index) == (member.query(ICU) == icu)
-    assert OLD < 17 or member.query("SET enable_seqscan = off; SELECT count(*) FROM letters "
-                                    "WHERE upper(letter) = upper(chr(411) COLLATE pg_c_utf8)") == 1
     assert (member.pgdata / "pg_wal").resolve().parent == wal
     assert versions_in(early) == versions_in(late) == [str(OLD), str(NEW)]
     cluster.wait(lambda: member.query("SELECT count(*) FROM pg_stats WHERE tablename = 'newer'"), 30, "statistics")
@@ -79,6 +74,26 @@ def test_one_member_keeps_all_that_it_has_and_can_go_back(make_upgrading, gates)
     assert not member.side.exists() and not list(wal.glob("ttorch-*")) and not list(early.glob("ttorch-*"))
     assert versions_in(early) == versions_in(late) == [str(OLD)]
     assert member.query("SELECT count(*) FROM pg_replication_slots") == 0
+
+
+@pytest.mark.parametrize("has_same_icu", [True, False], ids=["the same ICU", "another ICU"])
+def test_indexes_are_rebuilt_if_their_order_can_differ(make_upgrading, has_same_icu):  # noqa: F811
+    """From 17 to 18, because conda-forge's 14 and 15 lack ICU. 18 knows a capital of the letter 411."""
+    cluster = make_upgrading(1, old=17, new=18, logical=False)
+    member = cluster.primary()
+    member.query("CREATE TABLE words AS SELECT 'a' AS word; CREATE INDEX sorted ON words (word COLLATE \"en-x-icu\")")
+    member.query("CREATE TABLE letters AS SELECT chr(411) COLLATE pg_c_utf8 AS letter; CREATE INDEX ON letters (upper(letter))")
+    if not has_same_icu:  # ttorch asks this collation for ICU's version, and Swedish has another one
+        for database in "postgres", "template1":
+            with contextlib.closing(member.connect(dbname=database)) as session:
+                session.cursor().execute("UPDATE pg_collation SET colllocale = 'sv' WHERE collname = 'und-x-icu'")
+    icu, index = member.query(ICU), member.query("SELECT pg_relation_filenode('sorted')")
+    cluster.upgrade(18, "--in-place")
+    cluster.wait_major(18)
+    assert has_same_icu or member.query(ICU) != icu
+    assert (member.query("SELECT pg_relation_filenode('sorted')") == index) == (member.query(ICU) == icu)
+    assert member.query("SET enable_seqscan = off; SELECT count(*) FROM letters "
+                        "WHERE upper(letter) = upper(chr(411) COLLATE pg_c_utf8)") == 1
 
 
 @pytest.mark.limit(360)
