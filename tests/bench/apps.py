@@ -84,7 +84,8 @@ class Stage(Ground):
     def move_long_query(self):
         """Puts the long read on psycopg's replica. The attempts stay open, because a proxy prefers the replica with fewer sessions."""
         question = f"SELECT 1 {READERS} AND application_name = 'psycopg'"
-        wanted = self.hosts.wait(lambda: next(each.address for each in self.hosts.standbys() if each.query(question)), 5, "psycopg reads")
+        wanted = self.hosts.wait(lambda: next(each.address for each in self.hosts.standbys() if each.query(question)), 5, "psycopg reads",
+                                 despite=StopIteration)
         with contextlib.ExitStack() as attempts:
             for _ in range(ATTEMPTS):
                 if self.long["reader"].server == wanted:

@@ -59,8 +59,6 @@ def fill(cluster):
             new = copy.with_suffix(".new")
             shutil.rmtree(new, ignore_errors=True)
             new.mkdir()
-            for member in cluster.members:
-                member.log_file.unlink()
             subprocess.run(["cp", "-a", "--sparse=always", *(path for path in PLACE.iterdir() if path.name != "bin"), new], check=True)
             new.rename(copy)
     for member in cluster.members:

@@ -104,6 +104,12 @@ def trio(make_cluster):
 
 
 @pytest.fixture
+def solo(make_cluster):
+    """One member, for what needs a server but no standby."""
+    return make_cluster(1).bootstrap()
+
+
+@pytest.fixture
 def ledger(trio):
     """A client of `trio` that writes all the time."""
     writer = trio.ledger()

@@ -1,9 +1,10 @@
 """Which errors of a predicate mean "not yet" to `Cluster.wait`. All others fail the test at once."""
 import threading
 
-import psycopg2
+import psycopg2.errors
 
 RESTARTS = psycopg2.OperationalError  # for `despite`: the server that the predicate asks restarts during this wait
+REPLAYS = (RESTARTS, psycopg2.errors.UndefinedTable)  # the same for a standby that may not have the table yet
 
 _look = threading.local()
 

@@ -12,6 +12,7 @@ import api
 from nameserver import rcode, short
 from poolers import HAProxy
 from sites import EAST, WEST, Sites
+from waiting import REPLAYS
 
 ZONE, DNS_PORT, HTTP_PORT = "db.example", 5353, 8008
 FAR = 0.3
@@ -162,7 +163,8 @@ def test_remote_site_serves_reads_without_the_link(sites):
 
     sites.link.heal()
     sites.wait_redundant(60)
-    sites.wait(lambda: all(member.query("SELECT count(*) FROM notes WHERE number = -1") for member in full), 20, "they catch up")
+    sites.wait(lambda: all(member.query("SELECT count(*) FROM notes WHERE number = -1") for member in full), 20, "they catch up",
+               despite=REPLAYS)
     wait_offered(sites["m4"], west)
     router.stop()
 

@@ -78,6 +78,7 @@ def test_an_invalid_record_in_the_last_segment(make_cluster, maker):
 
 
 @pytest.mark.limit(360)
+@pytest.mark.short_periods
 @pytest.mark.parametrize("lost", ["test", "test/20*F"])
 def test_backups_that_have_vanished(make_cluster, lost):
     member = enable(make_cluster(1), "repo1-retention-full=2")

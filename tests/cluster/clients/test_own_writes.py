@@ -44,7 +44,8 @@ def test_program(cluster, tmp_path, name):
     section = PAGE.split(f"\n## {name}\n")[1]
     (tmp_path / file).write_text(re.search(r"^```\w+\n(.*?)^```$", section, re.MULTILINE | re.DOTALL)[1], encoding="utf-8")
     published = cluster.members[0].directory / "run" / "database.env"
-    cluster.wait(lambda: "READ_REPLICA_2_URL" in published.read_text(encoding="utf-8"), 30, "both replicas are published")
+    cluster.wait(lambda: "READ_REPLICA_2_URL" in published.read_text(encoding="utf-8"), 30, "both replicas are published",
+                 despite=FileNotFoundError)
     done = subprocess.run(
         ["bash", "-euc", f'set -a; . {published}; set +a; exec "$@"', "bash", *command], cwd=tmp_path, capture_output=True,
         text=True, timeout=60, check=False, stdin=subprocess.DEVNULL,

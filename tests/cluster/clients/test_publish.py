@@ -249,4 +249,5 @@ def test_what_cannot_be_published_is_told(make_cluster):
     for name, words in expected.items():
         assert words in rows[name] and rows[name] in member.log()
     assert rows["publish.service_file"] is None
-    cluster.wait(lambda: "[rw]" in (member.directory / "pg_service.conf").read_text(encoding="utf-8"), 5, "a service file")
+    cluster.wait(lambda: "[rw]" in (member.directory / "pg_service.conf").read_text(encoding="utf-8"), 5, "a service file",
+                 despite=FileNotFoundError)

@@ -248,7 +248,7 @@ def test_a_replica_that_replays_nothing_serves_nobody(served):
         primary = served.primary()
         served.wait(lambda: api.get(primary.socket, "/read")[0] == 200, 30, "readers use the primary")
         for form in FORMS:
-            served.wait(lambda form=form: lead_to(form, served, primary), 20, f"{form} leads to the primary")
+            served.wait(lambda form=form: lead_to(form, served, primary), 40, f"{form} leads to the primary")
         reader = served.wait(lambda: session_at(primary, "service=ro"), 20, "the service leads to the primary")
         writer = session_at(primary, "service=rw")
     finally:

@@ -152,7 +152,7 @@ def test_slots_of_users(make_cluster):
     ours = "SELECT count(*) FROM pg_replication_slots WHERE slot_name LIKE 'ttorch%' AND NOT active"
     cluster.wait(lambda: old.query(ours) == 1, 20, "its slot is not in use")
     drop = "SELECT count(pg_drop_replication_slot(slot_name)) FROM pg_replication_slots WHERE slot_name LIKE 'ttorch%'"
-    cluster.wait(lambda: old.query(drop), 20, "its slot is dropped")  # it is in use while ttorchd advances it
+    cluster.wait(lambda: old.query(drop), 20, "its slot is dropped", despite=psycopg2.errors.ObjectInUse)  # while ttorchd advances it
     cluster.wait(lambda: old.query(ours) == 1, 30, "the upkeep of the slots has come by")
     assert old.query(theirs) == "theirs theirs_logical"
     other.start()

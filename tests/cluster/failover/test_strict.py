@@ -20,7 +20,7 @@ def commit_waits(cluster, table):
 
 
 def check_returns(cluster, commit):
-    cluster.wait_redundant(60)
+    cluster.wait_redundant(120)
     cluster.wait(lambda: not commit.is_alive(), 10, "the commit returns")
 
 

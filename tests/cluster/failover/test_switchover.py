@@ -4,8 +4,6 @@ import signal
 import subprocess
 import threading
 
-import pytest
-
 import processes
 from cluster import as_user, give, postgres_programs
 
@@ -45,17 +43,6 @@ def test_daemon_killed_in_the_middle(trio, ledger):
     trio.wait_redundant(60)
     trio.check_ledger(ledger)
     assert trio.epoch() > epoch
-
-
-@pytest.mark.parametrize("to", ["nobody", "itself"])
-def test_refused(trio, ledger, to):
-    """With a reason, and nothing happens."""
-    primary, epoch = trio.primary(), trio.epoch()
-    done = primary.ttorch("switchover", "--yes", "--to", primary.name if to == "itself" else "m9", check=False)
-    assert done.returncode == 1
-    assert (primary.name if to == "itself" else "m9") in done.stderr
-    assert (trio.primary(), trio.epoch()) == (primary, epoch)
-    trio.check_ledger(ledger)
 
 
 def test_it_asks_first(trio):

@@ -4,6 +4,8 @@ import signal
 
 import pytest
 
+from waiting import REPLAYS
+
 pytestmark = pytest.mark.limit(240)
 
 
@@ -80,7 +82,7 @@ def test_observers(five):
     m5.start()
     five.wait_redundant(60)
     wait_published(five, [m4, m5])
-    five.wait(lambda: m4.query("SELECT count(*) FROM ledger") >= rows, 20, "the observer has replayed what it missed")
+    five.wait(lambda: m4.query("SELECT count(*) FROM ledger") >= rows, 20, "the observer has replayed what it missed", despite=REPLAYS)
     check_rules(five)
     five.check_ledger(ledger)
 

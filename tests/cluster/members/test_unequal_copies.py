@@ -64,8 +64,8 @@ def test_an_operators_copies_beside_the_data_stay(trio):
         shutil.rmtree(copy)
 
 
-def test_psql_takes_the_database_from_either_side(trio):
-    primary = trio.primary()
+def test_psql_takes_the_database_from_either_side(solo):
+    primary = solo.primary()
     primary.query('CREATE DATABASE "it\'s a=b"')
     ask = ("-XAtc", "SELECT current_database()")
     assert primary.ttorch("psql", "--", "-d", "template1", *ask).strip() == "template1"

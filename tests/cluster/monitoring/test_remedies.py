@@ -68,6 +68,9 @@ def maintain_standbys(primary, standbys):
 
 
 def stop_a_daemon(primary, standbys):
+    """A rehearsal at that moment would blame a firewall. Two of them can follow a start."""
+    for _ in range(2):
+        primary.cluster.settle("rehearsal")
     standbys[0].stop()
 
 
@@ -177,6 +180,7 @@ def check_remedy(cluster, kind, cause):
 
 
 @pytest.mark.limit(360)
+@pytest.mark.short_periods
 @pytest.mark.parametrize(("kind", "cause"), CASES, ids=[f"{kind}-{cause.__name__}" for kind, cause in CASES])
 def test_the_remedy_ends_the_condition(make_cluster, kind, cause):
     check_remedy(make_cluster(3).bootstrap(), kind, cause)

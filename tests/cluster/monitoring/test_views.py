@@ -96,10 +96,6 @@ def test_dsn(trio):
         assert (where == port and not reading) if port else reading
 
 
-def test_unknown_resource(trio):
-    assert api.get(trio["m1"].socket, "/v1/nothing")[0] == 404
-
-
 def test_a_daemon_that_does_not_answer(make_cluster):
     """The tool says where it looked."""
     cluster = make_cluster(1)

@@ -8,6 +8,7 @@ import subprocess
 import byhand
 import outside
 from cluster import as_user, free_ports, give, postgres_programs
+from waiting import REPLAYS
 
 PAGE = (pathlib.Path(__file__).parents[3] / "docs/MOVE_IN.md").read_text(encoding="utf-8")
 PASSWORD = r"s3:cr\et 'x"
@@ -100,7 +101,8 @@ def refusal(member, *words):
 
 def wait_rows(cluster, count):
     for member in cluster.members:
-        cluster.wait(lambda member=member: member.query("SELECT count(*) FROM moved") == count, 60, f"{member} has {count} rows")
+        cluster.wait(lambda member=member: member.query("SELECT count(*) FROM moved") == count, 60, f"{member} has {count} rows",
+                     despite=REPLAYS)
 
 
 def wait_streaming(cluster):

@@ -21,15 +21,15 @@ def reload(member):
     member.cluster.wait(lambda: member.log().count("reloaded the settings file") > before, 10, f"{member} reloads")
 
 
-def test_a_stranger(trio):
+def test_a_stranger(solo):
     """Somebody who reaches the port gets nothing, and stands in the log."""
-    member = trio.members[0]
+    member = solo.members[0]
     with socket.create_connection(("127.0.0.1", member.peer_port), timeout=10) as stranger:
         stranger.sendall(b"t\xd7\x01\x01" + bytes(8))  # begins as a hello of a member without a key
         while stranger.recv(4096):
             pass
         address = "127.0.0.1"
-    trio.wait(lambda: f"connection from {address} dropped: it does not use TLS" in member.log(), 10, "the log names him")
+    solo.wait(lambda: f"connection from {address} dropped: it does not use TLS" in member.log(), 10, "the log names him")
 
 
 def test_another_key(make_cluster):

@@ -26,8 +26,8 @@ def apply(member, text):
     return member.ttorch("config", "apply", str(path), "--yes")
 
 
-def test_a_removed_section_is_removed(trio):
-    member = trio.members[0]
+def test_a_removed_section_is_removed(solo):
+    member = solo.members[0]
     apply(member, f"primary_hba: [{ADMITS}]\nmembers: {{{member.name}: {{hba: [{OTHER}], parameters: {{work_mem: 7MB}}}}}}\n")
     edited = edit(member, """sed -i -e '/^ordered_hba:/,+2d' -e '/^members:/,$d' "$1" """)
     assert edited.returncode == 0, edited.stderr
@@ -35,14 +35,14 @@ def test_a_removed_section_is_removed(trio):
     assert ADMITS not in now and OTHER not in now and "7MB" not in now
 
 
-def test_an_edit_cannot_remove_durability(trio):
-    edited = edit(trio.members[0], """sed -i '/^  durability:/d' "$1" """, answers="n\n")
+def test_an_edit_cannot_remove_durability(solo):
+    edited = edit(solo.members[0], """sed -i '/^  durability:/d' "$1" """, answers="n\n")
     assert edited.returncode == 1 and "durability cannot be removed" in edited.stderr
     pathlib.Path(re.search(r"stays in (\S+\.yaml)", edited.stderr).group(1)).unlink()
 
 
-def test_an_edit_keeps_a_line_that_was_added_meanwhile(trio):
-    member = trio.members[0]
+def test_an_edit_keeps_a_line_that_was_added_meanwhile(solo):
+    member = solo.members[0]
     apply(member, f"hba: [{ADMITS}]\n")
     meanwhile = shlex.join(map(str, [member.command("ttorch")[-1], "--config", member.config, "config", "set", f"hba={REJECTS}", "--yes"]))
     try:
@@ -55,18 +55,18 @@ def test_an_edit_keeps_a_line_that_was_added_meanwhile(trio):
         apply(member, "hba: []\n")
 
 
-def test_a_saved_file_brings_the_order_of_the_access_rules_back(trio):
-    member = trio.members[0]
+def test_a_saved_file_brings_the_order_of_the_access_rules_back(solo):
+    member = solo.members[0]
     member.ttorch("config", "set", f"hba={REJECTS}", "--member", member.name, "--yes")
     plan = member.ttorch("config", "set", f"hba={ADMITS}", "--yes")
     assert re.search(f"in this order.*\n  {REJECTS} +# on {member.name}\n  {ADMITS}\n", plan)
     saved = member.ttorch("config", "show", "--yaml")
     try:
         apply(member, f"ordered_hba: [{ADMITS}, member {member.name}: {REJECTS}]\n")
-        trio.wait(lambda: re.search(f"{ADMITS}.*{REJECTS}", member.ttorch("config", "show", "hba"), re.DOTALL), 10, "the order changes")
+        solo.wait(lambda: re.search(f"{ADMITS}.*{REJECTS}", member.ttorch("config", "show", "hba"), re.DOTALL), 10, "the order changes")
         apply(member, "ordered_hba: []\n")
         apply(member, saved)
-        trio.wait(lambda: re.search(f"{REJECTS}.*{ADMITS}", member.ttorch("config", "show", "hba"), re.DOTALL), 10, "the order is back")
+        solo.wait(lambda: re.search(f"{REJECTS}.*{ADMITS}", member.ttorch("config", "show", "hba"), re.DOTALL), 10, "the order is back")
         assert "Nothing changes" in apply(member, saved)
     finally:
         apply(member, "ordered_hba: []\n")

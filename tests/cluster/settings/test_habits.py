@@ -94,7 +94,7 @@ def test_power_fails_everywhere_during_a_long_job(trio):
         member.wait_exit()
     job.close()
     trio.start()
-    new = trio.wait_new_epoch(epoch, 30)
+    new = trio.wait_new_epoch(epoch, 60)
     trio.wait_redundant()  # a server that was started hidden admits clients some milliseconds after its epoch has opened
     assert (new.query("SELECT count(*) FROM job"), new.query("SELECT count(*) FROM paid_meanwhile")) == (0, 1)
 

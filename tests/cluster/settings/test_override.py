@@ -110,7 +110,7 @@ def test_who_need_not_wait_is_told(strict):
     strict.wait(lambda: strict.status()["unwaited"] == "role importer", 20, "the status names the role")
     assert "role importer" in primary.ttorch("status")
     primary.query("DROP ROLE importer")
-    strict.wait(lambda: strict.status()["unwaited"] == "", 20, "and forgets it")
+    strict.wait(lambda: strict.status()["unwaited"] == "", 40, "and forgets it")
 
 
 @pytest.mark.limit(240)

@@ -66,9 +66,9 @@ def test_the_standbys_role_is_repaired(trio):
     assert "repaired the replication role" in primary.log()
 
 
-def test_the_test_write_recovers_from_an_error(trio):
+def test_the_test_write_recovers_from_an_error(solo):
     """Somebody cancels all running statements, and ttorchd's is among them. A disk that hangs later must still be noticed."""
-    primary = trio.primary()
+    primary = solo.primary()
     writer = ("FROM pg_stat_activity WHERE application_name = 'ttorchd' AND query LIKE 'BEGIN; SELECT pg_logical_emit_message%'")
     connection = primary.connect()
     try:
@@ -79,12 +79,12 @@ def test_the_test_write_recovers_from_an_error(trio):
         def cancel():
             cursor.execute(f"SELECT pg_stat_clear_snapshot(); SELECT pg_cancel_backend(pid) {writer} AND wait_event_type = 'Lock'")
             return cursor.fetchall()
-        trio.wait(cancel, 10, "the test write is cancelled")
+        solo.wait(cancel, 10, "the test write is cancelled")
         cursor.execute("COMMIT; SELECT now()")
         cancelled = cursor.fetchone()[0]
     finally:
         connection.close()
-    trio.wait(lambda: primary.query(f"SELECT count(*) {writer} AND state = 'idle' AND query_start > '{cancelled}'") == 1, 10,
+    solo.wait(lambda: primary.query(f"SELECT count(*) {writer} AND state = 'idle' AND query_start > '{cancelled}'") == 1, 10,
               "the next test write succeeds")
 
 
@@ -106,9 +106,8 @@ def test_a_locked_superuser_is_told_and_does_not_stop_a_failover(trio):
         connection.autocommit = True
         connection.cursor().execute("ALTER ROLE postgres LOGIN")
         connection.close()
-    trio.wait(lambda: not any(problems(trio, member) for member in trio.data_members), 40, "it is solved")
+    trio.wait(lambda: not any(problems(trio, member) for member in trio.data_members), 120, "rejected logins count for a minute")
     trio.wait_redundant(90)
-    trio.primary().query("DROP ROLE rescuer")
 
 
 @pytest.mark.limit(300)

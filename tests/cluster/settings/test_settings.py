@@ -46,28 +46,26 @@ def test_a_disk_without_room(trio):
         obstacle.rmdir()
         trio.wait(lambda: file.exists() and "13MB" in file.read_text(), 30, f"{file} has it")
     trio.wait(lambda: shown(trio, "work_mem") == {"13MB"}, 30, "all have it")
-    unneeded.rmdir()  # later tests share these members
-    trio.members[0].ttorch("config", "unset", "work_mem", "--yes")
 
 
 @pytest.mark.limit(240)
-def test_as_people_type_it(trio):
+def test_as_people_type_it(solo):
     """In several words, with a mistake, for one member, twice."""
-    member = trio.members[0]
+    member = solo.members[0]
     member.ttorch("config", "set", "Work_Mem", "=", "11MB", "-y")
-    trio.wait(lambda: shown(trio, "work_mem") == {"11MB"}, 30, "all have it")
+    solo.wait(lambda: shown(solo, "work_mem") == {"11MB"}, 30, "all have it")
     for wrong, why in ("work_mom=1MB", "did you mean work_mem?"), ("work_mem=1mb", "Valid units"), ("lease=10ms", "500ms"):
         refused = member.ttorch("config", "set", wrong, "--yes", check=False)
         assert refused.returncode == 1 and why in refused.stderr, refused.stderr
     for same in ("work_mem='11MB'",), ("work_mem: 11MB",), ("work_mem:", "11MB"):  # from postgresql.conf, and from a YAML file
         member.ttorch("config", "set", *same, "--yes")
-        assert shown(trio, "work_mem") == {"11MB"}, same
+        assert shown(solo, "work_mem") == {"11MB"}, same
     assert "11MB -> 12MB" in member.ttorch("config", "set", "work_mem=12MB", "--yes")
     assert "12MB -> 11MB" in member.ttorch("config", "undo", "--yes")
     member.ttorch("config", "undo", "--yes")
     assert "work_mem" not in member.ttorch("config", "show")
     member.ttorch("config", "set", "log_line_prefix = '%m it''s '", "--yes")  # a line of postgresql.conf
-    trio.wait(lambda: shown(trio, "log_line_prefix") == {"%m it's "}, 30, "all have it")
+    solo.wait(lambda: shown(solo, "log_line_prefix") == {"%m it's "}, 30, "all have it")
     rules = [f"pg_hba=host shop all 10.{number}.0.0/16 md5" for number in range(3)]
     member.ttorch("config", "set", *rules, "--yes")
     member.ttorch("config", "unset", rules[1], "--yes")
@@ -260,10 +258,10 @@ def test_publishing_for_all(trio):
 
 
 @pytest.mark.limit(240)
-def test_editing(trio, tmp_path):
+def test_editing(solo, tmp_path):
     """What is refused is not lost."""
-    member = trio.members[0]
-    editor = trio.directory / "editor"
+    member = solo.members[0]
+    editor = solo.directory / "editor"
     editor.write_text("""#!/bin/sh
 grep -q '^parameters:' "$1" || echo parameters: >>"$1"
 sed -i -e '/^  work_mem:/d' -e "/^parameters:/a\\  work_mem: $VALUE" "$1"
@@ -272,7 +270,7 @@ sed -i -e '/^  work_mem:/d' -e "/^parameters:/a\\  work_mem: $VALUE" "$1"
 
     def edit(value, answers):
         return subprocess.run(member.command("ttorch", "--config", member.config, "config", "edit"), input=answers, text=True,
-                              capture_output=True, check=False, cwd=trio.directory,
+                              capture_output=True, check=False, cwd=solo.directory,
                               env={"PATH": "/usr/bin:/bin", "LC_ALL": "C.UTF-8", "VALUE": value, "EDITOR": str(editor)})
 
     refused = edit("9 apples", "n\n")
@@ -281,5 +279,5 @@ sed -i -e '/^  work_mem:/d' -e "/^parameters:/a\\  work_mem: $VALUE" "$1"
     assert "9 apples" in path.read_text(encoding="utf-8")
     path.unlink()
     assert edit("9MB", "y\n").returncode == 0
-    trio.wait(lambda: shown(trio, "work_mem") == {"9MB"}, 30, "all have it")
+    solo.wait(lambda: shown(solo, "work_mem") == {"9MB"}, 30, "all have it")
     member.ttorch("config", "undo", "--yes")

@@ -211,10 +211,21 @@ def check_it_works_without_sessions(cluster, d1):
 
 @contextlib.contextmanager
 def no_free_connection(d1):
+    """A short session of ttorchd, or of the last command, frees its place a moment later."""
     with contextlib.ExitStack() as sessions:
-        with contextlib.suppress(psycopg2.OperationalError):
-            while True:
-                sessions.enter_context(contextlib.closing(d1.connect(sslmode="disable")))
+        def connect():
+            return sessions.enter_context(contextlib.closing(d1.connect(sslmode="disable", application_name="filler")))
+
+        def fill():
+            cursor.execute("SELECT count(*) = 0 FROM pg_stat_activity WHERE backend_type = 'client backend' AND "
+                           "application_name <> 'filler' AND backend_start > now() - interval '2 s'")
+            with contextlib.suppress(psycopg2.OperationalError):
+                while True:
+                    connect()
+            return cursor.fetchone()[0]
+        cursor = connect().cursor()
+        fill()
+        d1.cluster.wait(fill, 30, "only lasting sessions are left")
         yield
 
 

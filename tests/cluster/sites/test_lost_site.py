@@ -3,6 +3,7 @@ import json
 import shutil
 
 from two_sites import TwoSites
+from waiting import RESTARTS
 
 
 def test_a_lossy_failover_moves_the_site_and_a_recovery_moves_it_back(of_file, limit):
@@ -31,8 +32,10 @@ def test_a_lossy_failover_moves_the_site_and_a_recovery_moves_it_back(of_file, l
     cluster.wait(lambda: east.status()["durability"] == "strict", 20, "m1 knows the durability")
     west.kill_everything()
     plan = json.loads(east.ttorch("recover", "--dry-run", "--json"))["plan"]
-    assert east.query("SELECT %s::pg_lsn BETWEEN %s AND pg_last_wal_receive_lsn()", plan["lsn"], end)
-    assert east.query("SELECT %s::pg_lsn BETWEEN %s AND %s", plan["last_commit_lsn"], committed, plan["lsn"])
+    # At about this time, m1 ends the sessions of readers, because its data is too old.
+    cluster.wait(lambda: east.query("SELECT %s::pg_lsn BETWEEN %s AND pg_last_wal_receive_lsn() AND %s::pg_lsn BETWEEN %s AND %s",
+                                    plan["lsn"], end, plan["last_commit_lsn"], committed, plan["lsn"]),
+                 10, "the plan has the right positions", despite=RESTARTS)
     assert east.status()["primary"] != "m1"
     said = east.ttorch("recover", "--yes", check=False)
     assert said.returncode == 0 and "m1 is the primary" in said.stdout, said

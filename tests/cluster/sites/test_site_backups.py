@@ -19,7 +19,8 @@ def problems(member, kind):
 
 def archive_all(cluster, primary):
     segment = primary.query(SEGMENT)
-    cluster.wait(lambda: list(cluster.directory.glob(f"repository/archive/*/*/*/{segment}-*")), 60, f"{segment} is archived")
+    # pgBackRest writes the file with a longer name first.
+    cluster.wait(lambda: list(cluster.directory.glob(f"repository/archive/*/*/*/{segment}-*.lz4")), 60, f"{segment} is archived")
 
 
 def restored_rows(cluster, member, *target):

@@ -4,6 +4,7 @@ import pytest
 import byhand
 from cluster import postgres_programs
 from two_sites import TwoSites
+from waiting import REPLAYS
 
 
 @pytest.mark.limit(300)
@@ -16,7 +17,7 @@ def test_a_promoted_standby_is_passed_over_and_a_second_recovery_is_given_up(of_
     east.query("CREATE TABLE events (name text)")
     promoted.kill_everything()
     east.query("INSERT INTO events VALUES ('both')")
-    cluster.wait(lambda: west.query("SELECT count(*) FROM events"), 20, "m3 has the row")
+    cluster.wait(lambda: west.query("SELECT count(*) FROM events"), 20, "m3 has the row", despite=REPLAYS)
     for member in east, other, witness:
         member.kill_everything()
     (promoted.pgdata / "postmaster.pid").unlink()  # it names a process that init may not have reaped yet
@@ -44,7 +45,7 @@ def test_a_promoted_standby_is_passed_over_and_a_second_recovery_is_given_up(of_
         assert "ttorch member add" in other.ttorch("status", check=False).stdout
         other.ttorch("rejoin", "--yes", timeout=90)
         assert "knows no member of site east that needs" in other.ttorch("rejoin", "--yes", check=False).stderr
-        cluster.wait(lambda: other.query("SELECT count(*) FROM events") == 2, 60, "m2 follows m1")
+        cluster.wait(lambda: other.query("SELECT count(*) FROM events") == 2, 60, "m2 follows m1", despite=REPLAYS)
     for member in east, west:
         cluster.wait(lambda member=member: "has made two clusters" in member.ttorch("status", check=False).stdout, 30,
                      f"{member} tells of the other cluster")

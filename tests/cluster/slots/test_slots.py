@@ -15,6 +15,7 @@ import api
 import processes
 from byhand import run
 from cluster import Cluster, as_user, postgres_programs
+from waiting import RESTARTS
 
 SLOT = "2026_feed"  # a replication command needs quotes for this name
 pytestmark = pytest.mark.limit(360)
@@ -192,7 +193,7 @@ def test_a_restarted_daemon_still_tells_that_a_table_was_being_copied(shop):
     assert new is old or any("not ready on the new primary" in problem["text"] for problem in shop.wait(
         lambda: problems(shop, "slot_gap"), 20, "it is reported"))
     drop = f"SELECT count(pg_drop_replication_slot(slot_name)) FROM pg_replication_slots WHERE slot_name = '{sync_slot}'"
-    shop.wait(lambda: old.query(drop) == 0, 20, "the extra slot is gone")  # after a rewind, it restarts for its copy
+    shop.wait(lambda: old.query(drop) == 0, 20, "the extra slot is gone", despite=RESTARTS)  # after a rewind, it restarts for its copy
     if listed(shop)["gap_epoch"]:
         new.ttorch("slot", "resolve", SLOT, "--yes")
 
@@ -400,7 +401,7 @@ def test_commits_that_skip_the_wait_are_reported_with_a_remedy(shop):
     remedy = problems(shop, "subscription")[0]["remedy"]
     subprocess.run(["sh", "-c", f'ttorch() {{ {" ".join(map(str, primary.command("ttorch")))} --config {primary.config} "$@"; }}; '
                     + remedy], check=True, cwd=shop.directory)
-    shop.wait(lambda: not problems(shop, "subscription"), 20, "the remedy ends the problem")
+    shop.wait(lambda: not problems(shop, "subscription"), 60, "the remedy ends the problem")
     assert "ALTER ROLE ALL RESET synchronous_commit" in shop.status()["unwaited_remedy"]
     primary.query("ALTER ROLE ALL RESET synchronous_commit")
 

@@ -8,6 +8,7 @@ import pytest
 
 from gates import gates, make_directory  # noqa: F401
 from upgrading import NEW, OLD, make_upgrading  # noqa: F401
+from waiting import REPLAYS
 
 ICU = "SELECT pg_collation_actual_version('pg_catalog.\"und-x-icu\"'::regcollation)"
 
@@ -178,7 +179,7 @@ def test_a_standby_has_the_way_back_if_the_primary_is_lost_before_a_clone(make_u
     cluster.primary().query("INSERT INTO kept VALUES (0)")
     keeper.start()
     cluster.wait_major(OLD)
-    cluster.wait(lambda: keeper.query("SELECT count(*) FROM kept") == 1001, 30, "the former primary follows")
+    cluster.wait(lambda: keeper.query("SELECT count(*) FROM kept") == 1001, 30, "the former primary follows", despite=REPLAYS)
 
 
 @pytest.mark.release

@@ -5,6 +5,7 @@ from test_backups_across_versions import await_backup, listed, restored_words
 from test_delay import steady_commits, wait_replay
 from two_sites import TwoSites
 from upgrading import NEW, OLD, Upgrading, make_upgrading  # noqa: F401
+from waiting import REPLAYS
 
 pytestmark = pytest.mark.release
 
@@ -20,7 +21,7 @@ def check_both_follow(cluster, delayed, major):
         cluster.wait(lambda: (delayed.pgdata / "PG_VERSION").exists() and delayed.major() == major, 40, "d1 has the version")
         wait_replay(cluster, delayed, "delayed")
     number, lsn = primary.query("INSERT INTO marks DEFAULT VALUES RETURNING id"), primary.query("SELECT pg_current_wal_lsn()")
-    cluster.wait(lambda: remote.query("SELECT max(id) FROM marks") == number, 30, "the remote site has the row")
+    cluster.wait(lambda: remote.query("SELECT max(id) FROM marks") == number, 30, "the remote site has the row", despite=REPLAYS)
     cluster.wait(lambda: delayed.query("SELECT pg_last_wal_receive_lsn() >= %s", lsn), 30, "d1 has received the row")
     assert remote.major() == major and delayed.query("SELECT count(*) FROM marks WHERE id = %s", number) == 0
 

@@ -9,7 +9,7 @@ import pytest
 
 import api
 from test_publish import API, check_schema
-from upgrading import NEW, OLD, STEP_SECONDS, make_upgrading  # noqa: F401
+from upgrading import NEW, OLD, STEP_SECONDS, Upgrading
 
 MISTAKES = [
     ("17.2", "no major version"),
@@ -98,9 +98,9 @@ def finish_beside_reader(member):
 
 
 @pytest.mark.limit(400)
-def test_the_commands_of_one_upgrade(make_upgrading):  # noqa: F811
-    cluster = make_upgrading(1)
-    member, = cluster.members
+def test_the_commands_of_one_upgrade(clusters, make_cluster):
+    clusters.own.append(cluster := Upgrading(1))
+    member, = cluster.found().members  # the start from a copy would count as a failover
     check_before(member)
     ledger = cluster.ledger(pause=0.1)
     begin_and_interrupt(member)
