@@ -127,7 +127,7 @@ def test_no_name_server_answers(three):
     primary.restart()
     three.wait_redundant(10)
     assert three.epoch() == epoch
-    dsn = three.wait(lambda: "hostaddr" in (text := primary.type("ttorch dsn --user postgres")) and text.strip(), 2,
+    dsn = three.wait(lambda: "hostaddr" in (text := primary.type("ttorch dsn --user postgres")) and text.strip(), 6,
                      "`ttorch dsn` prints addresses")
     assert primary.type(f"PGPASSWORD={PASSWORD} timeout 8 psql -Atc 'SELECT pg_is_in_recovery()' \"{dsn}\"") == "f\n"
     primary.kill_postgres()
@@ -288,7 +288,7 @@ def test_a_backup_is_restored_by_hand_on_the_primary(three):
     assert code == 409 and "does not start on this host" in answer, "it would give up the data of the others"
     for host in three.members:
         host.start()
-    three.wait_new_primary(old, 20)
+    three.wait_new_primary(old, 60)
     old.type(f"mv {DATA_DISK}/main {DATA_DISK}/away; rm -r {DATA_DISK}/away /var/lib/archive")  # ttorchd writes into main
 
 

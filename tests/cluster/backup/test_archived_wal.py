@@ -18,7 +18,8 @@ def enable_backups(cluster):
 @pytest.fixture
 def pair(of_file, limit):
     """Two members with data and a witness: each commit depends on the one standby."""
-    cluster = of_file(lambda: Cluster(2, witness=True, postgresql={"slot_keep": "64MB", "parameters": {"autovacuum": "off"}}), enable_backups)
+    settings = {"slot_keep": "64MB", "parameters": {"autovacuum": "off"}}
+    cluster = of_file(lambda: Cluster(2, witness=True, postgresql=settings), enable_backups)
     cluster.wait_redundant(60)
     return cluster
 
