@@ -9,6 +9,7 @@ import psycopg2
 from cluster import postgres_programs
 from disks import run
 from faults import FAULTS, all_of
+from waiting import note_absence
 
 TRANSACTIONS_A_SECOND = 300
 LOAD_SECONDS = 60  # of one run of pgbench; the next one empties its table of history
@@ -44,7 +45,7 @@ HARMLESS = {
 
 def wait_possible(cluster):
     """Every member says that `quick` would not wait for the lease."""
-    cluster.wait(lambda: all(member.status()["quick"]["possible"] for member in cluster.members), 60,
+    cluster.wait(lambda: all(note_absence(member.status()["quick"])["possible"] for member in cluster.members), 60,
                  "a failover could be quick")
 
 

@@ -5,6 +5,7 @@ import pytest
 
 from faults import FAULTS
 from quick import HARMLESS, quick_entries, runs_as_primary, wait_possible, wait_successor
+from waiting import note_absence
 
 SILENCE = 1  # seconds: twice of what `quick` needs
 
@@ -16,7 +17,7 @@ def disturb(strike, host):
 
 
 def evidence(member):
-    quick = member.status()["quick"]
+    quick = note_absence(member.status()["quick"])  # a daemon that has just started has none
     return quick["since_ms"], quick["would_have_replaced"], quick["has_replaced"]
 
 

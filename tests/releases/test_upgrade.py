@@ -153,7 +153,7 @@ def forms(host):
     for file in (host.directory / "published").iterdir():
         if file.suffix != ".ttorch-new":  # ttorchd is about to rename it, as it does with the freshness file every second
             found |= {file.name} | {f"{file.name}: {name}" for name in names_in(file.read_text(encoding="utf-8"))}
-    return found
+    return found - {"metric ttorch_alert{"}  # it exists only while an alert is open, as it can be after the founding
 
 
 def differences(old, new):

@@ -122,11 +122,12 @@ def join(member):
     asked, token = cluster.invite(member.name)
     key = cluster.directory / f"{member.name}.key"
     # The settings that come name m1's socket. Another host would find no daemon there, and would not wait a minute for it.
-    hidden = cluster["m1"].socket.rename(cluster.directory / "hidden.sock")
+    mode = cluster["m1"].socket.stat().st_mode
+    cluster["m1"].socket.chmod(0)
     done = subprocess.run(as_user([cluster.program("ttorch"), "join", asked, token, "--adopt", member.pgdata, "--peer-port",
                                    member.peer_port, "--file", member.config, "--key-file", key, "--state-directory",
                                    member.directory / "ttorch"]), capture_output=True, text=True, check=False)
-    hidden.rename(cluster["m1"].socket)
+    cluster["m1"].socket.chmod(mode)
     assert done.returncode == 0, done.stdout + done.stderr
     settings = member.config.read_text(encoding="utf-8").replace(str(cluster["m1"].directory), str(member.directory))
     member.config.write_text(settings.replace(str(cluster["m1"].key_file()), str(key)), encoding="utf-8")

@@ -626,6 +626,7 @@ static void a_host_is_checked(void **state) {
     (void)state;
     struct config *config;
     char path[64], command[256], pristine[PATH_MAX + 256];
+    assert_int_equal(chdir("/"), 0); /* as ttorchd does; PostgreSQL complains of a checkout below /root */
     snprintf(path, sizeof path, "%s/checked", top);
     mkdir(path, 0700);
     snprintf(pristine, sizeof pristine, "rm -rf %s/data && %s/initdb --no-sync -D %s/data >/dev/null 2>&1", path,
