@@ -13,7 +13,7 @@
 #define FIRST_MS   200  /* after a start: from then on there is a way in, whatever happens */
 #define CHANGE_MS  1000 /* by then an editor has written the whole file */
 #define BUSY_MS    100  /* an operation is under way */
-#define AWAITED_MS 5000 /* a rolling restart waits no longer for a round: a file may change all the time */
+#define AWAITED_MS 7000 /* a rolling restart waits no longer for a round: a file may change all the time */
 
 static void tick(uv_timer_t *timer);
 

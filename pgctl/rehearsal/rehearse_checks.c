@@ -31,7 +31,6 @@
 
 #define LOGIN_MS    3000 /* for an answer to a new session */
 #define AGAIN_MS    1000 /* a login that fails is tried once more before anybody is told */
-#define PEER_MS     3000 /* the same elsewhere: by then it is known here if that server has ended */
 #define RESOLVE_MS  200
 #define INODES_MANY 1000 /* enough until somebody has read the warning */
 
@@ -463,7 +462,7 @@ static void on_peer(void *user, const PGresult *result, const struct error *erro
     if (result == NULL && !starts && rehearsal->peer < slots->count &&
         rehearse_take_second_try(rehearsal, slots->list[rehearsal->peer].id)) {
         rehearsal->tries++;
-        again_in(pgctl, PEER_MS);
+        again_in(pgctl, SECOND_TRY_MS);
         return;
     }
     rehearsal->peer_refused = result == NULL && !starts;

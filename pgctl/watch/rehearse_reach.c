@@ -13,7 +13,6 @@
 #define FIRST_LOOK_MS 20 /* by then all members nearby have accepted the connection */
 #define LOOK_MS       250
 #define LOOKS_MAX     9
-#define AGAIN_MS      1500 /* a server that is just starting accepts nothing for a moment */
 
 /* Not blocking. A server to which nothing is sent writes nothing into its log. */
 static void connect_to(struct reach_attempt *attempt, const struct sockaddr_storage *address) {
@@ -81,7 +80,7 @@ static void look(uv_timer_t *timer) {
     if (needs_another_try(pgctl)) {
         rehearsal->tries++;
         reach_cancel(rehearsal);
-        uv_timer_start(timer, begin_again, AGAIN_MS, 0);
+        uv_timer_start(timer, begin_again, SECOND_TRY_MS, 0);
         return;
     }
     memset(&pgctl->facts.reach, 0, sizeof pgctl->facts.reach);

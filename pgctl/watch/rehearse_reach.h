@@ -2,6 +2,10 @@
 #pragma once
 #include <stdbool.h>
 
+/* The pause before a check tries another member's server again. A server that was starting accepts connections by then.
+ * One that has stopped is known as stopped: the core misses it after one second, and tells pgctl every two seconds. */
+#define SECOND_TRY_MS 3500
+
 struct pgctl;
 struct rehearsal;
 struct slot;

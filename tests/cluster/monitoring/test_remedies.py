@@ -68,9 +68,6 @@ def maintain_standbys(primary, standbys):
 
 
 def stop_a_daemon(primary, standbys):
-    """A rehearsal at that moment would blame a firewall. Two of them can follow a start."""
-    for _ in range(2):
-        primary.cluster.settle("rehearsal")
     standbys[0].stop()
 
 

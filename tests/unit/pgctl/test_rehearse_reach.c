@@ -67,6 +67,23 @@ static void test_a_member_that_refuses_twice_is_named(void **state) {
     close(third);
 }
 
+static void tell_of_the_stop(uv_timer_t *timer) {
+    pgctl->slots.wanted.list[0].answers = false;
+    uv_close((uv_handle_t *)timer, NULL);
+}
+
+/* The core misses a member after one second, and tells pgctl every two seconds. */
+static void test_a_member_that_has_just_stopped_is_not_named(void **state) {
+    (void)state;
+    static uv_timer_t timer;
+    close(add_server(2));
+    uv_timer_init(pgctl->loop, &timer);
+    uv_timer_start(&timer, tell_of_the_stop, 3000, 0);
+    begin_check();
+    until(has_ended && !pgctl->slots.wanted.list[0].answers);
+    assert_int_equal(pgctl->rehearsal.found.count, 0);
+}
+
 static void test_the_next_round_tries_twice_again(void **state) {
     (void)state;
     void (*begin_next_check)(struct pgctl *) = pgctl->rehearsal.next;
@@ -120,9 +137,12 @@ static void test_a_login_that_fails_twice_is_named(void **state) {
 
 int main(void) {
     const struct CMUnitTest tests[] = {
-        scripted_test(test_two_members_restart_in_turn),       scripted_test(test_a_member_that_refuses_twice_is_named),
-        scripted_test(test_the_next_round_tries_twice_again),  scripted_test(test_logins_fail_at_two_members_in_turn),
+        scripted_test(test_two_members_restart_in_turn),
+        scripted_test(test_a_member_that_refuses_twice_is_named),
+        scripted_test(test_the_next_round_tries_twice_again),
+        scripted_test(test_logins_fail_at_two_members_in_turn),
         scripted_test(test_a_login_that_fails_twice_is_named),
+        scripted_test(test_a_member_that_has_just_stopped_is_not_named),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
