@@ -33,7 +33,7 @@ struct http_exchange {
     bool local;  /* came over the unix socket */
     bool secure; /* over TLS */
 
-    uint64_t turn; /* for which it was postponed; 0 = it was not */
+    uint64_t turn; /* the number that http_postpone got for this request; 0 = it was not postponed */
 
     struct http_private *private;
 };
@@ -50,7 +50,8 @@ void http_answer_text(struct http_exchange *exchange, unsigned http_status, cons
  * page may frame it. */
 void http_answer_page(struct http_exchange *exchange, const char *type, char *text);
 
-/* Instead of an answer: the handler gets the request again after http_serve_postponed with this `turn`. */
+/* Keeps the request unanswered. `turn` is a number above 0 that the caller chooses: http_serve_postponed with the same
+ * number passes the request to the handler again. */
 void http_postpone(struct http_exchange *exchange, uint64_t turn);
 void http_serve_postponed(struct http_server *server, uint64_t turn);
 

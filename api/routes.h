@@ -21,7 +21,8 @@ struct routes {
 
     unsigned turn; /* how often somebody has asked where to read */
 
-    uint64_t rounds_ended, rounds_wanted; /* of the callback `catch_up`; one is under way while they differ */
+    /* A round lasts from the callback `catch_up` until api_caught_up. One is under way while these counts differ. */
+    uint64_t rounds_ended, rounds_wanted;
 
     char by[CALLER_MAX_LENGTH + 1]; /* who asks, while the request is served */
     nsec refused_second;            /* in which somebody was refused last, and how many were */
