@@ -6,10 +6,10 @@ host_packages=(mmdebstrap systemd-container ansible-core createrepo-c rpm) # hos
 can_isolate() { tests/run/isolate.sh true 2>/dev/null; }
 
 # Hosts that boot have whole Debian systems, made once and kept in $TTORCH_ROOTS.
-prepare_hosts() { # prepare_hosts RELEASE
-    need "${host_packages[@]}"
+prepare_hosts() { # prepare_hosts RELEASE [--reuse]
+    need "${host_packages[@]}" "${portable_packages[@]}"
     say "Debian $1 for the hosts, and the packages for it"
-    quietly tests/hosts/prepare.sh "$1"
+    quietly tests/hosts/prepare.sh "$@"
 }
 
 prepare() { # prepare NEED: one line of `tests/run/main.py --needs`
@@ -26,7 +26,8 @@ prepare() { # prepare NEED: one line of `tests/run/main.py --needs`
     released) say "the released versions"; PYTHONPATH=tests/cluster quietly "$python" tests/releases/releases.py ;;
     postgres=*) setup_postgres_versions "${1#*=}" ;;
     neighbours=*) quietly tests/neighbours.sh "${1#*=}"; TTORCH_NEIGHBOURS=$(tests/neighbours.sh "${1#*=}"); export TTORCH_NEIGHBOURS ;;
-    hosts=*) prepare_hosts "${1#*=}" ;;
+    hosts=*) prepare_hosts "${1#*=}" --reuse ;;
+    release-hosts=*) prepare_hosts "${1#*=}" ;;
     minio) ! can_fetch || quietly tests/minio.sh ;;
     el9) ! can_fetch || quietly tests/hosts/el9.sh ;;
     image) prepare_image ;;

@@ -32,6 +32,7 @@ class Group:
     names: tuple = ("",)  # only the files and programs whose path has one of these
     is_rest: bool = False  # without the cases of earlier groups
     for_release: bool = False  # with the cases that only a release runs
+    compiles_packages: bool = False  # otherwise the hosts' packages get the object files of build/
     postgres: str = ""
     debian: str = platform.freedesktop_os_release().get("VERSION_CODENAME", "")
     neighbours: str = ""
@@ -42,7 +43,7 @@ class Group:
 
     def list_needs(self):
         optional = {f"postgres={self.postgres}": self.postgres, f"neighbours={self.neighbours}": self.neighbours,
-                    "sanitized": self.sanitize, f"hosts={self.debian}": self.kind == "hosts",
+                    "sanitized": self.sanitize, f"{'release-' if self.compiles_packages else ''}hosts={self.debian}": self.kind == "hosts",
                     "el9": self.kind == "hosts" and self.for_release}
         return [*NEEDS[self.kind], *(() if self.chosen else NEEDS_BEYOND_CHOSEN.get(self.kind, ())),
                 *(need for need, is_needed in optional.items() if is_needed)]
@@ -109,7 +110,7 @@ def list_groups(size, fresh_seed):
                                              for path in group.chosen))
         groups += [*(Group("cluster", on_any_version, postgres=version) for version in ("14", "15", "16", "17", "18")),
                    Group("cluster", on_any_version, sanitize=True), Group("cluster", production=True),
-                   *(Group("hosts", debian=debian, for_release=True) for debian in ("bookworm", "trixie")),
+                   *(Group("hosts", debian=debian, for_release=True, compiles_packages=True) for debian in ("bookworm", "trixie")),
                    Group("image"), Group("arm64")]
     return groups
 
