@@ -45,7 +45,7 @@ def make_repository(play, name, packages):
 
 def imitate(play, package):
     """Returns the version of PostgreSQL. No host has it or pgBackRest until dnf installs them."""
-    play.hosts.type("apt-get install -qy --no-install-recommends dnf python3-dnf rpm pgbackrest")
+    play.hosts.type("apt-get install -qy --no-install-recommends dnf python3-dnf rpm pgbackrest libcurl4")  # "system" only claims it
     major, = {pgdg.install(host) for host in play.hosts}
     play.hosts.type(f"mv /usr/pgsql-{major} /usr/bin/pgbackrest /opt && rm /usr/bin/apt-get")
     needs = subprocess.run(["rpm", "--query", "--requires", "--package", package], capture_output=True, text=True, check=True).stdout

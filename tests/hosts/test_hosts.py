@@ -134,11 +134,12 @@ def test_stopped_by_hand(hosts):
 
 def test_promoted_by_hand(hosts):
     """Somebody types pg_ctl promote on a standby's host"""
-    primary, standby, reason = hosts.primary(), hosts.standbys()[0], "another primary has replaced it"
+    primary, standby, reason = hosts.primary(), hosts.standbys()[0], "somebody else has promoted it"
     before = standby.journal().count(reason)
     standby.type(f"runuser -u postgres -- /usr/lib/postgresql/*/bin/pg_ctl promote -W -D {DATA}")
     waited(lambda: standby.journal().count(reason) > before, 30, "ttorch notices")
     assert hosts.primary() in (None, primary), "the cluster's primary stays"
+    hosts.replaced = 1  # it is cloned, because pg_rewind cannot undo its hint bits
 
 
 @pytest.mark.everyday

@@ -142,7 +142,10 @@ def test_clone_rewind_restore(boot):
     first, *others = hosts
     data = pgdg.start(first, major)
     sql(first, "ALTER SYSTEM SET listen_addresses = '*'")
-    first.type(f"systemctl restart postgresql-{major}")
+    first.type(f"systemctl stop postgresql-{major}")
+    if "version: 0" in " ".join(first.type(f"/usr/pgsql-{major}/bin/pg_controldata {data} | grep checksum").split()):
+        first.type(f"runuser -u postgres -- /usr/pgsql-{major}/bin/pg_checksums --enable {data}")  # else it would be cloned
+    first.type(f"systemctl start postgresql-{major}")
     sql(first, "CREATE TABLE kept AS SELECT 7")
     lines = readme.printed_for(first.type("ttorch init m2 m3 --yes"))
     with concurrent.futures.ThreadPoolExecutor() as people:
@@ -189,7 +192,9 @@ def test_from_patroni(boot):
     before = postmaster(host, data)
     host.type(f"ttorch init --from-patroni /etc/patroni/patroni.yml --yes && systemctl start postgresql-{major}")
     assert postmaster(host, data) == before and hosts.primary() is host and not hosts.failed_units()
-    host.type("ttorch release --yes && systemctl start patroni && patronictl -c /etc/patroni/patroni.yml resume")
+    host.type("ttorch release --yes && systemctl start patroni")
+    waited(lambda: patronis.check(host) in (200, 503), 120, "Patroni answers")
+    host.type("patronictl -c /etc/patroni/patroni.yml resume")
     waited(lambda: patronis.check(host) == 200, 120, "Patroni leads again")
     assert postmaster(host, data) == before and not host.type("find /etc/systemd/system -name ttorch.conf")
 

@@ -221,6 +221,7 @@ def test_from_patroni_and_back(fresh, record_property):
         load.mark("back to Patroni")
         for host in fresh:
             read(host, "Back to Patroni")
+        waited(lambda: all(patronis.check(host) in (200, 503) for host in fresh), 120, "each Patroni answers")
         first.type("patronictl -c /etc/patroni/config.yml resume --wait")
         waited(lambda: streaming(first) == 2, 60, "its standbys stream")
         assert "Leader" in patronis.listed(first)

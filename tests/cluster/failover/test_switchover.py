@@ -75,8 +75,8 @@ def clean_switchover(cluster, *words):
     old, epoch, said_before = cluster.primary(), cluster.epoch(), len(cluster.primary().log())
     old.ttorch("switchover", "--yes", *words, check=False)
     new = cluster.wait_new_epoch(epoch, 30)
-    said = old.log()[said_before:]
-    assert "stop done" in said and "kill" not in said, said
+    cluster.wait(lambda: "stop done" in old.log()[said_before:], 30, f"{old} completes its stop")  # the successor does not wait for it
+    assert "kill" not in old.log()[said_before:]
     return new
 
 

@@ -5,7 +5,7 @@ from test_backups_across_versions import await_backup, listed, restored_words
 from test_delay import steady_commits, wait_replay
 from two_sites import TwoSites
 from upgrading import NEW, OLD, Upgrading, make_upgrading  # noqa: F401
-from waiting import REPLAYS
+from waiting import REPLAYS, RESTARTS
 
 pytestmark = pytest.mark.release
 
@@ -18,7 +18,7 @@ def check_both_follow(cluster, delayed, major):
     """The remote standby gets a new row, and the delayed replica receives it without replaying it."""
     primary, remote = cluster["m1"], cluster["m2"]
     with steady_commits(primary):
-        cluster.wait(lambda: (delayed.pgdata / "PG_VERSION").exists() and delayed.major() == major, 40, "d1 has the version")
+        cluster.wait(lambda: delayed.major() == major, 40, "d1 has the version", despite=RESTARTS)
         wait_replay(cluster, delayed, "delayed")
     number, lsn = primary.query("INSERT INTO marks DEFAULT VALUES RETURNING id"), primary.query("SELECT pg_current_wal_lsn()")
     cluster.wait(lambda: remote.query("SELECT max(id) FROM marks") == number, 30, "the remote site has the row", despite=REPLAYS)

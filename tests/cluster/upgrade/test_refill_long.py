@@ -20,14 +20,16 @@ COPYING_SLOTS = "SELECT count(*) FROM pg_replication_slots WHERE slot_name ~ '_s
 
 @pytest.mark.limit(400)
 def test_a_copy_that_a_truncate_has_stopped_begins_again(make_upgrading):  # noqa: F811
+    """The child's first copy must outlast ttorch's patience: after its end, PostgreSQL can apply the TRUNCATE by itself."""
     cluster = make_upgrading(2, witness=True)
     former = cluster.primary()
-    former.query(SCHEMA)
+    former.query(SCHEMA.replace("pg_sleep(15)", "pg_sleep(400)"))
     cluster.upgrade(NEW, "--switch")
     cluster.wait_ready()
     former.ttorch("switchover", "--yes")
     primary = cluster.wait_new_primary(former, 30)
     cluster.wait_upgrade(lambda state: "copying rows: 1 of 2" in state["text"], "only the parent is copied")
+    cluster.wait(lambda: primary.query(f"{COPYING_SLOTS} AND confirmed_flush_lsn IS NOT NULL"), 30, "the child's copy has its snapshot")
     primary.query("TRUNCATE parent CASCADE; INSERT INTO parent VALUES (2); INSERT INTO child VALUES (2)")
     assert "has not completed that" in cluster.upgrade("back", "--accept-loss", check=False).stderr
     assert cluster.wait_ready()["failures"] == 1
