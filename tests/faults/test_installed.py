@@ -2,6 +2,7 @@
 
 A client writes all the time. After each test every member streams again, and no acknowledged row is missing.
 """
+import contextlib
 import os
 import signal
 import time
@@ -155,11 +156,13 @@ def heir_and_other(cluster):
     return heir, next(host for host in cluster.standbys() if host is not heir)
 
 
-def excuse_reads(cluster, host):
-    """A standby outside the rule may show a commit that was never acknowledged (docs/REPLICATION.md). Once it streams
-    again, it shows only rows that stay."""
+def check_reads(cluster, host):
+    """A standby outside the rule may show the one commit that was in flight (docs/REPLICATION.md). All other rows must stay."""
     cluster.wait_redundant(60)
-    next(reader for reader in cluster.client.readers if reader.name == host.name).forget(lambda number: True)
+    with contextlib.closing(cluster.primary().connect()) as connection:
+        gone = dict(cluster.client.vanished(connection))
+    assert len(gone) <= 1, gone
+    next(reader for reader in cluster.client.readers if reader.name == host.name).forget(lambda number: number in gone)
 
 
 def test_a_standby_behind_a_firewall_is_passed_over(three):
@@ -175,7 +178,7 @@ def test_a_standby_behind_a_firewall_is_passed_over(three):
         assert three.epoch() == epoch + 1
     old.start()
     rehearse(other)
-    excuse_reads(three, heir)
+    check_reads(three, heir)
 
 
 def test_nobody_has_noticed_the_firewall_of_a_standby(three):
