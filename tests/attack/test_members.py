@@ -370,7 +370,7 @@ def test_a_flood(attack):
         attack.observer.kill_daemon()
         attack.cluster.wait(lambda: leader.log().count("connected to m4\n") > before, 20, "m4 gets through")
         rows = len(ledger.acknowledged)
-        attack.cluster.wait(lambda: len(ledger.acknowledged) > rows + 500, 30, "writes go on")
+        attack.cluster.wait(lambda: len(ledger.acknowledged) > rows + 100, 30, "writes go on")
         attack.cluster.check_ledger(ledger)
         now = cost(leader)
     finally:

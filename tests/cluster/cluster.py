@@ -22,11 +22,11 @@ import api
 import barrier
 import copies
 import processes
-from ledger import Ledger, Reader, first_number
+from ledger import DENSE_PAUSE, Ledger, Reader, first_number
 from limit import WaitedTooLong
 from points import Points
 from ports import free_ports
-from waiting import evaluate, note_absence
+from waiting import evaluate, note_absence, pause_between_looks
 
 SOURCE = pathlib.Path(__file__).resolve().parents[2]
 BUILD = SOURCE / os.environ.get("TTORCH_BUILD", "build")
@@ -302,6 +302,7 @@ class Cluster:
     member_type = Member
     place = "/tmp"  # where its directory is made
     short_periods = False  # set by the mark of that name
+    ledger_pause = DENSE_PAUSE  # between two commits; fixtures.py chooses it for each test
 
     def __init__(self, data=3, witness=False, readers=0, observers=0, **options):
         self.options = options
@@ -537,7 +538,7 @@ class Cluster:
                 raise AssertionError(f"ttorchd has ended by itself, while waiting for: {what}: {failed}")
             if time.monotonic() > deadline:
                 raise WaitedTooLong(f"not within {timeout} s: {what}") from error
-            time.sleep(0.05)
+            pause_between_looks(deadline - timeout)
 
     def settle(self, *rounds, timeout=30):
         """Returns when each member that runs has applied the log, replayed the WAL that streams to it, and published its
@@ -587,12 +588,12 @@ class Cluster:
         """One for each member whose rows stay once it has shown them; of rows with numbers above `above`."""
         members = [member for member in self.data_members if not member.observer]
         promised = len(members) <= 3 and self.options.get("durability") != "async"
-        return [Reader(member.name, member.conninfo() + NO_TLS, above) for member in members if promised]
+        return [Reader(member.name, member.conninfo() + NO_TLS, above, 2 * self.ledger_pause) for member in members if promised]
 
     def ledger(self, writers=1):
         """Makes the ledger's table, and starts writers and a reader on each member."""
         self.primary().query("CREATE TABLE IF NOT EXISTS ledger (number bigint); TRUNCATE ledger")
-        ledger = Ledger([member.conninfo() + NO_TLS for member in self.data_members], writers=writers, retry_pause=0.1,
+        ledger = Ledger([member.conninfo() + NO_TLS for member in self.data_members], self.ledger_pause, writers, retry_pause=0.1,
                         readers=self.readers(first_number())).start()
         self._ledgers.append(ledger)
         self.wait_ledger(ledger, lambda: len(ledger.acknowledged) > 20, 10)

@@ -4,6 +4,7 @@ import signal
 import pytest
 
 from cluster import BUILD, Cluster, Member
+from ledger import DENSE_PAUSE, SPARSE_PAUSE
 from limit import limit, pytest_configure  # noqa: F401
 
 
@@ -65,6 +66,7 @@ def of_file(clusters, request):
 
 def pytest_runtest_setup(item):
     Cluster.short_periods = item.get_closest_marker("short_periods") is not None
+    Cluster.ledger_pause = DENSE_PAUSE if item.path.parent.name == "failover" else SPARSE_PAUSE
 
 
 @pytest.hookimpl(hookwrapper=True)

@@ -19,6 +19,8 @@ import psycopg2.extensions
 
 CONNECT_TIMEOUT = 0.5  # a host that is frozen answers nothing
 WRITE_TIMEOUT = 1.0  # then it tries the next one; whether that row is in, it does not know
+DENSE_PAUSE = 0.005  # between two commits: a fault often meets one in flight. With its readers, this takes half a processor
+SPARSE_PAUSE = 0.03
 READ_PAUSE = 0.01
 PRIMARY_PAUSE = 0.2
 VISIBLE_WITHIN = 5.0  # a standby may show a row before its commit has returned on the primary
@@ -68,8 +70,8 @@ class Reader:
     QUERY = ("SELECT (max(ctid)::text::point)[0]::bigint, array_agg(number), pg_is_in_recovery() "
              "FROM ledger WHERE ctid >= '(%s,0)'")
 
-    def __init__(self, name, conninfo, above):
-        self.name, self.conninfo, self.above = name, conninfo, above
+    def __init__(self, name, conninfo, above, pause=READ_PAUSE):
+        self.name, self.conninfo, self.above, self.pause = name, conninfo, above, pause
         self._seen = {}  # number: where and when
         self._seen_lock = threading.Lock()  # tests look at the rows while the thread adds some
         self.last_error = ""
@@ -109,7 +111,7 @@ class Reader:
 
     def _run(self):
         connection = None
-        while not self._stop.wait(READ_PAUSE):
+        while not self._stop.wait(self.pause):
             try:
                 if connection is None:
                     connection = psycopg2.connect(self.conninfo, async_=True)
@@ -127,7 +129,7 @@ class Reader:
 class Ledger:
     """`conninfos`: one a data member. `readers` are started and stopped with it."""
 
-    def __init__(self, conninfos, pause=0.005, writers=1, readers=(), retry_pause=0):
+    def __init__(self, conninfos, pause=DENSE_PAUSE, writers=1, readers=(), retry_pause=0):
         self.conninfos = conninfos
         self.pause = pause
         self.retry_pause = retry_pause  # added while no server takes writes: each attempt starts a backend on all of them

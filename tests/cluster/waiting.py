@@ -1,12 +1,22 @@
-"""Which errors of a predicate mean "not yet" to `Cluster.wait`. All others fail the test at once."""
+"""How often `Cluster.wait` looks, and which errors of its predicate mean "not yet". All others fail the test at once."""
+import os
 import threading
+import time
 
 import psycopg2.errors
 
 RESTARTS = psycopg2.OperationalError  # for `despite`: the server that the predicate asks restarts during this wait
 REPLAYS = (RESTARTS, psycopg2.errors.UndefinedTable)  # the same for a standby that may not have the table yet
 
+SHORTEST_PAUSE, LONGEST_PAUSE = 0.05, 0.3
+
 _look = threading.local()
+
+
+def pause_between_looks(began):
+    """A look starts backends or programs, so a test looks less often the longer it has waited. Benchmarks need exact times."""
+    is_test = "PYTEST_CURRENT_TEST" in os.environ
+    time.sleep(min(max((time.monotonic() - began) / 4, SHORTEST_PAUSE), LONGEST_PAUSE) if is_test else SHORTEST_PAUSE)
 
 
 def note_absence(answer):

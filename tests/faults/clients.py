@@ -4,10 +4,13 @@ Each acknowledgement has the timeline on which the row was written, which tells 
 and answer on this machine's monotonic clock. So it can be said afterwards whether two servers acknowledged at the
 same time. A reader on each server keeps the rows that it saw there: none of them may disappear.
 """
+import contextlib
 import threading
 import time
 
-from ledger import UNSURE, WRITE_TIMEOUT, Ledger, finish, rows, vanished
+import psycopg2
+
+from ledger import CONNECT_TIMEOUT, UNSURE, WRITE_TIMEOUT, Ledger, TooSlow, finish, rows, vanished
 
 WRITE = "INSERT INTO ledger (number) VALUES (%s) RETURNING left(pg_walfile_name(pg_current_wal_insert_lsn()), 8)"
 CLIENTS_MAX = 100  # so many may share the numbers
@@ -38,6 +41,24 @@ class Client(Ledger):
         if self._namespace:
             self._enter(self._namespace)
         super()._run()
+
+    def _connect(self):
+        if "session is read-only" in self.last_error:
+            self.last_error = "the server was a standby"
+            self._await_end_of_recovery()
+        return super()._connect()
+
+    def _await_end_of_recovery(self):
+        """Asks a standby in one session: a new login for each question would take a sixth of a processor."""
+        with contextlib.suppress(psycopg2.Error, TooSlow), \
+                contextlib.closing(psycopg2.connect(self.conninfos[0], sslmode="disable", async_=True)) as connection:
+            finish(connection, CONNECT_TIMEOUT)
+            cursor = connection.cursor()
+            while True:
+                cursor.execute("SELECT pg_is_in_recovery()")
+                finish(connection, CONNECT_TIMEOUT)
+                if not cursor.fetchone()[0] or self._stop.wait(self.pause):
+                    return
 
     def _write(self, connection, number):
         number = number * CLIENTS_MAX + self.number

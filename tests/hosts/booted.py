@@ -22,8 +22,9 @@ sys.path[:0] = [str(HERE.parent / "faults"), str(HERE.parent / "cluster")]
 from cluster import BUILD  # noqa: E402
 from disks import run  # noqa: E402
 from hosts import NETNS, Network  # noqa: E402
-from ledger import Ledger  # noqa: E402
+from ledger import SPARSE_PAUSE, Ledger  # noqa: E402
 from limit import WaitedTooLong  # noqa: E402
+from waiting import pause_between_looks  # noqa: E402
 
 ROOTS = pathlib.Path(os.environ["TTORCH_ROOTS"]) if "TTORCH_ROOTS" in os.environ else None
 NETWORK = "10.0.0"  # as in the README; it exists inside of the private network namespace only
@@ -57,7 +58,7 @@ def waited(predicate, timeout, what):
     while not (result := predicate()):
         if time.monotonic() > deadline:
             raise WaitedTooLong(f"{what}: not within {timeout} s")
-        time.sleep(0.05)
+        pause_between_looks(deadline - timeout)
     return result
 
 
@@ -203,7 +204,7 @@ class Hosts:
     def __init__(self, release, count=3):
         self.release = release
         self.base = ROOTS / f"{release}-bare"
-        self.directory = pathlib.Path(tempfile.mkdtemp(prefix="ttorch-hosts-", dir="/var/tmp"))
+        self.directory = pathlib.Path(tempfile.mkdtemp(prefix="ttorch-hosts-"))
         self.network = Network(outside=f"{NETWORK}.254")
         self.hosts = [self.host_type(self, number) for number in range(1, count + 1)]
         self.ledger = None
@@ -249,7 +250,7 @@ class Hosts:
         return all(says(host.status()) for host in self.hosts)
 
     def wait_whole(self, timeout=60):
-        waited(self.is_whole, timeout, f"everybody streams\n{self.describe()}")
+        waited(self.is_whole, timeout, "everybody streams")
 
     def failed_units(self):
         return [line for host in self.hosts for line in host.type(
@@ -277,7 +278,7 @@ class Hosts:
         connection = self.connect()
         connection.cursor().execute("CREATE TABLE ledger (number bigint)")
         connection.close()
-        self.ledger = Ledger([host.conninfo() for host in self.hosts]).start()
+        self.ledger = Ledger([host.conninfo() for host in self.hosts], SPARSE_PAUSE).start()
         self.wait_writes(time.monotonic())
 
     def connect(self):

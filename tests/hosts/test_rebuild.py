@@ -41,7 +41,7 @@ class World:
     """What outlives the hosts."""
 
     def __init__(self, hosts):
-        self.hosts, self.directory = hosts, pathlib.Path(tempfile.mkdtemp(prefix="ttorch-world-", dir="/var/tmp"))
+        self.hosts, self.directory = hosts, pathlib.Path(tempfile.mkdtemp(prefix="ttorch-world-"))
         give(self.directory)
         authority.issue(self.directory / "tls", [host.address for host in hosts])
         self.verify = f"sslmode=verify-full sslrootcert={self.directory}/tls/ca.pem"

@@ -5,7 +5,7 @@ import shutil
 
 IS_ROOT = os.geteuid() == 0
 CAN_FETCH = IS_ROOT and shutil.which("micromamba") is not None
-OTHER_VERSION = "chosen.txt runs it on a version that has this"
+OTHER_VERSION = "chosen.txt names a version that has this, which needs micromamba"
 
 # A pattern for "NAME: REASON", whether this machine may skip that, and what the output adds to the reason.
 ALLOWED = (

@@ -58,7 +58,7 @@ def digest_source():
     return digest.hexdigest()
 
 
-def run_parts(parts, journal, is_isolated, shows_output=False):
+def run_parts(parts, journal, is_isolated, shows_output=False, seats_a_processor=2):
     """Runs those that the journal does not have yet."""
     def tell(result):
         result.judge_skips()
@@ -71,7 +71,7 @@ def run_parts(parts, journal, is_isolated, shows_output=False):
                 print(f"    | {line}")
 
     ended = {result.title for result in journal.results}
-    Workers(journal, is_isolated).run([part for part in parts if part.title not in ended], tell)
+    Workers(journal, is_isolated, seats_a_processor).run([part for part in parts if part.title not in ended], tell)
 
 
 def describe_time(seconds):
@@ -98,7 +98,8 @@ def main():
     if not options.continues:
         journal.begin(digest_source(), seed)
     try:
-        run_parts(parts, journal, is_isolated, options.s)
+        # The chosen cases keep the processors busy. Many of the others wait for the product's timers.
+        run_parts(parts, journal, is_isolated, options.s, seats_a_processor=3 if options.what else 2)
     except KeyboardInterrupt:
         summarize(journal.results)
         sys.exit(f"interrupted after {len(journal.results)} of {len(parts)} parts" +

@@ -2,6 +2,7 @@
 import concurrent.futures
 import contextlib
 import json
+import math
 import os
 import pathlib
 import re
@@ -21,11 +22,12 @@ import processes  # noqa: E402
 
 ISOLATE = str(SOURCE / "tests/run/isolate.sh")
 COMPUTING = ("lint", "model", "sim")
-# Kinds that run together, and how many of their parts for each processor. Nothing that computes runs beside real leases.
-STAGES = (((*COMPUTING, "unit", "checks"), 2), (("releases", "cluster"), 2), (("faults",), 1), (("hosts", "image", "arm64"), 0))
+# Kinds that run together, and how many seats a part takes. Nothing that computes runs beside real leases.
+STAGES = (dict.fromkeys((*COMPUTING, "unit", "checks"), 1), {"hosts": 3, "faults": 2, "releases": 1, "cluster": 1},
+          dict.fromkeys(("image", "arm64"), math.inf))
 PROCESSORS = min(len(os.sched_getaffinity(0)), 4)
 # These keep their files on a disk. All others kill processes and never a disk, so memory serves them as well, and faster.
-ON_DISK = re.compile(r"tests/(faults|hosts|image|arm64)/|unit/test_(consensus|disk|raft)")
+ON_DISK = re.compile(r"tests/(faults|image|arm64)/|unit/test_(consensus|disk|raft)")
 MEMORY_KB_A_PROCESSOR = 6 << 20
 CLEANUP_SECONDS = 30
 
@@ -40,23 +42,34 @@ def has_memory():
 
 
 class Workers:
-    def __init__(self, journal, is_isolated):
+    def __init__(self, journal, is_isolated, seats_a_processor):
+        self.seats = seats_a_processor * PROCESSORS
         self.journal, self.is_isolated, self.has_memory = journal, is_isolated, has_memory()
         self.interrupted = threading.Event()
 
     def run(self, parts, tell):
         """Calls `tell` with each result."""
-        with tempfile.TemporaryDirectory(prefix="ttorch-tests-", dir="/var/tmp") as scratch:
-            for kinds, share in STAGES:
-                with concurrent.futures.ThreadPoolExecutor(share * PROCESSORS or 1) as pool:
-                    try:
-                        futures = [pool.submit(self._run_part, part, scratch) for part in parts if part.kind in kinds]
-                        for future in concurrent.futures.as_completed(futures):
-                            tell(future.result())
-                    except BaseException:
-                        self.interrupted.set()
-                        pool.shutdown(cancel_futures=True)
-                        raise
+        with tempfile.TemporaryDirectory(prefix="ttorch-tests-", dir="/var/tmp") as scratch, \
+                concurrent.futures.ThreadPoolExecutor(self.seats) as pool:
+            try:
+                for stage in STAGES:
+                    self._run_stage(stage, parts, lambda part: pool.submit(self._run_part, part, scratch), tell)
+            except BaseException:
+                self.interrupted.set()
+                raise
+
+    def _run_stage(self, stage, parts, start, tell):
+        """Large files begin first, so that none runs alone at the end."""
+        waiting = sorted((part for part in parts if part.kind in stage), key=lambda part: (-stage[part.kind], -len(part.cases)))
+        running = {}  # future: its seats
+        while waiting or running:
+            if waiting and (not running or sum(running.values()) + stage[waiting[0].kind] <= self.seats):
+                part = waiting.pop(0)
+                running[start(part)] = stage[part.kind]
+                continue
+            for future in concurrent.futures.wait(running, return_when=concurrent.futures.FIRST_COMPLETED).done:
+                del running[future]
+                tell(future.result())
 
     def _run_part(self, part, scratch):
         if part.left_out:

@@ -93,7 +93,7 @@ def test_the_primary_of_two_is_shut_down(make_cluster):
     ledger = cluster.ledger()
     stopped.stop()
     written = len(ledger.acknowledged)
-    cluster.wait(lambda: len(ledger.acknowledged) > written + 100, 15, "the other one writes")
+    cluster.wait(lambda: len(ledger.acknowledged) > written + 20, 15, "the other one writes")
     assert (left.status()["leader"], voters(cluster)) == ("m2", {"m2"})
     left.kill_postgres()  # which takes a decision
     written = len(ledger.acknowledged)

@@ -83,13 +83,13 @@ def test_the_plan_names_a_member_that_does_not_answer(trio):
     assert f"{away.name} does not answer" in plan and "All members" not in plan
 
 
-def test_settings_of_tls_that_postgresql_rejects_are_reported(trio):
+def test_settings_of_tls_that_postgresql_rejects_are_reported(solo):
     def reported():
-        return [any("ssl_* settings" in problem["text"] for problem in trio.row(member)["problems"]) for member in trio.members]
-    plan = trio.members[0].ttorch("config", "set", "ssl_ciphers=HIHG", "--yes")
+        return [any("ssl_* settings" in problem["text"] for problem in solo.row(member)["problems"]) for member in solo.members]
+    plan = solo.members[0].ttorch("config", "set", "ssl_ciphers=HIHG", "--yes")
     try:
         assert "All members" not in plan
-        trio.wait(lambda: all(reported()), 20, "each member reports it")
+        solo.wait(lambda: all(reported()), 20, "each member reports it")
     finally:
-        trio.members[0].ttorch("config", "unset", "ssl_ciphers", "--yes")
-    trio.wait(lambda: not any(reported()), 20, "it is solved")
+        solo.members[0].ttorch("config", "unset", "ssl_ciphers", "--yes")
+    solo.wait(lambda: not any(reported()), 20, "it is solved")

@@ -58,19 +58,19 @@ def test_commands_that_hang_hold_up_no_takeover(trio):
             file.write_text(file.read_text(encoding="utf-8").replace(lines, ""), encoding="utf-8")
 
 
-def test_a_file_that_postgresql_cannot_read(trio):
+def test_a_file_that_postgresql_cannot_read(solo):
     """Root has copied a settings file in the data directory, or a mode is wrong: nobody could clone this member."""
-    primary = trio.primary()
+    primary = solo.primary()
     copy = primary.pgdata / "postgresql.conf.old"
     copy.write_text("", encoding="utf-8")
     copy.chmod(0)
     try:
         primary.query("SELECT pg_reload_conf()")
         (primary.pgdata / "postgresql.conf").touch()  # which a rehearsal follows
-        trio.wait(lambda: str(copy) in problem_kinds(trio, primary).get("unreadable", ""), 60, "it is told")
+        solo.wait(lambda: str(copy) in problem_kinds(solo, primary).get("unreadable", ""), 60, "it is told")
     finally:
         copy.unlink()
-    trio.wait(lambda: "unreadable" not in problem_kinds(trio, primary), 60, "it is solved")
+    solo.wait(lambda: "unreadable" not in problem_kinds(solo, primary), 60, "it is solved")
 
 
 def test_a_log_that_belongs_to_another_user(trio):
