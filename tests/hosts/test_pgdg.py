@@ -171,9 +171,10 @@ def test_clone_rewind_restore(boot):
     first.type("ttorch backup restore --latest --table kept --into /root/kept.sql")
     assert "COPY public.kept" in first.type("cat /root/kept.sql")
     hosts.wait_whole()
-    for host in hosts:
+    standbys = hosts.standbys()  # the restart for archive_mode has moved the primary
+    for host in hosts.primary(), *standbys:
         host.type("ttorch release --yes")
-    check_own_again(others[0], f"postgresql-{major}", data, major)
+    check_own_again(standbys[-1], f"postgresql-{major}", data, major)
 
 
 def test_from_patroni(boot):
