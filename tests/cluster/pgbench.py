@@ -1,6 +1,7 @@
 """pgbench as a running application: its eight clients connect once, and a client that fails ends for good."""
 import collections
 import itertools
+import os
 import pathlib
 import signal
 import subprocess
@@ -10,6 +11,7 @@ import time
 from cluster import postgres_programs
 
 CLIENTS = 8
+RATE = () if "TTORCH_ROUNDS" in os.environ else ("--rate=100",)  # only a measurement needs the load that takes all processors
 FOR_EVER = 36000  # seconds; without a limit pgbench does not end in order
 Transaction = collections.namedtuple("Transaction", "ended took")  # seconds, by the wall clock
 
@@ -27,7 +29,7 @@ class Pgbench:
         subprocess.run([self.program, "--initialize", "--quiet", self._conninfo], check=True, capture_output=True)
         with self._output.open("w", encoding="utf-8") as output:
             self._process = subprocess.Popen(
-                [self.program, f"--client={CLIENTS}", "--jobs=2", f"--time={FOR_EVER}", "--no-vacuum", "--log", self._conninfo],
+                [self.program, f"--client={CLIENTS}", "--jobs=2", f"--time={FOR_EVER}", "--no-vacuum", "--log", *RATE, self._conninfo],
                 cwd=self.directory, stdout=output, stderr=output)
         self.mark("start")
         return self

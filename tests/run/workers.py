@@ -37,6 +37,8 @@ def can_isolate():
 
 
 def has_memory():
+    if "TTORCH_ROUNDS" in os.environ:  # it measures commits, and those need a disk
+        return False
     available = re.search(r"MemAvailable: *(\d+)", pathlib.Path("/proc/meminfo").read_text(encoding="ascii"))
     return int(available[1]) > PROCESSORS * MEMORY_KB_A_PROCESSOR
 
