@@ -13,17 +13,44 @@
 #define IN_FLIGHT_MAX       256 /* entries for each round trip; with libraft's 32, a distant member takes long to join */
 #define INSTALL_TIMEOUT_MS  3000
 #define REFUSED_MAX         (2 * NSEC_PER_SEC) /* then another member leads */
-#define COMMIT_TIMEOUT_NSEC (5 * NSEC_PER_SEC)
+#define COMMIT_TIMEOUT_NSEC (30 * NSEC_PER_SEC)
 
 /* ---- time, messages and streams, which are ours ---- */
+
+/* A message that waits until the term and the vote are on disk. */
+struct held_message {
+    struct disk_waiter waiter; /* first */
+    struct raft_message message;
+    char receiver[NAME_MAX_LENGTH + 1]; /* libraft frees its copy when the voters change */
+    struct raft_io_send *request;
+    raft_io_send_cb done;
+};
+
+static int send_now(struct consensus *consensus, const struct raft_message *message) {
+    return !consensus_is_silent(consensus) && consensus->engine.hooks->send(consensus, message) ? 0 : RAFT_NOCONNECTION;
+}
+
+static void resume_send(struct consensus *consensus, struct disk_waiter *waiter, bool is_cancelled) {
+    struct held_message *held = (struct held_message *)waiter;
+    held->message.server_address = held->receiver;
+    held->done(held->request, is_cancelled ? RAFT_CANCELED : send_now(consensus, &held->message));
+    free(held);
+}
 
 /* Tells libraft of a message that could not be sent without returning an error: an error would end libraft's step half
  * way, and an entry that is already in the log would be reported as refused. */
 static int on_send(struct raft_io *io, struct raft_io_send *request, const struct raft_message *message,
                    raft_io_send_cb done) {
     struct consensus *consensus = consensus_of_io(io);
-    bool sent = !consensus_is_silent(consensus) && consensus->engine.hooks->send(consensus, message);
-    done(request, sent ? 0 : RAFT_NOCONNECTION);
+    if (disk_queue_voting_since(&consensus->storage.queue) == 0) {
+        done(request, send_now(consensus, message));
+        return 0;
+    }
+    struct held_message *held = malloc(sizeof *held);
+    require(held != NULL);
+    *held = (struct held_message){.waiter = {resume_send}, .message = *message, .request = request, .done = done};
+    snprintf(held->receiver, sizeof held->receiver, "%s", message->server_address);
+    disk_queue_wait(consensus, &held->waiter);
     return 0;
 }
 
@@ -134,6 +161,8 @@ static int on_apply(struct raft_fsm *fsm, const struct raft_buffer *buffer, void
 
 static int on_snapshot(struct raft_fsm *fsm, struct raft_buffer **ret_buffers, unsigned *ret_count) {
     struct consensus *consensus = fsm->data;
+    if (disk_queue_busy_since(&consensus->storage.queue) != 0)
+        return RAFT_BUSY; /* the voters could change while the snapshot waits; libraft asks again */
     struct raft_buffer *buffer = raft_malloc(sizeof *buffer);
     uint8_t *bytes = raft_calloc(1, packed_size(SNAPSHOT_BYTES_MAX));
     if (buffer == NULL || bytes == NULL || consensus_is_silent(consensus)) {
@@ -264,10 +293,12 @@ static void on_closed(struct raft *raft) {
     consensus_engine_closed(consensus);
 }
 
+static void close_libraft(struct consensus *consensus) { raft_close(&consensus->engine.raft, on_closed); }
+
 void engine_close(struct consensus *consensus) {
     consensus->engine.started = false;
     if (consensus->engine.inited)
-        raft_close(&consensus->engine.raft, on_closed);
+        disk_queue_stop(consensus, close_libraft);
     else
         consensus_engine_closed(consensus);
 }
@@ -448,7 +479,9 @@ void engine_poll(struct consensus *consensus) {
 /* ---- time ---- */
 
 #define SHORT_TERMS_MAX  4
-#define BARE_MAJORITY_MS 2000 /* twice that must be less than COMMIT_TIMEOUT_NSEC */
+#define BARE_MAJORITY_MS 2000
+#define ELECTION_WRITES  5 /* a term and a vote at the candidate, the same at a voter, and a margin */
+#define SLOW_DISK_MAX_MS 10000
 #define TERM_IS_LONG     msec(10000)
 
 /* If the majority needs an overloaded voter, each election is over before that voter has answered. So the timeout
@@ -495,6 +528,14 @@ static unsigned find_election_ms(const struct consensus *consensus) {
     return election_ms;
 }
 
+/* Only for an election: a slow disk does not delay heartbeats. */
+static unsigned allow_for_disk(const struct consensus *consensus, unsigned election_ms) {
+    nsec disk_ms = ELECTION_WRITES * consensus->storage.queue.last_took / NSEC_PER_MSEC;
+    if (consensus->engine.leader != NULL || disk_ms <= election_ms)
+        return election_ms;
+    return disk_ms < SLOW_DISK_MAX_MS ? (unsigned)disk_ms : SLOW_DISK_MAX_MS;
+}
+
 /* A leader whose proposals are not committed hands over, since another member's disk or network may be better. If that
  * does not help, the daemon ends. */
 static void watch_progress(struct consensus *consensus, nsec now) {
@@ -507,7 +548,8 @@ static void watch_progress(struct consensus *consensus, nsec now) {
     } else if (now > engine->progress_at + COMMIT_TIMEOUT_NSEC) {
         consensus_fatal(consensus, "this Raft leader has committed nothing for %llu s",
                         COMMIT_TIMEOUT_NSEC / NSEC_PER_SEC);
-    } else if (!engine->transfer_tried && now > engine->progress_at + msec(2 * engine->raft.election_timeout)) {
+    } else if (!engine->transfer_tried && now > engine->progress_at + msec(2 * engine->raft.election_timeout) +
+                                                    ELECTION_WRITES * consensus->storage.queue.last_took) {
         engine->transfer_tried = true;
         consensus_notice(consensus, "this Raft leader cannot commit, and hands over the leadership");
         consensus_transfer(consensus, NULL);
@@ -517,12 +559,13 @@ static void watch_progress(struct consensus *consensus, nsec now) {
 void engine_tick(struct consensus *consensus, nsec now) {
     if (!consensus->engine.started || consensus_is_silent(consensus))
         return;
-    unsigned election_ms = back_off(&consensus->engine, find_election_ms(consensus), now);
+    unsigned election_ms = allow_for_disk(consensus, back_off(&consensus->engine, find_election_ms(consensus), now));
     if (election_ms < BARE_MAJORITY_MS && leads_bare_majority(consensus))
         election_ms = BARE_MAJORITY_MS;
     if (election_ms != consensus->engine.raft.election_timeout)
         raft_set_election_timeout(&consensus->engine.raft, election_ms);
-    consensus->engine.tick(&consensus->engine.io);
+    if (!storage_is_behind(consensus, now))
+        consensus->engine.tick(&consensus->engine.io);
     storage_tick(consensus, now);
     if (!consensus_is_silent(consensus))
         watch_progress(consensus, now);

@@ -15,7 +15,8 @@
 
 #define SEGMENT_BYTES       (256 * 1024)
 #define HARD_STATE_LAG_NSEC (1 * NSEC_PER_SEC)
-#define WRITE_TIMEOUT_NSEC  (5 * NSEC_PER_SEC)
+#define WRITE_IS_LATE_NSEC  (5 * NSEC_PER_SEC)
+#define WRITE_TIMEOUT_NSEC  (30 * NSEC_PER_SEC)
 
 /* ---- log and snapshots ---- */
 
@@ -36,7 +37,17 @@ struct write {
     struct consensus *consensus;
     struct write *next;
     nsec started_at;
+    /* The arguments, while it waits in the disk queue. */
+    struct disk_waiter waiter;
+    const struct raft_entry *entries;
+    const struct raft_snapshot *snapshot;
+    unsigned count; /* of the entries, or of those to keep behind the snapshot */
+    raft_index truncate_at;
 };
+
+static struct write *write_of(struct disk_waiter *waiter) {
+    return (struct write *)((char *)waiter - offsetof(struct write, waiter));
+}
 
 static struct write *write_new(struct consensus *consensus) {
     struct write *write = calloc(1, sizeof *write);
@@ -72,23 +83,26 @@ static void on_appended(struct raft_io_append *request, int result) {
         done(original, result);
 }
 
+static void resume_append(struct consensus *consensus, struct disk_waiter *waiter, bool is_cancelled) {
+    struct write *write = write_of(waiter);
+    int result = is_cancelled ? RAFT_CANCELED
+                              : consensus->storage.uv.append(&consensus->engine.io, &write->request.append,
+                                                             write->entries, write->count, on_appended);
+    if (result != 0)
+        on_appended(&write->request.append, result);
+}
+
 /* Hides an error from libraft, which would free the entries twice. */
 static int watched_append(struct raft_io *io, struct raft_io_append *request, const struct raft_entry entries[],
                           unsigned n, raft_io_append_cb done) {
-    struct consensus *consensus = consensus_of_io(io);
-    struct write *write = write_new(consensus);
+    struct write *write = write_new(consensus_of_io(io));
     write->original.append = request;
     write->done.append = done;
-    int result = consensus->storage.uv.append(io, &write->request.append, entries, n, on_appended);
-    if (result != 0)
-        write_free(write);
-    end_if_failed(consensus, "log", result);
+    write->entries = entries;
+    write->count = n;
+    write->waiter.resume = resume_append;
+    disk_queue_wait(write->consensus, &write->waiter);
     return 0;
-}
-
-static status hard_state_save(struct consensus *consensus, raft_term term, raft_id vote, raft_index last_index,
-                              struct error *error) {
-    return hard_state_write(&consensus->storage.hard_state, consensus->directory, term, vote, last_index, error);
 }
 
 static void on_snapshot_put(struct raft_io_snapshot_put *request, int result) {
@@ -122,42 +136,47 @@ static int put_with_present_voters(struct consensus *consensus, unsigned trailin
     return result;
 }
 
+static void resume_snapshot_put(struct consensus *consensus, struct disk_waiter *waiter, bool is_cancelled) {
+    struct write *write = write_of(waiter);
+    int result =
+        is_cancelled ? RAFT_CANCELED : put_with_present_voters(consensus, write->count, write, write->snapshot);
+    if (result != 0)
+        on_snapshot_put(&write->request.put, result);
+}
+
 static int watched_snapshot_put(struct raft_io *io, unsigned trailing, struct raft_io_snapshot_put *request,
                                 const struct raft_snapshot *snapshot, raft_io_snapshot_put_cb done) {
     struct consensus *consensus = consensus_of_io(io);
-    struct storage *storage = &consensus->storage;
-    struct error error;
     /* A snapshot that the leader sent replaces the whole log, so the log may be shorter than `hard_state` says. */
-    if (trailing == 0 &&
-        hard_state_save(consensus, storage->hard_state.term, storage->hard_state.vote, 0, &error) != OK) {
-        consensus_fatal(consensus, "%s", error.text);
-        return RAFT_IOERR;
-    }
+    if (trailing == 0)
+        disk_queue_last_index(consensus, 0);
     struct write *write = write_new(consensus);
     write->original.put = request;
     write->done.put = done;
-    storage->snapshots_writing++;
-    int result = put_with_present_voters(consensus, trailing, write, snapshot);
-    if (result != 0) {
-        write_free(write);
-        storage->snapshots_writing--;
-        end_if_failed(consensus, "snapshot", result);
-    }
-    return result;
+    write->snapshot = snapshot;
+    write->count = trailing;
+    write->waiter.resume = resume_snapshot_put;
+    consensus->storage.snapshots_writing++;
+    disk_queue_wait(consensus, &write->waiter);
+    return 0;
+}
+
+static void resume_truncate(struct consensus *consensus, struct disk_waiter *waiter, bool is_cancelled) {
+    struct write *write = write_of(waiter);
+    if (!is_cancelled)
+        end_if_failed(consensus, "log", consensus->storage.uv.truncate(&consensus->engine.io, write->truncate_at));
+    write_free(write);
 }
 
 static int watched_truncate(struct raft_io *io, raft_index index) {
     struct consensus *consensus = consensus_of_io(io);
-    const struct hard_state *hard_state = &consensus->storage.hard_state;
-    struct error error;
-    if (index <= hard_state->last_index &&
-        hard_state_save(consensus, hard_state->term, hard_state->vote, index - 1, &error) != OK) {
-        consensus_fatal(consensus, "%s", error.text);
-        return RAFT_IOERR;
-    }
-    int result = consensus->storage.uv.truncate(io, index);
-    end_if_failed(consensus, "log", result);
-    return result;
+    if (index <= disk_queue_promised_index(consensus))
+        disk_queue_last_index(consensus, index - 1);
+    struct write *write = write_new(consensus);
+    write->truncate_at = index;
+    write->waiter.resume = resume_truncate;
+    disk_queue_wait(consensus, &write->waiter);
+    return 0;
 }
 
 /* ---- term and vote ---- */
@@ -165,47 +184,21 @@ static int watched_truncate(struct raft_io *io, raft_index index) {
 /* Up to where the log is on disk for certain. */
 static raft_index last_stored(const struct consensus *consensus) { return consensus->engine.raft.last_stored; }
 
-/* From the first term on, a log that is missing means that votes are forgotten. */
-static status log_begin(struct consensus *consensus, struct error *error) {
-    if (consensus->identity.log_begun)
-        return OK;
+status storage_bootstrapped(struct consensus *consensus, struct error *error) {
+    if (hard_state_write(&consensus->storage.hard_state, consensus->directory, 1, 0, 1, error) != OK)
+        return FAILED;
     consensus->identity.log_begun = true;
     return identity_write(&consensus->identity, consensus->directory, error);
 }
 
-status storage_bootstrapped(struct consensus *consensus, struct error *error) {
-    if (hard_state_save(consensus, 1, 0, 1, error) != OK)
-        return FAILED;
-    return log_begin(consensus, error);
-}
-
 static int watched_set_term(struct raft_io *io, raft_term term) {
-    struct consensus *consensus = consensus_of_io(io);
-    struct error error;
-    if (consensus->failed)
-        return RAFT_IOERR;
-    if (hard_state_save(consensus, term, 0, last_stored(consensus), &error) != OK ||
-        log_begin(consensus, &error) != OK) {
-        consensus_fatal(consensus, "%s", error.text);
-        return RAFT_IOERR;
-    }
-    int result = consensus->storage.uv.set_term(io, term);
-    end_if_failed(consensus, "term", result);
-    return result;
+    disk_queue_term(consensus_of_io(io), term);
+    return 0;
 }
 
 static int watched_set_vote(struct raft_io *io, raft_id id) {
-    struct consensus *consensus = consensus_of_io(io);
-    struct error error;
-    if (consensus->failed)
-        return RAFT_IOERR;
-    if (hard_state_save(consensus, consensus->storage.hard_state.term, id, last_stored(consensus), &error) != OK) {
-        consensus_fatal(consensus, "%s", error.text);
-        return RAFT_IOERR;
-    }
-    int result = consensus->storage.uv.set_vote(io, id);
-    end_if_failed(consensus, "vote", result);
-    return result;
+    disk_queue_vote(consensus_of_io(io), id);
+    return 0;
 }
 
 /* ---- what is there at the start ---- */
@@ -370,27 +363,39 @@ void storage_watch(struct consensus *consensus) {
 
 /* ---- time ---- */
 
+/* When the oldest unfinished write began; 0 = there is none. */
+static nsec busy_since(const struct storage *storage) {
+    nsec since = disk_queue_busy_since(&storage->queue);
+    for (const struct write *write = storage->writes; write != NULL; write = write->next)
+        if (since == 0 || write->started_at < since)
+            since = write->started_at;
+    return since;
+}
+
+bool storage_is_behind(const struct consensus *consensus, nsec now) {
+    nsec busy = busy_since(&consensus->storage), voting = disk_queue_voting_since(&consensus->storage.queue);
+    return (busy != 0 && now > busy + WRITE_IS_LATE_NSEC) ||
+           (voting != 0 && now > voting + msec(consensus->election_ms / 2));
+}
+
 /* Writes to `hard_state` how far the log reaches: not at each entry, but a second later, when no other write waits for
  * the disk. */
 static void hard_state_keep_up(struct consensus *consensus, nsec now) {
     struct storage *storage = &consensus->storage;
     const struct hard_state *hard_state = &storage->hard_state;
-    struct error error;
     if (last_stored(consensus) <= hard_state->last_index || !consensus->identity.log_begun)
         storage->hard_state_behind_at = 0;
     else if (storage->hard_state_behind_at == 0)
         storage->hard_state_behind_at = now;
-    else if (now > storage->hard_state_behind_at + HARD_STATE_LAG_NSEC && storage->writes == NULL &&
-             hard_state_save(consensus, hard_state->term, hard_state->vote, last_stored(consensus), &error) != OK)
-        consensus_fatal(consensus, "%s", error.text);
+    else if (now > storage->hard_state_behind_at + HARD_STATE_LAG_NSEC && busy_since(storage) == 0)
+        disk_queue_last_index(consensus, last_stored(consensus));
 }
 
 void storage_tick(struct consensus *consensus, nsec now) {
-    for (const struct write *write = consensus->storage.writes; write != NULL; write = write->next)
-        if (now > write->started_at + WRITE_TIMEOUT_NSEC) {
-            consensus_fatal(consensus, "%s: a write has not finished within %llu s; the disk is full or hangs",
-                            consensus->directory, WRITE_TIMEOUT_NSEC / NSEC_PER_SEC);
-            return;
-        }
-    hard_state_keep_up(consensus, now);
+    nsec since = busy_since(&consensus->storage);
+    if (since != 0 && now > since + WRITE_TIMEOUT_NSEC)
+        consensus_fatal(consensus, "%s: a write has not finished within %llu s; the disk is full or hangs",
+                        consensus->directory, WRITE_TIMEOUT_NSEC / NSEC_PER_SEC);
+    else
+        hard_state_keep_up(consensus, now);
 }

@@ -8,6 +8,7 @@
 #include <stdatomic.h>
 
 #include "base/time.h"
+#include "raft/disk_queue.h"
 #include "raft/hard_state.h"
 
 #define NEVER_MS (24u * 3600 * 1000)
@@ -18,6 +19,7 @@ struct storage {
     struct raft_io uv; /* the functions of libraft's own that the watched ones call */
     struct raft_tracer tracer;
     struct hard_state hard_state;
+    struct disk_queue queue;
     nsec hard_state_behind_at; /* since when the log has been longer than `hard_state` says; 0 = it is not */
     struct error damage;       /* why the log can't be trusted; "" = no reason is known */
     struct write *writes;      /* under way */
@@ -33,5 +35,7 @@ status storage_prepare(struct consensus *consensus, struct error *error) must_ch
 void storage_watch(struct consensus *consensus);
 /* libraft has just begun a log with one entry in term 1: from now on the log must not be missing. */
 status storage_bootstrapped(struct consensus *consensus, struct error *error) must_check;
+/* Whether libraft must get no message and no tick until the disk has caught up. To the others this member is absent. */
+bool storage_is_behind(const struct consensus *consensus, nsec now);
 /* Ends the daemon if a write hangs. */
 void storage_tick(struct consensus *consensus, nsec now);

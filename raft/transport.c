@@ -116,6 +116,8 @@ static const char *message_fault(const struct consensus *consensus, const struct
         return "a vote in a term without a candidate";
     if (message->type == RAFT_INSTALL_SNAPSHOT && consensus->storage.snapshots_writing > 0)
         return "";
+    if (storage_is_behind(consensus, time_now()))
+        return "";
     return NULL;
 }
 

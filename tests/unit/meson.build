@@ -168,6 +168,7 @@ unit_tests = {
   'raft/test_hello': [consensus_world_dep, nanopb_dep, declare_dependency(sources: consensus_pb[1])],
   'raft/test_feed': [consensus_world_dep, nanopb_dep, declare_dependency(sources: consensus_pb[1])],
   'raft/test_long_links': [consensus_world_dep, nanopb_dep, declare_dependency(sources: consensus_pb[1])],
+  'raft/test_disk_queue': [consensus_world_dep, nanopb_dep, declare_dependency(sources: consensus_pb[1])],
   'raft/test_disk': [ttorch_raft_dep],
   'config/test_config': [config_world_dep],
   'config/test_config_complaints': [config_world_dep, pgctl_dep],

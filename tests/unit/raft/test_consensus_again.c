@@ -239,23 +239,6 @@ static void test_a_damaged_command_is_found_before_the_start(void **state) {
 
 /* ---- terms and votes ---- */
 
-/* After a crash a member that has forgotten its vote could vote twice in one term. */
-static void test_each_vote_is_on_disk(void **state) {
-    struct hard_state stored;
-    struct error error;
-    (void)state;
-    cluster_start();
-    for (unsigned heir = 0; heir < NODES; heir++) {
-        hand_over_to(heir);
-        for (unsigned i = 0; i < NODES; i++) {
-            const struct raft *raft = &nodes[i].consensus->engine.raft;
-            assert_int_equal(hard_state_read(&stored, nodes[i].directory, &error), OK);
-            assert_int_equal(stored.term, raft->current_term);
-            assert_int_equal(stored.vote, raft->voted_for);
-        }
-    }
-}
-
 static int refuse_number(struct raft_io *io, unsigned long long number) {
     (void)io, (void)number;
     return RAFT_NOSPACE;
@@ -437,7 +420,6 @@ int main(void) {
         consensus_test(test_a_disk_that_hangs_twice),
         consensus_test(test_a_leader_waits_for_a_voter_that_it_needs),
         consensus_test(test_a_damaged_command_is_found_before_the_start),
-        consensus_test(test_each_vote_is_on_disk),
         consensus_test(test_a_term_or_vote_that_is_not_written_is_fatal),
         consensus_test(test_a_command_that_came_too_early_is_repeated),
         consensus_test(test_a_slow_observer_misses_nothing),

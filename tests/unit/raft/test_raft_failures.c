@@ -6,6 +6,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "raft/storage.h"
 #include "tests/unit/consensus_world.h"
 #include "tests/unit/failures.h"
 #include "tests/unit/raft_failures.h"
@@ -105,14 +106,6 @@ static bool hands_over(void *user) {
     return strstr(nodes[*(unsigned *)user].notice, "this Raft leader cannot commit") != NULL;
 }
 
-static bool all_give_up(void *user) {
-    unsigned given_up = 0;
-    for (unsigned i = 0; i < NODES; i++)
-        given_up +=
-            i != *(unsigned *)user && strstr(nodes[i].fatal, "has not finished within 5 s; the disk is full or hangs");
-    return given_up == 2;
-}
-
 /* They still answer heartbeats. So the leader must notice by itself that it gets nowhere. */
 static void both_followers_hang(void **state) {
     int ended;
@@ -126,7 +119,14 @@ static void both_followers_hang(void **state) {
                 disk_hangs(nodes[i].consensus);
         consensus_propose(nodes[leader].consensus, (const uint8_t *)"more", 4, 9000, on_bootstrap_done, NULL);
         run_until(hands_over, &leader);
-        run_until(all_give_up, &leader);
+        for (unsigned i = 1; i < NODES; i++) {
+            struct node *follower = &nodes[(leader + i) % NODES];
+            storage_tick(follower->consensus, time_now() + 10 * NSEC_PER_SEC);
+            assert_true(storage_is_behind(follower->consensus, time_now() + 10 * NSEC_PER_SEC));
+            assert_string_equal(follower->fatal, "");
+            storage_tick(follower->consensus, time_now() + 30 * NSEC_PER_SEC);
+            assert_non_null(strstr(follower->fatal, "has not finished within 30 s; the disk is full or hangs"));
+        }
         _exit(0); /* what hangs cannot be closed */
     }
     assert_int_equal(waitpid(child, &ended, 0), child);
