@@ -22,14 +22,13 @@ static bool knows_every_rule(const struct core *core) {
            seen->running_epoch == core->topology.epoch && seen->applied_index <= core->topology.index;
 }
 
-/* A remote standby cannot take our place in the rule. */
-/* It could take our place in the rule. */
+/* It could take our place in the rule, which a remote standby cannot. */
 static bool another_standby_streams(const struct core *core) {
     for (unsigned i = 0; i < core->topology.members_count; i++) {
         const Member *member = &core->topology.members[i];
         if (member->id != core->self && member_is_full(member) && !member->leaves &&
-            !member_is_remote(&core->topology, member) && !member_is_remote(&core->topology, member) &&
-            member_is_streaming(core, member) && topology_maintained(&core->topology, member->id) == NULL)
+            !member_is_remote(&core->topology, member) && member_is_streaming(core, member) &&
+            topology_maintained(&core->topology, member->id) == NULL)
             return true;
     }
     return false;

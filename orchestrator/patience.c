@@ -30,7 +30,7 @@ static bool is_recent(struct core *core, nsec at, nsec timeout) {
 /* A daemon that runs late cannot look at PostgreSQL's processes often enough, but it has the same shortage. */
 static bool is_strained(struct core *core, nsec timeout) {
     return is_recent(core, core->facts.strained_at, timeout) ||
-           (!core->facts.has_stopped_process && is_recent(core, core->restart.delayed_at, timeout));
+           (!core->facts.has_stopped_process && is_recent(core, core->overload.delayed_at, timeout));
 }
 
 bool patience_has_ended(struct core *core, nsec since, nsec timeout) {

@@ -22,6 +22,7 @@
 #include "orchestrator/slots.h"
 #include "orchestrator/standby.h"
 #include "orchestrator/state/lease.h"
+#include "orchestrator/state/overload.h"
 #include "orchestrator/state/restart.h"
 #include "orchestrator/state/voter.h"
 #include "orchestrator/suspicion.h"
@@ -319,7 +320,7 @@ void core_step(struct core *core, const struct event *event, struct actions *ret
     core->wake_at = NSEC_NEVER;
     core->looked = event->kind == EVENT_FACTS;
     ret_actions->count = 0;
-    restart_note_delay(core, event->late_by);
+    overload_note_delay(core, event->late_by);
     absorb(core, event, ret_actions);
     pause_learn(core);
     voter_learn_restart_grant(core);

@@ -45,7 +45,7 @@ bool lasting_is_usable(const char *path) {
     return is_usable;
 }
 
-/* The last signal ends this process, too, with whatever the program has left running. */
+/* Runs the program until it ends or the file is removed. Then kills the whole process group, itself included. */
 _Noreturn static void supervise(int locked, int output, char **argv) {
     struct stat file;
     int wait_status;

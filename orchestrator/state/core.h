@@ -42,6 +42,7 @@ struct core_config {
 struct voter {
     uint32_t epoch;
     nsec until;      /* no epoch but `epoch` may begin before */
+    nsec held_until; /* the lease of its primary, as the last renewal has told it */
     bool given_back; /* the primary of `epoch` said that it will never write in it again */
 };
 
@@ -91,14 +92,20 @@ struct early_lease {
     Renew renew;
 };
 
+/* ---- overload.c: a daemon that runs late ---- */
+
+struct overload {
+    unsigned delays; /* so often in a row it has woken up late */
+    nsec delayed_at; /* the last time */
+    nsec guard_seen_at;
+};
+
 /* ---- restart.c: a planned restart of the primary's daemon ---- */
 
 struct restart {
     nsec since;           /* this daemon was told to restart; 0 = it was not */
     bool is_granted;      /* it has applied its own grant */
     nsec armed_until;     /* the deadline that the guard got for the newest one */
-    unsigned delays;      /* so often in a row this daemon has woken up late */
-    nsec delayed_at;      /* the last time */
     uint64_t lowered_for; /* the grant of an earlier daemon, whose deadline the guard was told to give up */
     nsec lowered_to;      /* the deadline that the guard got instead */
     uint64_t known;       /* voter.c: the newest grant that this member has learned of */
@@ -480,6 +487,7 @@ struct core {
     struct suspicion suspicion;
     struct lease lease;
     struct early_lease early_lease;
+    struct overload overload;
     struct restart restart;
     struct pause pause;
     struct hand hand;

@@ -1,6 +1,7 @@
 #include "orchestrator/state/lease.h"
 
 #include "model/planted.h"
+#include "orchestrator/state/overload.h"
 #include "orchestrator/state/voter.h"
 
 #define RENEWALS_PER_LEASE 10
@@ -31,19 +32,13 @@ static bool stops_too_slowly(const struct core *core) {
     return core->facts.closed && core->op.failed_kind == OP_STOP && core->op.failures > 0;
 }
 
-/* While this daemon lacks processor time, the guard answers late too. Its deadline still holds. */
-static bool guard_may_be_late(const struct core *core) {
-    return core->restart.delayed_at != 0 &&
-           core->now < core->restart.delayed_at + msec(core->topology.settings.lease_ms);
-}
-
 /* No renewal while PostgreSQL is being killed: a process blocked on a hung disk can take minutes to die. Without
  * renewals the lease runs out, and the failover starts without waiting for it. Nor while no guard answers, which would
  * have to end PostgreSQL when the lease does; an endless lease needs none. */
 static bool may_renew(const struct core *core) {
     return core->synced && core_is_primary(core) && !core->topology.sealed &&
-           (core->facts.guard || guard_may_be_late(core) || lease_is_endless(core)) &&
-           core->facts.server != SERVER_STOPPING && !data_was_replaced(core) && !stops_too_slowly(core) &&
+           (overload_trusts_guard(core) || lease_is_endless(core)) && core->facts.server != SERVER_STOPPING &&
+           !data_was_replaced(core) && !stops_too_slowly(core) &&
            core->primary.relinquished_epoch != core->topology.epoch;
 }
 
@@ -58,6 +53,8 @@ static void send_renewal(struct core *core, struct actions *actions) {
     action->send.audience = SEND_FULL;
     action->send.message = (Message){.which_body = Message_renew_tag};
     Renew renew = {.epoch = core->topology.epoch, .sent_at = core->now, .duration_ms = lease_ms};
+    if (core->lease.until > core->now)
+        renew.held_ms = (uint32_t)msec_between(core->now, core->lease.until);
     action->send.message.body.renew = renew;
     if (voter_grants(core, core->self, &renew))
         lease_granted(core, actions, core->self,
@@ -170,14 +167,16 @@ nsec lease_contact_until(const struct core *core, nsec majority_heard_at) {
     return core->synced && majority_heard_at != 0 ? majority_heard_at + msec(lease_ms - lease_ms / 8) : 0;
 }
 
-/* The primary does not name itself without its lease: the members that it hears may be as cut off as it is. */
+/* The lease proves that a majority follows the primary, also during a Raft election, which is slow on slow disks.
+ * The primary does not name itself without its lease: the members that it hears may be as cut off as it is. */
 nsec lease_fresh_until(const struct core *core, nsec majority_heard_at) {
     const Topology *topology = &core->topology;
-    uint32_t lease_ms = topology->settings.lease_ms;
-    nsec until = lease_contact_until(core, majority_heard_at);
-    if (!core_is_primary(core) || !topology->open || topology->sealed)
+    nsec until = lease_contact_until(core, majority_heard_at), early = msec(topology->settings.lease_ms / 16);
+    if (!core->synced || !topology->open || topology->sealed)
         return until;
-    nsec leased = core->lease.epoch == topology->epoch ? core->lease.until : 0, early = msec(lease_ms / 16);
-    nsec own = leased > early ? leased - early : 0;
-    return own < until ? own : until;
+    if (core_is_primary(core))
+        return core->lease.epoch == topology->epoch && core->lease.until > early ? core->lease.until - early : 0;
+    return core->voter.epoch == topology->epoch && core->voter.held_until > until + early
+               ? core->voter.held_until - early
+               : until;
 }

@@ -5,15 +5,11 @@
 #include "model/pause.h"
 #include "model/planted.h"
 #include "orchestrator/state/lease.h"
+#include "orchestrator/state/overload.h"
 #include "orchestrator/state/voter.h"
 
-#define GRANT_WAIT msec(5000) /* then the daemon exits without the grant; until then it renews the lease */
-
-#define DELAY_PER_LEASE 8           /* a delay counts if it is longer than this part of the lease */
-#define DELAYS_OVERLOAD 3           /* so many show an overload, */
-#define DELAYS_APART    msec(2000)  /* if no more than this lies between them */
-#define OVERLOAD_LASTS  msec(20000) /* after the last delay */
-#define GRANT_EVERY     msec(2500)
+#define GRANT_WAIT  msec(5000) /* then the daemon exits without the grant; until then it renews the lease */
+#define GRANT_EVERY msec(2500)
 
 static bool holds_epoch(const struct core *core) {
     return core->synced && core_is_primary(core) && !core->topology.sealed &&
@@ -35,25 +31,12 @@ static void propose_grant(struct core *core, struct actions *actions, const char
 
 /* ---- an overloaded daemon ---- */
 
-static bool is_overloaded(const struct core *core) {
-    return core->restart.delays == DELAYS_OVERLOAD && core->now < core->restart.delayed_at + OVERLOAD_LASTS;
-}
-
-void restart_note_delay(struct core *core, nsec late_by) {
-    struct restart *restart = &core->restart;
-    if (!core->synced || late_by <= msec(core->topology.settings.lease_ms) / DELAY_PER_LEASE)
-        return;
-    if (!is_overloaded(core))
-        restart->delays =
-            core->now > restart->delayed_at + DELAYS_APART + late_by ? 1 : restart->delays % DELAYS_OVERLOAD + 1;
-    restart->delayed_at = core->now;
-}
-
 /* A server that is being stopped or killed must not hold up its successor. */
 static bool needs_more_time(const struct core *core) {
     const Topology *topology = &core->topology;
-    return is_overloaded(core) && holds_epoch(core) && topology->open && topology->protocol >= PROTOCOL_OF_GRANTS &&
-           topology->pause.number == 0 && topology->settings.lease_ms < RESTART_GRANT_MS && !lease_is_endless(core) &&
+    return overload_lasts(core) && overload_trusts_guard(core) && holds_epoch(core) && topology->open &&
+           topology->protocol >= PROTOCOL_OF_GRANTS && topology->pause.number == 0 &&
+           topology->settings.lease_ms < RESTART_GRANT_MS && !lease_is_endless(core) &&
            core->facts.server == SERVER_PRIMARY && !core->facts.closed;
 }
 

@@ -15,8 +15,6 @@
 
 /* The daemon was told to exit, and to leave PostgreSQL to the next daemon. */
 void restart_begin(struct core *core);
-/* To be called for each event. */
-void restart_note_delay(struct core *core, nsec late_by);
 /* Gives the guard the later deadline, if this daemon has proposed the grant that was just applied. */
 void restart_granted(struct core *core, struct actions *actions, const RestartGrant *grant);
 /* Asks for the grant and ends the daemon, or gives back the grant of an earlier daemon. */

@@ -30,6 +30,8 @@ bool voter_grants(struct core *core, uint32_t from, const Renew *renew) {
         return false;
     nsec until = core->now + msec(planted(MIXED) ? core->topology.settings.lease_ms : renew->duration_ms);
     core->voter.epoch = renew->epoch;
+    core->voter.held_until =
+        core->now + msec(renew->held_ms < renew->duration_ms ? renew->held_ms : renew->duration_ms);
     if (until > core->voter.until)
         core->voter.until = until;
     return true;

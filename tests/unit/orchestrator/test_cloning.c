@@ -102,6 +102,25 @@ static void test_the_last_standby_keeps_its_data_before_the_epoch_opens(void **s
     assert_false(operation_begun()->discards_old);
 }
 
+/* A rule that this member has not applied yet may name its data again. */
+static void test_old_data_stays_until_every_rule_is_known(void **state) {
+    (void)state;
+    m2_needs_a_clone(80, 20);
+    says[1].applied_index = replicated.topology.index + 100;
+    member_is_heard(1);
+    member_streams(3);
+    replicated.topology.rules[0].standbys[0] = (DataId){3, 1};
+    replicated.topology.rules[0].standbys_count = 1;
+    snapshot_comes();
+    time_passes(60000);
+    proposals_are_applied();
+    assert_int_equal(operation(), OP_NONE);
+    says[1].applied_index = replicated.topology.index;
+    time_passes(1000);
+    proposals_are_applied();
+    assert_int_equal(operation(), OP_CLONE);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_the_old_data_stays_if_the_copy_fits_beside_it),
@@ -110,6 +129,7 @@ int main(void) {
         cmocka_unit_test(test_a_lasting_failure_is_tried_twice),
         cmocka_unit_test(test_interrupted_copies_end_too),
         cmocka_unit_test(test_the_last_standby_keeps_its_data_before_the_epoch_opens),
+        cmocka_unit_test(test_old_data_stays_until_every_rule_is_known),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -379,6 +379,25 @@ static void test_audience(void **state) {
     assert_int_equal(sent(Message_observation_tag)->send.audience, SEND_FULL);
 }
 
+static void test_the_lease_keeps_members_fresh_without_a_raft_leader(void **state) {
+    (void)state;
+    member_starts(1);
+    primary_serves();
+    grant_comes(2, 3, core.lease.renewed_at);
+    assert_true(lease_fresh_until(&core, 0) == core.lease.until - msec(125));
+    nothing_happens_for(200);
+    timer_fires();
+    const Message renewal = sent(Message_renew_tag)->send.message;
+    assert_int_equal(renewal.body.renew.held_ms, msec_between(core.now, core.lease.until));
+    member_starts(2);
+    message_comes(3, &renewal);
+    assert_true(lease_fresh_until(&core, 0) == 0);
+    message_comes(1, &renewal);
+    assert_true(lease_fresh_until(&core, 0) == core.now + msec(renewal.body.renew.held_ms - 125));
+    epoch_is_sealed();
+    assert_true(lease_fresh_until(&core, 0) == 0);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_a_lease_is_shown),
@@ -397,6 +416,7 @@ int main(void) {
         cmocka_unit_test(test_freshness),
         cmocka_unit_test(test_what_is_told_together),
         cmocka_unit_test(test_audience),
+        cmocka_unit_test(test_the_lease_keeps_members_fresh_without_a_raft_leader),
     };
     return run_twice(tests);
 }

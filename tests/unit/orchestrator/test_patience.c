@@ -3,6 +3,8 @@
 
 #include <string.h>
 
+#include "orchestrator/state/lease.h"
+
 static int primary_writes(void **state) {
     (void)state;
     settings.protocol = PROTOCOL_VERSION;
@@ -87,6 +89,37 @@ static void test_a_grant_after_the_overload_does_not_reach_the_guard(void **stat
     assert_null(did(ACTION_ARM));
 }
 
+/* The guard would lose the later deadline between two grants. */
+static void test_its_own_grant_is_not_given_back_early(void **state) {
+    (void)state;
+    daemon_is_late(3, 100);
+    proposals_are_applied();
+    time_passes(300);
+    message_comes(2, &(Message){.which_body = Message_grant_tag,
+                                .body.grant = {.epoch = 3, .sent_at = core.now, .duration_ms = 2000}});
+    assert_true(core.lease.until > core.now);
+    assert_int_equal(core.restart.lowered_for, 0);
+    facts.guard_deadline = core.restart.armed_until;
+    pgctl_looks();
+    assert_true(lease_is_held(&core));
+    facts.guard_deadline++;
+    pgctl_looks();
+    assert_false(lease_is_held(&core));
+}
+
+static void test_a_guard_may_be_late_but_not_frozen(void **state) {
+    (void)state;
+    daemon_is_late(3, 100);
+    facts.guard = false;
+    daemon_is_late(10, 500);
+    assert_true(core.lease.renewed_at > core.now - msec(500));
+    daemon_is_late(14, 500);
+    assert_true(core.lease.renewed_at < core.now - msec(1000));
+    proposals_are_lost();
+    daemon_is_late(4, 500);
+    assert_null(proposed(Command_restart_grant_tag));
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup(test_a_hang_gets_one_timeout_and_the_true_reason, primary_writes),
@@ -96,6 +129,8 @@ int main(void) {
         cmocka_unit_test_setup(test_single_delays_get_no_grant, primary_writes),
         cmocka_unit_test_setup(test_an_overloaded_daemon_renews_its_grant, primary_writes),
         cmocka_unit_test_setup(test_a_grant_after_the_overload_does_not_reach_the_guard, primary_writes),
+        cmocka_unit_test_setup(test_its_own_grant_is_not_given_back_early, primary_writes),
+        cmocka_unit_test_setup(test_a_guard_may_be_late_but_not_frozen, primary_writes),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
