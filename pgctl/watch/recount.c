@@ -32,20 +32,28 @@
 
 /* The server quotes the name, which need not be valid UTF-8. A table without pages is left alone: after an ANALYZE,
  * the planner would count on its staying empty. */
-#define ANALYZE_SQL                                                                                                   \
-    "SET lock_timeout = 10; SELECT set_config('vacuum_cost_delay', current_setting('autovacuum_vacuum_cost_delay'), " \
-    "false) "                                                                                                         \
-    "WHERE current_setting('autovacuum_vacuum_cost_delay') <> '-1'; "                                                 \
-    "DO $$DECLARE t regclass := %" PRIu32                                                                             \
-    "::oid; BEGIN IF pg_relation_size(t) > 0 THEN EXECUTE format('ANALYZE %%s', t); END IF; "                         \
-    "EXCEPTION WHEN lock_not_available OR query_canceled THEN PERFORM set_config('ttorch.skipped', 'on', false); "    \
-    "END$$; "                                                                                                         \
-    "SELECT current_setting('ttorch.skipped', true) IS NOT NULL AS has_skipped"
+#define ANALYZE_SQL                                                                                                \
+    "SET lock_timeout = 10; SET ttorch.toast = ''; "                                                               \
+    "SELECT set_config('vacuum_cost_delay', delay, false) "                                                        \
+    "FROM current_setting('autovacuum_vacuum_cost_delay') AS delay WHERE delay <> '-1'; "                          \
+    "DO $$DECLARE t regclass := %" PRIu32 "::oid; "                                                                \
+    "BEGIN IF pg_relation_size(t) > 0 THEN EXECUTE format('ANALYZE %%s', t); END IF; "                             \
+    "PERFORM set_config('ttorch.toast', reltoastrelid::regclass::text, false) FROM pg_class "                      \
+    "WHERE CASE WHEN oid = t THEN pg_relation_size(nullif(reltoastrelid, 0)) > 1e6 END AND oid = t; "              \
+    "EXCEPTION WHEN lock_not_available OR query_canceled THEN PERFORM set_config('ttorch.skipped', 'on', false); " \
+    "END$$; "                                                                                                      \
+    "SELECT current_setting('ttorch.skipped', true) IS NOT NULL AS has_skipped, "                                  \
+    "current_setting('ttorch.toast') AS toast"
 
-#define GIVE_WAY_SQL                                                                                                  \
-    "SELECT pg_cancel_backend(%d) FROM pg_stat_get_activity(NULL) WHERE CASE WHEN wait_event = 'relation' THEN %d = " \
-    "ANY "                                                                                                            \
-    "(pg_blocking_pids(pid)) END LIMIT 1"
+/* PostgreSQL cannot analyze a TOAST table. VACUUM reads only the pages that have changed since the last one. */
+#define VACUUM_SQL "VACUUM (SKIP_LOCKED, TRUNCATE false) %s"
+
+/* To drop, rename or copy a database, PostgreSQL locks it, and then waits 5 s for its sessions to end. */
+#define GIVE_WAY_SQL                                                                                    \
+    "SELECT pg_cancel_backend(%d) FROM pg_locks WHERE CASE WHEN NOT granted AND locktype = 'relation' " \
+    "THEN %d = ANY (pg_blocking_pids(pid)) "                                                            \
+    "ELSE classid = 'pg_database'::regclass AND objid = %" PRIu32 " "                                   \
+    "AND mode IN ('ShareLock', 'AccessExclusiveLock') END LIMIT 1"
 
 static void on_rested(uv_timer_t *timer);
 static void find_table(struct pgctl *pgctl);
@@ -85,18 +93,29 @@ static void on_watch(uv_timer_t *timer) {
     if (recount->watcher == NULL)
         recount->watcher = pgctl_session(pgctl, false);
     if (recount->watcher != NULL && !session_asking(recount->watcher))
-        session_ask(recount->watcher, STR_FORMAT(GIVE_WAY_SQL, pid, pid), QUESTION_MS, on_watched, pgctl);
+        session_ask(recount->watcher, STR_FORMAT(GIVE_WAY_SQL, pid, pid, recount->database_oid), QUESTION_MS,
+                    on_watched, pgctl);
 }
 
-static void on_analyzed(void *user, const PGresult *result, const struct error *error) {
+static void on_table_done(void *user, const PGresult *result, const struct error *error) {
     struct pgctl *pgctl = user;
     (void)error; /* it can quote a user's data, and PostgreSQL's log has it */
     uv_timer_stop(&pgctl->recount.tick);
-    pgctl->recount.has_skipped |= result == NULL || row_bool(result, 0, "has_skipped");
+    pgctl->recount.has_skipped |= result == NULL;
     if (worked_ms(pgctl) < WORK_MS && !must_wait(pgctl))
         find_table(pgctl);
     else
         rest(pgctl, REST_FACTOR * worked_ms(pgctl));
+}
+
+static void on_analyzed(void *user, const PGresult *result, const struct error *error) {
+    struct pgctl *pgctl = user;
+    const char *toast = result != NULL ? row_text(result, 0, "toast") : "";
+    pgctl->recount.has_skipped |= result != NULL && row_bool(result, 0, "has_skipped");
+    if (toast[0] != '\0')
+        session_ask(pgctl->recount.session, STR_FORMAT(VACUUM_SQL, toast), ANALYZE_MS, on_table_done, pgctl);
+    else
+        on_table_done(pgctl, result, error);
 }
 
 static void on_table_found(void *user, const PGresult *result, const struct error *error) {
