@@ -14,6 +14,7 @@
 #include "base/checksum.h"
 #include "base/disk_reserve.h"
 #include "base/panic.h"
+#include "base/spare_files.h"
 
 #define ANYBODY   ((uid_t)-1)
 #define ANY_GROUP ((gid_t)-1)
@@ -116,12 +117,28 @@ static bool write_temporary(const char *temporary, const char *text, const struc
     return *fd >= 0 && write_all(*fd, text) && set_access(*fd, options);
 }
 
-/* A file that is written all the time would use the reserve up. */
-static bool may_try_again(const char *path, const char *text, const struct file_options *options) {
-    int cause = errno;
-    bool has_room = cause == ENOSPC && !options->no_fsync && disk_reserve_rescue(path, strlen(text));
-    errno = cause;
-    return has_room;
+static bool write_spare(const char *temporary, const char *text, const struct file_options *options, int *fd) {
+    int spare = spare_files_take(temporary, strlen(text), options->mode == 0600);
+    if (spare < 0)
+        return false;
+    if (*fd >= 0)
+        close(*fd);
+    *fd = spare;
+    return write_all(*fd, text) && ftruncate(*fd, (off_t)strlen(text)) == 0 && set_access(*fd, options);
+}
+
+/* A file that is written all the time would use the reserves up. */
+static bool write_on_full_disk(const char *path, const char *temporary, const char *text,
+                               const struct file_options *options, int *fd) {
+    if (errno != ENOSPC || options->no_fsync)
+        return false;
+    if (write_spare(temporary, text, options, fd)) {
+        spare_files_recycle(path);
+        return true;
+    }
+    bool has_room = disk_reserve_rescue(path, strlen(text));
+    errno = ENOSPC;
+    return has_room && write_temporary(temporary, text, options, fd);
 }
 
 status file_begin(struct file_change *ret_change, const char *path, const char *text,
@@ -129,8 +146,7 @@ status file_begin(struct file_change *ret_change, const char *path, const char *
     char temporary[PATH_MAX];
     temporary_path(temporary, path);
     int fd = -1;
-    if (!write_temporary(temporary, text, options, &fd) &&
-        !(may_try_again(path, text, options) && write_temporary(temporary, text, options, &fd)))
+    if (!write_temporary(temporary, text, options, &fd) && !write_on_full_disk(path, temporary, text, options, &fd))
         return give_up(path, fd, error);
     if (!options->no_fsync)
         (void)sync_file_range(fd, 0, 0, SYNC_FILE_RANGE_WRITE); /* not every filesystem can; fsync says what fails */
@@ -186,9 +202,9 @@ status file_write(const char *path, mode_t mode, const char *text, struct error 
 }
 
 status file_touch(const char *path, struct error *error) {
-    if (!file_exists(path))
-        (void)disk_reserve_rescue(path, 0);
-    return open_and_sync(path, O_WRONLY | O_CREAT, error) == OK ? file_sync_directory(path, error) : FAILED;
+    if (open_and_sync(path, O_WRONLY | O_CREAT, error) == OK)
+        return file_sync_directory(path, error);
+    return errno == ENOSPC && !file_exists(path) ? file_write(path, 0600, "", error) : FAILED;
 }
 
 /* ---- with a checksum ---- */

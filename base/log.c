@@ -1,6 +1,8 @@
 #include "base/log.h"
 
+#include <poll.h>
 #include <stdarg.h>
+#include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
@@ -24,10 +26,27 @@ static bool is_journal(int fd) {
            info.st_dev == device && info.st_ino == inode;
 }
 
+#define READER_MS 200
+
+/* A reader of the log that stalls must not cost the lease. Only the first line waits for it. */
+static bool can_log(void) {
+    static atomic_uint dropped;
+    if (poll(&(struct pollfd){.fd = STDERR_FILENO, .events = POLLOUT}, 1, dropped == 0 ? READER_MS : 0) == 0) {
+        dropped++;
+        return false;
+    }
+    unsigned count = atomic_exchange(&dropped, 0);
+    if (count > 0)
+        fprintf(stderr, "the reader of this log was too slow; lines dropped: %u\n", count);
+    return true;
+}
+
 /* The journal takes a "<N>" prefix as the priority and knows the time; elsewhere a line says both, as PostgreSQL's. */
 void log_line(enum log_level level, const char *format, ...) {
     char line[1024];
     va_list arguments;
+    if (!can_log())
+        return;
     va_start(arguments, format);
     vsnprintf(line, sizeof line, format, arguments);
     va_end(arguments);

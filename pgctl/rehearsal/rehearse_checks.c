@@ -437,10 +437,24 @@ static void check_directory(struct pgctl *pgctl, const char *directory) {
                     "the file system of %.100s has almost no free inodes", directory);
 }
 
+/* A failover can do with the spare files, but ttorchd and PostgreSQL need space here to start. */
+static void check_own_directory(struct pgctl *pgctl) {
+    const char *directory = pgctl->config->data_directory;
+    struct room room = room_of(directory);
+    if (room.size == 0 || room.device == pgctl->facts.room.device || room.left >= ROOM_FULL_BYTES ||
+        room.left >= room.size / 10)
+        check_directory(pgctl, STR_FORMAT("%s/postgresql", directory));
+    else
+        problem_add(found(pgctl), room.no_files ? "inodes" : "disk", PROBLEM_CRITICAL,
+                    STR_FORMAT("df -h %.60s; df -i %.60s", directory, directory),
+                    "the disk of %.100s has almost no free %s, so a restart can fail", directory,
+                    room.no_files ? "inodes" : "space");
+}
+
 static void check_disks(struct pgctl *pgctl) {
     check_directory(pgctl, pgctl->config->postgresql.data_directory);
     check_directory(pgctl, STR_FORMAT("%s/pg_wal", pgctl->config->postgresql.data_directory));
-    check_directory(pgctl, STR_FORMAT("%s/postgresql", pgctl->config->data_directory));
+    check_own_directory(pgctl);
     next(pgctl);
 }
 
