@@ -103,7 +103,8 @@ const Sender *view_sender(const struct view *view, const Member *member) {
  * is not heard. */
 static bool reaches_upstream(const struct view *view, const Member *member, const Observation *seen) {
     const Member *relay = view_relay(view, member), *upstream = relay != NULL ? relay : view_primary(view);
-    bool is_upstream_heard = upstream != NULL && view_observation(view, upstream->id) != NULL;
+    const Observation *above = upstream != NULL ? view_observation(view, upstream->id) : NULL;
+    bool is_upstream_heard = above != NULL && above->server != SERVER_STARTING; /* else it has no session to ask */
     return (seen == NULL || seen->streaming) && (!is_upstream_heard || sender_at(view, upstream, member) != NULL);
 }
 

@@ -324,6 +324,8 @@ static void refused(struct session *session) {
     char message[ERROR_TEXT_MAX];
     snprintf(message, sizeof message, "%s", PQerrorMessage(session->connection));
     take_refusal(session, message);
+    if (strstr(message, "could not fork new process") != NULL) /* the postmaster sends no code with it */
+        snprintf(session->refusal, sizeof session->refusal, "53000");
     if (may_do_without_options(session)) {
         disconnect(session);
         session->by_plain_options = true;

@@ -1,7 +1,7 @@
 pgctl_sources = files(
   'check.c', 'pgctl.c', 'thread.c',
   'host/child.c', 'host/custody.c', 'host/datadir.c', 'host/disk.c', 'host/listens.c', 'host/logins.c', 'host/mounts.c',
-  'host/ping.c', 'host/room.c', 'host/side_files.c', 'host/silent_clients.c', 'host/strain.c', 'host/stranger.c', 'host/tablespaces.c', 'host/unfinished.c', 'host/version.c', 'host/waldir.c',
+  'host/ping.c', 'host/receiver_loop.c', 'host/room.c', 'host/side_files.c', 'host/silent_clients.c', 'host/strain.c', 'host/stranger.c', 'host/tablespaces.c', 'host/unfinished.c', 'host/version.c', 'host/waldir.c',
   'host/wal_trim.c', 'host/wal_end.c',
   'op/conflict.c', 'op/diverged.c', 'op/hints.c', 'op/op.c', 'op/op_clone.c', 'op/op_compare.c', 'op/op_detach.c', 'op/op_make.c',
   'op/op_programs.c', 'op/op_promote.c', 'op/op_recover.c', 'op/op_rewind.c', 'op/op_run.c', 'op/op_start.c', 'op/op_take_back.c', 'op/op_verify.c',

@@ -43,7 +43,7 @@
 static const char probe_sql[] =
     "SELECT c.*, p.*, "
     "coalesce(w.status = 'streaming' AND (p.receives_long OR w.last_msg_send_time <> w.last_msg_receipt_time), false) "
-    "AS streaming, "
+    "AS streaming, w.pid AS receiver_pid, "
     "w.received_tli AS received_timeline, "
     "CASE WHEN c.recovery THEN pg_get_wal_replay_pause_state() = 'paused' ELSE false END AS replay_paused, "
     "a.application_name AS sender_name, s.state AS sender_state, s.sent_lsn - '0/0' AS sender_sent, s.flush_lsn - "
@@ -370,7 +370,9 @@ static void take(struct pgctl *pgctl, const PGresult *result) {
     facts->archive_off = row_bool(result, 0, "archive_off");
     facts->checksums = row_bool(result, 0, "checksums") ? CHECKSUMS_ON : CHECKSUMS_OFF;
     take_oldest_commit(pgctl, row_number(result, 0, "oldest_commit"));
-    facts->streaming = row_bool(result, 0, "streaming");
+    facts->streaming = row_bool(result, 0, "streaming") &&
+                       !receiver_loop_look(&probe->receiver_loop, (int)row_number(result, 0, "receiver_pid"),
+                                           facts->receive_lsn, time_now());
     facts->is_logical = row_bool(result, 0, "logical");
     facts->feedback = row_bool(result, 0, "feedback");
     if (is_late(facts->admission_pending) || is_late(facts->durable_pending))
@@ -446,6 +448,11 @@ static bool refuses_us(const struct session *session) {
     return refusal[0] != '\0' && strcmp(refusal, "57P03") != 0;
 }
 
+/* Clients have taken all processes, memory or sessions, and would do the same to a successor. */
+static bool is_exhausted(const struct session *session) {
+    return STR_IS_ONE_OF(session_refusal(session), "53000", "53200", "53300");
+}
+
 /* The probe has lost its session and cannot log in, so it takes the one that was kept for the trial commit. The probe
  * needs it more: in a failover, a standby reports its position only after the probe has seen its WAL receiver end. */
 static bool take_spare_session(struct pgctl *pgctl) {
@@ -498,7 +505,8 @@ static void on_answered(void *user, const PGresult *result, const struct error *
         closed_look(pgctl);
     if (result != NULL)
         take(pgctl, result);
-    else if (probe->answered && is_denied) /* it lives, and must not be stopped for that */
+    else if (probe->answered &&
+             (is_denied || is_exhausted(probe->session))) /* it lives, and must not be stopped for that */
         probe->unanswered_since = pgctl->facts.answer_pending = pgctl->facts.commits_waiting = 0;
     else if (probe->answered && msec_between(probe->answered_at, time_now()) >= ANSWER_MAX_MS)
         pgctl->facts.server = SERVER_HUNG;

@@ -8,6 +8,7 @@
 #include "net/session.h"
 #include "pgctl/host/disk.h"
 #include "pgctl/host/ping.h"
+#include "pgctl/host/receiver_loop.h"
 
 struct pgctl;
 
@@ -43,6 +44,7 @@ struct probe {
     uint32_t replay_timeline;      /* by IDENTIFY_SYSTEM */
     uint64_t replay_timeline_lsn;  /* for a position up to here */
     uint32_t received_timeline;
+    struct receiver_loop receiver_loop;
     nsec stranger_gone_since; /* 0 = it runs, or there was none */
     nsec replay_sleeps_since; /* before the first answer: see closed.h */
     bool was_primary;         /* since the postmaster started */
