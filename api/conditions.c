@@ -327,6 +327,8 @@ static void find_waiting_commits(struct conditions *found, const struct view *vi
     bool have_waited = seen->commits_wait_ms > COMMITS_WAIT_MAX_MS;
     if (!have_waited && !view_lacks_standby(view))
         return;
+    if (view->topology->settings.durability == DURABILITY_QUORUM && !view_lacks_standby(view))
+        snprintf(cure.remedy, sizeof cure.remedy, "check the disks and the network of the standbys that lag");
     bool is_known = cure_any(view, config, &cure);
     if (is_known && view_lacks_standby(view) && member_is_left_behind(cure.member)) /* its host may be lost for good */
         str_append(cure.remedy, sizeof cure.remedy, "; to write before that: ttorch config set durability=quorum");
@@ -454,7 +456,8 @@ static void relieve(const struct view *view, const Member *member, char ret_reme
     for (unsigned i = 0; i < view->topology->members_count; i++) {
         const Member *other = &view->topology->members[i];
         others += other != member && is_local_voter(view, other) && view_is_streaming(view, other) &&
-                  topology_maintained(view->topology, other->id) == NULL;
+                  topology_maintained(view->topology, other->id) == NULL &&
+                  !successor_has_backlog(view_last_observation(view, other), (char[SIZE_TEXT_MAX]){0});
     }
     bool is_primary = member == view_primary(view);
     if (member->observer || (others > (is_primary ? 1 : 0) && !member_is_remote(view->topology, member)))

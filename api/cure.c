@@ -96,9 +96,12 @@ bool cure_member(const struct view *view, const Member *member, const struct con
         return fill(ret_cure, "ttorch status", "%s waits for another program in its data directory", member->name);
     /* A job needs a primary that accepts writes, and this member may have the only copy. */
     bool can_run_jobs = view->fresh && view_open_primary(view) != NULL;
-    const char *instead = has_just_handed_over(view, member) ? "ttorch status --wait"
-                          : !can_run_jobs                    ? "ttorch why"
-                                                             : NULL;
+    bool is_recloned = false;
+    for (const Job *job = view->topology->jobs; job < view->topology->jobs + view->topology->jobs_count; job++)
+        is_recloned |= job->kind == JOB_RECLONE && job->now == member->id;
+    const char *instead = has_just_handed_over(view, member) || (is_recloned && can_run_jobs) ? "ttorch status --wait"
+                          : !can_run_jobs                                                     ? "ttorch why"
+                                                                                              : NULL;
     snprintf(remedy, sizeof remedy, "ttorch reclone %s", member->name);
     if (instead != NULL || member == view_primary(view) || member->delay_s != 0) /* a clone would lose its old data */
         snprintf(remedy, sizeof remedy, "%s", instead != NULL ? instead : "ttorch why");

@@ -19,6 +19,10 @@ enum clone_fit clone_find_fit(const DataSizes *own, const DataSizes *source, con
         return FITS_BESIDE;
     if (available >= needed)
         return FITS_INSTEAD;
+    if (available == 0 && why_old_stays != NULL) {
+        (void)error_set(error, "a copy and its WAL do not fit beside the old data; %s", why_old_stays);
+        return FITS_NOT;
+    }
     (void)error_set(error, "a clone needs %s, but its disk has space for only %s%s%s",
                     size_text(needed, (char[SIZE_TEXT_MAX]){0}), size_text(available, (char[SIZE_TEXT_MAX]){0}),
                     why_old_stays != NULL ? "; " : "", why_old_stays != NULL ? why_old_stays : "");

@@ -7,9 +7,10 @@
 
 /* The fullest of the file systems that hold the data directory, its WAL and its tablespaces. */
 struct room {
-    uint64_t left; /* bytes that PostgreSQL may still take */
-    uint64_t size; /* 0 = not known */
-    bool no_files; /* it has room, but takes no more files (inodes), which is as bad */
+    uint64_t left;     /* bytes that PostgreSQL may still take */
+    uint64_t size;     /* 0 = not known */
+    bool no_files;     /* it has room, but takes no more files (inodes), which is as bad */
+    bool frees_itself; /* temporary files take much of it, and their query ends when it is full */
     uint64_t device;
     char path[128];
     char taker[100], remedy[160]; /* when it runs short: what takes much space, and how to free that; each can be "" */
@@ -88,8 +89,9 @@ struct facts {
 
     struct room room;
     DataSizes sizes;
-    struct running_copy { /* an earlier daemon has begun this clone, and it can go on */
-        uint32_t epoch;   /* 0 = there is none */
+    uint64_t wal_disk_left; /* 0 = the WAL has no disk of its own */
+    struct running_copy {   /* an earlier daemon has begun this clone, and it can go on */
+        uint32_t epoch;     /* 0 = there is none */
         char source[NAME_MAX_LENGTH + 1];
         bool is_asked, keeps_old; /* as in its operation */
     } copy;

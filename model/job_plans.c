@@ -204,7 +204,7 @@ static status check_follows(const struct view *view, const Member *member, struc
         return error_set_hint(error, "Wait until it has caught up.", "%s is %s behind", member->name,
                               size_text((uint64_t)lag, size));
     if (successor_has_backlog(view_last_observation(view, member), size))
-        return error_set_hint(error, "Wait until \"ttorch status\" shows that it has caught up.",
+        return error_set_hint(error, "To switch as soon as it has caught up, add \"--at +10s\".",
                               "%s still has to replay %s of WAL", member->name, size);
     return OK;
 }
@@ -339,15 +339,33 @@ static const Problem *find_mount_inside(const struct view *view, const Member *m
     return problem_of_kind(seen->problems, seen->problems_count, "mount_inside");
 }
 
+static bool has_other_standby(const struct planning *planning) {
+    const Topology *topology = planning->view->topology;
+    for (const Member *member = topology->members; member < topology->members + topology->members_count; member++)
+        if (member != planning->member && member_is_full(member) && !member_is_remote(topology, member) &&
+            view_is_streaming(planning->view, member))
+            return true;
+    return false;
+}
+
 static enum clone_fit find_fit(const struct planning *planning, struct error *error) {
+    const Topology *topology = planning->view->topology;
     const Observation *seen = view_observation(planning->view, planning->member->id);
-    char absence[LAST_STANDBY_TEXT_MAX];
     if (seen == NULL || planning->primary == NULL)
         return FITS_BESIDE;
-    plan_last_standby(planning->view, planning->member, absence);
-    bool is_last = *absence != '\0' && planning->view->topology->settings.durability == DURABILITY_STRICT;
+    bool is_last = topology->settings.durability == DURABILITY_STRICT && !has_other_standby(planning) &&
+                   rules_name_data(topology, (DataId){planning->member->id, seen->data_id});
     return clone_find_fit(&seen->sizes, &view_last_observation(planning->view, planning->primary)->sizes,
                           is_last ? CLONE_OLD_IS_LAST : NULL, error);
+}
+
+static status check_readable(const struct planning *planning, struct error *error) {
+    const Observation *seen = view_last_observation(planning->view, planning->primary);
+    const Problem *problem = problem_of_kind(seen->problems, seen->problems_count, "unreadable");
+    if (problem == NULL)
+        return OK;
+    (void)error_set(error, "%s: %s", planning->primary->name, problem->text);
+    return error_hint(error, "First run there: %s", problem->remedy);
 }
 
 static status plan_reclone(const struct planning *planning, struct error *error) {
@@ -363,11 +381,17 @@ static status plan_reclone(const struct planning *planning, struct error *error)
         (void)error_prefix(error, "%s", planning->member->name);
         return error_hint(error, "Free space on %s, or enlarge its disk.", planning->member->name);
     }
+    bool leaves_one_copy = fit == FITS_INSTEAD && !has_other_standby(planning);
+    if (leaves_one_copy && check_readable(planning, error) == FAILED)
+        return FAILED;
     say(planning, "The data directory of %s is replaced by a copy of %s.\n", planning->member->name,
         planning->source != NULL ? planning->source->name : "another member's");
     if (fit == FITS_INSTEAD)
         say(planning, "The copy does not fit beside the old data, so that is removed first. \"ttorch cancel\" cannot "
                       "bring it back.\n");
+    if (leaves_one_copy)
+        say(planning, "Until the copy is complete, no standby can replace %s. Make sure that you have a backup.\n",
+            planning->primary->name);
     if (planning->member->delay_s != 0)
         say(planning,
             "The delay is lost: the copy has the present data, and needs %s to fall behind again. To get old rows "

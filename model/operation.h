@@ -101,9 +101,10 @@ struct operation {
     bool doubts;               /* DETACH: its upstream may have written WAL of its own, so the data is doubted */
     bool leaves_slot;          /* CLONE: it must not advance this member's slot, for which subscribers wait */
     bool keeps_old;            /* CLONE, REPLACE: the old data directory may have commits of its own, and stays */
-    bool discards_old;         /* CLONE: the copy does not fit beside the old data, which goes first */
-    bool is_asked;             /* CLONE: only an operator's job wants it */
-    bool resumes;              /* CLONE: it waits for facts.copy, and begins no other one */
+    bool tries_first;       /* CLONE: no other standby has the data, so the source must be read once before it goes */
+    bool discards_old;      /* CLONE: the copy does not fit beside the old data, which goes first */
+    bool is_asked;          /* CLONE: only an operator's job wants it */
+    bool resumes;           /* CLONE: it waits for facts.copy, and begins no other one */
     uint64_t writes_from;   /* REWIND: from this LSN on the member wrote its WAL itself; before it, it was a standby */
     bool history_may_go_on; /* REWIND: on the timeline that this member has left by a promotion, if it has */
     Position archived;      /* PROMOTE: how far the last primary was heard to have archived; see struct slots */
@@ -145,6 +146,7 @@ struct operation_result {
     bool has_copied;        /* CLONE: it has failed after the source began to send files */
     bool fails_again;       /* CLONE: another copy would probably fail in the same way, */
     bool lacked_space;      /* and this is why */
+    bool lacked_wal_space;  /* on the disk of the WAL, where the old data frees little */
     uint64_t replay_left;   /* DETACH: bytes of WAL up to `position` that are not replayed yet */
     uint64_t lsn;           /* RULE, PROMOTE. DETACH: start of the oldest WAL segment that is there; 0 = unknown */
     struct diverged_wal {

@@ -10,6 +10,7 @@
 #define FAILURES_MAX   6           /* copies that were interrupted */
 #define LASTING_COUNTS 3           /* so a lasting failure gets one copy from a standby, and one from the primary */
 #define MEASURED_BY    msec(5000)  /* after the start of the daemon */
+#define SPACE_RETURNS  msec(3000)  /* after a copy has failed */
 #define SOURCE_AWAITED msec(15000) /* or as long as the copy has taken so far, which a new one would have to repeat */
 
 /* ---- the space ---- */
@@ -31,30 +32,50 @@ static const char *why_old_stays(const struct core *core) {
         return NULL;
     if (keeps_old(core))
         return CLONE_OLD_HAS_COMMITS;
+    if (core->cloning.keeping_job != 0 && core->cloning.keeping_job == jobs_clone_number(core))
+        return "the old data stays until you confirm a new plan";
     return discard_is_last_standby(core) ? CLONE_OLD_IS_LAST : NULL;
 }
 
-static enum clone_fit find_fit(const struct core *core, struct error *error) {
+static bool is_more(uint64_t bytes, uint64_t before) { return bytes > before + before / 10; }
+
+DataSizes cloning_sizes(const struct core *core) {
     DataSizes own = core->facts.sizes;
+    if (core->facts.data == DATA_COMPLETE && !is_more(own.fits_beside, core->cloning.too_few_bytes))
+        own.fits_beside = 0;
+    return own;
+}
+
+static enum clone_fit find_fit(const struct core *core, struct error *error) {
+    const DataSizes own = cloning_sizes(core);
     if (core->topology.follows || core->cloning.is_from_backup || cloning_resumes(core))
         return FITS_BESIDE;
-    if (core->cloning.lacked_space && core->facts.data == DATA_COMPLETE && why_old_stays(core) == NULL)
-        own.fits_beside = 0;
     return clone_find_fit(&own, &core_observation(core, core->topology.primary.member)->sizes, why_old_stays(core),
                           error);
 }
 
 /* ---- whether it begins ---- */
 
+static bool is_source_full(const struct core *core) {
+    return core->topology.primary.member != 0 &&
+           core_observation(core, core->topology.primary.member)->room == ROOM_NONE;
+}
+
 /* The space of a failed copy comes back some time after its end, so only more than it began with counts. */
 void cloning_step(struct core *core, bool is_from_backup) {
     struct cloning *cloning = &core->cloning;
     uint64_t job = jobs_clone_number(core), fitted = cloning->fitted_bytes;
     uint64_t source = core->topology.follows ? core->history.source.number : core->topology.assign_index;
-    bool has_more_space =
-        cloning->lacked_space && !core->op.running && core->facts.sizes.fits_beside > fitted + fitted / 10;
+    uint64_t had = cloning->lacked_wal_space ? cloning->wal_disk_left : fitted;
+    uint64_t has = cloning->lacked_wal_space ? core->facts.wal_disk_left : core->facts.sizes.fits_beside;
+    bool has_more_space = cloning->lacked_space && !core->op.running && is_more(has, had);
+    has_more_space |= cloning->was_source_full && !is_source_full(core);
     if ((job != 0 && job != cloning->job) || source != cloning->source || has_more_space)
-        *cloning = (struct cloning){.job = job, .source = source, .fitted_bytes = fitted};
+        *cloning = (struct cloning){.job = job,
+                                    .source = source,
+                                    .fitted_bytes = fitted,
+                                    .too_few_bytes = cloning->too_few_bytes,
+                                    .keeping_job = cloning->keeping_job};
     cloning->is_from_backup = is_from_backup;
 }
 
@@ -66,12 +87,18 @@ bool cloning_is_blocked(const struct core *core) {
 bool cloning_may_begin(struct core *core) {
     const struct facts *facts = &core->facts;
     struct error error;
-    if (facts->room.size != 0 && !facts->sizes.is_measured && !core_due(core, core->started_at + MEASURED_BY))
+    bool knows_sizes =
+        facts->sizes.is_measured &&
+        (core->topology.follows || core_has_heard(core, core->topology.primary.member, HEARD_AGE_SELDOM));
+    if (facts->room.size != 0 && !knows_sizes && !core_due(core, core->started_at + MEASURED_BY))
         return false;
     if (cloning_is_blocked(core))
         return false;
     bool discards = find_fit(core, &error) == FITS_INSTEAD;
     core->cloning.fitted_bytes = discards ? facts->sizes.fits_instead : facts->sizes.fits_beside;
+    if (!discards)
+        core->cloning.keeping_job = jobs_clone_number(core);
+    core->cloning.wal_disk_left = facts->wal_disk_left;
     core->standby.awaits_grant = discards && discard_judge(core) != DISCARD_GRANTED;
     return !core->standby.awaits_grant;
 }
@@ -88,6 +115,7 @@ void cloning_fill(const struct core *core, struct operation *clone) {
     /* A failover can still choose the old data, and no other standby's slot holds subscribers back. */
     clone->leaves_slot = discard_is_named(core) && rule_newest(&core->topology)->standbys_count == 1;
     clone->discards_old = core->facts.data != DATA_EMPTY && find_fit(core, &error) == FITS_INSTEAD;
+    clone->tries_first = clone->discards_old && core->facts.data == DATA_COMPLETE && !discard_has_other_standby(core);
     clone->is_asked = core->standby.is_recloned;
     clone->resumes = cloning_resumes(core);
     if (clone->resumes) {
@@ -117,15 +145,31 @@ void cloning_ended(struct core *core, const struct operation_result *result) {
     if (result->outcome == OUTCOME_DONE) {
         cloning->failures = 0;
         cloning->lacked_space = false;
+        cloning->too_few_bytes = 0;
     } else if (result->fails_again || result->has_copied) {
         cloning->failures += result->fails_again ? LASTING_COUNTS : 1;
         cloning->lacked_space = result->lacked_space;
+        cloning->lacked_wal_space = result->lacked_wal_space;
+        cloning->was_source_full = is_source_full(core);
+        cloning->failed_at = core->now;
+        if (result->lacked_space && !result->lacked_wal_space && !core->op.operation.discards_old)
+            cloning->too_few_bytes = cloning->fitted_bytes;
         (void)str_shorten(cloning->why, sizeof cloning->why, result->error.text);
     }
 }
 
+static const char *find_remedy(const struct core *core) {
+    const struct cloning *cloning = &core->cloning;
+    if (cloning->failures >= FAILURES_MAX && !cloning->lacked_space)
+        return "correct the cause that the error names, and then restart ttorchd on this host";
+    if (cloning->lacked_wal_space || (cloning->lacked_space && core->facts.data != DATA_COMPLETE))
+        return "a copy also stores the WAL of its time: enlarge the disk, or restart this ttorchd at a quieter time";
+    if (core->facts.data == DATA_COMPLETE && !keeps_old(core) && discard_is_last_standby(core))
+        return "free space on this host; or, to let the old data go: ttorch config set durability=quorum";
+    return "free space on this host, or enlarge its disk; the clone then begins by itself";
+}
+
 void cloning_problems(const struct core *core, struct problems *problems) {
-    static const char *const frees = "free space on this host, or enlarge its disk; the clone then begins by itself";
     const struct cloning *cloning = &core->cloning;
     struct error error;
     bool is_wanted = core->standby.must_clone || core->facts.data == DATA_EMPTY || core->facts.data == DATA_BROKEN;
@@ -133,11 +177,8 @@ void cloning_problems(const struct core *core, struct problems *problems) {
         core_facts_are_old(core) || ((core->topology.sealed || core->topology.epoch == 0) && !core->topology.follows))
         return;
     if (cloning->failures >= FAILURES_MAX)
-        problem_add(problems, "clone", PROBLEM_CRITICAL,
-                    cloning->lacked_space
-                        ? frees
-                        : "correct the cause that the error names, and then restart ttorchd on this host",
-                    "ttorch has stopped cloning: %s", cloning->why);
-    else if (find_fit(core, &error) == FITS_NOT)
-        problem_add(problems, "clone", PROBLEM_CRITICAL, frees, "%.190s", error.text);
+        problem_add(problems, "clone", PROBLEM_CRITICAL, find_remedy(core), "ttorch has stopped cloning: %s",
+                    cloning->why);
+    else if (find_fit(core, &error) == FITS_NOT && core->now >= cloning->failed_at + SPACE_RETURNS)
+        problem_add(problems, "clone", PROBLEM_CRITICAL, find_remedy(core), "%.190s", error.text);
 }

@@ -8,6 +8,8 @@
 
 /* At each step. `is_from_backup`: the next clone would come from there, and may need no more than WAL. */
 void cloning_step(struct core *core, bool is_from_backup);
+/* The measured sizes, without space beside the old data if a copy has found that too small. */
+DataSizes cloning_sizes(const struct core *core);
 /* A clone cannot succeed now, so PostgreSQL is not stopped for it. */
 bool cloning_is_blocked(const struct core *core);
 bool cloning_may_begin(struct core *core);

@@ -23,7 +23,7 @@ static bool knows_every_rule(const struct core *core) {
 }
 
 /* It could take our place in the rule, which a remote standby cannot. */
-static bool another_standby_streams(const struct core *core) {
+bool discard_has_other_standby(const struct core *core) {
     for (unsigned i = 0; i < core->topology.members_count; i++) {
         const Member *member = &core->topology.members[i];
         if (member->id != core->self && member_is_full(member) && !member->leaves &&
@@ -36,7 +36,7 @@ static bool another_standby_streams(const struct core *core) {
 
 bool discard_is_last_standby(const struct core *core) {
     return core->topology.settings.durability == DURABILITY_STRICT &&
-           rules_name_data(&core->topology, own_data(core)) && !another_standby_streams(core);
+           rules_name_data(&core->topology, own_data(core)) && !discard_has_other_standby(core);
 }
 
 enum discard discard_judge(const struct core *core) {

@@ -26,3 +26,5 @@ bool discard_is_last_standby(const struct core *core);
 bool discard_must_answer(struct core *core);
 /* The rule of the standing epoch names our data directory. */
 bool discard_is_named(const struct core *core);
+/* Another standby of this site streams, so the primary is not left with the only copy. */
+bool discard_has_other_standby(const struct core *core);

@@ -184,7 +184,7 @@ static void observe_server(struct core *core, Observation *own) {
     own->room = room_told(core);
     own->room_bytes = facts->room.left;
     own->room_size = facts->room.size;
-    own->sizes = facts->sizes;
+    own->sizes = cloning_sizes(core);
     own->slots_given_up = facts->slots_given_up;
     own->sessions = facts->sessions;
     own->sessions_max = facts->sessions_max;

@@ -16,7 +16,7 @@ static uint64_t nearly_full_bytes(uint64_t size) {
 static Room room_now(const struct room *room) {
     if (room->size == 0)
         return ROOM_UNKNOWN;
-    if (room->left < ROOM_FULL_BYTES)
+    if (room->left < ROOM_FULL_BYTES && !room->frees_itself)
         return ROOM_NONE;
     return room->left < nearly_full_bytes(room->size) ? ROOM_LITTLE : ROOM_ENOUGH;
 }

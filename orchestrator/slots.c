@@ -88,16 +88,18 @@ static int64_t replica_behind_ms(const struct core *core) {
     return least;
 }
 
-/* Commits wait for those standbys of the rule that have most WAL. */
+/* Commits wait for those standbys of the rule that have most WAL. If such a standby is absent, they go on only
+ * when the rule has changed, or when it is back and finds its WAL. */
 static bool is_needed(const struct core *core, uint32_t member) {
     const Rule *rule = rule_newest(&core->topology);
     const Observation *seen = core_observation(core, member);
     unsigned ahead = 0;
-    if (rule == NULL || !rule_names_data(rule, (DataId){member, seen->data_id}))
-        return member == core->topology.primary.member;
-    for (unsigned i = 0; i < rule->standbys_count; i++)
+    bool is_named = false;
+    for (unsigned i = 0; rule != NULL && i < rule->standbys_count; i++) {
+        is_named |= rule->standbys[i].member == member;
         ahead += core_observation(core, rule->standbys[i].member)->receive_lsn > seen->receive_lsn;
-    return ahead < rule->needed;
+    }
+    return is_named ? ahead < rule->needed : member == core->topology.primary.member;
 }
 
 static uint32_t count_given_up_elsewhere(const struct core *core) {
@@ -142,8 +144,9 @@ static void fill(const struct core *core, struct slots *slots) {
                         (seen->server == SERVER_STANDBY || seen->server == SERVER_PRIMARY);
         slot->lsn = slot_lsn(core, member);
         slot->received = slot->lsn != 0 && seen->receive_lsn > slot->lsn ? seen->receive_lsn : slot->lsn;
-        slot->is_absent = !core_has_heard(core, member->id, HEARD_AGE_SELDOM);
-        slot->is_needed = !slot->is_absent && is_needed(core, member->id);
+        slot->is_absent = !core_has_heard(core, member->id, HEARD_AGE_SELDOM) ||
+                          (core->topology.pause.number != 0 && seen->server == SERVER_DOWN);
+        slot->is_needed = is_needed(core, member->id);
         slot->is_relayed = seen->relay != 0;
         slot->abandoned = core->slots.abandoned && is_abandoned(core, member);
         slot->withheld = may_follow_former_primary(core, member);

@@ -121,6 +121,8 @@ status subtree_copy(const char *from, const char *to, struct error *error) { ret
 /* The files of an unlogged table have one beside them that ends in _init. */
 static bool is_left_out(const char *directory, const char *name) {
     int digits = (int)strspn(name, "0123456789");
+    if (strstr(directory, "/pgsql_tmp") != NULL) /* the caller has asked for the temporary files */
+        return false;
     return str_starts_with(name, "pgsql_tmp") || strcmp(name, "pg_replslot") == 0 ||
            (name[0] == 't' && strspn(name + 1, "0123456789") > 0) ||
            (digits > 0 && access(STR_FORMAT("%s/%.*s_init", directory, digits, name), F_OK) == 0);

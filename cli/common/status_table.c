@@ -198,7 +198,7 @@ static void print_commits(FILE *out, const struct cluster_status *cluster, bool 
     const json_t *waits = find_condition(cluster, "commits_wait"), *weakened = find_condition(cluster, "weakened");
     if (waits_ms > 0) {
         warn(out, colours, colour_of(waits),
-             "commits have waited %s for a standby: %s. Start the standbys that are down. To commit without "
+             "commits have waited %s for a standby: %s. To commit without "
              "waiting: SET synchronous_commit = local",
              text_duration((uint64_t)waits_ms, duration),
              json_string_value(json_array_get(rules, json_array_size(rules) - 1)));

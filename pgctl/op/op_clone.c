@@ -1,6 +1,6 @@
 /* CLONE copies another member's data directory beside this one. REPLACE then exchanges them.
  *
- * CLEAN (-> KEEP -> PRUNE -> LIST) -> TABLESPACES (-> DISCARD) -> RUN (-> SETTINGS) */
+ * CLEAN (-> KEEP -> PRUNE -> LIST) -> TABLESPACES ((-> TRY) -> DISCARD) -> RUN (-> SETTINGS) */
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -28,6 +28,11 @@
     "tcp_user_timeout=0 "                                                                               \
     "-c client_min_messages=warning'"
 
+/* After a reboot of this host, the sender of the earlier copy would keep the slot for that long. */
+#define END_OLD_SENDER_SQL                                                                    \
+    "SELECT 'locations' FROM pg_replication_slots JOIN pg_stat_activity ON pid = active_pid " \
+    "WHERE slot_name = '%s' AND usename = current_user HAVING count(pg_terminate_backend(pid, 2000)) >= 0"
+
 struct clone_state {
     char tablespaces[CHILD_OUTPUT_MAX]; /* as the upstream lists them */
     char skipped[120];                  /* a file with data that pg_basebackup has left out; "" = none */
@@ -46,6 +51,7 @@ enum {
     CLONE_PRUNE,
     CLONE_LIST,
     CLONE_TABLESPACES,
+    CLONE_TRY,
     CLONE_DISCARD,
     CLONE_SETTINGS
 };
@@ -95,13 +101,14 @@ static void clone_kept(struct pgctl *pgctl, const struct child_result *result) {
 }
 
 /* The server leaves symbolic links out, and only warns of each: 'skipping special file "./base/16385"'. It does so in
- * its own language, so only the path is looked at. Links to logs, keys or settings are harmless. */
+ * its own language, so only the path is looked at. Links to logs, keys or settings are harmless. A warning
+ * of a page that is incomplete has a path too, and the size of a page. */
 static void note_skipped(struct pgctl *pgctl, const char *line) {
     static const char *const with_data[] = {"./base",         "./global",       "./pg_xact",
                                             "./pg_multixact", "./pg_commit_ts", "./pg_twophase",
                                             "./pg_logical",   "./pg_tblspc",    "/PG_"};
     for (unsigned i = 0; i < sizeof with_data / sizeof *with_data; i++)
-        if (strstr(line, with_data[i]) != NULL)
+        if (strstr(line, with_data[i]) != NULL && strstr(line, " 8192") == NULL)
             snprintf(state(pgctl)->skipped, sizeof state(pgctl)->skipped, "%s", line);
 }
 
@@ -119,7 +126,7 @@ static void clone_progress(void *user, const char *line) {
     if (done > state(pgctl)->done_kb)
         op_extend(pgctl);
     state(pgctl)->done_kb = done;
-    op_progress_kb(pgctl, "clone", done, all);
+    op_progress_kb(pgctl, pgctl->op.state == CLONE_TRY ? "clone, checking the source" : "clone", done, all);
 }
 
 /* Without an upstream: `ttorch` gets the data from a backup. */
@@ -139,8 +146,10 @@ static void clone_tablespaces(struct pgctl *pgctl) {
     const struct upstream *upstream = &pgctl->op.operation.upstream;
     if (!host_is_numeric(upstream->host) && hosts_find(&pgctl->slots.hosts, upstream->host) == NULL)
         op_progress(pgctl, "clone from %s: looking up the name %.100s", upstream->name, upstream->host);
-    static const char *const queries[] = {
-        "SHOW server_version_num", "SELECT 'locations'",
+    char slot[SLOT_NAME_MAX];
+    pgconf_slot_at(slot, pgctl->config, upstream);
+    const char *const queries[] = {
+        "SHOW server_version_num", STR_FORMAT(END_OLD_SENDER_SQL, slot),
         "SELECT pg_tablespace_location(oid) FROM pg_tablespace WHERE pg_tablespace_location(oid) LIKE '/%'"};
     op_ask_upstream_each(pgctl, queries, sizeof queries / sizeof *queries);
 }
@@ -166,7 +175,41 @@ static void clone_tablespaces_listed(struct pgctl *pgctl, const struct child_res
         return;
     }
     snprintf(state(pgctl)->tablespaces, sizeof state(pgctl)->tablespaces, "%s", listing + strspn(listing, "\n"));
-    op_enter(pgctl, pgctl->op.operation.discards_old ? CLONE_DISCARD : CLONE_RUN);
+    const struct operation *clone = &pgctl->op.operation;
+    op_enter(pgctl, clone->tries_first ? CLONE_TRY : clone->discards_old ? CLONE_DISCARD : CLONE_RUN);
+}
+
+static void write_conninfo(const struct pgctl *pgctl, char conninfo[CONNINFO_MAX]) {
+    pgconf_conninfo(conninfo, CONNINFO_MAX, pgctl->config, pgctl->pgpass_path, &pgctl->op.operation.upstream, NULL,
+                    NULL);
+    str_append(conninfo, CONNINFO_MAX, WAITS_LONG);
+}
+
+/* If the source has a damaged page, the old data has the only good one. The source reads all its files, verifies
+ * their checksums, and sends nothing. PostgreSQL 14 cannot do that, so an operator decides. */
+static void clone_try(struct pgctl *pgctl) {
+    char program[PATH_MAX], conninfo[CONNINFO_MAX];
+    write_conninfo(pgctl, conninfo);
+    const char *const argv[] = {pgctl_program(pgctl, "pg_basebackup", program),
+                                "--dbname",
+                                conninfo,
+                                "--target=blackhole",
+                                "--wal-method=fetch",
+                                "--checkpoint=fast",
+                                "--progress",
+                                "--no-manifest",
+                                "--no-password",
+                                NULL};
+    if (pgctl->version->major >= 15) {
+        op_spawn(pgctl, argv, clone_progress);
+    } else if (pgctl->op.operation.is_asked) {
+        op_enter(pgctl, CLONE_DISCARD);
+    } else {
+        pgctl->op.result.fails_again = pgctl->op.result.lacked_space = true;
+        op_refuse(pgctl,
+                  "the copy does not fit beside the last standby's data; \"ttorch reclone %s\" removes that first",
+                  pgctl->config->member);
+    }
 }
 
 /* Only tables and WAL go, after a mark that makes the directory count as broken. Its links still tell where the copy
@@ -185,6 +228,8 @@ static void clone_discard(struct pgctl *pgctl) {
     }
     if (op_need_ok(pgctl, rewinding_mark(live, &error), &error) == FAILED)
         return;
+    state(pgctl)->done_kb = 0;
+    state(pgctl)->has_begun = false;
     pgctl_notice(pgctl, "removing the old data first, because the copy does not fit beside it");
     pgctl_look_at_data(pgctl);
     pgctl->op.granted = pgctl->data;
@@ -220,9 +265,7 @@ static void clone_backup(struct pgctl *pgctl) {
     struct paths mappings;
     struct error error;
     pgconf_slot_at(slot, pgctl->config, &pgctl->op.operation.upstream);
-    pgconf_conninfo(conninfo, sizeof conninfo, pgctl->config, pgctl->pgpass_path, &pgctl->op.operation.upstream, NULL,
-                    NULL);
-    str_append(conninfo, sizeof conninfo, WAITS_LONG);
+    write_conninfo(pgctl, conninfo);
     if (running_copy_record(pgctl, &error) == FAILED ||
         tablespaces_map(&mappings, &pgctl->clone_places, state(pgctl)->tablespaces,
                         pgctl->config->postgresql.data_directory, pgctl->config->member, pgctl->op.operation.data_id,
@@ -288,6 +331,8 @@ static void clone_ended(struct pgctl *pgctl, const struct child_result *result) 
         }
         bool is_from_source = strstr(cause, "ERROR:") != NULL || strstr(cause, "PANIC:") != NULL;
         told->lacked_space = !is_from_source && strstr(cause, strerror(ENOSPC)) != NULL;
+        told->lacked_wal_space = told->lacked_space && pgctl->facts.wal_disk_left != 0 &&
+                                 (strstr(cause, "WAL") != NULL || strstr(cause, "write-ahead log") != NULL);
         told->has_copied = state(pgctl)->has_begun;
         told->fails_again = state(pgctl)->has_begun && (told->lacked_space || !was_interrupted(result, cause));
         op_failed(pgctl, &error);
@@ -298,6 +343,8 @@ static void clone_ended(struct pgctl *pgctl, const struct child_result *result) 
     if (state(pgctl)->skipped[0] != '\0')
         op_fail(pgctl, "the copy lacks data behind a link on %s; replace the link with its files: %s",
                 pgctl->op.operation.upstream.name, state(pgctl)->skipped);
+    else if (pgctl->op.state == CLONE_TRY)
+        op_enter(pgctl, CLONE_DISCARD);
     else if (pgctl->op.operation.upstream.conninfo[0] != '\0')
         op_enter(pgctl, CLONE_SETTINGS);
     else
@@ -339,6 +386,7 @@ static const struct step steps_of_clone[] = {
                            .may_fail = true},
     [CLONE_SETTINGS] = {.name = "settings", .enter = clone_settings, .ended = clone_settings_written},
     [CLONE_RUN] = {.name = "pg_basebackup", .enter = clone_backup, .ended = clone_ended, .may_fail = true},
+    [CLONE_TRY] = {.name = "check the source", .enter = clone_try, .ended = clone_ended, .may_fail = true},
     [CLONE_DISCARD] = {.name = "remove the old data", .enter = clone_discard, .next = CLONE_RUN},
 };
 const struct op_steps clone_steps = {steps_of_clone, CLONE_CLEAN, 24 * 3600 * 1000, sizeof(struct clone_state)};

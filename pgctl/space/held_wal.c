@@ -5,9 +5,11 @@
 #include "pgctl/state/internal.h"
 #include "pgctl/subscribers/slot_list.h"
 #include "pgctl/subscribers/statements.h"
+#include "pgctl/watch/oldest_wal.h"
 
-#define ROUND_EVERY msec(1000)
-#define TAKEN_MUCH  (8u << 20)
+#define ROUND_EVERY      msec(1000)
+#define CHECKPOINT_EVERY msec(5000)
+#define TAKEN_MUCH       (8u << 20)
 
 /* A WAL receiver connects again within milliseconds, so the same statement ends its sender. */
 #define DROP_SQL                                                                                    \
@@ -34,15 +36,14 @@ static void lower_to(uint64_t *lsn, uint64_t other) {
         *lsn = other;
 }
 
-/* The WAL from here on stays, whichever slots are given up. */
+/* The WAL from here on stays, whichever slots are given up, and also after a checkpoint. */
 static uint64_t find_kept_anyway(const struct pgctl *pgctl, const PGresult *found) {
     const struct slots *wanted = &pgctl->slots.wanted;
     uint64_t lsn = row_number(found, 0, "kept_anyway");
-    lower_to(&lsn, row_number(found, 0, "redo"));
     lower_to(&lsn, pgctl->facts.archives ? pgctl->facts.archived.lsn : 0);
     for (const struct slot *member = wanted->list; member < wanted->list + wanted->count; member++) {
         int row = find_slot(found, member);
-        if (member->is_needed && row >= 0 && row_bool(found, row, "active"))
+        if (member->is_needed && row >= 0 && (pgctl->facts.server == SERVER_PRIMARY || row_bool(found, row, "active")))
             lower_to(&lsn, row_number(found, row, "restart_lsn"));
     }
     return lsn;
@@ -54,7 +55,20 @@ static bool must_go(const struct pgctl *pgctl, const PGresult *found, int row, c
     if (!pgctl->space.wal_is_short || from == 0 || (member->is_needed && pgctl->facts.server == SERVER_PRIMARY))
         return false;
     from = member->lsn > from ? member->lsn : from;
-    return from + (half_left > ROOM_FULL_BYTES ? half_left : ROOM_FULL_BYTES) <= find_kept_anyway(pgctl, found);
+    uint64_t kept = find_kept_anyway(pgctl, found);
+    lower_to(&kept, row_number(found, 0, "redo"));
+    return from + (half_left > ROOM_FULL_BYTES ? half_left : ROOM_FULL_BYTES) <= kept;
+}
+
+/* PostgreSQL removes WAL only at a checkpoint, and the disk may be full before max_wal_size causes one. */
+static bool checkpoint_frees_much(struct pgctl *pgctl, const PGresult *found) {
+    struct held_wal *held = &pgctl->space.held;
+    uint64_t oldest = PQntuples(found) > 0 ? result_oldest_lsn(found) : 0;
+    if (!pgctl->space.wal_is_short || oldest == 0 || time_now() < held->checkpoint_at + CHECKPOINT_EVERY ||
+        oldest + ROOM_FULL_BYTES + pgctl->space.wal.left > find_kept_anyway(pgctl, found))
+        return false;
+    held->checkpoint_at = time_now();
+    return true;
 }
 
 static void judge_slot(struct pgctl *pgctl, const PGresult *found, const struct slot *member) {
@@ -87,7 +101,7 @@ bool held_wal_judge(struct pgctl *pgctl, const PGresult *found) {
         held->dropped_at_redo = 0;
     for (unsigned i = 0; i < wanted->count; i++)
         judge_slot(pgctl, found, &wanted->list[i]);
-    return is_asked || held->dropped_at_redo != 0;
+    return is_asked || held->dropped_at_redo != 0 || checkpoint_frees_much(pgctl, found);
 }
 
 bool held_wal_is_given_up(const struct pgctl *pgctl, const struct slot *member) {

@@ -11,7 +11,7 @@ struct held_wal {
     enum { SLOT_KEPT, SLOT_DROPPING, SLOT_GIVEN_UP } slots[MEMBERS_MAX]; /* by member_place */
     uint64_t dropped_at_redo; /* WAL goes only at a checkpoint later than this one; 0 = none waits for that */
     uint32_t given_up_elsewhere;
-    nsec round_at;
+    nsec round_at, checkpoint_at;
 };
 
 /* Two columns for the rows of pg_replication_slots. */
@@ -23,7 +23,7 @@ struct held_wal {
 
 /* Whether the slots must be examined now. The disk has lost `taken_bytes` since the last call. */
 bool held_wal_wants_round(const struct pgctl *pgctl, uint64_t taken_bytes);
-/* Adds the statements that drop slots to the round. Returns true if a checkpoint must follow them. */
+/* Queues a statement for each slot that must go. Returns true if a checkpoint must follow them. */
 bool held_wal_judge(struct pgctl *pgctl, const PGresult *found);
 /* The round must neither make nor advance this member's slot. */
 bool held_wal_is_given_up(const struct pgctl *pgctl, const struct slot *member);

@@ -79,6 +79,8 @@ static void list_paths(const struct pgctl *pgctl, struct sized_list *list) {
     const char *links = STR_FORMAT("%s/pg_tblspc", data);
     add_path(list, SIZED_DATA, data);
     add_path(list, SIZED_WAL, STR_FORMAT("%s/pg_wal", data));
+    add_path(list, SIZED_TEMPORARY, STR_FORMAT("%s/base/pgsql_tmp", data));
+    add_path(list, SIZED_LOG, STR_FORMAT("%s/log", data));
     DIRECTORY_FOREACH(link, links) {
         add_entries(list, SIZED_TABLESPACE, link.path, STR_FORMAT("PG_%u_", pgctl->version->major));
     }
@@ -116,7 +118,8 @@ static void subtract_inner(struct sized_list *known) {
     struct sized *data = known->list;
     char rest[PATH_MAX], real[PATH_MAX];
     for (const struct sized *one = data + 1; one < data + known->count; one++)
-        if (one->device == data->device && realpath(one->path, real) != NULL && place_is_inside(real, data->path, rest))
+        if (one->kind != SIZED_TEMPORARY && one->kind != SIZED_LOG && one->device == data->device &&
+            realpath(one->path, real) != NULL && place_is_inside(real, data->path, rest))
             data->bytes -= one->bytes < data->bytes ? one->bytes : data->bytes;
 }
 

@@ -12,9 +12,11 @@ enum sized_kind {
     SIZED_DATA, /* without its WAL and its tablespaces */
     SIZED_WAL,
     SIZED_TABLESPACE,
-    SIZED_LEFTOVER, /* the next clone removes it first */
-    SIZED_KEPT,     /* it may have commits that no member has, so only an operator removes it */
-    SIZED_SIDE      /* of a major upgrade */
+    SIZED_TEMPORARY, /* the files of queries, which no other size includes */
+    SIZED_LOG,       /* a part of SIZED_DATA */
+    SIZED_LEFTOVER,  /* the next clone removes it first */
+    SIZED_KEPT,      /* it may have commits that no member has, so only an operator removes it */
+    SIZED_SIDE       /* of a major upgrade */
 };
 
 struct sized_list {

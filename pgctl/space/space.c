@@ -35,9 +35,11 @@ static void look_at_wal(struct pgctl *pgctl) {
     struct space *space = &pgctl->space;
     struct room wal = room_of(STR_FORMAT("%s/pg_wal", data_of(pgctl)));
     uint64_t taken = space->wal.left > wal.left ? space->wal.left - wal.left : 0;
-    uint64_t expected = taken * FREEING_MS / (msec_between(space->looked_at, time_now()) + 1);
+    space->taken_per_s = (space->taken_per_s + taken) * 1000 / (1000 + msec_between(space->looked_at, time_now()));
+    uint64_t expected = space->taken_per_s * FREEING_MS / 1000;
     space->wal_is_short = wal.size != 0 && wal.left < clamp(wal.size / 10, SHORT_MIN, SHORT_MAX) + expected;
     space->wal = wal;
+    pgctl->facts.wal_disk_left = wal.size != 0 && wal.device != room_of(data_of(pgctl)).device ? wal.left + 1 : 0;
     space->looked_at = time_now();
     if (held_wal_wants_round(pgctl, taken))
         space->look_at_slots(pgctl);

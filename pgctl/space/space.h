@@ -19,6 +19,7 @@ struct space {
     uv_timer_t tick;
     nsec looked_at, full_at;
     struct room wal;
+    uint64_t taken_per_s; /* a moving average, because WAL comes in whole segments */
     bool wal_is_short;
     struct child *remover;
     void (*look_at_slots)(struct pgctl *pgctl);

@@ -4,5 +4,5 @@
 
 struct pgctl;
 
-/* Fills in room.taker and room.remedy. */
+/* Fills in room.taker, room.remedy and room.frees_itself. */
 void takers_name(const struct pgctl *pgctl, struct room *room);

@@ -94,8 +94,52 @@ def test_a_failover_needs_no_free_space_for_ttorchd(fresh):
     old.query("CREATE TABLE kept AS SELECT 7 AS i")
     for host in hosts.members:
         host.daemon_disk.fill()
+        (host.directory / "ttorch/ttorchd.reserve").rename(host.directory / "ttorch/taken")  # ext4 may give freed blocks to root
     old.power_cut()
     assert hosts.wait_new_primary(old, 40).query("UPDATE kept SET i = i + 1 RETURNING i") == 8
+
+
+def test_commits_do_not_wait_for_a_standby_that_cannot_store_wal(fresh):
+    hosts = fresh(data=2, witness=True)
+    primary, (standby,) = hosts.primary(), hosts.standbys()
+    primary.query("CREATE TABLE t (i int)")
+    with shortages.little_space(standby, 14):
+        for _ in range(4):
+            began = time.monotonic()
+            primary.query("SELECT pg_switch_wal(); INSERT INTO t VALUES (1)")
+            assert time.monotonic() < began + 10
+        assert "degraded" in primary.ttorch("history")
+    hosts.wait_redundant(90)
+
+
+def test_temporary_files_are_named_and_cause_no_switchover(fresh):
+    hosts = fresh()
+    primary, epoch = hosts.primary(), hosts.epoch()
+    with contextlib.closing(primary.connect()) as session:
+        session.cursor().execute("DECLARE c CURSOR WITH HOLD FOR SELECT repeat('x', 1000) FROM generate_series(1, 150000)")
+        with shortages.little_space(primary, 20):
+            hosts.wait(lambda: "temporary data" in primary.ttorch("doctor", check=False).stdout, 30, "doctor names them")
+            session.cursor().execute("SELECT pg_sleep(5)")  # longer than a full disk is tolerated
+    assert hosts.epoch() == epoch
+
+
+def test_the_only_good_page_is_not_removed_for_a_clone(fresh):
+    hosts = fresh(data=2, witness=True)
+    primary, (standby,) = hosts.primary(), hosts.standbys()
+    if primary.query("SELECT current_setting('server_version_num')::int") < 150000:
+        pytest.skip("PostgreSQL 14 cannot check itself")
+    primary.query("CREATE TABLE big WITH (fillfactor = 10, autovacuum_enabled = off) AS "
+                  "SELECT repeat('x', 700) FROM generate_series(1, 16000)")
+    primary.query("CHECKPOINT")
+    hosts.settle()
+    with (primary.pgdata / primary.query("SELECT pg_relation_filepath('big')")).open("r+b") as table:
+        table.seek(8000)
+        table.write(b"damage")
+    with shortages.little_space(standby, 45):
+        hosts.wait(lambda: "is removed first" in str(primary.get(f"/v1/jobs/plan?kind=reclone&member={standby}")), 60, "the plan knows it")
+        assert "checksum" in primary.ttorch("reclone", standby.name, "--yes", timeout=150, check=False).stderr
+        hosts.wait_redundant(90)
+    assert standby.query("SELECT count(*) FROM big") == 16000
 
 
 def test_a_clone_replaces_data_beside_which_it_does_not_fit(fresh):

@@ -132,7 +132,7 @@ static void test_status_of_commits_that_wait(void **state) {
         false,
         "shop, epoch 3, primary m1, durability strict: none, changing to ANY 1 (m2)\ncommits have waited 12 s for a "
         "standby: "
-        "ANY 1 (m2). Start the standbys that are down. To commit without waiting: SET synchronous_commit = "
+        "ANY 1 (m2). To commit without waiting: SET synchronous_commit = "
         "local\nweakened: the latest commits may be only on m1, so there is no automatic failover until the standbys "
         "have them\nsome commits do not wait for a standby, because synchronous_commit is lowered: role importer\n");
 }

@@ -57,6 +57,7 @@ static void test_data_that_a_rule_names_never_goes_first(void **state) {
     proposals_are_applied();
     assert_int_equal(operation(), OP_CLONE);
     assert_true(operation_begun()->discards_old);
+    assert_false(operation_begun()->tries_first);
 }
 
 static void test_it_begins_when_the_disk_has_grown(void **state) {
@@ -121,6 +122,82 @@ static void test_old_data_stays_until_every_rule_is_known(void **state) {
     assert_int_equal(operation(), OP_CLONE);
 }
 
+static void rule_names_only_m3(void) {
+    replicated.topology.rules[0].standbys[0] = (DataId){3, 1};
+    replicated.topology.rules[0].standbys_count = 1;
+    snapshot_comes();
+    proposals_are_applied();
+}
+
+static void test_the_second_last_copy_goes_only_after_a_check_of_the_source(void **state) {
+    (void)state;
+    m2_needs_a_clone(80, 20);
+    rule_names_only_m3();
+    time_passes(60000);
+    assert_int_equal(operation(), OP_CLONE);
+    assert_true(operation_begun()->tries_first);
+}
+
+static void test_a_full_disk_of_the_wal_does_not_cost_the_old_data(void **state) {
+    (void)state;
+    m2_needs_a_clone(80, 100);
+    facts.wal_disk_left = GB;
+    rule_names_only_m3();
+    for (unsigned i = 0; i < 3 && operation() == OP_CLONE; i++) {
+        assert_false(operation_begun()->discards_old);
+        operation_ends((struct operation_result){.outcome = OUTCOME_FAILED,
+                                                 .fails_again = true,
+                                                 .lacked_space = true,
+                                                 .lacked_wal_space = true,
+                                                 .error.text = "No space left"});
+        time_passes(60000);
+        proposals_are_applied();
+    }
+    assert_it_waits("No space left");
+    facts.wal_disk_left = 2 * GB;
+    disk_has(80, 100);
+    assert_int_equal(operation(), OP_CLONE);
+}
+
+static bool is_slot_of_m2_needed(void) {
+    nothing_happens_for(60000);
+    timer_fires();
+    const struct slot *slot = &did(ACTION_KEEP_SLOTS)->slots.list[0];
+    assert_true(slot->id == 2 && slot->is_absent);
+    return slot->is_needed;
+}
+
+static void test_wal_stays_for_an_absent_standby_that_commits_wait_for(void **state) {
+    (void)state;
+    member_starts(1);
+    primary_serves();
+    assert_true(is_slot_of_m2_needed());
+    rule_names_only_m3();
+    assert_false(is_slot_of_m2_needed());
+}
+
+static void operator_asks_for_a_clone(uint64_t number) {
+    replicated.topology.jobs_count = 1;
+    replicated.topology.jobs[0] = (Job){.kind = JOB_RECLONE, .number = number, .member = 2, .now = 2, .mark = 1};
+    snapshot_comes();
+    time_passes(60000);
+    proposals_are_applied();
+}
+
+static void test_a_reclone_removes_no_more_than_its_plan_has_said(void **state) {
+    (void)state;
+    m2_needs_a_clone(10, 20);
+    rule_names_only_m3();
+    operator_asks_for_a_clone(5);
+    disk_has(80, 100);
+    assert_false(operation_begun()->discards_old);
+    operation_ends((struct operation_result){.outcome = OUTCOME_FAILED, .fails_again = true, .lacked_space = true});
+    assert_it_waits("until you confirm a new plan");
+    assert_int_equal(tells()->sizes.fits_beside, 0);
+    operator_asks_for_a_clone(6);
+    assert_true(operation_begun()->discards_old);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_the_old_data_stays_if_the_copy_fits_beside_it),
@@ -130,6 +207,10 @@ int main(void) {
         cmocka_unit_test(test_interrupted_copies_end_too),
         cmocka_unit_test(test_the_last_standby_keeps_its_data_before_the_epoch_opens),
         cmocka_unit_test(test_old_data_stays_until_every_rule_is_known),
+        cmocka_unit_test(test_the_second_last_copy_goes_only_after_a_check_of_the_source),
+        cmocka_unit_test(test_a_full_disk_of_the_wal_does_not_cost_the_old_data),
+        cmocka_unit_test(test_wal_stays_for_an_absent_standby_that_commits_wait_for),
+        cmocka_unit_test(test_a_reclone_removes_no_more_than_its_plan_has_said),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
