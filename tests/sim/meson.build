@@ -23,6 +23,8 @@ test('recovered_in_a_switch', sim, args: ['--seeds', '1', '--seed', '42005466', 
 test('by_hand_in_a_switch', sim, args: ['--seeds', '1', '--seed', '9301101', '--upgrade'], suite: 'sim')
 # Somebody replaces the keeper's data directory just before `ttorch upgrade back --accept-loss`.
 test('replaced_before_a_switch', sim, args: ['--seeds', '1', '--seed', '9304995', '--upgrade'], suite: 'sim')
+# The next switch begins before a slow primary has admitted its clients again.
+test('switch_after_switch', sim, args: ['--seeds', '1', '--seed', '18355', '--time'], suite: 'sim')
 test('sim_seeds', sim, args: ['--seeds', '2000', '--time'], suite: 'sim', timeout: 1700)
 stories = executable('stories', 'stories.c', dependencies: [world_dep, api_dep, cli_dep])
 test('stories', stories, args: meson.current_source_dir() / 'stories', suite: 'unit')
