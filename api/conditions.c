@@ -492,10 +492,10 @@ static void find_lag(struct conditions *found, const struct view *view, const Me
         snprintf(remedy, sizeof remedy, "ttorch why");
     find(found, LAG, member->name, cause != NULL ? cause->remedy : remedy, "%s is %lld s behind the primary: %.130s",
          member->name, (long long)lag_ms / 1000,
-         cause != NULL                                   ? cause->text
-         : !seen->streaming                              ? "it does not stream"
-         : view_lag_bytes(view, member) >= RECEIVED_LATE ? "its disk or the network is slow"
-                                                         : "its host replays the WAL too slowly")
+         cause != NULL                                                        ? cause->text
+         : !seen->streaming                                                   ? "it does not stream"
+         : view_lag_bytes(view, member) >= RECEIVED_LATE || seen->disk_stalls ? "its disk or the network is slow"
+                                                                              : "its host replays the WAL too slowly")
         ->severity = behind;
 }
 

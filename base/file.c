@@ -117,6 +117,7 @@ static bool write_temporary(const char *temporary, const char *text, const struc
     return *fd >= 0 && write_all(*fd, text) && set_access(*fd, options);
 }
 
+/* The former content can be a secret, so it must be gone from the disk before others may read the file. */
 static bool write_spare(const char *temporary, const char *text, const struct file_options *options, int *fd) {
     int spare = spare_files_take(temporary, strlen(text), options->mode == 0600);
     if (spare < 0)
@@ -124,7 +125,8 @@ static bool write_spare(const char *temporary, const char *text, const struct fi
     if (*fd >= 0)
         close(*fd);
     *fd = spare;
-    return write_all(*fd, text) && ftruncate(*fd, (off_t)strlen(text)) == 0 && set_access(*fd, options);
+    return write_all(*fd, text) && ftruncate(*fd, (off_t)strlen(text)) == 0 && fsync(*fd) == 0 &&
+           set_access(*fd, options);
 }
 
 /* A file that is written all the time would use the reserves up. */

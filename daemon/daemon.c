@@ -24,6 +24,7 @@
 #include "daemon/backup.h"
 #include "daemon/container/supervisor.h"
 #include "daemon/data_age.h"
+#include "daemon/disk_check.h"
 #include "daemon/document.h"
 #include "daemon/events.h"
 #include "daemon/last_good.h"
@@ -40,6 +41,7 @@
 #include "net/certificate.h"
 #include "net/known_addresses.h"
 #include "net/tls.h"
+#include "orchestrator/patience.h"
 #include "orchestrator/sites/isolation.h"
 #include "systemd/notify.h"
 
@@ -49,6 +51,7 @@
 /* ttorchd cannot complete TTORCH_MEMBERS, so a former member can be the only one that its list names. The others first
  * have to look up its new address. */
 #define SLOW_CALL_MS   4500
+#define IS_STARVED     msec(120)    /* a quota alone delays the daemon by less than its period of 100 ms */
 #define LEAVE_DEADLINE msec(30000)  /* SIGTERM: after this the daemon ends, whatever is still under way */
 #define STOP_DEADLINE  msec(270000) /* but a fast stop of PostgreSQL, whose last checkpoint may take minutes */
 
@@ -60,7 +63,12 @@ static void step(struct daemon *daemon, const struct event *event) {
     if (ordered.now < daemon->core.now)
         ordered.now = daemon->core.now;
     ordered.late_by = ordered.now > daemon->core.wake_at ? ordered.now - daemon->core.wake_at : 0;
+    if (ordered.late_by > IS_STARVED && daemon->pgctl != NULL)
+        priority_lower_others(pgctl_thread_postmaster(daemon->pgctl));
+    ordered.disk_stalls = disk_check_stalls();
     core_step(&daemon->core, &ordered, &daemon->actions);
+    if (patience_wants_disk_check(&daemon->core))
+        disk_check_begin(daemon->config->postgresql.data_directory);
     if (daemon->core.synced)
         consensus_start_noted(daemon->consensus);
     actions_run(daemon, &daemon->actions);

@@ -95,6 +95,7 @@ struct facts {
         char source[NAME_MAX_LENGTH + 1];
         bool is_asked, keeps_old; /* as in its operation */
     } copy;
+    uint32_t checkpoints_wanted;            /* how often this standby has needed one of the primary, to remove WAL */
     uint32_t slots_given_up;                /* how often this daemon has dropped a member's slot for lack of space, */
     char given_up_for[NAME_MAX_LENGTH + 1]; /* and whose the last one was */
     struct client_facts clients;

@@ -195,6 +195,8 @@ static status check_follows(const struct view *view, const Member *member, struc
     const char *state = view_state(view, member);
     int64_t lag = view_lag_bytes(view, member);
     char size[SIZE_TEXT_MAX];
+    if (strcmp(state, "not streaming") == 0)
+        return error_set(error, "%s is not streaming", member->name);
     if (strcmp(state, "streaming") != 0 && lag != LAG_UNKNOWN)
         return error_set(error, "%s is %s, not streaming, and %s behind", member->name, state,
                          size_text((uint64_t)lag, size));
@@ -219,6 +221,12 @@ static bool is_better_target(const struct view *view, const Member *a, const Mem
     return successor_compare(&first, &second) < 0;
 }
 
+static void add_reason(struct error *reasons, const struct error *reason) {
+    str_append(reasons->text, sizeof reasons->text, "; %.120s", reason->text);
+    if (reason->hint[0] != '\0')
+        memcpy(reasons->hint, reason->hint, sizeof reasons->hint);
+}
+
 /* The usual successor may not stream, because it has just restarted for a slot. The members then choose
  * another standby, and prefer one on which the slots are ready. */
 static status find_next(const struct planning *planning, const Member **ret_next, struct error *error) {
@@ -234,7 +242,7 @@ static status find_next(const struct planning *planning, const Member **ret_next
             continue;
         if (check_switchover(planning->view->topology, member, &reason) != OK ||
             check_follows(planning->view, member, &reason) != OK)
-            str_append(reasons.text, sizeof reasons.text, "; %.120s", reason.text);
+            add_reason(&reasons, &reason);
         else if (next != NULL && member_is_remote(planning->view->topology, member))
             next = is_better_target(planning->view, member, next) ? member : next;
         else if (next == NULL || member == planning->successor ||
@@ -242,7 +250,7 @@ static status find_next(const struct planning *planning, const Member **ret_next
             next = member;
     }
     *ret_next = next;
-    return next != NULL ? OK : error_set(error, "%s", reasons.text);
+    return next != NULL ? OK : error_set_hint(error, reasons.hint, "%s", reasons.text);
 }
 
 static status plan_switchover(const struct planning *planning, struct error *error) {

@@ -102,6 +102,7 @@ struct operation {
     bool leaves_slot;          /* CLONE: it must not advance this member's slot, for which subscribers wait */
     bool keeps_old;            /* CLONE, REPLACE: the old data directory may have commits of its own, and stays */
     bool tries_first;       /* CLONE: no other standby has the data, so the source must be read once before it goes */
+    bool has_checksums;     /* CLONE: of the pages of the source */
     bool discards_old;      /* CLONE: the copy does not fit beside the old data, which goes first */
     bool is_asked;          /* CLONE: only an operator's job wants it */
     bool resumes;           /* CLONE: it waits for facts.copy, and begins no other one */
@@ -183,17 +184,18 @@ struct slots {
         char member[NAME_MAX_LENGTH + 1];
         char host[HOST_MAX_LENGTH + 1]; /* pg_hba.conf admits it to replication */
         uint32_t port;
-        bool tls;        /* it takes members over TLS only */
-        bool answers;    /* its server runs, and lets members in: that of an observer never does */
-        uint64_t lsn;    /* a primary advances the slot up to here; 0 = it leaves it */
-        bool abandoned;  /* the member streams from nobody: what still has its slot is a dead connection */
-        bool withheld;   /* a slot that is missing must not be made yet: the member may still follow a former primary */
-        bool is_absent;  /* its ttorchd is not heard */
-        bool is_needed;  /* it is the primary, or commits wait for it: its slot stays, however full the disk is */
-        bool is_relayed; /* the member streams from a standby */
+        bool tls;       /* it takes members over TLS only */
+        bool answers;   /* its server runs, and lets members in: that of an observer never does */
+        uint64_t lsn;   /* a primary advances the slot up to here; 0 = it leaves it */
+        bool abandoned; /* the member streams from nobody: what still has its slot is a dead connection */
+        bool withheld;  /* a slot that is missing must not be made yet: the member may still follow a former primary */
+        uint64_t replayed; /* as it has last told, also while it does not stream; 0 = not known */
+        bool is_absent;    /* its ttorchd is not heard */
+        bool is_needed;    /* it is the primary, or commits wait for it: its slot stays, however full the disk is */
+        bool is_relayed;   /* the member streams from a standby */
         uint64_t received; /* it has the WAL up to here on its disk; 0 with `lsn` */
     } list[DATA_MEMBERS_MAX];
-    uint32_t given_up_elsewhere; /* changes when another member has dropped a slot for lack of space */
+    uint32_t checkpoints_wanted; /* grows when a standby needs a checkpoint to remove WAL */
     bool passes_feedback;        /* a member that can stream from us sends hot_standby_feedback */
     struct upstream primary;     /* at a remote site, where we may stream from a relay; else its name is "" */
     uint32_t primary_epoch;      /* of that primary */

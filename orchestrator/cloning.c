@@ -2,6 +2,7 @@
 
 #include "base/str.h"
 #include "model/clone_fit.h"
+#include "orchestrator/checksums.h"
 #include "orchestrator/discard.h"
 #include "orchestrator/jobs.h"
 #include "orchestrator/proof.h"
@@ -11,6 +12,7 @@
 #define LASTING_COUNTS 3           /* so a lasting failure gets one copy from a standby, and one from the primary */
 #define MEASURED_BY    msec(5000)  /* after the start of the daemon */
 #define SPACE_RETURNS  msec(3000)  /* after a copy has failed */
+#define STREAMS_AGAIN  msec(10000) /* a standby that lacks WAL streams for a moment, too */
 #define SOURCE_AWAITED msec(15000) /* or as long as the copy has taken so far, which a new one would have to repeat */
 
 /* ---- the space ---- */
@@ -32,7 +34,7 @@ static const char *why_old_stays(const struct core *core) {
         return NULL;
     if (keeps_old(core))
         return CLONE_OLD_HAS_COMMITS;
-    if (core->cloning.keeping_job != 0 && core->cloning.keeping_job == jobs_clone_number(core))
+    if (core->cloning.keeping_job != 0)
         return "the old data stays until you confirm a new plan";
     return discard_is_last_standby(core) ? CLONE_OLD_IS_LAST : NULL;
 }
@@ -76,6 +78,9 @@ void cloning_step(struct core *core, bool is_from_backup) {
                                     .fitted_bytes = fitted,
                                     .too_few_bytes = cloning->too_few_bytes,
                                     .keeping_job = cloning->keeping_job};
+    core_since(core, &cloning->streams_since, cloning->keeping_job != 0 && job == 0 && core->facts.streaming);
+    if ((job != 0 && job != cloning->keeping_job) || core_has_lasted(core, cloning->streams_since, STREAMS_AGAIN))
+        cloning->keeping_job = 0;
     cloning->is_from_backup = is_from_backup;
 }
 
@@ -96,7 +101,7 @@ bool cloning_may_begin(struct core *core) {
         return false;
     bool discards = find_fit(core, &error) == FITS_INSTEAD;
     core->cloning.fitted_bytes = discards ? facts->sizes.fits_instead : facts->sizes.fits_beside;
-    if (!discards)
+    if (!discards && jobs_clone_number(core) != 0)
         core->cloning.keeping_job = jobs_clone_number(core);
     core->cloning.wal_disk_left = facts->wal_disk_left;
     core->standby.awaits_grant = discards && discard_judge(core) != DISCARD_GRANTED;
@@ -116,6 +121,7 @@ void cloning_fill(const struct core *core, struct operation *clone) {
     clone->leaves_slot = discard_is_named(core) && rule_newest(&core->topology)->standbys_count == 1;
     clone->discards_old = core->facts.data != DATA_EMPTY && find_fit(core, &error) == FITS_INSTEAD;
     clone->tries_first = clone->discards_old && core->facts.data == DATA_COMPLETE && !discard_has_other_standby(core);
+    clone->has_checksums = checksums_of_primary(core) == CHECKSUMS_ON;
     clone->is_asked = core->standby.is_recloned;
     clone->resumes = cloning_resumes(core);
     if (clone->resumes) {
@@ -145,7 +151,7 @@ void cloning_ended(struct core *core, const struct operation_result *result) {
     if (result->outcome == OUTCOME_DONE) {
         cloning->failures = 0;
         cloning->lacked_space = false;
-        cloning->too_few_bytes = 0;
+        cloning->too_few_bytes = cloning->keeping_job = 0;
     } else if (result->fails_again || result->has_copied) {
         cloning->failures += result->fails_again ? LASTING_COUNTS : 1;
         cloning->lacked_space = result->lacked_space;
@@ -165,7 +171,10 @@ static const char *find_remedy(const struct core *core) {
     if (cloning->lacked_wal_space || (cloning->lacked_space && core->facts.data != DATA_COMPLETE))
         return "a copy also stores the WAL of its time: enlarge the disk, or restart this ttorchd at a quieter time";
     if (core->facts.data == DATA_COMPLETE && !keeps_old(core) && discard_is_last_standby(core))
-        return "free space on this host; or, to let the old data go: ttorch config set durability=quorum";
+        return "free space on this host; or, until the clone is done: ttorch config set durability=quorum";
+    if (core->facts.data == DATA_COMPLETE && !keeps_old(core) && cloning->keeping_job != 0)
+        return "free space on this host, or confirm the new plan of \"ttorch reclone\", which removes the old data "
+               "first";
     return "free space on this host, or enlarge its disk; the clone then begins by itself";
 }
 

@@ -185,7 +185,7 @@ static void observe_server(struct core *core, Observation *own) {
     own->room_bytes = facts->room.left;
     own->room_size = facts->room.size;
     own->sizes = cloning_sizes(core);
-    own->slots_given_up = facts->slots_given_up;
+    own->checkpoints_wanted = facts->slots_given_up + facts->checkpoints_wanted;
     own->sessions = facts->sessions;
     own->sessions_max = facts->sessions_max;
     own->transactions = facts->transactions;
@@ -215,6 +215,7 @@ static void observe_server(struct core *core, Observation *own) {
     if (!may_be_restored)
         sort_order_problems(core, own, &problems);
     cloning_problems(core, &problems);
+    patience_problems(core, &problems);
     backup_problems(core, &problems);
     altered_problems(core, &problems);
     checksums_problems(core, &problems);

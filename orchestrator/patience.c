@@ -4,7 +4,9 @@
 #include "model/sites.h"
 
 #define TIMEOUTS_BUSY 10
-#define STALLS_MAX    4            /* so the time grows to eight times probe.timeout */
+#define STALLS_MAX    4 /* so the time grows to eight times probe.timeout */
+#define WAL_IS_LATE   msec(2000)
+#define DISK_HANGS    msec(5000)
 #define STALL_COUNTS  msec(300000) /* a primary that serves for so long shows that the failover has helped */
 
 static uint32_t count_stalls(const struct core *core) {
@@ -60,9 +62,60 @@ static bool durable_write_gets_on(struct core *core, nsec timeout) {
     return is_busy && (!core_due(core, since + TIMEOUTS_BUSY * timeout) || !a_standby_is_idle(core));
 }
 
+static bool standbys_stall_too(const struct core *core) {
+    bool any = false;
+    for (unsigned i = 0; i < core->topology.members_count; i++) {
+        const Member *member = &core->topology.members[i];
+        const Observation *seen = core_observation(core, member->id);
+        if (!member_is_full(member) || member_is_remote(&core->topology, member) || member->id == core->self ||
+            !core_has_heard(core, member->id, HEARD_AGE))
+            continue;
+        if (seen->server == SERVER_STANDBY && !seen->disk_stalls)
+            return false;
+        any |= seen->disk_stalls;
+    }
+    return any;
+}
+
+/* NULL unless this member is a standby that hears its primary. */
+static const Observation *find_primary(const struct core *core) {
+    uint32_t primary = core->topology.primary.member;
+    bool is_standby = core->facts.server == SERVER_STANDBY || core->facts.server == SERVER_HUNG;
+    return is_standby && primary != 0 && primary != core->self && core_has_heard(core, primary, HEARD_AGE)
+               ? core_observation(core, primary)
+               : NULL;
+}
+
+void patience_note_disk(struct core *core, bool stalls) {
+    const Observation *primary = find_primary(core);
+    uint64_t received = core->facts.receive_lsn;
+    core_since(core, &core->patience.disk_stalls_since, stalls);
+    core_since(core, &core->patience.lacks_wal_since,
+               primary != NULL && core->facts.receiver && primary->position.lsn > received &&
+                   received == core->patience.received_lsn);
+    core->patience.received_lsn = received;
+}
+
+bool patience_wants_disk_check(const struct core *core) {
+    const Observation *primary = find_primary(core);
+    nsec since = core->patience.lacks_wal_since;
+    return primary != NULL && (primary->is_late || (since != 0 && core->now >= since + WAL_IS_LATE));
+}
+
+void patience_problems(const struct core *core, struct problems *problems) {
+    nsec since = core->patience.disk_stalls_since;
+    if (since != 0 && core->now >= since + DISK_HANGS)
+        problem_add(problems, "disk", PROBLEM_NO_TAKEOVER, "check the storage of this host: dmesg | tail",
+                    "the disk of its WAL hangs: a test write has not finished within 5 s");
+}
+
 const char *patience_find_stall(struct core *core) {
     const struct facts *facts = &core->facts;
     nsec timeout = find_timeout(core);
+    if (standbys_stall_too(core) && !facts->has_stopped_process)
+        core->patience.all_stalled_at = core->now;
+    if (is_recent(core, core->patience.all_stalled_at, timeout))
+        return NULL;
     if (core_has_lasted(core, facts->durable_pending, timeout) &&
         core_due(core, core->primary.standbys_lacked_at + timeout) && !durable_write_gets_on(core, timeout))
         return "a test write to disk has not finished within probe.timeout";
@@ -81,6 +134,14 @@ void patience_note_kill(struct core *core) {
     core->patience.stalled_at = core->now;
 }
 
+static bool is_late(const struct core *core, nsec since) {
+    return since != 0 && core->now >= since + msec(core->config.probe_timeout_ms) / 3;
+}
+
 void patience_tell(const struct core *core, Observation *own) {
+    own->disk_stalls = core->patience.disk_stalls_since != 0;
+    own->is_late = core_is_primary(core) &&
+                   (is_late(core, core->facts.durable_pending) || is_late(core, core->facts.answer_pending) ||
+                    is_late(core, core->facts.admission_pending));
     own->stalls = core->now < core->patience.stalled_at + STALL_COUNTS ? core->patience.stalls : 0;
 }

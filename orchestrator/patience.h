@@ -2,7 +2,8 @@
  *
  * A server that hangs gets probe.timeout. One that lacks processors, memory or disk gets ten times as long, because a
  * successor would get the same load. If the successor stalls too, the failover has not helped, and each further primary
- * gets twice the time of the one before. */
+ * gets twice the time of the one before. While the disks of all standbys hang too, no failover can help, so it waits.
+ */
 #pragma once
 #include "orchestrator/state/core.h"
 
@@ -10,6 +11,11 @@
 bool patience_has_ended(struct core *core, nsec since, nsec timeout);
 /* Why the primary counts as failed although it runs; NULL if it does not. */
 const char *patience_find_stall(struct core *core);
+/* To be called for each event, with the state of the test write. */
+void patience_note_disk(struct core *core, bool stalls);
+void patience_problems(const struct core *core, struct problems *problems);
+/* The primary is late, or this standby stores no WAL. So it must find out whether its own disk works. */
+bool patience_wants_disk_check(const struct core *core);
 /* To be called when a KILL begins. */
 void patience_note_kill(struct core *core);
 void patience_tell(const struct core *core, Observation *own);

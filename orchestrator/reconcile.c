@@ -186,6 +186,8 @@ static struct next_op op_to_break_off(struct core *core) {
         return next_op(OP_KILL, "the clone was cancelled");
     if (operation->kind == OP_CLONE && discard_must_answer(core))
         return next_op(OP_KILL, "the clone is given up, because the failover may need the old data");
+    if (operation->tries_first && core->facts.data == DATA_COMPLETE && (core->topology.sealed || core_is_paused(core)))
+        return next_op(OP_KILL, "the clone is given up, because the old data must not go now");
     if (operation->kind == OP_CLONE && cloning_has_lost_source(core))
         return next_op(OP_KILL, "the source of the clone does not answer");
     if (exchange_breaks_off(core))

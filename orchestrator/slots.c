@@ -102,17 +102,17 @@ static bool is_needed(const struct core *core, uint32_t member) {
     return is_named ? ahead < rule->needed : member == core->topology.primary.member;
 }
 
-static uint32_t count_given_up_elsewhere(const struct core *core) {
+static uint32_t count_checkpoints_wanted(const struct core *core) {
     uint32_t count = 0;
     for (unsigned i = 0; i < core->topology.members_count; i++)
         if (core->topology.members[i].id != core->self)
-            count += core_observation(core, core->topology.members[i].id)->slots_given_up;
+            count += core_observation(core, core->topology.members[i].id)->checkpoints_wanted;
     return count;
 }
 
 static void fill(const struct core *core, struct slots *slots) {
     slots->replica_behind_ms = replica_behind_ms(core);
-    slots->given_up_elsewhere = count_given_up_elsewhere(core);
+    slots->checkpoints_wanted = count_checkpoints_wanted(core);
     slots->has_moved = membership_has_moved(core);
     slots->behind_ms = our_lag_ms(core);
     if (core->topology.primary.member != 0)
@@ -146,6 +146,7 @@ static void fill(const struct core *core, struct slots *slots) {
         slot->received = slot->lsn != 0 && seen->receive_lsn > slot->lsn ? seen->receive_lsn : slot->lsn;
         slot->is_absent = !core_has_heard(core, member->id, HEARD_AGE_SELDOM) ||
                           (core->topology.pause.number != 0 && seen->server == SERVER_DOWN);
+        slot->replayed = seen->position.lsn;
         slot->is_needed = is_needed(core, member->id);
         slot->is_relayed = seen->relay != 0;
         slot->abandoned = core->slots.abandoned && is_abandoned(core, member);

@@ -11,6 +11,7 @@
 #include "orchestrator/lag.h"
 #include "orchestrator/membership.h"
 #include "orchestrator/observe.h"
+#include "orchestrator/patience.h"
 #include "orchestrator/pause.h"
 #include "orchestrator/primary.h"
 #include "orchestrator/quick/silence.h"
@@ -321,6 +322,7 @@ void core_step(struct core *core, const struct event *event, struct actions *ret
     core->looked = event->kind == EVENT_FACTS;
     ret_actions->count = 0;
     overload_note_delay(core, event->late_by);
+    patience_note_disk(core, event->disk_stalls);
     absorb(core, event, ret_actions);
     pause_learn(core);
     voter_learn_restart_grant(core);

@@ -119,6 +119,7 @@ static status make_paths(struct pgctl *pgctl, struct error *error) {
     snprintf(pgctl->diverged_directory, PATH_MAX, "%s/diverged", directory);
     snprintf(pgctl->fresh_directory, PATH_MAX, "%s.new", pgctl->config->postgresql.data_directory);
     snprintf(pgctl->fresh_mark, PATH_MAX, "%s.ttorch-made-new", pgctl->config->postgresql.data_directory);
+    leftovers_load_places(pgctl);
     snprintf(pgctl->old_directory, PATH_MAX, "%s.ttorch-old", pgctl->config->postgresql.data_directory);
     return OK;
 }

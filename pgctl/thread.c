@@ -483,3 +483,7 @@ status pgctl_thread_open(struct pgctl_thread **ret_thread, uv_loop_t *loop, cons
     *ret_thread = thread;
     return OK;
 }
+
+pid_t pgctl_thread_postmaster(const struct pgctl_thread *thread) {
+    return thread->lease.server != GUARD_DOWN ? thread->lease.postmaster_pid : 0;
+}

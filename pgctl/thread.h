@@ -36,3 +36,5 @@ void pgctl_thread_try(struct pgctl_thread *thread, uint64_t index, const char *d
 void pgctl_thread_forget_altered(struct pgctl_thread *thread, const char *draft);
 void pgctl_thread_save_settings(struct pgctl_thread *thread, const char *text);      /* see own_files_take_settings */
 void pgctl_thread_lower(struct pgctl_thread *thread, uint32_t epoch, nsec deadline); /* see guard_lower */
+/* As the guard has last told it; 0 = none runs. */
+pid_t pgctl_thread_postmaster(const struct pgctl_thread *thread);

@@ -235,7 +235,7 @@ struct cloning {
     uint64_t too_few_bytes; /* so much space beside the old data was not enough for a copy; 0 = none has lacked any */
     uint64_t keeping_job;   /* it has begun a copy beside the old data, so its plan has not announced a removal */
     bool is_from_backup;
-    nsec source_gone_since, failed_at;
+    nsec source_gone_since, failed_at, streams_since;
 };
 
 /* ---- sites/relay.c and sites/clones.c: WAL and clones cross the link to a remote site once ---- */
@@ -521,6 +521,9 @@ struct core {
     struct {
         uint32_t stalls; /* of primaries in a row, up to our own last one */
         nsec stalled_at;
+        nsec disk_stalls_since, lacks_wal_since;
+        uint64_t received_lsn;
+        nsec all_stalled_at; /* the disks of the standbys */
     } patience;
     struct {
         nsec at;     /* our observation was last sent */

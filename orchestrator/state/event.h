@@ -76,6 +76,7 @@ struct knocks {
 struct event {
     enum event_kind kind;
     nsec now;
+    bool disk_stalls; /* daemon/disk_check.h */
     nsec late_by;     /* the daemon has overslept the time that the core asked for */
     uint64_t wall_ms; /* for the history only */
     union {

@@ -73,6 +73,7 @@ struct op {
     uint64_t sought_ms;                  /* START: the recovery target of this server; 0 = it has none */
     nsec stopped_at;                     /* STOP: when PostgreSQL was told to */
     struct datadir granted;              /* CLONE, REPLACE, REWIND: the data directory as the core knew it */
+    bool slot_was_busy;                  /* the last clone has failed for that reason */
     bool has_cloned_stamp;               /* a clone has begun since ttorch last started or replaced the directory, */
     struct control_stamp cloned_stamp;   /* which had this stamp at the first attempt */
     bool has_running_copy;               /* there may be a record of repair/running_copy.h */

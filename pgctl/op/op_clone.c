@@ -16,6 +16,7 @@
 #include "model/follow/source.h"
 #include "pgctl/host/side_files.h"
 #include "pgctl/host/waldir.h"
+#include "pgctl/repair/leftovers.h"
 #include "pgctl/repair/running_copy.h"
 #include "pgctl/state/internal.h"
 #include "pgctl/watch/files.h"
@@ -118,6 +119,8 @@ static void clone_progress(void *user, const char *line) {
     unsigned long long done, all;
     if (sscanf(line, " %llu/%llu kB", &done, &all) != 2 || all == 0) {
         note_skipped(pgctl, line);
+        if (pgctl->op.state == CLONE_TRY) /* it ends only when its WAL is archived, and warns while it waits */
+            op_progress(pgctl, "clone, checking the source: %.120s", line);
         if (state(pgctl)->first_error[0] == '\0' && strstr(line, "error: ") != NULL)
             (void)str_shorten(state(pgctl)->first_error, sizeof state(pgctl)->first_error, line);
         return;
@@ -149,8 +152,10 @@ static void clone_tablespaces(struct pgctl *pgctl) {
     char slot[SLOT_NAME_MAX];
     pgconf_slot_at(slot, pgctl->config, upstream);
     const char *const queries[] = {
-        "SHOW server_version_num", STR_FORMAT(END_OLD_SENDER_SQL, slot),
+        "SHOW server_version_num",
+        pgctl->op.slot_was_busy ? STR_FORMAT(END_OLD_SENDER_SQL, slot) : "SELECT 'locations'",
         "SELECT pg_tablespace_location(oid) FROM pg_tablespace WHERE pg_tablespace_location(oid) LIKE '/%'"};
+    pgctl->op.slot_was_busy = false; /* the role may lack the right to end a sender */
     op_ask_upstream_each(pgctl, queries, sizeof queries / sizeof *queries);
 }
 
@@ -176,7 +181,16 @@ static void clone_tablespaces_listed(struct pgctl *pgctl, const struct child_res
     }
     snprintf(state(pgctl)->tablespaces, sizeof state(pgctl)->tablespaces, "%s", listing + strspn(listing, "\n"));
     const struct operation *clone = &pgctl->op.operation;
-    op_enter(pgctl, clone->tries_first ? CLONE_TRY : clone->discards_old ? CLONE_DISCARD : CLONE_RUN);
+    if (clone->discards_old && strstr(listing, "locations") == NULL)
+        op_fail(pgctl, "could not list the tablespaces of %s: %.150s", clone->upstream.name, result->output);
+    else
+        op_enter(pgctl, clone->tries_first ? CLONE_TRY : clone->discards_old ? CLONE_DISCARD : CLONE_RUN);
+}
+
+/* pg_basebackup takes 32 kB to 1 GB a second. */
+static unsigned clone_rate_kb(const struct pgctl *pgctl) {
+    uint64_t rate = pgctl->config->replication.clone_rate_bytes / 1024;
+    return rate > 0 && rate < 32 ? 32 : (unsigned)rate;
 }
 
 static void write_conninfo(const struct pgctl *pgctl, char conninfo[CONNINFO_MAX]) {
@@ -186,7 +200,7 @@ static void write_conninfo(const struct pgctl *pgctl, char conninfo[CONNINFO_MAX
 }
 
 /* If the source has a damaged page, the old data has the only good one. The source reads all its files, verifies
- * their checksums, and sends nothing. PostgreSQL 14 cannot do that, so an operator decides. */
+ * their checksums, and sends nothing. With PostgreSQL 14, or without checksums, an operator decides. */
 static void clone_try(struct pgctl *pgctl) {
     char program[PATH_MAX], conninfo[CONNINFO_MAX];
     write_conninfo(pgctl, conninfo);
@@ -194,13 +208,14 @@ static void clone_try(struct pgctl *pgctl) {
                                 "--dbname",
                                 conninfo,
                                 "--target=blackhole",
-                                "--wal-method=fetch",
+                                "--wal-method=none",
                                 "--checkpoint=fast",
                                 "--progress",
                                 "--no-manifest",
                                 "--no-password",
+                                clone_rate_kb(pgctl) > 0 ? STR_FORMAT("--max-rate=%uk", clone_rate_kb(pgctl)) : NULL,
                                 NULL};
-    if (pgctl->version->major >= 15) {
+    if (pgctl->version->major >= 15 && (pgctl->op.operation.has_checksums || pgctl->op.operation.is_asked)) {
         op_spawn(pgctl, argv, clone_progress);
     } else if (pgctl->op.operation.is_asked) {
         op_enter(pgctl, CLONE_DISCARD);
@@ -241,21 +256,15 @@ static void clone_discard(struct pgctl *pgctl) {
     paths_free(&paths);
 }
 
-/* pg_basebackup takes 32 kB to 1 GB a second. */
-static unsigned clone_rate_kb(const struct pgctl *pgctl) {
-    uint64_t rate = pgctl->config->replication.clone_rate_bytes / 1024;
-    return rate > 0 && rate < 32 ? 32 : (unsigned)rate;
-}
-
 static void clone_backup(struct pgctl *pgctl) {
     char output[PATH_MAX];
     (void)running_copy_path(pgctl, output);
-    paths_free(&pgctl->clone_places);
     if (pgctl->op.operation.resumes) {
         pgctl->facts.copy = (struct running_copy){0};
         op_spawn(pgctl, (const char *const[]){HELPER, "run-lasting", output, NULL}, clone_progress);
         return;
     }
+    paths_free(&pgctl->clone_places);
     if (pgctl->op.operation.upstream.host[0] == '\0') {
         clone_from_backup(pgctl);
         return;
@@ -273,7 +282,7 @@ static void clone_backup(struct pgctl *pgctl) {
         op_failed(pgctl, &error);
         return;
     }
-    const char *argv[23 + TABLESPACES_MAX] = {HELPER,
+    const char *argv[24 + TABLESPACES_MAX] = {HELPER,
                                               "run-lasting",
                                               output,
                                               pgctl_program(pgctl, "pg_basebackup", program),
@@ -282,6 +291,7 @@ static void clone_backup(struct pgctl *pgctl) {
                                               "--dbname",
                                               conninfo,
                                               "--wal-method=stream",
+                                              "--status-interval=1", /* the slot must not seem to lag */
                                               "--checkpoint=fast",
                                               "--progress",
                                               "--no-manifest", /* it would need space on the source */
@@ -304,7 +314,8 @@ static void clone_backup(struct pgctl *pgctl) {
     }
     for (unsigned i = 0; i < mappings.count; i++)
         argv[count++] = mappings.list[i];
-    op_spawn(pgctl, argv, clone_progress);
+    if (op_need_ok(pgctl, leftovers_store_places(pgctl, &error), &error) == OK)
+        op_spawn(pgctl, argv, clone_progress);
     paths_free(&mappings);
 }
 
@@ -333,6 +344,7 @@ static void clone_ended(struct pgctl *pgctl, const struct child_result *result) 
         told->lacked_space = !is_from_source && strstr(cause, strerror(ENOSPC)) != NULL;
         told->lacked_wal_space = told->lacked_space && pgctl->facts.wal_disk_left != 0 &&
                                  (strstr(cause, "WAL") != NULL || strstr(cause, "write-ahead log") != NULL);
+        pgctl->op.slot_was_busy = strstr(cause, "PID") != NULL; /* "is active for PID", in any language */
         told->has_copied = state(pgctl)->has_begun;
         told->fails_again = state(pgctl)->has_begun && (told->lacked_space || !was_interrupted(result, cause));
         op_failed(pgctl, &error);
@@ -340,6 +352,8 @@ static void clone_ended(struct pgctl *pgctl, const struct child_result *result) 
     }
     told->fails_again = state(pgctl)->skipped[0] != '\0';
     paths_free(&pgctl->clone_places); /* the links of the copy tell of them now */
+    if (op_need_ok(pgctl, leftovers_store_places(pgctl, &error), &error) == FAILED)
+        return;
     if (state(pgctl)->skipped[0] != '\0')
         op_fail(pgctl, "the copy lacks data behind a link on %s; replace the link with its files: %s",
                 pgctl->op.operation.upstream.name, state(pgctl)->skipped);

@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <signal.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -10,6 +11,7 @@
 #include "base/platform/helper.h"
 #include "base/platform/layout.h"
 #include "base/proc.h"
+#include "base/str.h"
 #include "guard/process.h"
 #include "pgctl/host/waldir.h"
 #include "pgctl/repair/fetched_wal.h"
@@ -39,6 +41,26 @@ status leftovers_claim_fresh(const struct pgctl *pgctl, struct error *error) {
         return error_set(error, "%s exists, and ttorch needs that name; rename it, or remove it if nobody needs it",
                          pgctl->fresh_directory);
     return file_touch(pgctl->fresh_mark, error);
+}
+
+status leftovers_store_places(const struct pgctl *pgctl, struct error *error) {
+    size_t size = pgctl->clone_places.count * (size_t)PATH_MAX + 1;
+    char *text = calloc(1, size);
+    if (text == NULL)
+        return error_set(error, "out of memory");
+    for (unsigned i = 0; i < pgctl->clone_places.count; i++)
+        if (strchr(pgctl->clone_places.list[i], '\n') == NULL)
+            str_append(text, size, "%s\n", pgctl->clone_places.list[i]);
+    status result = file_write(pgctl->fresh_mark, 0600, text, error);
+    free(text);
+    return result;
+}
+
+void leftovers_load_places(struct pgctl *pgctl) {
+    char *text = file_read(pgctl->fresh_mark), *rest = text;
+    for (const char *line; (line = strsep(&rest, "\n")) != NULL && rest != NULL;)
+        paths_add(&pgctl->clone_places, line);
+    free(text);
 }
 
 void leftovers_release_fresh(const struct pgctl *pgctl) {

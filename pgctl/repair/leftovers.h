@@ -22,3 +22,6 @@ struct removal {
     const char *argv[10 + 4 * TABLESPACES_MAX];
 };
 void leftovers_removal(const struct pgctl *pgctl, struct removal *ret_removal);
+/* An unfinished copy has no links to its tablespaces yet. So its mark lists `clone_places` for the next daemon. */
+status leftovers_store_places(const struct pgctl *pgctl, struct error *error) must_check;
+void leftovers_load_places(struct pgctl *pgctl);

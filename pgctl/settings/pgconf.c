@@ -12,6 +12,7 @@
 #include "base/str.h"
 #include "model/follow/source.h"
 #include "net/session.h"
+#include "pgctl/host/room.h"
 #include "pgctl/settings/archiving.h"
 #include "pgctl/settings/cluster_settings.h"
 #include "pgctl/settings/rejected.h"
@@ -204,7 +205,8 @@ static void socket_directories(FILE *out, const struct config *config) {
         all[PATH_MAX_LENGTH + SOCKET_PATH_MAX + sizeof config->postgresql.more_socket_directories];
     pgconf_spare_sockets(spare, sizeof spare, config);
     snprintf(all, sizeof all, "%s%s%s", config->postgresql.socket_directory, more[0] != '\0' ? ", " : "", more);
-    if (spare[0] != '\0')
+    struct room room = room_of(spare);
+    if (spare[0] != '\0' && (room.size == 0 || room.left > 0)) /* PostgreSQL does not start without its lock file */
         str_append(all, sizeof all, ", \"%s\"", spare);
     pgconf_print(out, "unix_socket_directories", all);
 }

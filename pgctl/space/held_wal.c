@@ -2,6 +2,8 @@
 
 #include "base/str.h"
 #include "net/row.h"
+#include "pgctl/host/room.h"
+#include "pgctl/space/unneeded_wal.h"
 #include "pgctl/state/internal.h"
 #include "pgctl/subscribers/slot_list.h"
 #include "pgctl/subscribers/statements.h"
@@ -9,18 +11,19 @@
 
 #define ROUND_EVERY      msec(1000)
 #define CHECKPOINT_EVERY msec(5000)
+#define KEEPS_ALL        (UINT64_C(1) << 40) /* the wal_keep_size of kept_wal() in pgconf.c */
 #define TAKEN_MUCH       (8u << 20)
 
 /* A WAL receiver connects again within milliseconds, so the same statement ends its sender. */
-#define DROP_SQL                                                                                    \
-    "DO $$BEGIN FOR attempt IN 1..1000 LOOP BEGIN PERFORM pg_drop_replication_slot('%s'); RETURN; " \
-    "EXCEPTION WHEN object_in_use THEN PERFORM pg_terminate_backend(active_pid), pg_sleep(0.002) "  \
+#define CHANGE_SQL                                                                                 \
+    "DO $$BEGIN FOR attempt IN 1..1000 LOOP BEGIN PERFORM %s; RETURN; "                            \
+    "EXCEPTION WHEN object_in_use THEN PERFORM pg_terminate_backend(active_pid), pg_sleep(0.002) " \
     "FROM pg_replication_slots WHERE slot_name = '%s'; END; END LOOP; END$$"
 
 bool held_wal_wants_round(const struct pgctl *pgctl, uint64_t taken_bytes) {
     const struct held_wal *held = &pgctl->space.held;
     bool has_work = pgctl->space.wal_is_short || held->dropped_at_redo != 0 ||
-                    held->given_up_elsewhere != pgctl->slots.wanted.given_up_elsewhere;
+                    held->checkpoints_wanted != pgctl->slots.wanted.checkpoints_wanted;
     return has_work && pgctl->probe.answered &&
            (taken_bytes >= TAKEN_MUCH || time_now() >= held->round_at + ROUND_EVERY);
 }
@@ -36,25 +39,43 @@ static void lower_to(uint64_t *lsn, uint64_t other) {
         *lsn = other;
 }
 
+/* A standby without a primary keeps all its WAL for a rewind, but not if the disk is too full for a promotion. */
+static uint64_t find_kept_by_settings(const struct pgctl *pgctl, const PGresult *found) {
+    uint64_t end = row_number(found, 0, "wal_end"), size = row_number(found, 0, "keep_size");
+    if (size == KEEPS_ALL && pgctl->facts.server == SERVER_STANDBY && pgctl->space.wal.left < ROOM_START_BYTES)
+        size = 0;
+    uint64_t lsn = end > size ? end - size : 0;
+    lower_to(&lsn, row_number(found, 0, "other_slots"));
+    return lsn;
+}
+
+/* A member whose own disk is full confirms nothing, so its slot can be much older than its data. */
+static uint64_t find_needed_by(const struct slot *member, uint64_t restart_lsn) {
+    return member->replayed > restart_lsn ? member->replayed : restart_lsn;
+}
+
 /* The WAL from here on stays, whichever slots are given up, and also after a checkpoint. */
 static uint64_t find_kept_anyway(const struct pgctl *pgctl, const PGresult *found) {
     const struct slots *wanted = &pgctl->slots.wanted;
-    uint64_t lsn = row_number(found, 0, "kept_anyway");
+    uint64_t lsn = find_kept_by_settings(pgctl, found);
     lower_to(&lsn, pgctl->facts.archives ? pgctl->facts.archived.lsn : 0);
     for (const struct slot *member = wanted->list; member < wanted->list + wanted->count; member++) {
         int row = find_slot(found, member);
         if (member->is_needed && row >= 0 && (pgctl->facts.server == SERVER_PRIMARY || row_bool(found, row, "active")))
-            lower_to(&lsn, row_number(found, row, "restart_lsn"));
+            lower_to(&lsn, find_needed_by(member, row_number(found, row, "restart_lsn")));
     }
     return lsn;
 }
 
-/* This round advances a slot that is not in use as far as its member has got. */
-static bool must_go(const struct pgctl *pgctl, const PGresult *found, int row, const struct slot *member) {
+/* Whether the slot holds too much, also if it is advanced to `advanced`. What commits need is kept anyway. */
+static bool must_go(const struct pgctl *pgctl, const PGresult *found, int row, const struct slot *member,
+                    uint64_t advanced) {
     uint64_t from = row_number(found, row, "restart_lsn"), half_left = pgctl->space.wal.left / 2;
-    if (!pgctl->space.wal_is_short || from == 0 || (member->is_needed && pgctl->facts.server == SERVER_PRIMARY))
+    if (!pgctl->space.wal_is_short || from == 0)
         return false;
-    from = member->lsn > from ? member->lsn : from;
+    if (!member->is_absent && row_bool(found, row, "active") && !pgctl->space.wal_is_very_short)
+        return false; /* it may still catch up */
+    from = advanced > from ? advanced : from;
     uint64_t kept = find_kept_anyway(pgctl, found);
     lower_to(&kept, row_number(found, 0, "redo"));
     return from + (half_left > ROOM_FULL_BYTES ? half_left : ROOM_FULL_BYTES) <= kept;
@@ -68,6 +89,9 @@ static bool checkpoint_frees_much(struct pgctl *pgctl, const PGresult *found) {
         oldest + ROOM_FULL_BYTES + pgctl->space.wal.left > find_kept_anyway(pgctl, found))
         return false;
     held->checkpoint_at = time_now();
+    if (pgctl->facts.server == SERVER_STANDBY && held->asked_at_redo != row_number(found, 0, "redo"))
+        pgctl->facts.checkpoints_wanted++;
+    held->asked_at_redo = row_number(found, 0, "redo");
     return true;
 }
 
@@ -83,20 +107,44 @@ static void judge_slot(struct pgctl *pgctl, const PGresult *found, const struct 
     }
     if (row >= 0 || !member->is_absent)
         held->slots[place] = SLOT_KEPT;
-    if (row < 0 || !must_go(pgctl, found, row, member))
+    if (row < 0 || !must_go(pgctl, found, row, member, member->lsn))
         return;
-    statements_add(&pgctl->slots, DROP_SQL, row_text(found, row, "name"), row_text(found, row, "name"));
+    uint64_t enough = member->replayed; /* a rewind of it would begin at a checkpoint */
+    lower_to(&enough, row_number(found, 0, "redo"));
+    const char *name = row_text(found, row, "name"), *lsn = lsn_text(enough, (char[LSN_TEXT_MAX]){0});
+    if (!must_go(pgctl, found, row, member, enough)) {
+        statements_add(&pgctl->slots, CHANGE_SQL, STR_FORMAT("pg_replication_slot_advance('%s', '%s')", name, lsn),
+                       name);
+        return;
+    }
+    statements_add(&pgctl->slots, CHANGE_SQL, STR_FORMAT("pg_drop_replication_slot('%s')", name), name);
     held->slots[place] = SLOT_DROPPING;
     held->dropped_at_redo = row_number(found, 0, "redo");
+}
+
+/* The same limits as those of PostgreSQL's own removal. */
+static void remove_unneeded(struct pgctl *pgctl, const PGresult *found) {
+    if (!pgctl->space.wal_is_short || PQntuples(found) == 0 || !row_bool(found, 0, "may_remove") ||
+        pgctl_server_is_untouched(pgctl) || row_number(found, 0, "redo") == 0)
+        return;
+    uint64_t needed = find_kept_by_settings(pgctl, found);
+    lower_to(&needed, row_number(found, 0, "redo"));
+    for (int row = 0; row < PQntuples(found); row++)
+        lower_to(&needed, row_number(found, row, "restart_lsn"));
+    unsigned count = unneeded_wal_remove(STR_FORMAT("%s/pg_wal", pgctl->config->postgresql.data_directory), needed,
+                                         row_number(found, 0, "segment_size"));
+    if (count > 0)
+        pgctl_notice(pgctl, "the disk is nearly full; old WAL files that no slot holds were removed: %u", count);
 }
 
 /* A standby can remove WAL only after it has replayed a new checkpoint, so the primary makes one for it. */
 bool held_wal_judge(struct pgctl *pgctl, const PGresult *found) {
     struct held_wal *held = &pgctl->space.held;
     const struct slots *wanted = &pgctl->slots.wanted;
-    bool is_asked = wanted->given_up_elsewhere > held->given_up_elsewhere && pgctl->facts.server == SERVER_PRIMARY;
-    held->given_up_elsewhere = wanted->given_up_elsewhere;
+    bool is_asked = wanted->checkpoints_wanted > held->checkpoints_wanted && pgctl->facts.server == SERVER_PRIMARY;
+    held->checkpoints_wanted = wanted->checkpoints_wanted;
     held->round_at = time_now();
+    remove_unneeded(pgctl, found);
     if (PQntuples(found) == 0 || row_number(found, 0, "redo") != held->dropped_at_redo)
         held->dropped_at_redo = 0;
     for (unsigned i = 0; i < wanted->count; i++)

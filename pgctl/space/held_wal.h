@@ -10,16 +10,18 @@ struct pgctl;
 struct held_wal {
     enum { SLOT_KEPT, SLOT_DROPPING, SLOT_GIVEN_UP } slots[MEMBERS_MAX]; /* by member_place */
     uint64_t dropped_at_redo; /* WAL goes only at a checkpoint later than this one; 0 = none waits for that */
-    uint32_t given_up_elsewhere;
+    uint32_t checkpoints_wanted;
+    uint64_t asked_at_redo; /* a standby asks the primary again only when it has used the last checkpoint */
     nsec round_at, checkpoint_at;
 };
 
-/* Two columns for the rows of pg_replication_slots. */
-#define SQL_HELD_WAL                                                                                                \
-    "(SELECT redo_lsn - '0/0' FROM pg_control_checkpoint()) AS redo, "                                              \
-    "least((SELECT min(restart_lsn) - '0/0' FROM pg_replication_slots WHERE slot_name !~ '^ttorch_[^_]'), "         \
-    "greatest(CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() ELSE pg_current_wal_lsn() END - '0/0' - " \
-    "pg_size_bytes(current_setting('wal_keep_size')), 0)) AS kept_anyway"
+/* Columns for the rows of pg_replication_slots. */
+#define SQL_HELD_WAL                                                                                                 \
+    "(SELECT redo_lsn - '0/0' FROM pg_control_checkpoint()) AS redo, "                                               \
+    "pg_is_in_recovery() AND current_setting('summarize_wal', true) IS DISTINCT FROM 'on' AS may_remove, "           \
+    "(SELECT min(restart_lsn) - '0/0' FROM pg_replication_slots WHERE slot_name !~ '^ttorch_[^_]') AS other_slots, " \
+    "CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() ELSE pg_current_wal_lsn() END - '0/0' AS wal_end, " \
+    "pg_size_bytes(current_setting('wal_keep_size')) AS keep_size"
 
 /* Whether the slots must be examined now. The disk has lost `taken_bytes` since the last call. */
 bool held_wal_wants_round(const struct pgctl *pgctl, uint64_t taken_bytes);

@@ -86,6 +86,8 @@ static void list_paths(const struct pgctl *pgctl, struct sized_list *list) {
     }
     if (file_exists(pgctl->fresh_mark))
         add_path(list, SIZED_LEFTOVER, pgctl->fresh_directory);
+    for (unsigned i = 0; i < pgctl->clone_places.count; i++)
+        add_path(list, SIZED_LEFTOVER, pgctl->clone_places.list[i]);
     add_path(list, SIZED_LEFTOVER, pgctl->old_directory);
     add_path(list, SIZED_SIDE, STR_FORMAT("%s" SIDE_SUFFIX, data));
     add_path(list, SIZED_KEPT, pgctl->diverged_directory);

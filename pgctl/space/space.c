@@ -38,6 +38,7 @@ static void look_at_wal(struct pgctl *pgctl) {
     space->taken_per_s = (space->taken_per_s + taken) * 1000 / (1000 + msec_between(space->looked_at, time_now()));
     uint64_t expected = space->taken_per_s * FREEING_MS / 1000;
     space->wal_is_short = wal.size != 0 && wal.left < clamp(wal.size / 10, SHORT_MIN, SHORT_MAX) + expected;
+    space->wal_is_very_short = wal.left < clamp(wal.size / 20, SHORT_MIN, SHORT_MAX / 2) + expected;
     space->wal = wal;
     pgctl->facts.wal_disk_left = wal.size != 0 && wal.device != room_of(data_of(pgctl)).device ? wal.left + 1 : 0;
     space->looked_at = time_now();

@@ -20,7 +20,7 @@ struct space {
     nsec looked_at, full_at;
     struct room wal;
     uint64_t taken_per_s; /* a moving average, because WAL comes in whole segments */
-    bool wal_is_short;
+    bool wal_is_short, wal_is_very_short;
     struct child *remover;
     void (*look_at_slots)(struct pgctl *pgctl);
     struct sizes sizes;

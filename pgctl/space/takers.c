@@ -99,7 +99,9 @@ static void consider_directories(const struct pgctl *pgctl, struct search *searc
     if (explained + (data + wal) / 2 < search->room->size)
         return; /* other programs take much */
     if (wal > much && wal > data && wal / TIMES_LARGER > search->taken)
-        consider(search, wal, "WAL", "lower max_wal_size and wal_keep_size, or enlarge the disk");
+        consider(
+            search, wal, "WAL",
+            "enlarge the disk, or lower max_wal_size and wal_keep_size; spare WAL files go only after their next use");
     else if (data > much && data / TIMES_LARGER > search->taken)
         consider(search, data, "the data of PostgreSQL", "DROP or TRUNCATE a table, or enlarge the disk");
 }

@@ -44,6 +44,20 @@ def test_an_overloaded_primary_stays(fresh):
     assert hosts.wait(hosts.epoch, 30, "a member reaches the majority") == epoch
 
 
+def test_a_pause_of_all_disks_ends_no_session(fresh):
+    hosts = fresh(probe={"timeout": "3s"})
+    primary, epoch = hosts.primary(), hosts.epoch()
+    with contextlib.closing(primary.connect()) as session:
+        session.cursor().execute("CREATE TABLE t (i int)")
+        with contextlib.ExitStack() as stack:
+            for host in hosts.members:
+                stack.callback(host.postgres_disk.tell, "well")
+                host.postgres_disk.tell("hang")
+            hosts.wait(lambda: "the disk of its WAL hangs" in str(primary.get("/v1/status")), 30, "twice probe.timeout has passed")
+        session.cursor().execute("INSERT INTO t VALUES (1)")
+    assert hosts.epoch() == epoch
+
+
 def test_a_dead_standby_fills_no_disk(fresh):
     hosts = fresh()
     primary, (dead, other), epoch = hosts.primary(), hosts.standbys(), hosts.epoch()

@@ -136,6 +136,8 @@ static void test_the_second_last_copy_goes_only_after_a_check_of_the_source(void
     time_passes(60000);
     assert_int_equal(operation(), OP_CLONE);
     assert_true(operation_begun()->tries_first);
+    epoch_is_sealed();
+    assert_int_equal(operation(), OP_KILL);
 }
 
 static void test_a_full_disk_of_the_wal_does_not_cost_the_old_data(void **state) {
@@ -192,7 +194,12 @@ static void test_a_reclone_removes_no_more_than_its_plan_has_said(void **state) 
     disk_has(80, 100);
     assert_false(operation_begun()->discards_old);
     operation_ends((struct operation_result){.outcome = OUTCOME_FAILED, .fails_again = true, .lacked_space = true});
-    assert_it_waits("until you confirm a new plan");
+    time_passes(60000);
+    assert_non_null(problem_of_kind(tells()->problems, tells()->problems_count, "clone"));
+    replicated.topology.jobs_count = 0;
+    snapshot_comes();
+    time_passes(60000);
+    assert_false(operation_begun()->discards_old);
     assert_int_equal(tells()->sizes.fits_beside, 0);
     operator_asks_for_a_clone(6);
     assert_true(operation_begun()->discards_old);

@@ -120,6 +120,23 @@ static void test_a_guard_may_be_late_but_not_frozen(void **state) {
     assert_null(proposed(Command_restart_grant_tag));
 }
 
+static void test_it_waits_while_the_disks_of_all_standbys_hang_too(void **state) {
+    (void)state;
+    for (uint32_t id = 2; id <= 3; id++) {
+        says[id].server = SERVER_STANDBY;
+        says[id].disk_stalls = true;
+        member_is_heard(id);
+    }
+    assert_int_equal(ms_until_killed(0), 100000);
+    assert_true(tells()->is_late);
+    says[3].disk_stalls = false;
+    member_is_heard(3);
+    time_passes(900);
+    assert_int_equal(operation(), OP_NONE);
+    time_passes(200);
+    assert_int_equal(operation(), OP_KILL);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup(test_a_hang_gets_one_timeout_and_the_true_reason, primary_writes),
@@ -131,6 +148,7 @@ int main(void) {
         cmocka_unit_test_setup(test_a_grant_after_the_overload_does_not_reach_the_guard, primary_writes),
         cmocka_unit_test_setup(test_its_own_grant_is_not_given_back_early, primary_writes),
         cmocka_unit_test_setup(test_a_guard_may_be_late_but_not_frozen, primary_writes),
+        cmocka_unit_test_setup(test_it_waits_while_the_disks_of_all_standbys_hang_too, primary_writes),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,0 +1,46 @@
+#include "daemon/disk_check.h"
+
+#include <fcntl.h>
+#include <limits.h>
+#include <pthread.h>
+#include <stdatomic.h>
+#include <stdio.h>
+#include <unistd.h>
+
+#include "base/time.h"
+
+#define CHECK_EVERY msec(300)
+#define IS_OVERDUE  msec(500)
+
+static char path[PATH_MAX];
+static nsec began_at;
+static atomic_bool is_writing;
+
+/* A disk that answers with an error does not hang. */
+static void *write_page(void *unused) {
+    static const char page[4096];
+    int fd = open(path, O_WRONLY | O_CREAT | O_DSYNC | O_NOFOLLOW | O_CLOEXEC, 0600);
+    if (fd >= 0) {
+        (void)!write(fd, page, sizeof page);
+        close(fd);
+        (void)unlink(path);
+    }
+    is_writing = false;
+    return unused;
+}
+
+/* pg_rewind leaves files out whose names begin with pgsql_tmp. */
+void disk_check_begin(const char *data_directory) {
+    pthread_t thread;
+    if (is_writing || time_now() < began_at + CHECK_EVERY)
+        return;
+    snprintf(path, sizeof path, "%s/pg_wal/pgsql_tmp.ttorch-check", data_directory);
+    began_at = time_now();
+    is_writing = true;
+    if (pthread_create(&thread, NULL, write_page, NULL) == 0)
+        pthread_detach(thread);
+    else
+        is_writing = false;
+}
+
+bool disk_check_stalls(void) { return is_writing && time_now() >= began_at + IS_OVERDUE; }
