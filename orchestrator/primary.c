@@ -317,7 +317,7 @@ static struct next_op op_for_switchover(struct core *core) {
         return next_op(OP_KILL, "it did not stop in time for the switchover");
     if (switching_is_given_up(core))
         return core_may_admit(core) ? next_op(OP_ADMIT, "the switch is called off") : op_for_rule(core);
-    if (core_may_admit(core) && core->primary.checkpointed_intent != intent)
+    if (core_may_admit(core) && core->primary.checkpointed_intent != intent && !planted(RESUMED))
         return next_op(OP_ADMIT, "clients are still shut out from an earlier step");
     if (!switching_may_drain(core))
         return op_for_rule(core);
