@@ -1,6 +1,7 @@
 """Shortages of space, processors and network, which a plain PostgreSQL survives."""
 import contextlib
 import re
+import shutil
 import subprocess
 import time
 
@@ -100,6 +101,25 @@ def test_all_members_return_after_a_table_has_filled_all_disks(fresh):
                 host.kill_postgres()
         hosts.wait(follow_remedies, 120, "all members stream", psycopg2.Error)
         assert hosts.primary().query("SELECT i FROM kept") == 7
+
+
+def test_a_standby_frees_old_wal_without_a_primary(fresh):
+    hosts = fresh(data=2, witness=True)
+    primary, (standby,) = hosts.primary(), hosts.standbys()
+    primary.query("CREATE TABLE t (i int)")
+    standby.query("SELECT pg_create_physical_replication_slot('forgotten', true)")
+    for _ in range(10):
+        primary.query("INSERT INTO t VALUES (1); SELECT pg_switch_wal()")
+    primary.query("CHECKPOINT")
+    hosts.settle()
+    standby.query("CHECKPOINT")
+    hosts["m3"].power_cut()
+    primary.power_cut()
+    with shortages.little_space(standby, 4):
+        standby.query("SELECT pg_drop_replication_slot('forgotten')")
+        hosts.wait(lambda: shutil.disk_usage(standby.pgdata).free > 100 << 20, 30, "the old WAL has gone")
+        hosts["m3"].power_on()
+        assert hosts.wait_new_primary(primary, 40).query("SELECT count(*) FROM t") == 10
 
 
 def test_a_failover_needs_no_free_space_for_ttorchd(fresh):
