@@ -29,9 +29,9 @@ static bool job_is_due(struct core *core, const Job *job) {
     return false;
 }
 
-/* The job in which it is this member's turn. */
+/* The job in which it is this member's turn. A member that does not know its number yet has none. */
 static const Job *job_of(const struct core *core, uint32_t member, JobKind kind) {
-    for (unsigned i = 0; i < core->topology.jobs_count; i++)
+    for (unsigned i = 0; member != 0 && i < core->topology.jobs_count; i++)
         if (core->topology.jobs[i].now == member && core->topology.jobs[i].kind == kind)
             return &core->topology.jobs[i];
     return NULL;

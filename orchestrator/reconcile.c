@@ -489,7 +489,7 @@ void reconcile_step(struct core *core, struct actions *actions) {
         return;
     }
     room_step(core, actions);
-    cloning_step(core, clones_from_backup(core));
+    cloning_step(core, core->self != 0 && clones_from_backup(core));
     relay_step(core);
     exchange_step(core);
     if (core->synced) {

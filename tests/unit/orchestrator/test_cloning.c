@@ -205,6 +205,19 @@ static void test_a_reclone_removes_no_more_than_its_plan_has_said(void **state) 
     assert_true(operation_begun()->discards_old);
 }
 
+static void test_a_waiting_reclone_is_not_for_a_member_that_still_replays_the_log(void **state) {
+    (void)state;
+    member_starts_without_quorum(2);
+    replicated.topology.members[1].raft_id++; /* as before its rejoin */
+    replicated.topology.jobs_count = 1;
+    replicated.topology.jobs[0] = (Job){.kind = JOB_RECLONE, .number = 5, .member = 3};
+    replicated.history.backup.settings.size = 1;
+    replicated.history.backup.last.ended_ms = 1;
+    snapshot_comes();
+    pgctl_looks();
+    assert_int_equal(operation(), OP_NONE);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_the_old_data_stays_if_the_copy_fits_beside_it),
@@ -218,6 +231,7 @@ int main(void) {
         cmocka_unit_test(test_a_full_disk_of_the_wal_does_not_cost_the_old_data),
         cmocka_unit_test(test_wal_stays_for_an_absent_standby_that_commits_wait_for),
         cmocka_unit_test(test_a_reclone_removes_no_more_than_its_plan_has_said),
+        cmocka_unit_test(test_a_waiting_reclone_is_not_for_a_member_that_still_replays_the_log),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
