@@ -14,8 +14,8 @@ from cluster import BUILD, SOURCE, free_ports, give
 sys.path.insert(0, str(SOURCE / "tests/checks"))
 import commands  # noqa: E402
 
-PAGES = ("CLIENTS", "REPLICATION", "OPERATIONS", "READ_REPLICAS", "SLOTS", "MONITORING", "TROUBLESHOOTING", "DISASTER_RECOVERY",
-         "CONFIGURATION", "SECURITY")
+PAGES = ("CLIENTS", "REPLICATION", "OPERATIONS", "RUNBOOKS", "READ_REPLICAS", "SLOTS", "MONITORING", "TROUBLESHOOTING",
+         "DISASTER_RECOVERY", "CONFIGURATION", "SECURITY")
 KINDS = {"PUBLISHING": ("console",)}  # test_publish.py types the other blocks
 PROGRAMS = """
 ttorch() {{
