@@ -12,6 +12,7 @@ import tempfile
 
 SOURCE = pathlib.Path(__file__).resolve().parent.parent
 LINK = re.compile(r"\[([^]]+)\]\(([^)#]+\.md)\)")
+PART = re.compile(r"^\| ([^|]+) \| (\[.*) \|$", re.MULTILINE)
 BESIDE_DOCS = ("README.md", "CHANGELOG.md", "LICENSE", "tests/model/README.md", "tests/sim/stories/primary-host-lost.txt",
                "tests/sim/stories/site-moved.txt", "tests/sim/stories/site-move-fails.txt", "tests/sim/stories/upgraded.txt")
 MOVED = "# This page has moved\n"
@@ -19,8 +20,8 @@ MOVED = "# This page has moved\n"
 
 def menu() -> list[dict[str, object]]:
     table = (SOURCE / "README.md").read_text(encoding="utf-8").split("## Documentation")[1]
-    pages = [{name.replace("_", " ").capitalize().replace("Dns", "DNS"): path} for name, path in LINK.findall(table)]
-    return [{"Start": "README.md"}, *pages, {"What is new": "CHANGELOG.md"}]
+    parts: list[dict[str, object]] = [{part: [{name: path} for name, path in LINK.findall(links)]} for part, links in PART.findall(table)]
+    return [{"Overview": "README.md"}, *parts]
 
 
 def copy_pages(pages: pathlib.Path) -> dict[str, str]:
