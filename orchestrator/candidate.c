@@ -883,6 +883,11 @@ static void choose(struct core *core, struct choice *ret_choice) {
     bool async = core->topology.settings.durability == DURABILITY_ASYNC && !moves &&
                  (!upgrade_is_opening(&core->topology) || planted(UNCOVERED));
     bool is_quick;
+    if (core->later_history[0] != '\0') {
+        (void)not_yet(ret_choice, "%s knows decisions of the cluster that the voters lack; see \"ttorch status\" there",
+                      core->later_history);
+        return;
+    }
     if (!majority_released(core, ret_choice, &is_quick) || heir_may_come(core, ret_choice))
         return;
     if (target_comes(core, ret_choice) || !settle_heir(core, ret_choice))

@@ -323,6 +323,9 @@ void core_step(struct core *core, const struct event *event, struct actions *ret
     ret_actions->count = 0;
     overload_note_delay(core, event->late_by);
     patience_note_disk(core, event->disk_stalls);
+    core->later_history[0] = '\0';
+    if (event->later_history != NULL)
+        snprintf(core->later_history, sizeof core->later_history, "%s", event->later_history);
     absorb(core, event, ret_actions);
     pause_learn(core);
     voter_learn_restart_grant(core);

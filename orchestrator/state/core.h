@@ -454,16 +454,17 @@ struct core {
     nsec wake_at; /* the next step is due by then, whatever happens */
     Topology topology;
     History history;
-    uint32_t self;                       /* our member id; 0 = the cluster does not know us yet */
-    bool removed;                        /* and will not: it goes on without this member */
-    bool synced;                         /* we have applied all that was committed when this daemon started */
-    bool leader;                         /* we are the coordinator */
-    uint64_t term;                       /* of Raft */
-    struct raft_members raft;            /* as the coordinator: who takes part in it */
-    bool facts_known, looked;            /* the latter: in this step */
-    struct facts facts;                  /* about our PostgreSQL */
-    nsec heard_at[MEMBERS_MAX];          /* the last observation of each, by member_place; 0 = never */
-    int64_t clock_ahead_ms[MEMBERS_MAX]; /* its wall clock before ours, when it was heard: for people */
+    uint32_t self;                           /* our member id; 0 = the cluster does not know us yet */
+    bool removed;                            /* and will not: it goes on without this member */
+    char later_history[NAME_MAX_LENGTH + 1]; /* see struct event; "" = there is none */
+    bool synced;                             /* we have applied all that was committed when this daemon started */
+    bool leader;                             /* we are the coordinator */
+    uint64_t term;                           /* of Raft */
+    struct raft_members raft;                /* as the coordinator: who takes part in it */
+    bool facts_known, looked;                /* the latter: in this step */
+    struct facts facts;                      /* about our PostgreSQL */
+    nsec heard_at[MEMBERS_MAX];              /* the last observation of each, by member_place; 0 = never */
+    int64_t clock_ahead_ms[MEMBERS_MAX];     /* its wall clock before ours, when it was heard: for people */
     struct {
         uint32_t epoch;
         uint64_t lsn;

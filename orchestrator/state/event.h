@@ -77,6 +77,8 @@ struct event {
     enum event_kind kind;
     nsec now;
     bool disk_stalls; /* daemon/disk_check.h */
+    /* A member has shown committed decisions that this one lacks, and no primary may be chosen; NULL = none has. */
+    const char *later_history;
     nsec late_by;     /* the daemon has overslept the time that the core asked for */
     uint64_t wall_ms; /* for the history only */
     union {
