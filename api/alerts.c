@@ -168,7 +168,7 @@ void alerts_look(struct alerts *alerts, const struct view *view, const struct co
     alerts->is_alone = !view->fresh;
     const struct conditions *found = conditions_find(view, config);
     for (unsigned i = 0; i < found->count; i++)
-        if (!found->list[i].is_quiet)
+        if (!found->list[i].is_quiet && !view->side.is_independent)
             follow(alerts, &found->list[i], now_ms);
     for (unsigned i = 0; i < alerts->tracked_count; i++)
         learn(alerts, &alerts->tracked[i], view, now_ms);

@@ -46,6 +46,7 @@ struct api_request {
     uint64_t expires_s;                   /* from now; 0 = never */
     char site[sizeof((Member *)0)->site]; /* REQUEST_SWITCHOVER: "" = not given */
     bool whole_site;                      /* REQUEST_SET_MEMBER, REQUEST_RECOVER, REQUEST_REJOIN */
+    bool is_independent, keeps_side;      /* REQUEST_RECOVER */
     uint32_t plan_id;                     /* REQUEST_RECOVER: see struct recovery; `number` is the end of the WAL */
     AddMember member;                     /* REQUEST_ADD_MEMBER, REQUEST_SET_MEMBER; to remove one, `to` names it */
     bool has_priority;                    /* REQUEST_SET_MEMBER */

@@ -355,8 +355,10 @@ static void find_of_cluster(struct conditions *found, const struct view *view, c
     char text[REASON_MAX_LENGTH + 1];
     if (view->topology->follows && view->fresh) {
         find(found, FOLLOWS, "", "ttorch follow", "%s", following_text(view, text, sizeof text));
+    } else if (view->side.has_diverged) {
+        find(found, NO_PRIMARY, "", "ttorch why", "the cluster has two histories, and an operator has to choose one");
     } else if (view->topology->epoch == 0 && view->replaced) {
-        find(found, NO_PRIMARY, "", "ttorch rejoin", "%s was left behind by a recovery, so it knows no primary",
+        find(found, NO_PRIMARY, "", "ttorch why", "the cluster continues without %s, so it knows no primary",
              view->name)
             ->is_quiet = true;
     } else if (view->topology->epoch == 0 && !view->topology->follows) {
@@ -389,9 +391,20 @@ static void find_of_cluster(struct conditions *found, const struct view *view, c
 
 /* ---- of remote sites ---- */
 
+/* A member of that site answers, but not as a part of this history. */
+static bool is_site_apart(const struct view *view, const Member *site) {
+    for (unsigned i = 0; i < view->topology->members_count; i++) {
+        const Member *member = &view->topology->members[i];
+        const struct view_member *shown = &view->members[member_place(member->id)];
+        if (members_share_site(member, site) && (shown->has_diverged || shown->is_independent))
+            return true;
+    }
+    return false;
+}
+
 bool condition_covers_site(const struct view *view, const Member *member) {
     return topology_has_sites(view->topology) && view->fresh == member_is_remote(view->topology, member) &&
-           !is_released(view) && site_is_silent(view, member);
+           !is_released(view) && site_is_silent(view, member) && !is_site_apart(view, member);
 }
 
 /* One row names all of them. Both ends of a cut link use this kind, so a pager opens one incident. */
@@ -566,6 +579,7 @@ static void find_silent(struct conditions *found, const struct view *view, const
                         const struct config *config) {
     char remedy[REMEDY_MAX];
     struct cure cure;
+    const struct view_member *shown = &view->members[member_place(member->id)];
     if (member_is_invited(member)) {
         snprintf(remedy, sizeof remedy, "ttorch member add %s", member->name);
         if (view->wall_ms > member->invited_until_ms)
@@ -573,7 +587,7 @@ static void find_silent(struct conditions *found, const struct view *view, const
     } else if ((!member->observer || topology_full_member(view->topology, view->self) != NULL) &&
                cure_member(view, member, config, &cure))
         find(found, member->observer ? OBSERVER_SILENT : UNREACHABLE, member->name, cure.remedy, "%s%s", cure.why,
-             member_is_left_behind(member) || view->members[member_place(member->id)].is_damaged
+             member_is_left_behind(member) || shown->is_damaged || shown->has_diverged || shown->is_independent
                  ? ""
                  : ": its host, its ttorchd or the network is down");
 }

@@ -70,11 +70,21 @@ bool cure_member(const struct view *view, const Member *member, const struct con
     ret_cure->member = member;
     bool is_excluded = member_inclusion(view->topology, member, inclusion);
     bool is_maintained = topology_maintained(view->topology, member->id) != NULL;
+    const struct view_member *shown = &view->members[member_place(member->id)];
+    if (seen == NULL && view->side.is_independent && member_is_left_behind(member) &&
+        !followers_have(view->history, member))
+        return fill(ret_cure, STR_FORMAT("ttorch member remove %s", member->name),
+                    "%s belongs to the original cluster, and not to this independent copy", member->name);
+    if (seen == NULL && (shown->has_diverged || shown->is_independent))
+        return fill(ret_cure, STR_FORMAT("on %s, to give its own commits up: ttorch rejoin", member->name), "%s %s",
+                    member->name,
+                    shown->has_diverged ? "has another history of the cluster, and keeps its data"
+                                        : "belongs to an independent copy of the cluster");
     if (seen == NULL && member_is_left_behind(member) && !followers_have(view->history, member)) {
         snprintf(remedy, sizeof remedy, "on %s, once its ttorchd runs: ttorch rejoin", member->name);
         return fill(ret_cure, remedy, "%s was left behind by a recovery, and has not rejoined", member->name);
     }
-    if (seen == NULL && view->members[member_place(member->id)].is_damaged)
+    if (seen == NULL && shown->is_damaged)
         return fill(ret_cure, STR_FORMAT("on %s: ttorch rejoin", member->name), "%s cannot use its Raft log",
                     member->name);
     if (seen == NULL) {

@@ -68,7 +68,14 @@ static json_t *left_behind_json(const struct view *view) {
     return list;
 }
 
+static json_t *side_json(const struct view_side *side) {
+    return json_pack("{s:s, s:b, s:b, s:b, s:b, s:b}", "stop", side->stop != NULL ? side->stop : "none", "serves",
+                     side->serves, "refused", side->is_refused, "apart", side->is_apart, "diverged", side->has_diverged,
+                     "independent", side->is_independent);
+}
+
 void recovery_add_status(json_t *status_json, const struct view *view) {
+    json_object_set_new(status_json, "side", side_json(&view->side));
     json_object_set_new(status_json, "recovery", recovery_json(view->recovery));
     json_object_set_new(status_json, "replaced", json_boolean(view->replaced));
     json_object_set_new(status_json, "left_behind", left_behind_json(view));
@@ -76,11 +83,23 @@ void recovery_add_status(json_t *status_json, const struct view *view) {
 
 /* Releases up to 0.3 ignored the bodies of these two requests, so only a body with the new field is checked. */
 
+static status read_side(struct body *body, struct api_request *request, struct error *error) {
+    int is_independent = 0, keeps_side = 0;
+    if (!body_unpack(body, "{s?b, s?b}", "independent", &is_independent, "keep_this_side", &keeps_side) ||
+        (is_independent && keeps_side))
+        return error_set(error, "the body must be {\"independent\": true} or {\"keep_this_side\": true}");
+    request->is_independent = is_independent != 0;
+    request->keeps_side = keeps_side != 0;
+    return OK;
+}
+
 status read_recover(struct body *body, struct api_request *request, struct error *error) {
     json_int_t id;
     const char *lsn;
     unsigned high, low;
     int length = 0;
+    if (json_object_get(body->json, "independent") != NULL || json_object_get(body->json, "keep_this_side") != NULL)
+        return read_side(body, request, error);
     if (json_object_get(body->json, "plan") == NULL)
         return OK;
     if (!body_unpack(body, "{s:I, s:s}", "plan", &id, "lsn", &lsn) || id < 0 || id > UINT32_MAX ||

@@ -3,7 +3,7 @@
 #include "api/requests.h"
 #include "model/view.h"
 
-/* Adds `recovery`, `replaced` and `left_behind` to the status. */
+/* Adds `side`, `recovery`, `replaced` and `left_behind` to the status. */
 void recovery_add_status(json_t *status_json, const struct view *view);
 
 request_reader read_recover, read_rejoin;

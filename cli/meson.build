@@ -30,7 +30,7 @@ cli_sources = files(
   'router_host/variables.c',
   'setup/former.c', 'setup/init.c', 'setup/invite.c', 'setup/join.c', 'setup/join_needs.c', 'setup/join_settings.c', 'setup/key.c', 'setup/member.c', 'setup/platform.c',
   'setup/follow.c', 'setup/survey.c', 'setup/token.c',
-  'sites/following.c', 'sites/recover_site.c', 'sites/rejoin_site.c',
+  'sites/following.c', 'sites/recover_side.c', 'sites/recover_site.c', 'sites/rejoin_site.c',
   'upgrade/begin.c', 'upgrade/report.c', 'upgrade/steps.c', 'upgrade/tracking.c', 'upgrade/upgrade.c',
   'upgrade/findings_print.c', 'upgrade/plan.c', 'upgrade/rehearse.c', 'upgrade/tether.c',
 )

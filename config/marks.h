@@ -5,6 +5,8 @@
 
 /* The cluster was restored from another one's backup, and has not claimed its place (model/backup_access.h). */
 #define MARK_COPY "ttorchd.copy"
+/* `ttorch recover --independent` has made this cluster, so the settings name outputs of the original one. */
+#define MARK_INDEPENDENT "ttorchd.independent"
 /* `ttorch release` has released the cluster. */
 #define MARK_RELEASED "ttorchd.released"
 /* `ttorch init` has adopted a running primary, which ttorchd has not labelled yet. */

@@ -80,13 +80,28 @@ static void drop_users_archive(struct config_parameters *list) {
     list->count = kept;
 }
 
+/* They would take rows from the slots that the original cluster has at its publishers. */
+static void stop_subscriptions(struct config *config) {
+    static const char name[] = "max_logical_replication_workers";
+    struct config_parameters *lists[] = {&config->postgresql.all, &config->postgresql.primary,
+                                         &config->postgresql.standby};
+    for (size_t list = 0; list < sizeof lists / sizeof(void *); list++)
+        for (unsigned i = 0; i < lists[list]->count; i++)
+            if (strcasecmp(lists[list]->list[i].name, name) == 0)
+                snprintf(lists[list]->list[i].value, sizeof lists[list]->list[i].value, "0");
+    add_parameter(&config->postgresql.all, name, "0");
+}
+
 struct config *backup_config(const struct config *config) {
     char stanza[NAME_MAX_LENGTH + 1];
     struct config *copy = sparse_clone(config, sizeof *config);
     int unread;
     char *text = read_own_settings(STR_FORMAT(SETTINGS_FILE, config->data_directory), &unread);
     is_archive_unknown = unread != 0;
-    bool is_copy = mark_is_set(config, MARK_COPY);
+    bool is_independent = mark_is_set(config, MARK_INDEPENDENT);
+    bool is_copy = is_independent || mark_is_set(config, MARK_COPY);
+    if (is_independent)
+        stop_subscriptions(copy);
     bool may_write = text != NULL && strstr(text, BACKUP_READ_ONLY_LINE) == NULL;
     if (is_copy) {
         drop_users_archive(&copy->postgresql.all);

@@ -32,6 +32,7 @@
 #include "daemon/names.h"
 #include "daemon/own_reserve.h"
 #include "daemon/routers.h"
+#include "daemon/sites/histories.h"
 #include "daemon/sites/survey.h"
 #include "daemon/source.h"
 #include "daemon/stop.h"
@@ -66,6 +67,7 @@ static void step(struct daemon *daemon, const struct event *event) {
     if (ordered.late_by > IS_STARVED && daemon->pgctl != NULL)
         priority_lower_others(pgctl_thread_postmaster(daemon->pgctl));
     ordered.disk_stalls = disk_check_stalls();
+    ordered.later_history = consensus_later_history(daemon->consensus);
     core_step(&daemon->core, &ordered, &daemon->actions);
     if (patience_wants_disk_check(&daemon->core))
         disk_check_begin(daemon->config->postgresql.data_directory);
@@ -155,10 +157,15 @@ static void drain(struct daemon *daemon) {
 }
 
 static void rejoin_if_asked(struct daemon *daemon) {
-    if (daemon->rejoin_asked && !daemon->ending)
-        daemon_again(daemon, AFTERWARDS_REJOIN, daemon->told.text);
+    struct consensus_status consensus;
+    if (daemon->rejoin_asked && !daemon->ending) {
+        consensus_status(daemon->consensus, &consensus);
+        bool is_of_other_history = consensus.replaced || consensus.has_diverged || consensus.is_independent;
+        daemon_again(daemon, consensus.has_forked && is_of_other_history ? AFTERWARDS_LEAVE : AFTERWARDS_REJOIN,
+                     daemon->told.text);
+    }
     if (daemon->recover_asked && !daemon->ending)
-        daemon_again(daemon, AFTERWARDS_RECOVER, daemon->told.text);
+        daemon_again(daemon, daemon->is_independence_asked ? AFTERWARDS_PART : AFTERWARDS_RECOVER, daemon->told.text);
 }
 
 static void on_prepare(uv_prepare_t *handle) { drain(handle->data); }
@@ -318,6 +325,7 @@ static status open_consensus(struct daemon *daemon, struct error *error) {
         .former = was_member ? former : NULL,
         .slow_call_ms = variables_replace_file(config->file) ? SLOW_CALL_MS : 0,
     };
+    histories_read_mark(config, &consensus);
     if (consensus_open(&daemon->consensus, daemon->loop, daemon->peers, &consensus, &daemon_consensus_callbacks, daemon,
                        error) != OK)
         return error_prefix(error, "raft");
@@ -508,7 +516,9 @@ static void on_watchdog(uv_timer_t *timer) {
     own_reserve_tick(daemon->config);
     data_age_store(daemon->config, &daemon->core);
     daemon_note_release(daemon);
-    if (backup_tick(daemon))
+    if (!daemon->ending)
+        histories_store_mark(daemon);
+    if (!daemon->ending && !histories_is_parting(daemon) && backup_tick(daemon))
         reload_pgctl(daemon);
     if (!daemon->ending && backup_has_found_gap(daemon))
         events_archive_has_gap(daemon);
@@ -584,7 +594,8 @@ static status open_parts(struct daemon *daemon, struct error *error) {
         make_directory(config->runtime_directory, groups ? 0755 : 0700, error) != OK)
         return FAILED;
     own_reserve_open(config);
-    if (open_peers(daemon, error) != OK || open_consensus(daemon, error) != OK)
+    if (open_peers(daemon, error) != OK || open_consensus(daemon, error) != OK ||
+        histories_note_independence(daemon, error) != OK)
         return FAILED;
     start_core(daemon);
     survey_open(daemon);
@@ -645,18 +656,31 @@ static enum afterwards live(struct config *config, bool *is_last_good, struct er
     return afterwards;
 }
 
+/* FAILED: the next life has no Raft log, for the reason in `refused`. */
+static status prepare_next_life(const struct config *config, enum afterwards afterwards, struct error *refused) {
+    char directory[PATH_MAX_LENGTH + 32];
+    config_raft_path(config, directory, sizeof directory);
+    switch (afterwards) {
+    case AFTERWARDS_LEAVE:
+        return histories_leave(config, refused) == OK ? consensus_reset(directory, refused) : FAILED;
+    case AFTERWARDS_REJOIN:
+        return consensus_reset(directory, refused);
+    case AFTERWARDS_RECOVER:
+    case AFTERWARDS_PART:
+        return consensus_recover(directory, afterwards == AFTERWARDS_PART, refused);
+    default:
+        return afterwards == AFTERWARDS_REOPEN ? OK : FAILED;
+    }
+}
+
 int daemon_run(struct config *config, bool is_last_good) {
     struct error refused = {""}, told = {""};
-    char directory[PATH_MAX_LENGTH + 32];
     int exit_status;
     enum afterwards afterwards;
-    config_raft_path(config, directory, sizeof directory);
     priority_raise();
-    while ((afterwards = live(config, &is_last_good, &refused, &told, &exit_status)) != AFTERWARDS_EXIT) {
-        if ((afterwards == AFTERWARDS_REJOIN && consensus_reset(directory, &refused) == OK) ||
-            (afterwards == AFTERWARDS_RECOVER && consensus_recover(directory, &refused) == OK))
+    while ((afterwards = live(config, &is_last_good, &refused, &told, &exit_status)) != AFTERWARDS_EXIT)
+        if (prepare_next_life(config, afterwards, &refused) == OK)
             refused.text[0] = '\0';
-    }
     free(config);
     return exit_status;
 }

@@ -19,6 +19,7 @@
 #include "daemon/propose.h"
 #include "daemon/repository_watch.h"
 #include "daemon/routers.h"
+#include "daemon/sites/histories.h"
 #include "daemon/sites/survey.h"
 #include "daemon/source.h"
 #include "daemon/stop.h"
@@ -251,14 +252,17 @@ static bool on_recovered(void *user, uint64_t cluster_id) {
         return topology->cluster_id == cluster_id;
     Command *command = &(Command){.wall_ms = time_wall_ms()};
     const DataId survivor = {.member = self->id, .data_id = daemon->core.facts.data_id};
-    membership_recover(topology, survivor, cluster_id, command);
-    survey_fill_recover(topology, command);
+    if (!histories_protect_backups(daemon, command)) {
+        membership_recover(topology, survivor, cluster_id, command);
+        survey_fill_recover(topology, command);
+    }
     daemon->readmitting = true;
     propose_command(daemon, command, 2000, on_readmitted);
     return false;
 }
 
 static void on_lost(void *user, const char *why) { daemon_again(user, AFTERWARDS_STAND_BY, why); }
+static void on_reopen(void *user, const char *why) { daemon_again(user, AFTERWARDS_REOPEN, why); }
 
 /* `ttorch recover` promises to keep the present data, but it can commit an unanswered request of a restore. So this
  * marks the restored data, and ttorchd does not put marked data in place. */
@@ -346,6 +350,9 @@ const struct consensus_callbacks daemon_consensus_callbacks = {
     .recovered = on_recovered,
     .judge_left_behind = left_behind_judge,
     .follow = left_behind_follow,
+    .find_record = histories_find_record,
+    .serves_since_ms = histories_serves_since_ms,
+    .reopen = on_reopen,
     .lost = on_lost,
     .notice = on_notice,
     .fatal = on_fatal,
@@ -453,16 +460,19 @@ static void on_rejoin(struct daemon *daemon, const struct api_request *request, 
         left_behind_request(daemon, request, answer, context);
         return;
     }
-    if (consensus.has_rival && consensus_concede(daemon->consensus, &error) != OK) {
+    bool ends_drill =
+        consensus.is_independent && !consensus.lost && !request->whole_site && daemon->core.facts.damaged[0] == '\0';
+    bool gives_log_up = consensus.lost || consensus.has_diverged || ends_drill;
+    if ((consensus.has_rival || ends_drill) && consensus_concede(daemon->consensus, &error) != OK) {
         struct api_answer refused = {.http_status = 409};
         snprintf(refused.text, sizeof refused.text, "%s", error.text);
         answer(context, &refused);
         return;
     }
-    daemon->rejoin_asked |= consensus.lost;
-    if (consensus.lost)
+    daemon->rejoin_asked |= gives_log_up;
+    if (gives_log_up)
         (void)error_set(&daemon->told, "%s let %s rejoin with an empty Raft log", request->by, daemon->config->member);
-    if (consensus.lost)
+    if (gives_log_up)
         answer(context, &(struct api_answer){.http_status = 202});
     else if (request->whole_site)
         left_behind_request(daemon, request, answer, context);
@@ -490,13 +500,38 @@ static void on_recover_site(struct daemon *daemon, const struct api_request *req
     answer(context, &said);
 }
 
+/* Whether the other members allow this member to continue. */
+static status check_others(struct daemon *daemon, const struct consensus_status *consensus,
+                           const struct api_request *request, struct error *error) {
+    if (request->is_independent && consensus->is_apart && (consensus->replaced || consensus->last_stored != 0))
+        return survey_check_alone(daemon, false, error);
+    if (consensus->stop == STOP_COPY || (consensus->is_refused && !(consensus->replaced && request->keeps_side)))
+        return error_set(error, "%s", consensus->waiting);
+    if (!consensus->replaced && !consensus->stranded)
+        return error_set(error, "a majority of the voters answers, or did so in the last seconds; nothing was changed");
+    return survey_check_alone(daemon, !has_restored_data(daemon->config), error);
+}
+
+/* A cluster that resumes chooses its primary itself, so this member needs no data. */
+static void on_resume(struct daemon *daemon, const struct api_request *request, api_answer_callback *answer,
+                      void *context) {
+    daemon->recover_asked = true;
+    (void)error_set(&daemon->told, "%s kept this cluster, and gave up the one that had replaced it", request->by);
+    answer(context, &(struct api_answer){.http_status = 202});
+}
+
 static void on_recover(struct daemon *daemon, const struct api_request *request, api_answer_callback *answer,
                        void *context) {
     struct consensus_status consensus;
     consensus_status(daemon->consensus, &consensus);
-    const Member *ahead = membership_ahead(&daemon->core);
+    const Member *ahead = request->is_independent ? NULL : membership_ahead(&daemon->core);
     struct api_answer refused = {.http_status = 409};
     struct error error;
+    bool others_allow = check_others(daemon, &consensus, request, &error) == OK;
+    if (others_allow && consensus.stop == STOP_REPLACED && !request->is_independent) {
+        on_resume(daemon, request, answer, context);
+        return;
+    }
     if (mark_is_set(daemon->config, MARK_RELEASED))
         snprintf(
             refused.text, sizeof refused.text,
@@ -507,9 +542,8 @@ static void on_recover(struct daemon *daemon, const struct api_request *request,
         snprintf(refused.text, sizeof refused.text,
                  "PostgreSQL does not start on this host; start the other members, or run \"ttorch recover\" on one of "
                  "them; if they are lost, restore a backup here");
-    else if (!consensus.stranded)
-        snprintf(refused.text, sizeof refused.text,
-                 "a majority of the voters answers, or did so in the last seconds; nothing was changed");
+    else if (!others_allow)
+        snprintf(refused.text, sizeof refused.text, "%s", error.text);
     else if (daemon->core.facts.hand == HAND_SERVER)
         snprintf(
             refused.text, sizeof refused.text,
@@ -527,9 +561,14 @@ static void on_recover(struct daemon *daemon, const struct api_request *request,
         snprintf(refused.text, sizeof refused.text, "%s has more WAL; run \"ttorch recover\" there", ahead->name);
     else if (keep_restored_data_waiting(daemon->config, &error) != OK)
         snprintf(refused.text, sizeof refused.text, "%s", error.text);
-    daemon->recover_asked |= refused.text[0] == '\0';
-    if (refused.text[0] == '\0')
-        (void)error_set(&daemon->told, "%s let %s continue without the others", request->by, daemon->config->member);
+    if (refused.text[0] == '\0') {
+        daemon->recover_asked = true;
+        daemon->is_independence_asked = request->is_independent;
+        (void)error_set(&daemon->told, "%s let %s continue %s", request->by, daemon->config->member,
+                        request->is_independent ? "as an independent copy" : "without the others");
+    }
+    if (daemon->is_independence_asked)
+        survey_take_site(daemon);
     answer(context, refused.text[0] == '\0' ? &(struct api_answer){.http_status = 202} : &refused);
 }
 

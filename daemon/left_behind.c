@@ -17,14 +17,13 @@ enum consensus_verdict left_behind_judge(void *user, const char *name, uint64_t 
 }
 
 /* A member that rejoins stops no PostgreSQL before it is accepted. So a primary is stopped first, as a replaced one. */
-bool left_behind_follow(void *user, const char *told_by) {
+bool left_behind_follow(void *user, const char *why) {
     struct daemon *daemon = user;
     ServerState server = daemon->core.facts.server;
     if (daemon->pgctl != NULL && (!daemon->core.facts_known || (server != SERVER_STANDBY && server != SERVER_DOWN)))
         return false;
     daemon->rejoin_asked = true;
-    (void)error_set(&daemon->told, "%s follows the recovered cluster, as %s has told it", daemon->config->member,
-                    told_by);
+    (void)error_set(&daemon->told, "%s", why);
     return true;
 }
 

@@ -7,6 +7,7 @@
 #include "base/log.h"
 #include "base/panic.h"
 #include "base/str.h"
+#include "config/marks.h"
 #include "daemon/propose.h"
 #include "model/routers.h"
 #include "net/router_service.h"
@@ -144,7 +145,7 @@ static void start_service(struct daemon *daemon) {
 void routers_take(void *user, int socket) {
     struct daemon *daemon = user;
     struct routers *routers = daemon->routers;
-    if (routers->service == NULL && time_now() >= routers->start_at)
+    if (routers->service == NULL && time_now() >= routers->start_at && !mark_is_set(daemon->config, MARK_INDEPENDENT))
         start_service(daemon);
     if (routers->service != NULL)
         router_service_take(routers->service, socket);

@@ -43,7 +43,7 @@ void daemon_end(struct daemon *daemon, bool keep, int exit_status, const char *w
     }
     if (daemon->publish != NULL) {
         daemon->closing++;
-        publish_close(daemon->publish, !keep, on_part_closed, daemon);
+        publish_close(daemon->publish, !keep && daemon->afterwards == AFTERWARDS_EXIT, on_part_closed, daemon);
     }
     if (daemon->consensus != NULL) {
         daemon->closing++;
@@ -68,5 +68,7 @@ void daemon_again(struct daemon *daemon, enum afterwards afterwards, const char 
     log_warning("%s", why);
     daemon->afterwards = afterwards;
     (void)error_set(&daemon->refused, "%s", why);
-    daemon_end(daemon, true, 0, why);
+    bool ends_server =
+        afterwards == AFTERWARDS_LEAVE || afterwards == AFTERWARDS_PART || afterwards == AFTERWARDS_REOPEN;
+    daemon_end(daemon, !ends_server, 0, why);
 }

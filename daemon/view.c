@@ -9,6 +9,7 @@
 #include "daemon/libraries.h"
 #include "daemon/names.h"
 #include "daemon/routers.h"
+#include "daemon/sites/histories.h"
 #include "daemon/sites/survey.h"
 #include "net/tls.h"
 #include "orchestrator/backup.h"
@@ -48,6 +49,8 @@ static void add_start_problem(const struct core *core, struct consensus_status *
  * somebody with more WAL is heard. */
 static void advise_recovery(struct daemon *daemon, const struct recovery *plan, struct consensus_status *consensus) {
     struct core *core = &daemon->core;
+    if (consensus->has_diverged)
+        return; /* that text has both remedies */
     if (consensus->stranded && mark_is_set(daemon->config, MARK_RELEASED))
         snprintf(consensus->waiting, sizeof consensus->waiting,
                  "the cluster is released; run \"ttorch release\" on this host too");
@@ -55,6 +58,27 @@ static void advise_recovery(struct daemon *daemon, const struct recovery *plan, 
                                                   : !view_cannot_start(core) && membership_ahead(core) == NULL))
         str_append(consensus->waiting, sizeof consensus->waiting,
                    "; if they are lost for good, run \"ttorch recover\" to continue without them");
+}
+
+static void fill_sides(struct daemon *daemon, const struct consensus_status *consensus, struct view *view) {
+    static const char *const stops[] = {
+        [STOP_REPLACED] = "replaced", [STOP_DIVERGED] = "diverged", [STOP_COPY] = "copy"};
+    const Topology *topology = &daemon->core.topology;
+    view->side = (struct view_side){.stop = stops[consensus->stop],
+                                    .serves = histories_serves_since_ms(daemon) != 0,
+                                    .is_refused = consensus->is_refused,
+                                    .is_apart = consensus->is_apart,
+                                    .has_diverged = consensus->has_diverged,
+                                    .is_independent = consensus->is_independent,
+                                    .line = consensus->line,
+                                    .overruled_id = consensus->overruled_id};
+    for (const Member *member = topology->members; member < topology->members + topology->members_count; member++) {
+        struct view_member *shown = &view->members[member_place(member->id)];
+        enum consensus_apart apart = consensus_apart(daemon->consensus, member->name);
+        shown->is_damaged = consensus_is_damaged_at(daemon->consensus, member->name);
+        shown->has_diverged = apart == APART_DIVERGED;
+        shown->is_independent = apart == APART_INDEPENDENT;
+    }
 }
 
 void view_fill(void *user, struct view *ret_view) {
@@ -103,10 +127,7 @@ void view_fill(void *user, struct view *ret_view) {
     ret_view->certificate_trouble = daemon->expiry.text;
     ret_view->certificate_ends_s = daemon->certificate != NULL ? tls_ends_s(daemon->certificate) : 0;
     view_use_told_ages(ret_view);
-    for (const Member *member = core->topology.members; member < core->topology.members + core->topology.members_count;
-         member++)
-        ret_view->members[member_place(member->id)].is_damaged =
-            consensus_is_damaged_at(daemon->consensus, member->name);
+    fill_sides(daemon, &consensus, ret_view);
     names_fill(daemon, ret_view);
     routers_fill(daemon, ret_view);
 }
@@ -116,7 +137,7 @@ void view_status_line(const struct daemon *daemon, char *buffer, size_t size) {
     const Topology *topology = &core->topology;
     const Member *primary = topology_member(topology, topology->primary.member);
     if (core->config.is_replaced)
-        snprintf(buffer, size, "left behind by \"ttorch recover\"");
+        snprintf(buffer, size, "the cluster continues without this member");
     else if (core->self == 0)
         snprintf(buffer, size, core->removed ? "removed from the cluster" : "waiting for the other members");
     else if (!core->synced)

@@ -289,10 +289,12 @@ paths:
           application/json:
             schema:
               type: object
-              description: "with these fields, `recovery.plan` of the status is carried out instead, unless it has changed"
+              description: "with `plan` and `lsn`, `recovery.plan` of the status is carried out instead, unless it has changed"
               properties:
                 plan: {type: integer, description: "its `id`"}
                 lsn: {type: string, description: "its `lsn`"}
+                independent: {type: boolean, description: "make an independent copy, for which the original cluster does not stop"}
+                keep_this_side: {type: boolean, description: "on a member that has stopped: continue although the other side answers"}
       responses:
         "202": {description: "accepted", content: {application/json: {schema: {type: object, properties: {number: {type: integer}}}}}}
         "401": {$ref: "#/components/responses/Error"}
@@ -1229,7 +1231,21 @@ components:
         stranded: {type: boolean, description: "there has been no majority for a long time"}
         raft_log_lost: {type: boolean, description: "the Raft log of this member is lost or damaged; run ttorch rejoin"}
         file_damaged: {type: boolean}
-        replaced: {type: boolean, description: "ttorch recover has left this member behind; run ttorch rejoin"}
+        replaced: {type: boolean, description: "the cluster continues without this member, for the reason in side.stop"}
+        side:
+          type: object
+          description: "how this member stands to other histories and copies of its cluster"
+          required: [stop, serves, refused, apart, diverged, independent]
+          properties:
+            stop:
+              type: string
+              enum: [none, replaced, diverged, copy]
+              description: "why it has stopped: ttorch recover has left it behind, another history continues, or another host has its name"
+            serves: {type: boolean, description: "it hears that the primary of its side runs"}
+            refused: {type: boolean, description: "a majority answers, and does not accept it"}
+            apart: {type: boolean, description: "it takes no part in a cluster with other members, so it can become independent"}
+            diverged: {type: boolean, description: "a member has another history, and neither side chooses a primary"}
+            independent: {type: boolean, description: "ttorch recover --independent has made its cluster"}
         left_behind:
           type: array
           description: "the members that have not rejoined since ttorch recover"

@@ -413,3 +413,9 @@ const char *view_address(const struct view *view, const Member *member) {
     const struct view_member *known = &view->members[member_place(member->id)];
     return known->unresolved ? known->address : "";
 }
+
+uint64_t view_replaced_cluster(const struct view *view) {
+    if (view->side.overruled_id != 0)
+        return view->side.overruled_id;
+    return view->history != NULL ? view->history->replaced_cluster_id : 0;
+}

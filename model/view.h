@@ -17,7 +17,17 @@ struct view_member {
     char address[46];       /* of its PostgreSQL, if that is known by a name: as it was resolved last; "" = never */
     bool unresolved;        /* and now no name server answers */
     bool is_damaged;        /* its ttorchd runs, but cannot use its Raft log */
+    bool has_diverged;      /* it has another history of the cluster */
+    bool is_independent;    /* it belongs to an independent copy of the cluster */
     int64_t behind_ms;      /* of a standby: how old is what its readers see; LAG_UNKNOWN if nobody can tell */
+};
+
+/* How this member stands to other histories of its cluster: see `side` in docs/openapi.yaml. */
+struct view_side {
+    const char *stop; /* NULL = it has not stopped */
+    bool serves, is_refused, is_apart, has_diverged, is_independent;
+    uint32_t line;         /* see model/sites/histories.h */
+    uint64_t overruled_id; /* of the cluster against which an operator has kept this one */
 };
 
 /* Which replicas may serve readers: the settings read.* of this member. */
@@ -77,7 +87,8 @@ struct view {
     bool stranded;       /* `waiting` says who is missing: no majority has been heard for long */
     bool raft_log_lost;  /* `waiting` says why; only rejoining helps */
     bool replaced;       /* that is because `ttorch recover` has left this member behind */
-    bool file_damaged;   /* the same for a file that says what its data directory is, or what it pledged */
+    struct view_side side;
+    bool file_damaged; /* the same for a file that says what its data directory is, or what it pledged */
     const char
         *certificate_trouble; /* of the certificate for the other members: "" = it is good for long, or there is none */
     uint64_t certificate_ends_s; /* when that certificate expires, in seconds since 1970; 0 = there is none */
@@ -149,3 +160,6 @@ bool view_prefers_reader(const struct view *view, const Member *member);
 /* Whether readers may be sent to this replica now; FAILED says why not. All that is published follows this, and so do
  * the checks for load balancers and the status. */
 status view_check_reader(const struct view *view, const Member *member, struct error *why);
+
+/* The cluster whose place this one has taken last, also for routers and name servers; 0 = there is none. */
+uint64_t view_replaced_cluster(const struct view *view);

@@ -87,11 +87,15 @@ void peer_report(struct peer *peer, bool up, const char *why) {
     struct peers *peers = peer->peers;
     if (peer->up == up && strcmp(peer->why, why) == 0)
         return;
+    bool is_repeated = !up && !peer->up && strcmp(peer->former_why, why) == 0;
+    memcpy(peer->former_why, peer->why, sizeof peer->former_why);
     peer->up = up;
     snprintf(peer->why, sizeof peer->why, "%s", why);
-    if (!peers->closing)
+    if (!peers->closing && !is_repeated)
         peers->callbacks.peer(peers->user, peer->address.name, up, up ? NULL : why);
 }
+
+void peer_hang_up(struct peer *peer, const char *why) { connection_close(peer->connection, why); }
 
 /* ---- sending ---- */
 
@@ -209,15 +213,24 @@ static status names_check(const struct peers *peers, const struct peer *expected
 }
 
 /* Tells both the other side and this one's log; the log only once, as long as the reason stays the same. */
-static void refuse(struct connection *connection, struct peer *peer, const struct refusal *refusal) {
+static void refuse(struct connection *connection, struct peer *peer, const struct refusal *refusal,
+                   bool shows_identity) {
     struct peers *peers = connection->all->user;
     const char *why = refusal->reason.text;
     bool is_missed = peer != NULL && peer->index != peers->self && !peer->up;
     PeerRefused refused = {.code = refusal->code};
-    if (!connection->outbound && !(is_missed && strcmp(peer->why, why) == 0))
+    if (!connection->outbound && !(is_missed && (strcmp(peer->why, why) == 0 || strcmp(peer->former_why, why) == 0)))
         connections_notice(&peers->connections, "connection from %s refused: %s", connection->name, why);
-    if (is_missed)
+    if (is_missed) {
+        peer->refused_at = time_now();
         peer_report(peer, false, why);
+    }
+    if (shows_identity) {
+        PeerHello hello = PeerHello_init_zero;
+        peers->hooks->greet(peers->hooks_user, NULL, &hello);
+        refused.identity.size = hello.identity.size;
+        memcpy(refused.identity.bytes, hello.identity.bytes, hello.identity.size);
+    }
     snprintf(refused.reason, sizeof refused.reason, "%s", why);
     send_message(connection, FRAME_REFUSED, PeerRefused_fields, &refused);
     connection_refuse(connection);
@@ -286,11 +299,13 @@ static status hello_received(struct connection *connection, const struct frame *
         connection_close(connection, "it has crossed another connection");
         return OK;
     }
-    if (speaker_check(connection, peer, &hello, &refusal.reason) != OK ||
-        (peer == NULL && learn_by_hello(peers, &hello, &peer, &refusal) != OK) ||
+    if (peer != NULL)
+        peer->was_dialled = connection->outbound;
+    bool may_speak = speaker_check(connection, peer, &hello, &refusal.reason) == OK;
+    if (!may_speak || (peer == NULL && learn_by_hello(peers, &hello, &peer, &refusal) != OK) ||
         names_check(peers, connection->peer, peer, &hello, &refusal.reason) != OK ||
         peers->hooks->hello(peers->hooks_user, peer, &hello, &refusal) != OK) {
-        refuse(connection, connection->peer != NULL ? connection->peer : peer, &refusal);
+        refuse(connection, connection->peer != NULL ? connection->peer : peer, &refusal, may_speak);
         return OK;
     }
     if (!connection->outbound)
@@ -357,7 +372,7 @@ static status refusal_received(struct connection *connection, const struct frame
     peer->refused = true;
     snprintf(peer->refusal, sizeof peer->refusal, "%.*s", (int)sizeof peer->refusal - 1, refused.reason);
     peer->retry_at = time_now() + msec(RECONNECT_REFUSED_MS);
-    peers->hooks->refused(peers->hooks_user, peer, refused.code);
+    peers->hooks->refused(peers->hooks_user, peer, &refused);
     return error_set(error, "%.*s", (int)sizeof error->text - 1, refused.reason);
 }
 
@@ -407,6 +422,8 @@ static void on_closed(struct connection *connection, const char *why) {
     peer->connection = NULL;
     if (connection->outbound && connection->round_trip_ms != 0)
         peer->round_trip_ms = connection->round_trip_ms;
+    if (refused || (!greeted && connection->has_spoken))
+        peer->refused_at = time_now();
     if (greeted)
         peer->missed_since = time_now();
     peer->greeted = peer->refused = false;
@@ -469,7 +486,7 @@ static void dial(struct peer *peer, nsec now) {
 }
 
 static bool is_ours_to_dial(const struct peers *peers, const struct peer *peer, nsec now) {
-    return !peer->address.observer && peer->address.host[0] != '\0' &&
+    return !peer->address.observer && !peer->is_left_alone && peer->address.host[0] != '\0' &&
            (self_of(peers)->observer || peers->dials_all || now > peer->missed_since + msec(MISSED_MS) ||
             strcmp(self_of(peers)->name, peer->address.name) < 0);
 }

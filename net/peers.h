@@ -83,10 +83,14 @@ struct peer {
     char why[WHY_MAX];
     char refusal[WHY_MAX];  /* why it last refused this member; "" once it has let this member in */
     unsigned round_trip_ms; /* of the last connection */
+    nsec refused_at;        /* when its host last answered, and one of the two did not let the other in */
+    bool was_dialled;       /* the hello that is being judged comes from `address` */
+    bool is_left_alone;     /* set by the hooks: it is not dialled */
     struct peers *peers;    /* from here on: of peers.c */
     struct connection *connection;
     struct resolver resolver;
-    bool greeted; /* on this connection */
+    char former_why[WHY_MAX]; /* two members that refuse each other do so in turns, each with its own reason */
+    bool greeted;             /* on this connection */
     bool refused;
     unsigned near_dials; /* so many dials are left before one that waits for a distant host */
     nsec retry_at, missed_since;
@@ -104,14 +108,14 @@ struct peers_hooks {
     void (*changed)(void *user, struct peer *peer);
     /* No member is known by the name in this hello. OK: it may be one all the same. */
     status (*unknown)(void *user, const PeerHello *hello, struct refusal *ret_refusal);
-    /* Fills in what this member says of itself beside its name: `identity`. */
+    /* Fills in what this member says of itself beside its name: `identity`. For a refusal, `peer` is NULL. */
     void (*greet)(void *user, const struct peer *peer, PeerHello *hello);
     /* Whether the member that says this of itself is let in. FAILED with a reason: it is told that, and hung up on. */
     status (*hello)(void *user, struct peer *peer, const PeerHello *hello, struct refusal *ret_refusal);
     /* Both let the other in. The hooks say with peer_report when messages may be sent. */
     void (*opened)(void *user, struct peer *peer);
     /* The other member did not let this one in, or not any longer. */
-    void (*refused)(void *user, struct peer *peer, uint32_t code);
+    void (*refused)(void *user, struct peer *peer, const PeerRefused *refused);
     /* `refused`: after such a refusal. */
     void (*closed)(void *user, struct peer *peer, bool refused);
     /* Any frame that peers.c does not know. FAILED: the connection is closed for that reason. */
@@ -134,5 +138,7 @@ size_t peer_backlog(const struct peer *peer);
 size_t peer_under_way(const struct peer *peer); /* see connection_under_way */
 void peer_send(struct peer *peer, enum frame_type type, const uint8_t *payload, size_t length);
 void peer_send_message(struct peer *peer, enum frame_type type, const pb_msgdesc_t *fields, const void *message);
+/* Closes the connection of a reachable member. The two then connect again. */
+void peer_hang_up(struct peer *peer, const char *why);
 /* Tells the `peer` callback, if that is news. */
 void peer_report(struct peer *peer, bool up, const char *why);

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "config/marks.h"
 #include "publish/closer.h"
 #include "publish/dns/dns.h"
 #include "publish/files.h"
@@ -212,7 +213,11 @@ static status open_pgbouncer(struct publish *publish, struct error *error) {
 }
 
 static status (*const openers[])(struct publish *, struct error *) = {open_files, open_hook, open_dns, open_pgbouncer};
-#define OPENERS (sizeof openers / sizeof *openers)
+
+/* An independent copy writes only its own files. The other outputs in its settings are those of the original. */
+static size_t count_openers(const struct publish *publish) {
+    return mark_is_set(publish->config, MARK_INDEPENDENT) ? 1 : sizeof openers / sizeof *openers;
+}
 
 status publish_open(struct publish **ret_publish, uv_loop_t *loop, const struct config *config,
                     const struct publish_callbacks *callbacks, void *user, struct error *error) {
@@ -225,7 +230,7 @@ status publish_open(struct publish **ret_publish, uv_loop_t *loop, const struct 
     publish->user = user;
     uv_timer_init(loop, &publish->timer);
     publish->timer.data = publish;
-    for (unsigned i = 0; i < OPENERS; i++)
+    for (unsigned i = 0; i < count_openers(publish); i++)
         if (openers[i](publish, error) != OK) {
             publish_close(publish, false, NULL, NULL);
             return FAILED;
@@ -243,7 +248,7 @@ static void open_anew(struct publish *publish) {
     free(publish->told);
     publish->published = publish->told = NULL;
     publish->looked_at = publish->index = 0;
-    for (unsigned i = 0; i < OPENERS; i++)
+    for (unsigned i = 0; i < count_openers(publish); i++)
         if (openers[i](publish, &error) != OK)
             publish->callbacks.notice(publish->user, error.text);
     publish_changed(publish);

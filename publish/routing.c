@@ -67,7 +67,8 @@ void routing_make(const struct view *view, const struct config *config, Routes *
     const Topology *topology = view->topology;
     Routes *routes = memset(ret_routes, 0, sizeof *ret_routes);
     routes->cluster_id = topology->cluster_id;
-    routes->replaced_cluster_id = view->history != NULL ? view->history->replaced_cluster_id : 0;
+    routes->replaced_cluster_id = view_replaced_cluster(view);
+    routes->line = view->side.line;
     COPY_TEXT(routes->cluster_name, topology->cluster_name);
     COPY_TEXT(routes->member, view->name);
     routes->fresh = view->fresh;

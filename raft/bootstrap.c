@@ -89,7 +89,7 @@ static void lines_compare_end(struct consensus *consensus, struct member *member
 
 void bootstrap_send(struct consensus *consensus, struct member *member) {
     PeerBootstrap bootstrap = {consensus->identity.cluster_id, identity_origin(&consensus->identity),
-                               consensus->identity.line};
+                               consensus->identity.line, consensus->side.copied_from};
     peer_send_message(member->peer, FRAME_BOOTSTRAP, PeerBootstrap_fields, &bootstrap);
     member->told_fresh = false;
 }
@@ -111,9 +111,14 @@ static void member_join(struct consensus *consensus, const PeerBootstrap *bootst
     consensus->identity.origin = bootstrap->origin;
     consensus->identity.line = bootstrap->line;
     consensus->identity.rejoining = consensus->identity.rejoining && !consensus_is_observer(consensus);
-    if (identity_write(&consensus->identity, consensus->directory, &error) != OK ||
-        (!consensus_is_observer(consensus) && engine_open(consensus, &error) != OK))
+    bool is_independent = bootstrap->copied_from != 0;
+    consensus->side = (struct side){.copied_from = bootstrap->copied_from, .has_forked = is_independent};
+    if ((is_independent && side_write(&consensus->side, consensus->directory, &error) != OK) ||
+        identity_write(&consensus->identity, consensus->directory, &error) != OK ||
+        (!consensus_is_observer(consensus) && !is_independent && engine_open(consensus, &error) != OK))
         consensus_fatal(consensus, "%s", error.text);
+    else if (is_independent)
+        consensus->callbacks.reopen(consensus->user, "this member joins an independent copy of its cluster");
     consensus_tick_soon(consensus);
 }
 
@@ -244,11 +249,7 @@ void bootstrap_waiting(const struct consensus *consensus, char *ret_text, size_t
     }
     const char *lost = consensus_damage(consensus);
     if (lost != NULL) {
-        snprintf(ret_text, size, "%.300s; %s", lost,
-                 recover_has_rival(consensus) ? "run \"ttorch rejoin\" only in the one whose commits you give up"
-                 : consensus->is_replaced     ? "to rejoin with an empty Raft log, run \"ttorch rejoin\" (if you have "
-                                                "removed this member, first \"ttorch member add\" in the cluster)"
-                                              : "to rejoin with an empty Raft log, run \"ttorch rejoin\"");
+        snprintf(ret_text, size, "%.300s; %s", lost, recover_find_remedy(consensus));
         return;
     }
     if (consensus->identity.cluster_id != 0)

@@ -8,6 +8,7 @@
 #include "raft/feed.h"
 #include "raft/hello.h"
 #include "raft/kept.h"
+#include "raft/meeting.h"
 #include "raft/propose.h"
 #include "raft/recover.h"
 #include "raft/transport.h"
@@ -19,15 +20,15 @@ static struct member *member_of(struct consensus *consensus, const struct peer *
 }
 
 static void on_greet(void *user, const struct peer *peer, PeerHello *hello) {
-    hello_fill(user, member_of(user, peer), hello);
+    hello_fill(user, peer != NULL ? member_of(user, peer) : NULL, hello);
 }
 
 static status on_hello(void *user, struct peer *peer, const PeerHello *hello, struct refusal *ret_refusal) {
     return hello_check(user, member_of(user, peer), hello, ret_refusal);
 }
 
-static void on_refused(void *user, struct peer *peer, uint32_t code) {
-    hello_refused(user, member_of(user, peer), (enum refusal_code)code);
+static void on_refused(void *user, struct peer *peer, const PeerRefused *refused) {
+    hello_refused(user, member_of(user, peer), refused);
 }
 
 static void on_opened(void *user, struct peer *peer) {
@@ -178,6 +179,7 @@ static void on_timer(uv_timer_t *timer) {
         kept_restore(consensus);
     kept_tick(consensus);
     peers_tick(consensus->peers, now);
+    meeting_tick(consensus, now);
     feed_tick(consensus, now);
     bootstrap_tick(consensus);
     admit_tick(consensus);
@@ -276,6 +278,20 @@ static void set_damage(struct consensus *consensus, const char *why) {
     snprintf(consensus->damage, sizeof consensus->damage, "%s", why);
 }
 
+static void read_side(struct consensus *consensus) {
+    struct error damage;
+    consensus->is_replaced = consensus->damage[0] != '\0' && identity_is_replaced(consensus->directory);
+    if (side_read(&consensus->side, consensus->directory, &damage) != OK ||
+        (consensus->is_replaced && identity_load(&consensus->stopped_identity, consensus->directory, &damage) != OK))
+        set_damage(consensus, damage.text);
+    if (!consensus->is_replaced)
+        consensus->side.stop = STOP_NONE;
+    bool is_interrupted =
+        consensus->identity.cluster_id == 0 || identity_origin(&consensus->identity) == consensus->side.copied_from;
+    if (consensus->damage[0] == '\0' && is_interrupted) /* that file is written before the identity */
+        consensus->side.copied_from = 0;
+}
+
 /* FAILED: libraft can't be started now. */
 static status start(struct consensus *consensus, struct error *error) {
     if (consensus->damage[0] != '\0' || consensus->identity.cluster_id == 0)
@@ -298,7 +314,9 @@ status consensus_open(struct consensus **ret_consensus, uv_loop_t *loop, struct 
     struct consensus *consensus = consensus_new(loop, peers, config, callbacks, user);
     consensus->identity = identity;
     set_damage(consensus, damage.text[0] == '\0' && config->refused != NULL ? config->refused : damage.text);
-    consensus->is_replaced = consensus->damage[0] != '\0' && identity_is_replaced(config->directory);
+    read_side(consensus);
+    if (config->mark_cluster_id == identity.cluster_id && config->mark_raft_id == identity.raft_id)
+        consensus->committed.newest = config->mark;
     peers_use(peers, &peers_hooks, consensus);
     if (members_init(consensus, error) != OK || start(consensus, error) != OK) {
         consensus->closing = true;
@@ -314,8 +332,6 @@ status consensus_open(struct consensus **ret_consensus, uv_loop_t *loop, struct 
 
 void consensus_use_protocol(struct consensus *consensus, unsigned protocol) { consensus->protocol_used = protocol; }
 
-status consensus_recover(const char *directory, struct error *error) { return identity_recover(directory, error); }
-
 status consensus_concede(struct consensus *consensus, struct error *error) {
     return identity_note_conceded(consensus->directory, error);
 }
@@ -323,7 +339,7 @@ status consensus_concede(struct consensus *consensus, struct error *error) {
 status consensus_reset(const char *directory, struct error *error) { return identity_reset(directory, error); }
 
 void consensus_start_noted(struct consensus *consensus) {
-    if (consensus_is_silent(consensus) || consensus->identity.start_noted)
+    if (consensus_is_silent(consensus) || consensus->identity.start_noted || consensus->identity.raft_id == 0)
         return;
     consensus->identity.start_noted = true;
     consensus_write_identity(consensus);
@@ -357,9 +373,7 @@ void consensus_status(const struct consensus *consensus, struct consensus_status
     if (leader != NULL)
         snprintf(ret_status->leader, sizeof ret_status->leader, "%s", leader->name);
     bootstrap_waiting(consensus, ret_status->waiting, sizeof ret_status->waiting);
-    if (ret_status->waiting[0] == '\0')
-        ret_status->stranded =
-            recover_stranded(consensus, ret_status->quorum_heard_at, ret_status->waiting, sizeof ret_status->waiting);
+    recover_describe(consensus, ret_status);
 }
 
 /* Members that refuse each other try again every second. */

@@ -23,6 +23,12 @@ struct consensus_shared_line {
     int line;
 };
 
+/* A committed command; index 0 = none is known. */
+struct consensus_mark {
+    uint64_t index;
+    uint32_t digest;
+};
+
 struct consensus_config {
     const char *directory; /* for identity, log, term, vote, snapshots; created with mode 0700 */
     const struct consensus_shared_line *shared;
@@ -35,6 +41,9 @@ struct consensus_config {
     const char *refused;   /* why the log in the directory must not be used; NULL = it may */
     const char *former;    /* what on this host says that it was a member of a cluster; NULL = nothing does */
     unsigned slow_call_ms; /* how much later than FOUNDING_CALL_MS the members of such a cluster can find this host */
+    /* consensus_status.mark of an earlier run. It counts only with the same two ids. */
+    struct consensus_mark mark;
+    uint64_t mark_cluster_id, mark_raft_id;
 };
 
 enum consensus_role { CONSENSUS_BOOTSTRAP, CONSENSUS_FOLLOWER, CONSENSUS_CANDIDATE, CONSENSUS_LEADER };
@@ -63,6 +72,23 @@ enum consensus_verdict {
     CONSENSUS_WAITS,    /* it gives up its Raft log, and waits for an operator */
     CONSENSUS_FOLLOWS,  /* it rejoins by itself */
     CONSENSUS_UNDECIDED /* the replicated state here does not say yet */
+};
+
+/* Why a member has stopped its PostgreSQL, and waits for an operator. The numbers are stored, and sent to others. */
+enum consensus_stop {
+    STOP_NONE,
+    STOP_REPLACED, /* a cluster that `ttorch recover` has made, or has kept, continues instead of its own */
+    STOP_DIVERGED, /* its own cluster continues with another history */
+    STOP_COPY      /* another host runs under its name */
+};
+
+/* What the replicated state says of a member. */
+struct consensus_record {
+    uint64_t raft_id, start_id;
+    uint32_t start_count;
+    bool is_left_behind;
+    const char *host; /* of its ttorchd; NULL = unknown */
+    uint16_t port;
 };
 
 struct consensus_callbacks {
@@ -99,9 +125,15 @@ struct consensus_callbacks {
     bool (*recovered)(void *user, uint64_t cluster_id);
     /* The verdict on the member `name`, in case it was left behind by the cluster with this id. NULL: all wait. */
     enum consensus_verdict (*judge_left_behind)(void *user, const char *name, uint64_t cluster_id);
-    /* The member `told_by` says that this one may rejoin by itself. True: the caller closes, and calls consensus_reset.
-     * Else this member counts as replaced, and the call is repeated. */
-    bool (*follow)(void *user, const char *told_by);
+    /* Another member says that this one may rejoin by itself. True: the caller closes, and calls consensus_reset. Else
+     * the call is repeated. */
+    bool (*follow)(void *user, const char *why);
+    /* All zeros for an unknown name. May be NULL. */
+    struct consensus_record (*find_record)(void *user, const char *name);
+    /* When the primary has opened that is heard to run now; 0 = there is none. May be NULL. */
+    uint64_t (*serves_since_ms)(void *user);
+    /* The directory has changed in a way that only a start reads: close, and open again. */
+    void (*reopen)(void *user, const char *why);
     /* The state here does not count any more, for the reason `why`: close, and open again with `refused`. */
     void (*lost)(void *user, const char *why);
     /* Worth a line in the log; rate limited. */
@@ -157,13 +189,27 @@ struct consensus_status {
                              for a lease */
     bool stranded;        /* a majority of the voters has not answered for long: `waiting` names them */
     bool lost;            /* the Raft log can't be used, for the reason in `waiting`: only consensus_reset helps */
-    bool replaced;        /* that is because `ttorch recover` has left this member behind */
+    bool replaced;        /* that is because of `stop` */
     bool has_rival;       /* or because `ttorch recover` has also run elsewhere, and made another cluster */
+    enum consensus_stop stop;
+    bool is_refused;   /* a majority answers, and does not let this member in */
+    bool is_apart;     /* it takes no part in a cluster with other members */
+    bool has_diverged; /* a member has another history, and neither side chooses a primary */
+    bool has_forked;   /* these three: see struct side */
+    bool is_independent;
+    uint64_t overruled_id;
+    uint32_t line;
+    struct consensus_mark mark;   /* the newest */
     char waiting[ERROR_TEXT_MAX]; /* why this member does not take part yet */
 };
 void consensus_status(const struct consensus *consensus, struct consensus_status *ret_status);
 /* The member `name` runs, and has just said that it cannot use its Raft log. */
 bool consensus_is_damaged_at(const struct consensus *consensus, const char *name);
+/* A member that has shown committed commands which this one lacks; NULL if there is none. */
+const char *consensus_later_history(const struct consensus *consensus);
+/* Whether the member `name` is missing because it has another history, or belongs to an independent copy. */
+enum consensus_apart { APART_NOT, APART_DIVERGED, APART_INDEPENDENT };
+enum consensus_apart consensus_apart(const struct consensus *consensus, const char *name);
 /* The raft id that the member `name` showed when it connected; 0 if it never did. */
 uint64_t consensus_raft_id(const struct consensus *consensus, const char *name);
 
@@ -181,8 +227,9 @@ status consensus_concede(struct consensus *consensus, struct error *error) must_
 status consensus_reset(const char *directory, struct error *error) must_check;
 
 /* Begins the cluster anew with this member alone, because a majority is gone for good. A lost member that comes back
- * all the same gives up what it has once it hears of that. Not while it is open. */
-status consensus_recover(const char *directory, struct error *error) must_check;
+ * all the same gives up what it has once it hears of that, unless the new cluster `is_independent`. After
+ * STOP_REPLACED the former cluster resumes instead, with all of its members. Not while it is open. */
+status consensus_recover(const char *directory, bool is_independent, struct error *error) must_check;
 
 /* Closes everything and then calls `closed` (may be NULL); no other callback comes after this call. Not after `fatal`:
  * then exit. */

@@ -130,6 +130,7 @@ static int on_restore(struct raft_fsm *fsm, struct raft_buffer *buffer) {
     raft_free(engine->restored);
     engine->restored = buffer->base;
     engine->restored_length = buffer->len;
+    consensus->committed.has_skipped |= !engine->starting;
     if (engine->starting)
         consensus_defer(consensus);
     else
@@ -153,6 +154,7 @@ static int on_apply(struct raft_fsm *fsm, const struct raft_buffer *buffer, void
         consensus->callbacks.lost(consensus->user, why);
         return 0;
     }
+    committed_add(&consensus->committed, index, command, length);
     consensus->callbacks.apply(consensus->user, index, command, length);
     consensus->engine.hooks->applied(consensus, index, command, length);
     consensus_defer(consensus);

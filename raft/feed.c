@@ -214,8 +214,11 @@ static status part_take(struct consensus *consensus, enum frame_type type, const
         (consensus->callbacks.judge(consensus->user, part->bytes, part->length, part->index, error) != OK ||
          consensus->callbacks.restore(consensus->user, part->bytes, part->length, error) != OK))
         return error_prefix(error, "unusable snapshot");
-    if (type == FRAME_ENTRY)
+    consensus->committed.has_skipped |= type == FRAME_SNAPSHOT;
+    if (type == FRAME_ENTRY) {
+        committed_add(&consensus->committed, part->index, part->bytes, part->length);
         consensus->callbacks.apply(consensus->user, part->index, part->bytes, part->length);
+    }
     consensus->feed.index = part->index;
     consensus_defer(consensus); /* a proposal may wait for it */
     return OK;

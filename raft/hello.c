@@ -3,10 +3,14 @@
 #include <pb_decode.h>
 #include <pb_encode.h>
 #include <stdio.h>
+#include <string.h>
 
 #include "base/panic.h"
+#include "base/str.h"
 #include "model/codec.h"
+#include "raft/conflicts.h"
 #include "raft/engine.h"
+#include "raft/meeting.h"
 #include "raft/recover.h"
 
 _Static_assert(PeerIdentity_size <= sizeof(((PeerHello *)0)->identity.bytes), "net/peer.options: identity");
@@ -25,14 +29,16 @@ void hello_fill(struct consensus *consensus, struct member *member, PeerHello *h
                          .applied = engine_applied(consensus),
                          .stored = engine_last_index(consensus),
                          .replaced = consensus->is_replaced,
-                         .verdict = recover_judge(consensus, member),
+                         .verdict = member != NULL ? recover_judge(consensus, member) : CONSENSUS_UNDECIDED,
                          .joins = consensus->joins || identity->rejoining};
+    meeting_fill(consensus, &ours);
     snprintf(ours.damage, sizeof ours.damage, "%.*s", (int)sizeof ours.damage - 1, consensus->damage);
     pb_ostream_t stream = pb_ostream_from_buffer(hello->identity.bytes, sizeof hello->identity.bytes);
     bool encoded = pb_encode(&stream, PeerIdentity_fields, &ours);
     require(encoded);
     hello->identity.size = (pb_size_t)stream.bytes_written;
-    member->told_fresh = identity->cluster_id == 0;
+    if (member != NULL)
+        member->told_fresh = identity->cluster_id == 0;
 }
 
 /* A member that does not know the protocol in use would understand the log differently, so it neither votes nor gets
@@ -57,6 +63,8 @@ static status clusters_check(struct consensus *consensus, struct member *member,
     if (consensus->identity.cluster_id == 0 && theirs->cluster_id != 0 &&
         theirs->cluster_id == consensus->identity.origin)
         return error_set(&refusal->reason, "%s has given up the cluster of %s (\"ttorch rejoin\")", self, name);
+    if (theirs->cluster_id == 0 && recover_avoids(consensus, member))
+        return error_set(&refusal->reason, "%s belongs to an independent copy of the cluster", self);
     if (theirs->cluster_id == 0 || consensus->identity.cluster_id == 0)
         return OK;
     if (theirs->cluster_id != consensus->identity.cluster_id) {
@@ -76,6 +84,20 @@ static bool is_ahead(const struct consensus *consensus, const PeerIdentity *thei
     return theirs->cluster_id != 0 && theirs->applied > engine_last_index(consensus);
 }
 
+static status check_start(const char *name, const char *self, struct consensus_record known, const PeerIdentity *theirs,
+                          struct error *reason) {
+    if (theirs->raft_id != known.raft_id)
+        return OK;
+    if (theirs->start_count < known.start_count)
+        return error_set(reason, "the directory of %s is older than what %s has seen of it (start %u, not %u)", name,
+                         self, theirs->start_count, known.start_count);
+    if (theirs->start_count == known.start_count && theirs->start_id != known.start_id)
+        return error_set(reason,
+                         "the directory of %s is older than what %s has seen of it, or a copy: another start %u", name,
+                         self, theirs->start_count);
+    return OK;
+}
+
 /* Tells a directory that was lost, replaced, restored from a backup or copied from the one that the member had. */
 static status directory_check(const struct consensus *consensus, const struct member *member,
                               const PeerIdentity *theirs, struct error *reason) {
@@ -83,16 +105,29 @@ static status directory_check(const struct consensus *consensus, const struct me
     const struct raft_server *known = engine_server(consensus, name);
     if (known != NULL && known->id != theirs->raft_id && !theirs->rejoining && !is_ahead(consensus, theirs))
         return error_set(reason, "%s has another raft id in the cluster: its directory was lost or replaced", name);
-    if (theirs->raft_id != member->raft_id)
-        return OK;
-    if (theirs->start_count < member->start_count)
-        return error_set(reason, "the directory of %s is older than what %s has seen of it (start %u, not %u)", name,
-                         self, theirs->start_count, member->start_count);
-    if (theirs->start_count == member->start_count && theirs->start_id != member->start_id)
-        return error_set(reason,
-                         "the directory of %s is older than what %s has seen of it, or a copy: another start %u", name,
-                         self, theirs->start_count);
+    const struct consensus_record seen = {member->raft_id, member->start_id, member->start_count};
+    if (check_start(name, self, seen, theirs, reason) != OK ||
+        check_start(name, self, member_record(consensus, member), theirs, reason) != OK)
+        return FAILED;
+    /* On an open connection of this run, it can have confirmed more since it wrote this hello. */
+    bool may_have_grown = peer_is_heard(member->peer) && theirs->start_id == member->start_id;
+    if (theirs->stored != 0 && !may_have_grown && conflicts_with_confirmed(consensus, theirs->raft_id, theirs->stored))
+        return error_set(reason, "the directory of %s is older than what %s has seen of it: its log has become shorter",
+                         name, self);
     return OK;
+}
+
+/* The leader has all committed entries of that member, and a majority without it. So nothing is lost if the member
+ * begins again under a new raft id. A copy at another address must not take the member's place in this way. */
+static bool may_rejoin_unasked(const struct consensus *consensus, const struct member *member,
+                               const PeerIdentity *theirs) {
+    const struct consensus_record record = member_record(consensus, member);
+    const struct peer_address *dialled = &member->peer->address;
+    bool is_that_host =
+        theirs->raft_id == record.raft_id ||
+        (record.host != NULL && strcmp(record.host, dialled->host) == 0 && record.port == dialled->port);
+    return member->peer->was_dialled && is_that_host && theirs->compares && theirs->cluster_id != 0 &&
+           engine_leads(consensus) && meeting_has_majority(consensus) && consensus_later_history(consensus) == NULL;
 }
 
 /* A voter that needs nobody else's vote has all that its cluster ever recorded. So if another member has more, the
@@ -107,8 +142,9 @@ static void check_own_age(struct consensus *consensus, const char *name, const P
         engine_voters(consensus) != 1 || theirs->cluster_id != consensus->identity.cluster_id ||
         theirs->applied <= ours)
         return;
-    consensus_give_up(consensus, "the directory of %s is older than the cluster: its log ends at %llu, and %s has %llu",
-                      self, (unsigned long long)ours, name, (unsigned long long)theirs->applied);
+    meeting_stop(consensus, STOP_DIVERGED, theirs,
+                 STR_FORMAT("the directory of %s is older than the cluster: its log ends at %llu, and %s has %llu",
+                            self, (unsigned long long)ours, name, (unsigned long long)theirs->applied));
 }
 
 static status identity_check(struct consensus *consensus, struct member *member, const PeerHello *hello,
@@ -127,12 +163,9 @@ static status identity_check(struct consensus *consensus, struct member *member,
         return error_set(reason, "%s and %s have the same raft id: one directory is a copy of the other", name, self);
     if (clusters_check(consensus, member, hello, theirs, refusal) != OK)
         return FAILED;
-    if (peer_is_heard(member->peer) &&
-        (theirs->raft_id != member->raft_id || theirs->start_count > member->start_count))
-        return error_set(reason, "%s is already connected, from another directory or start", name);
     if (directory_check(consensus, member, theirs, reason) == OK)
         return OK;
-    refusal->code = REFUSED_STALE;
+    refusal->code = may_rejoin_unasked(consensus, member, theirs) ? REFUSED_REVERTED : REFUSED_STALE;
     return FAILED;
 }
 
@@ -143,8 +176,11 @@ status hello_check(struct consensus *consensus, struct member *member, const Pee
     if (!pb_decode(&stream, PeerIdentity_fields, &theirs))
         return error_set(&ret_refusal->reason, "malformed identity of %s", member->name);
     texts_clean(PeerIdentity_fields, &theirs);
+    if (meeting_check_caller(consensus, member, &theirs, ret_refusal) != OK)
+        return FAILED;
     check_own_age(consensus, member->name, &theirs);
-    if (protocols_check(consensus, member, &theirs, ret_refusal) != OK ||
+    if (meeting_compare(consensus, member, &theirs, false, ret_refusal) != OK ||
+        protocols_check(consensus, member, &theirs, ret_refusal) != OK ||
         identity_check(consensus, member, hello, &theirs, ret_refusal) != OK)
         return FAILED;
     member->raft_id = theirs.raft_id;
@@ -186,13 +222,29 @@ status hello_unknown(struct consensus *consensus, const PeerHello *hello, struct
                      hello->member, hello->member);
 }
 
-void hello_refused(struct consensus *consensus, struct member *member, enum refusal_code code) {
-    member->disowns = code == REFUSED_STALE || code == REFUSED_REPLACED || code == REFUSED_RIVAL;
+void hello_refused(struct consensus *consensus, struct member *member, const PeerRefused *refused) {
+    enum refusal_code code = (enum refusal_code)refused->code;
+    PeerIdentity theirs = PeerIdentity_init_zero;
+    struct refusal unsent = {0};
+    pb_istream_t stream = pb_istream_from_buffer(refused->identity.bytes, refused->identity.size);
+    bool has_identity = pb_decode(&stream, PeerIdentity_fields, &theirs) && theirs.compares;
+    if (has_identity && code == REFUSED_COPY)
+        meeting_hear_of_original(consensus, member, &theirs);
+    if (has_identity && code != REFUSED_FOLLOWS)
+        (void)!meeting_compare(consensus, member, &theirs, code == REFUSED_DIVERGED, &unsent);
+    if (code == REFUSED_REVERTED && !member->observer && consensus->callbacks.follow != NULL &&
+        !consensus_is_silent(consensus))
+        consensus->callbacks.follow(
+            consensus->user, STR_FORMAT("%s was restored to an older state, as %s has found, and rejoins by itself",
+                                        consensus_self(consensus)->name, member->name));
+    member->disowns =
+        code == REFUSED_STALE || code == REFUSED_REVERTED || code == REFUSED_REPLACED || code == REFUSED_RIVAL;
     member->is_rival = code == REFUSED_RIVAL;
     member->lacks_us = code == REFUSED_UNKNOWN;
     member->outdates = code == REFUSED_OUTDATED;
     if (code == REFUSED_REPLACED || code == REFUSED_FOLLOWS)
-        recover_replaced(consensus, member, code == REFUSED_FOLLOWS ? CONSENSUS_FOLLOWS : CONSENSUS_WAITS);
+        recover_replaced(consensus, member, has_identity ? &theirs : NULL,
+                         code == REFUSED_FOLLOWS ? CONSENSUS_FOLLOWS : CONSENSUS_WAITS);
     if (code == REFUSED_REMOVED)
         consensus->callbacks.removed(consensus->user);
 }

@@ -3,6 +3,7 @@
 #pragma once
 #include "raft/internal.h"
 
+/* For a refusal, `member` is NULL. */
 void hello_fill(struct consensus *consensus, struct member *member, PeerHello *hello);
 /* OK: the member may be connected, and what it says is remembered. */
 status hello_check(struct consensus *consensus, struct member *member, const PeerHello *hello,
@@ -10,4 +11,4 @@ status hello_check(struct consensus *consensus, struct member *member, const Pee
 /* No member has the name that somebody says: always FAILED, with the reason. */
 status hello_unknown(struct consensus *consensus, const PeerHello *hello, struct refusal *ret_refusal) must_check;
 /* Another member has refused this one. */
-void hello_refused(struct consensus *consensus, struct member *member, enum refusal_code code);
+void hello_refused(struct consensus *consensus, struct member *member, const PeerRefused *refused);

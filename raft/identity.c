@@ -134,8 +134,7 @@ status identity_note_conceded(const char *directory, struct error *error) {
 
 bool identity_is_replaced(const char *directory) { return file_exists(STR_FORMAT("%s/replaced", directory)); }
 
-/* FAILED: what is there can't be trusted, for the reason in `damage`. */
-static status identity_load(struct identity *ret_identity, const char *directory, struct error *damage) {
+status identity_load(struct identity *ret_identity, const char *directory, struct error *damage) {
     char path[PATH_MAX_LENGTH + 16], *text;
     snprintf(path, sizeof path, "%s/identity", directory);
     if (file_read_checked(&text, path, damage) == FAILED)
@@ -180,7 +179,7 @@ static int remove_one(const char *path, const struct stat *facts, int kind, stru
 
 /* The directory itself stays: it may be the root of a file system. */
 static status set_aside(const char *directory, struct error *error) {
-    static const char *const names[] = {"identity", "hard_state", "log", "replaced", "conceded", "given_up"};
+    static const char *const names[] = {"identity", "hard_state", "log", "side", "replaced", "conceded", "given_up"};
     char from[PATH_MAX_LENGTH + 16], to[PATH_MAX_LENGTH + 32];
     snprintf(to, sizeof to, "%s/damaged", directory);
     if (nftw(to, remove_one, 8, FTW_DEPTH | FTW_PHYS) != 0 && errno != ENOENT)
@@ -212,23 +211,6 @@ status identity_reset(const char *directory, struct error *error) {
     return result;
 }
 
-status identity_recover(const char *directory, struct error *error) {
-    struct identity identity;
-    int lock;
-    if (directory_prepare(directory, error) != OK || directory_lock(&lock, directory, error) != OK)
-        return FAILED;
-    status result = identity_load(&identity, directory, error);
-    if (result == OK && (identity.cluster_id == 0 || !identity.log_begun))
-        result = error_set(error, "%s belongs to no cluster yet", directory);
-    if (result == OK) {
-        identity.origin = identity_origin(&identity);
-        identity.line++;
-        identity.recovering = true;
-        identity.bootstrapping = identity.rejoining = false;
-        result = identity_random(&identity.cluster_id, error);
-    }
-    if (result == OK)
-        result = identity_write(&identity, directory, error);
-    close(lock);
-    return result;
+status identity_lock(struct identity *ret_identity, const char *directory, struct error *error) {
+    return directory_prepare(directory, error) == OK ? directory_lock(&ret_identity->lock, directory, error) : FAILED;
 }

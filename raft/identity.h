@@ -40,9 +40,10 @@ status identity_note_conceded(const char *directory, struct error *error) must_c
 /* Sets what is in the directory aside, in `<directory>/damaged` in place of what an earlier call has put there, and
  * begins anew with another raft id that asks to rejoin. FAILED if the directory is in use. */
 status identity_reset(const char *directory, struct error *error) must_check;
-/* The cluster goes on as a new one that has only this member. FAILED if the directory is in use, or what is there is
- * damaged or belongs to no cluster. */
-status identity_recover(const char *directory, struct error *error) must_check;
+/* Only takes the lock. FAILED if the directory is in use. */
+status identity_lock(struct identity *ret_identity, const char *directory, struct error *error) must_check;
+/* Only reads, also what was given up. FAILED: what is there can't be trusted, for the reason in `damage`. */
+status identity_load(struct identity *ret_identity, const char *directory, struct error *damage) must_check;
 void identity_close(struct identity *identity);
 /* On disk, file and directory entry, when it returns OK. */
 status identity_write(const struct identity *identity, const char *directory, struct error *error) must_check;

@@ -58,6 +58,11 @@ struct member *member_named(struct consensus *consensus, const char *name) {
     return NULL;
 }
 
+struct consensus_record member_record(const struct consensus *consensus, const struct member *member) {
+    return consensus->callbacks.find_record != NULL ? consensus->callbacks.find_record(consensus->user, member->name)
+                                                    : (struct consensus_record){0};
+}
+
 bool consensus_is_observer(const struct consensus *consensus) { return consensus_self(consensus)->observer; }
 
 const char *consensus_damage(const struct consensus *consensus) {

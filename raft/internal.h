@@ -11,9 +11,11 @@
 #pragma once
 #include "consensus.pb.h"
 #include "net/peers.h"
+#include "raft/committed.h"
 #include "raft/consensus.h"
 #include "raft/engine.h"
 #include "raft/identity.h"
+#include "raft/side.h"
 #include "raft/storage.h"
 
 #define OBSERVER_TICK_MS   100
@@ -31,10 +33,25 @@ enum refusal_code {
     REFUSED_REPLACED, /* the same, because the cluster was begun anew without it: it has to stop acting at once */
     REFUSED_FOLLOWS,  /* the same, and it rejoins by itself */
     REFUSED_RIVAL,    /* both were begun anew equally often, so an operator has to give one of them up */
-    REFUSED_UNKNOWN   /* the other one has no member of that name */
+    REFUSED_UNKNOWN,  /* the other one has no member of that name */
+    REFUSED_REVERTED, /* like REFUSED_STALE, and it rejoins by itself */
+    REFUSED_DIVERGED, /* the two have committed different commands */
+    REFUSED_COPY      /* another host runs under its name */
 };
 
 enum lines { LINES_UNKNOWN, LINES_AGREE, LINES_DIFFER };
+
+/* What a member has shown in its last hello or refusal: meeting.h. */
+struct meeting {
+    nsec at;
+    struct consensus_mark mark; /* only of a member of this cluster */
+    nsec mark_since;
+    uint64_t own_index; /* of our mark at that time */
+    bool has_majority, is_independent, has_stopped_apart;
+    bool has_diverged, must_yield; /* it runs with another history; and ours continues */
+    uint64_t caller_start_id;      /* of a second host with its name */
+    nsec caller_since;
+};
 
 /* What is known of a member beside its connection. */
 struct member {
@@ -55,6 +72,7 @@ struct member {
     bool lacks_us;        /* `peer->refusal`, if any, was REFUSED_UNKNOWN */
     nsec answered_at;     /* when it last answered this leader in its present term */
     uint64_t admitted_id; /* the raft id that is known to be recorded */
+    struct meeting met;
     /* Its settings, compared with this member's before one of the two belongs to a cluster. */
     enum lines lines;
     bool *lines_seen; /* of ours */
@@ -92,6 +110,9 @@ struct consensus {
     unsigned heartbeat_ms, election_ms, tick_ms, freshness_ms;
 
     struct identity identity;
+    struct identity stopped_identity; /* with `is_replaced`, when `identity` is empty */
+    struct side side;
+    struct committed committed;
     struct storage storage;
     struct engine engine;
     struct feed feed;
@@ -106,7 +127,7 @@ struct consensus {
     bool joins;           /* see consensus_config */
     char former[WHY_MAX]; /* why this member, which has no log, must have been one of a cluster; "" = nothing says so */
     bool given_up;        /* the log here must never be used again, and the caller was told */
-    bool is_replaced;     /* `damage` says that `ttorch recover` has left this member behind */
+    bool is_replaced;     /* `damage` says why this member has stopped: see side.stop */
     bool bootstrap_called; /* in this term of leadership */
     bool transfer_wanted;
     char transfer_to[NAME_MAX_LENGTH + 1]; /* "" = to the voter with the longest log */
@@ -150,6 +171,7 @@ bool consensus_is_silent(const struct consensus *consensus);
 const char *consensus_damage(const struct consensus *consensus);
 /* NULL if there is no such member. */
 struct member *member_named(struct consensus *consensus, const char *name);
+struct consensus_record member_record(const struct consensus *consensus, const struct member *member);
 
 static inline const struct member *consensus_self(const struct consensus *consensus) {
     return &consensus->members[consensus->self];

@@ -2,24 +2,27 @@
 
 #include <stdio.h>
 
+#include "base/str.h"
 #include "model/topology.h"
 #include "raft/engine.h"
+#include "raft/meeting.h"
 
 #define STRANDED_AFTER (10 * NSEC_PER_SEC)
 
-void recover_replaced(struct consensus *consensus, const struct member *member, enum consensus_verdict verdict) {
-    struct error error;
-    if (consensus_is_silent(consensus) || verdict == CONSENSUS_UNDECIDED)
+void recover_replaced(struct consensus *consensus, const struct member *member, const PeerIdentity *theirs,
+                      enum consensus_verdict verdict) {
+    if (consensus_is_silent(consensus) || verdict == CONSENSUS_UNDECIDED || consensus->side.stop == STOP_COPY)
         return;
+    const char *why = STR_FORMAT("%s follows the recovered cluster, as %s has told it", consensus_self(consensus)->name,
+                                 member->name);
     if (verdict == CONSENSUS_FOLLOWS && !member->observer && consensus->callbacks.follow != NULL &&
-        consensus->callbacks.follow(consensus->user, member->name))
+        consensus->callbacks.follow(consensus->user, why))
         return;
-    if (consensus->is_replaced)
-        return;
-    if (identity_note_replaced(consensus->directory, &error) != OK)
-        consensus_notice(consensus, "%s", error.text);
-    consensus_give_up(consensus, "the cluster was recovered without this member (\"ttorch recover\"), according to %s",
-                      member->name);
+    if (theirs != NULL && theirs->copied_from != consensus->side.copied_from)
+        return; /* an independent copy stops nobody */
+    meeting_stop(consensus, STOP_REPLACED, theirs,
+                 STR_FORMAT("the cluster was recovered without this member (\"ttorch recover\"), according to %s",
+                            member->name));
 }
 
 /* Only the survivor and members that have just rejoined are about to learn the verdict. A member that was restarted
@@ -42,7 +45,7 @@ void recover_call_back(struct consensus *consensus, const struct member *member,
     if (theirs->replaced && recover_judge(consensus, member) == CONSENSUS_FOLLOWS)
         refusal->code = REFUSED_FOLLOWS;
     if (consensus->is_replaced)
-        recover_replaced(consensus, member, verdict_of(theirs));
+        recover_replaced(consensus, member, theirs, verdict_of(theirs));
 }
 
 void recover_compare(struct consensus *consensus, const struct member *member, const PeerIdentity *theirs,
@@ -72,8 +75,11 @@ void recover_compare(struct consensus *consensus, const struct member *member, c
     }
     error_set(&refusal->reason, "%s belongs to another cluster than %s (%016llx, not %016llx)", name, self,
               (unsigned long long)theirs->cluster_id, (unsigned long long)ours->cluster_id);
-    if (related && theirs->line > ours->line)
-        recover_replaced(consensus, member, verdict_of(theirs));
+    if (theirs->origin == consensus->side.copied_from && !theirs->has_majority && theirs->compares &&
+        recover_judge(consensus, member) == CONSENSUS_FOLLOWS)
+        refusal->code = REFUSED_FOLLOWS;
+    if (related && theirs->line > ours->line && member->peer != NULL)
+        recover_replaced(consensus, member, theirs, verdict_of(theirs));
 }
 
 bool recover_has_rival(const struct consensus *consensus) {
@@ -84,7 +90,14 @@ bool recover_has_rival(const struct consensus *consensus) {
     return false;
 }
 
+bool recover_avoids(const struct consensus *consensus, const struct member *member) {
+    return consensus->side.copied_from != 0 && member_record(consensus, member).is_left_behind &&
+           recover_judge(consensus, member) != CONSENSUS_FOLLOWS;
+}
+
 void recover_tick(struct consensus *consensus) {
+    for (unsigned i = 0; i < consensus->members_count; i++)
+        consensus->members[i].peer->is_left_alone = recover_avoids(consensus, &consensus->members[i]);
     if (!consensus->identity.recovering || !engine_leads(consensus) ||
         !consensus->callbacks.recovered(consensus->user, consensus->identity.cluster_id))
         return;
@@ -92,7 +105,8 @@ void recover_tick(struct consensus *consensus) {
     consensus_write_identity(consensus);
 }
 
-bool recover_stranded(const struct consensus *consensus, nsec heard_at, char *ret_text, size_t size) {
+/* No majority of the voters has been heard since `heard_at`, for long: who is missing, and what to type. */
+static bool recover_stranded(const struct consensus *consensus, nsec heard_at, char *ret_text, size_t size) {
     size_t at = 0;
     nsec since = heard_at > consensus->opened_at ? heard_at : consensus->opened_at;
     if (!consensus->engine.started || engine_leads(consensus) || time_now() < since + STRANDED_AFTER)
@@ -107,4 +121,57 @@ bool recover_stranded(const struct consensus *consensus, nsec heard_at, char *re
     snprintf(ret_text + at, size - at,
              " cannot be reached, and the cluster needs a majority of the voters; start them");
     return true;
+}
+
+/* As the copy of a host that has the only vote. */
+static bool is_alone(const struct consensus *consensus) {
+    for (unsigned i = 0; i < consensus->members_count; i++)
+        if (i != consensus->self && consensus->members[i].peer->up)
+            return false;
+    return engine_leads(consensus) && engine_voters(consensus) == 1;
+}
+
+void recover_describe(const struct consensus *consensus, struct consensus_status *status_now) {
+    const struct member *diverged = meeting_find_diverged(consensus);
+    const struct member *refusing = meeting_has_majority(consensus) ? NULL : meeting_find_refusing(consensus);
+    char *text = status_now->waiting;
+    size_t size = sizeof status_now->waiting;
+    status_now->stop = consensus->side.stop;
+    status_now->is_refused = refusing != NULL;
+    status_now->has_diverged = diverged != NULL;
+    status_now->has_forked = consensus->side.has_forked;
+    status_now->is_independent = consensus->side.copied_from != 0;
+    status_now->overruled_id = consensus->side.overruled_id;
+    status_now->line = consensus->identity.line;
+    status_now->mark = consensus->committed.newest;
+    status_now->is_apart = refusing != NULL || consensus->is_replaced || is_alone(consensus);
+    if (text[0] != '\0')
+        return;
+    status_now->stranded = refusing == NULL && recover_stranded(consensus, status_now->quorum_heard_at, text, size);
+    status_now->is_apart |= status_now->stranded;
+    const char *self = consensus_self(consensus)->name;
+    if (diverged != NULL) {
+        const char *minority = meeting_has_majority(consensus) ? diverged->name : self;
+        snprintf(text, size,
+                 "%s and %s have different histories, as after a restore of hosts from snapshots, so no primary is "
+                 "chosen; on %s, run \"ttorch recover\" to keep its data, or \"ttorch rejoin\" to give it up",
+                 self, diverged->name, minority);
+    } else if (refusing != NULL) {
+        snprintf(text, size, "%s answers, but does not accept this member: %.300s", refusing->name,
+                 refusing->peer->why);
+    }
+}
+
+const char *recover_find_remedy(const struct consensus *consensus) {
+    static const char *const remedies[] = {
+        [STOP_NONE] = "to rejoin with an empty Raft log, run \"ttorch rejoin\"",
+        [STOP_REPLACED] =
+            "to rejoin with an empty Raft log, run \"ttorch rejoin\" (if you have removed this member, first \"ttorch "
+            "member add\" in the cluster); to keep this side instead, run \"ttorch recover --keep-this-side\"",
+        [STOP_DIVERGED] = "to give the history of this member up, run \"ttorch rejoin\"; to keep it instead, run "
+                          "\"ttorch recover --keep-this-side\"",
+        [STOP_COPY] = "to use it as a cluster of its own, run \"ttorch recover --independent\"; to make it the member, "
+                      "stop the other host, and run \"ttorch rejoin\""};
+    return recover_has_rival(consensus) ? "run \"ttorch rejoin\" only in the one whose commits you give up"
+                                        : remedies[consensus->side.stop];
 }

@@ -1,4 +1,4 @@
-/* The majority of the voters is gone for good, and an operator goes on with one member (`identity_recover`). Safe
+/* The majority of the voters is gone for good, and an operator goes on with one member (`consensus_recover`). Safe
  * against a crash after any step:
  *
  *   survivor                                           new hosts, or old ones that rejoin
@@ -15,18 +15,24 @@
 #pragma once
 #include "raft/internal.h"
 
-/* A hello came with the id of another cluster: says which of the two members was left behind. */
+/* A hello came with the id of another cluster: says which of the two members was left behind. This one
+ * stops only for a `member` of its cluster, which has a peer. */
 void recover_compare(struct consensus *consensus, const struct member *member, const PeerIdentity *theirs,
                      struct refusal *refusal);
-/* `member` says that the cluster was begun anew without this one. */
-void recover_replaced(struct consensus *consensus, const struct member *member, enum consensus_verdict verdict);
+/* `member` says that the cluster was begun anew without this one. `theirs` may be NULL. */
+void recover_replaced(struct consensus *consensus, const struct member *member, const PeerIdentity *theirs,
+                      enum consensus_verdict verdict);
 /* What this member tells `member`, in case that one was left behind. */
 enum consensus_verdict recover_judge(const struct consensus *consensus, const struct member *member);
 /* One of the two may have been replaced before, and may now rejoin by itself. */
 void recover_call_back(struct consensus *consensus, const struct member *member, const PeerIdentity *theirs,
                        struct refusal *refusal);
 void recover_tick(struct consensus *consensus);
-/* No majority of the voters has been heard since `heard_at`, for long: who is missing, and what to type. */
-bool recover_stranded(const struct consensus *consensus, nsec heard_at, char *ret_text, size_t size);
+/* An independent copy keeps away from the members that it has left in the original cluster. */
+bool recover_avoids(const struct consensus *consensus, const struct member *member);
+/* Adds to the status whether a majority answers, who is missing, and which other histories there are. */
+void recover_describe(const struct consensus *consensus, struct consensus_status *status_now);
+/* What to type if the Raft log cannot be used. */
+const char *recover_find_remedy(const struct consensus *consensus);
 /* A member of another cluster with as many recoveries has refused this one. */
 bool recover_has_rival(const struct consensus *consensus);

@@ -312,6 +312,9 @@ static int watched_load(struct raft_io *io, raft_term *term, raft_id *vote, stru
     result = loaded_check(consensus, term, vote, last_index);
     if (result != 0)
         loaded_free(*snapshot, *entries, *entries_count);
+    else
+        committed_load(&consensus->committed, *snapshot != NULL ? (*snapshot)->index : 0, *start_index, *entries,
+                       *entries_count);
     return result;
 }
 

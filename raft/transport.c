@@ -2,7 +2,9 @@
 
 #include <stdlib.h>
 
+#include "raft/conflicts.h"
 #include "raft/internal.h"
+#include "raft/meeting.h"
 #include "raft/packed.h"
 #include "raft/wire.h"
 
@@ -69,6 +71,8 @@ static bool send_entries(struct member *member, struct raft_message *message) {
 bool transport_send(struct consensus *consensus, const struct raft_message *whole) {
     struct raft_message message = *whole;
     bool has_entries = message.type == RAFT_APPEND_ENTRIES;
+    if (message.type == RAFT_REQUEST_VOTE && meeting_forbids_lead(consensus))
+        return false;
     if (has_entries)
         message.append_entries.n_entries = count_entries_that_fit(&message.append_entries);
     struct member *member = member_named(consensus, message.server_address);
@@ -102,6 +106,11 @@ static bool from_leader(const struct raft_message *message) {
     return message->type == RAFT_APPEND_ENTRIES || message->type == RAFT_INSTALL_SNAPSHOT;
 }
 
+/* Where libraft takes the log of the follower to end. */
+static raft_index end_of_rejection(const struct raft_append_entries_result *result) {
+    return result->last_log_index < result->rejected ? result->last_log_index : result->rejected - 1;
+}
+
 /* Why libraft must not see the message; "" = without a notice, NULL = it may. libraft asserts that nobody else leads in
  * its own term, and it crashes when a snapshot arrives while it writes one. */
 static const char *message_fault(const struct consensus *consensus, const struct raft_message *message) {
@@ -115,6 +124,10 @@ static const char *message_fault(const struct consensus *consensus, const struct
         term > raft->current_term + 1)
         return "a vote in a term without a candidate";
     if (message->type == RAFT_INSTALL_SNAPSHOT && consensus->storage.snapshots_writing > 0)
+        return "";
+    if (message->type == RAFT_APPEND_ENTRIES_RESULT && term == raft->current_term &&
+        message->append_entries_result.rejected != 0 &&
+        conflicts_with_confirmed(consensus, message->server_id, end_of_rejection(&message->append_entries_result)))
         return "";
     if (storage_is_behind(consensus, time_now()))
         return "";
@@ -182,6 +195,8 @@ static status message_check(const struct consensus *consensus, const struct memb
         if (entry->type == RAFT_COMMAND && !packed_open(entry->buf.base, entry->buf.len, &bytes, &length))
             return error_set(error, "a command with a wrong checksum");
     }
+    if (consensus->engine.started && conflicts_with_committed(consensus, message))
+        return error_set(error, "its Raft log contradicts entries that are committed here");
     if (message->type != RAFT_INSTALL_SNAPSHOT)
         return OK;
     if (!packed_open(install->data.base, install->data.len, &bytes, &length))

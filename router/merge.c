@@ -53,7 +53,14 @@ bool merge_hear(struct merge *merge, const Routes *news) {
 static bool is_fresh(const struct news *news) { return news->number != 0 && news->routes.fresh; }
 
 /* `ttorch recover` raises the epoch, so this also orders a cluster and the one that it was recovered from. */
+/* An operator has taken a `ttorch recover` back: `kept` continues, although `recovered` has the greater epoch. */
+static bool overrules(const Routes *kept, const Routes *recovered) {
+    return kept->replaced_cluster_id == recovered->cluster_id && kept->line > recovered->line;
+}
+
 static bool is_older(const Routes *a, const Routes *b) {
+    if (overrules(a, b) || overrules(b, a))
+        return overrules(b, a);
     return a->epoch != b->epoch ? a->epoch < b->epoch : a->index < b->index;
 }
 
@@ -76,7 +83,8 @@ static bool is_majority_fresh(const struct merge *merge, const Routes *newest) {
 
 static bool should_take(struct merge *merge, const Routes *newest, uint64_t now_ms) {
     bool is_other_cluster = newest->cluster_id != merge->routes.cluster_id;
-    if (merge->has_routes && is_other_cluster && newest->cluster_id == merge->routes.replaced_cluster_id)
+    if (merge->has_routes && is_other_cluster && newest->cluster_id == merge->routes.replaced_cluster_id &&
+        !overrules(newest, &merge->routes))
         return false; /* its commits are lost, even while no member of the recovered cluster answers */
     if (!merge->has_routes || !is_older(newest, &merge->routes) || (is_other_cluster && merge->is_stored))
         return true;

@@ -111,6 +111,7 @@ struct cluster_status *status_decode(json_t *json) {
         .max_loss_bytes = number_of(json, "max_loss_bytes"),
         .possible_loss_bytes = number_of(json, "possible_loss_bytes"),
         .fresh = flag_of(json, "fresh"),
+        .side = json_object_get(json, "side"),
         .stranded = flag_of(json, "stranded"),
         .open = flag_of(json, "open"),
         .sealed = flag_of(json, "sealed"),

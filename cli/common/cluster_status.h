@@ -19,6 +19,7 @@ struct cluster_status {
     int64_t protocol, index, term, epoch, timeline, newest_timeline, time_ms, since_ms, lease_ms, standbys_needed,
         commits_wait_ms, max_loss_bytes, possible_loss_bytes;
     bool fresh, stranded, open, sealed, restoring, released, unclaimed, lease_ended, degraded, weakened, own_archive;
+    const json_t *side; /* NULL from a release before 0.5.0 */
     bool remote_votes, raft_log_lost, file_damaged;
     bool lacks_vote; /* `voter` is false */
     const json_t *backup, *paused, *takeover, *switchover, *failover, *quick, *jobs, *rules, *conditions, *publishing;

@@ -52,6 +52,8 @@ static void print_headline(FILE *out, const struct cluster_status *cluster, bool
         return;
     }
     text_coloured(out, colours, BOLD, name);
+    if (flag_of(cluster->side, "independent"))
+        fputs(" (independent copy)", out);
     fprintf(out, "%sepoch %lld%s", separator, (long long)cluster->epoch, separator);
     print_primary(out, cluster, colours);
     fputs(separator, out);

@@ -38,7 +38,7 @@ static int print_why_not(const struct cluster_status *cluster, const char *name)
 static int print_why(const struct cluster_status *cluster) {
     const json_t *takeover = cluster->takeover;
     const char *by = text_of(takeover, "by"), *leader = cluster->leader;
-    if (cluster->raft_log_lost)
+    if (cluster->raft_log_lost || flag_of(cluster->side, "diverged"))
         printf("%s: %s\n", cluster->self, cluster->waiting);
     else if (cluster->following != NULL)
         printf("There is no primary yet: %s.\n", text_of(cluster->following, "text"));

@@ -4,6 +4,7 @@
 #include "cli/common/ask.h"
 #include "cli/common/status_table.h"
 #include "cli/common/text.h"
+#include "cli/sites/recover_side.h"
 #include "cli/sites/recover_site.h"
 #include "model/topology.h"
 
@@ -53,13 +54,17 @@ static int follow(struct follower *follower, const char *old_id) {
     fprintf(
         stderr,
         "ttorch: no primary within %g s: %s\nhint: ttorchd keeps trying. To see the progress, run \"ttorch status\".\n",
-        given.timeout, own != NULL ? own->waiting : "it does not answer");
+        given.timeout, recover_find_delay(own));
     return EXIT_FAILED;
 }
 
 static const struct option options[] = {
     {"--yes", OPTION_FLAG, NULL, "do not ask for confirmation", &given.yes, .letter = 'y'},
     {"--dry-run", OPTION_FLAG, NULL, "show the plan, and change nothing", &given.dry_run},
+    {"--independent", OPTION_FLAG, NULL,
+     "make a cloned host or a drill site a cluster of its own, which leaves the original alone", &given.independent},
+    {"--keep-this-side", OPTION_FLAG, NULL,
+     "on a member that has stopped for another side: continue, and stop that side", &given.keep_this_side},
     {"--json", OPTION_FLAG, NULL, "print JSON; needs --yes or --dry-run", &given.json},
     {"--timeout", OPTION_SECONDS, "SECONDS", "how long to wait for the primary and its followers", &given.timeout},
     {0}};
@@ -68,9 +73,16 @@ static int run(void) {
     struct client client;
     if (given.json && !given.yes && !given.dry_run)
         return program_complain(&verb_recover, "--json needs --yes or --dry-run");
+    if (given.independent && given.keep_this_side)
+        return program_complain(&verb_recover, "use either --independent or --keep-this-side");
     auto_status *own = ask_status(&client);
     if (own == NULL)
         return EXIT_FAILED;
+    if (given.independent)
+        return recover_independently(&client, &given);
+    if ((flag_of(own->json, "replaced") && own->side != NULL) ||
+        (given.keep_this_side && !flag_of(own->side, "diverged")))
+        return recover_stopped_side(&client, own, &given);
     if (json_is_object(json_object_get(own->json, "recovery")))
         return recover_site(&client, &given);
     if (!own->stranded) {

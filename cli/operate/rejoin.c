@@ -13,8 +13,20 @@ static struct {
     double timeout;
 } given = {.timeout = 60};
 
+/* It runs with a history of its own, or has stopped with one. */
+static bool gives_history_up(const struct cluster_status *own) {
+    if (own->raft_log_lost)
+        return strcmp(text_of(own->side, "stop"), "diverged") == 0;
+    return flag_of(own->side, "diverged") || (flag_of(own->side, "independent") && !own->file_damaged);
+}
+
 static void print_plan(const struct cluster_status *own) {
-    if (rejoin_site_is_due(own))
+    if (gives_history_up(own))
+        printf("%s gives up its own history, and rejoins the %s cluster. Its PostgreSQL stops, and is rewound or "
+               "cloned.\nCommits that only this side has made are then gone from its database. If you need them, copy "
+               "PostgreSQL's data\ndirectory first. ",
+               own->self, flag_of(own->side, "independent") ? "original" : "rest of the");
+    else if (rejoin_site_is_due(own))
         rejoin_site_print_plan(own);
     else if (own->raft_log_lost)
         printf("%s cannot use its Raft log:\n  %s\n\nThis moves the log to raft/damaged in data_directory, and %s "
@@ -29,11 +41,14 @@ static void print_plan(const struct cluster_status *own) {
 }
 
 static char former_cluster_id[TEXT_MAX];
+static bool ends_independence;
 
 /* True once the member takes part again and knows the present state of the cluster. */
 static bool is_back(const struct cluster_status *own) {
     if (flag_of(json_object_get(own->json, "recovery"), "has_rival")) /* the rest of its site can still be one */
         return own->fresh && strcmp(own->cluster_id, former_cluster_id) != 0;
+    if (ends_independence && flag_of(own->side, "independent"))
+        return false;
     return !own->raft_log_lost && own->fresh && *own->waiting == '\0';
 }
 
@@ -111,7 +126,9 @@ static const struct option options[] = {
 static int carry_out(const struct client *client, const struct cluster_status *own, json_t *result) {
     struct follower follower = {client, time_now(), given.timeout};
     struct error error;
-    bool lost = own->raft_log_lost, too_early = !lost && !own->fresh; /* then `follow` asks again */
+    bool lost = own->raft_log_lost || gives_history_up(own),
+         too_early = !lost && !own->fresh; /* then `follow` asks again */
+    ends_independence = gives_history_up(own) && !own->raft_log_lost;
     bool whole_site = rejoin_site_is_due(own);
     snprintf(former_cluster_id, sizeof former_cluster_id, "%s", own->cluster_id);
     if (lost || !whole_site) {
@@ -133,7 +150,7 @@ static int run(void) {
     auto_status *own = ask_status(&client);
     if (own == NULL)
         return EXIT_FAILED;
-    if (!own->raft_log_lost && !own->file_damaged && !rejoin_site_is_due(own))
+    if (!own->raft_log_lost && !own->file_damaged && !rejoin_site_is_due(own) && !gives_history_up(own))
         return rejoin_site_refuse(own);
     json_auto_t *result = json_pack("{s:s, s:b}", "member", own->self, "whole_site", rejoin_site_is_due(own));
     if (!given.json && (given.dry_run || !given.yes))

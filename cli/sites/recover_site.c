@@ -161,6 +161,12 @@ static void print_plan(FILE *out, const struct cluster_status *own) {
 
 /* ---- carrying it out ---- */
 
+const char *recover_find_delay(const struct cluster_status *own) {
+    if (own == NULL)
+        return "ttorchd does not answer";
+    return *own->waiting != '\0' ? own->waiting : following_state(own, own->self);
+}
+
 /* A daemon that begins anew first applies its old log, and meanwhile names primaries of the old cluster. */
 static bool is_recovered(const struct cluster_status *own, const char *old_id) {
     const char *id = text_of(recovery_of(own), "cluster_id");

@@ -3,9 +3,11 @@
 #include "cli/common/ask.h"
 
 struct recover_options {
-    bool yes, dry_run, json;
+    bool yes, dry_run, json, independent, keep_this_side;
     double timeout;
 };
 
 /* Returns the exit status. */
 int recover_site(const struct client *client, const struct recover_options *options);
+/* What a cluster without a primary waits for. `own` may be NULL. */
+const char *recover_find_delay(const struct cluster_status *own);

@@ -143,12 +143,22 @@ static const char *find_obstacle(const struct daemon *daemon, const struct conse
     return "";
 }
 
+/* NULL unless that peer has reported just now. */
+static const struct heard *find_report(const struct daemon *daemon, unsigned index) {
+    const struct heard *heard = &survey.heard[index];
+    const struct peer *peer = peers_get(daemon->peers, index);
+    bool is_current = heard->at != 0 && time_now() <= heard->at + REPORT_AGE && peer->up &&
+                      strcmp(peer->address.name, heard->name) == 0;
+    return is_current ? heard : NULL;
+}
+
 /* The timeline of a server that ran by hand says nothing about the commits that it has. Only its fork does. */
-static void give_way_to_others(const struct daemon *daemon, Position fork, Survivor *report) {
+static Position known_end(const Survivor *report) { return report->ran_by_hand ? report->fork : report->end; }
+
+static void give_way_to_others(const struct daemon *daemon, Survivor *report) {
     for (unsigned i = 0; i < survey.heard_count && report->reason[0] == '\0'; i++) {
-        const struct heard *heard = &survey.heard[i];
-        if (heard->at != 0 && time_now() <= heard->at + REPORT_AGE && peers_get(daemon->peers, i)->up &&
-            position_compare(heard->report.end, fork) > 0)
+        const struct heard *heard = find_report(daemon, i);
+        if (heard != NULL && position_compare(known_end(&heard->report), report->fork) > 0)
             snprintf(report->reason, sizeof report->reason,
                      "it ran outside of ttorch, and may lack commits that %s has (to choose it anyway, stop ttorchd on "
                      "%s)",
@@ -168,8 +178,10 @@ static void add_wal(const struct daemon *daemon, Survivor *report) {
     report->end = found.end;
     report->commit_lsn = found.commit_lsn;
     report->commit_us = found.commit_us;
-    if (!report->is_reading && ((facts->doubted && !facts->only_fetched) || fork.lsn != 0))
-        give_way_to_others(daemon, fork, report);
+    report->fork = fork;
+    report->ran_by_hand = !report->is_reading && ((facts->doubted && !facts->only_fetched) || fork.lsn != 0);
+    if (report->ran_by_hand)
+        give_way_to_others(daemon, report);
 }
 
 static void make_report(struct daemon *daemon, struct consensus_status *ret_consensus, Survivor *ret_report) {
@@ -182,7 +194,7 @@ static void make_report(struct daemon *daemon, struct consensus_status *ret_cons
                              .priority = self != NULL ? self->priority : 0,
                              .applied_index = ret_consensus->last_stored};
     memcpy(ret_report->site, survey.site, sizeof ret_report->site);
-    if (ret_report->has_majority || !survey.has_sites || ret_consensus->lost) {
+    if (ret_report->has_majority || ret_consensus->cluster_id == 0 || ret_consensus->lost) {
         wal_reader_forget();
     } else if (ret_report->silent_ms < SILENT_AFTER / NSEC_PER_MSEC) {
         ret_report->is_reading = true; /* an ordinary start finds a majority before that */
@@ -205,7 +217,7 @@ void survey_tick(struct daemon *daemon) {
     if (daemon->ending)
         return;
     learn_site(daemon);
-    if (!survey.has_sites || now < survey.reported_at + REPORT_EVERY)
+    if (now < survey.reported_at + REPORT_EVERY)
         return;
     survey.reported_at = now;
     make_report(daemon, &consensus, &message.body.survivor);
@@ -253,10 +265,9 @@ const struct recovery *survey_plan(struct daemon *daemon) {
     recovery.has_rival = consensus.has_rival;
     recovery.count = 1;
     for (unsigned i = 0; i < survey.heard_count && !self->report.has_majority; i++) {
-        const struct heard *heard = &survey.heard[i];
+        const struct heard *heard = find_report(daemon, i);
         const struct peer *peer = peers_get(daemon->peers, i);
-        if (heard->at == 0 || time_now() > heard->at + REPORT_AGE || !peer->up ||
-            strcmp(peer->address.name, heard->name) != 0)
+        if (heard == NULL)
             continue;
         struct recovery_member *member = &recovery.members[recovery.count++];
         *member = (struct recovery_member){.is_observer = peer->address.observer, .report = heard->report};
@@ -264,6 +275,10 @@ const struct recovery *survey_plan(struct daemon *daemon) {
         member->report.silent_ms += msec_between(heard->at, time_now());
     }
     recovery_plan(&recovery);
+    if (consensus.is_refused && !is_observer) {
+        recovery.state = RECOVERY_REFUSED;
+        snprintf(recovery.refusal, sizeof recovery.refusal, "%s", consensus.waiting);
+    }
     if (follows && !self->report.has_majority) {
         recovery.state = RECOVERY_REFUSED;
         snprintf(recovery.refusal, sizeof recovery.refusal, SOURCE_NO_RECOVERY_WORDS);
@@ -271,7 +286,34 @@ const struct recovery *survey_plan(struct daemon *daemon) {
     return &recovery;
 }
 
+status survey_check_alone(struct daemon *daemon, bool compares_wal, struct error *error) {
+    struct consensus_status consensus;
+    Survivor own;
+    make_report(daemon, &consensus, &own);
+    for (unsigned i = 0; i < survey.heard_count; i++) {
+        const struct heard *heard = find_report(daemon, i);
+        if (heard == NULL)
+            continue;
+        if (heard->report.has_majority)
+            return error_set(error, RECOVERY_HAS_MAJORITY, heard->name, daemon->config->member);
+        bool may_continue = heard->report.reason[0] == '\0' && !peers_get(daemon->peers, i)->address.observer;
+        Position own_end = own.fork.lsn != 0 ? own.fork : own.end;
+        if (compares_wal && may_continue && !own.is_reading && position_compare(known_end(&heard->report), own_end) > 0)
+            return error_set(error, "%s has more WAL; run \"ttorch recover\" there", heard->name);
+    }
+    return OK;
+}
+
 /* ---- the order ---- */
+
+void survey_take_site(struct daemon *daemon) {
+    survey_forget_order();
+    for (unsigned i = 0; i < survey.heard_count && survey.has_sites; i++) {
+        const struct heard *heard = find_report(daemon, i);
+        if (heard != NULL && strcmp(heard->report.site, survey.site) == 0)
+            memcpy(taken_order.names[taken_order.names_count++], heard->name, sizeof heard->name);
+    }
+}
 
 static status check_ready(const struct recovery *plan, struct error *error) {
     if (plan == NULL)
@@ -321,8 +363,10 @@ status survey_take_order(struct daemon *daemon, const char *from, const RecoverO
 
 void survey_fill_recover(const Topology *topology, Command *command) {
     Recover *recover = &command->body.recover;
-    recover->takes_site = topology_has_sites(topology);
-    if (!recover->takes_site)
+    const Member *survivor = topology_member(topology, recover->survivor.member);
+    recover->takes_site =
+        topology_has_sites(topology) || (survivor->priority == 0 && topology->protocol >= PROTOCOL_OF_GRANTS);
+    if (!topology_has_sites(topology))
         return;
     recover->known_lsn = taken_order.known_lsn;
     for (unsigned i = 0; i < taken_order.names_count; i++) {
@@ -330,7 +374,6 @@ void survey_fill_recover(const Topology *topology, Command *command) {
         if (member != NULL)
             followers_add(recover->followers.bytes, &recover->followers.size, member);
     }
-    const Member *survivor = topology_member(topology, recover->survivor.member);
     command_set_reason(command,
                        "%s continues at site %s at an operator's request; data that it had not received is lost",
                        survivor->name, site_name(survivor->site));

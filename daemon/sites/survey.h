@@ -1,4 +1,4 @@
-/* While a member of a cluster with sites has no majority, it tells all members that it reaches how much WAL it has. So
+/* While a member has no majority, it tells all members that it reaches how much WAL it has. So
  * each of them has the plan of `ttorch recover` (model/sites/recovery.h), and can order the chosen member to begin.
  *
  * A restarted daemon learns the replicated state only from a majority. So it keeps its site in the file `site`. */
@@ -12,6 +12,12 @@ void survey_tick(struct daemon *daemon);
 void survey_hear(struct daemon *daemon, const char *from, const Survivor *report);
 /* The plan, which is valid until the next call. NULL on a full member of a cluster without sites. */
 const struct recovery *survey_plan(struct daemon *daemon);
+
+/* For a recovery without a plan. Fails if another member has contact with a majority, or, with `compares_wal`, if it
+ * could continue with more WAL. */
+status survey_check_alone(struct daemon *daemon, bool compares_wal, struct error *error) must_check;
+/* For an independent copy: the members of this site that answer are its followers. */
+void survey_take_site(struct daemon *daemon);
 
 /* An operator has confirmed a plan. Fails unless it still stands. Else it sends the order to the chosen member, which
  * can be this one. */

@@ -103,8 +103,7 @@ static enum recovery_state judge(struct recovery *recovery) {
         return wait_for(recovery, &self->report);
     EACH_MEMBER(recovery) {
         if (at->report.has_majority)
-            return refuse(recovery, "%s has contact with a majority of the voters; repair the network of %s", at->name,
-                          self->name);
+            return refuse(recovery, RECOVERY_HAS_MAJORITY, at->name, self->name);
         if (at->report.is_reading && self->report.silent_ms < READ_PATIENCE_MS)
             return RECOVERY_WAITS;
     }

@@ -7,6 +7,8 @@
 
 #define RECOVERY_AFTER_MS 10000 /* without a majority; a shorter fault is no disaster */
 
+#define RECOVERY_HAS_MAJORITY "%s has contact with a majority of the voters; repair the network of %s"
+
 enum recovery_state {
     RECOVERY_NEEDLESS, /* this member hears a majority */
     RECOVERY_WAITS,    /* for `wait_ms`, or for a member to read its WAL */

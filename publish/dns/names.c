@@ -38,7 +38,7 @@ static void add_to_groups(struct dns_names *names, const struct view *view, cons
 static void fill_names(const struct view *view, uint64_t max_lag_bytes, struct dns_names *ret_names) {
     const Topology *topology = view->topology;
     ret_names->cluster_id = topology->cluster_id;
-    ret_names->replaced_cluster_id = view->history != NULL ? view->history->replaced_cluster_id : 0;
+    ret_names->replaced_cluster_id = view_replaced_cluster(view);
     ret_names->epoch = topology->epoch;
     ret_names->index = topology->index;
     for (unsigned i = 0; i < topology->members_count; i++) {

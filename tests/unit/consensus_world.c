@@ -18,6 +18,7 @@ static uv_timer_t waker;
 struct node nodes[MEMBERS];
 struct peer_address addresses[MEMBERS];
 static char base[64];
+static struct consensus_status at_stop[MEMBERS]; /* for the mark, which the daemon stores */
 struct consensus_shared_line lines[2] = {{"cluster", "test", "/etc/ttorch/ttorch.yaml", 1},
                                          {"durability", "quorum", "/etc/ttorch/ttorch.yaml", 5}};
 
@@ -162,6 +163,27 @@ static void on_lost(void *user, const char *why) {
     snprintf(node->lost, sizeof node->lost, "%s", why);
 }
 
+static bool on_follow(void *user, const char *why) {
+    struct node *node = user;
+    snprintf(node->follows, sizeof node->follows, "%s", why);
+    return true;
+}
+
+static struct consensus_record find_record(void *user, const char *name) {
+    (void)user;
+    for (unsigned i = 0; i < members; i++)
+        if (strcmp(addresses[i].name, name) == 0)
+            return (struct consensus_record){.host = addresses[i].host, .port = addresses[i].port};
+    return (struct consensus_record){0};
+}
+
+static uint64_t serves_since_ms(void *user) { return ((struct node *)user)->serves_since_ms; }
+
+static void on_reopen(void *user, const char *why) {
+    (void)why;
+    ((struct node *)user)->must_reopen = true;
+}
+
 static void on_message(void *user, const char *from, const uint8_t *bytes, size_t length) {
     struct node *node = user;
     assert_memory_equal(bytes, "hello", 5);
@@ -203,6 +225,10 @@ const struct consensus_callbacks callbacks = {.check = on_check,
                                               .configured = on_configured,
                                               .removed = on_removed,
                                               .recovered = on_recovered,
+                                              .follow = on_follow,
+                                              .find_record = find_record,
+                                              .serves_since_ms = serves_since_ms,
+                                              .reopen = on_reopen,
                                               .lost = on_lost,
                                               .notice = on_notice,
                                               .fatal = on_fatal};
@@ -278,7 +304,10 @@ status node_open_as(unsigned i, unsigned self, struct error *error) {
                                              .heartbeat_ms = heartbeat_ms,
                                              .election_ms = 3 * heartbeat_ms,
                                              .freshness_ms = 200,
-                                             .protocol = protocol};
+                                             .protocol = protocol,
+                                             .mark = at_stop[i].mark,
+                                             .mark_cluster_id = at_stop[i].cluster_id,
+                                             .mark_raft_id = at_stop[i].raft_id};
     if (peers_open(&node->peers, &loop, &config, &peers_callbacks, node, error) != OK)
         return FAILED;
     return consensus_open(&node->consensus, &loop, node->peers, &node->config, &callbacks, node, error);
@@ -300,6 +329,7 @@ void node_stop(unsigned i) {
         return;
     consensus_start_noted(node->consensus); /* as the daemon does once it has caught up */
     assert_string_equal(node->fatal, "");
+    at_stop[i] = status_of(i);
     node->open = 2;
     consensus_close(node->consensus, on_closed, node);
     peers_close(node->peers, on_closed, node);
@@ -480,6 +510,7 @@ bool is_all_up(void *user) {
 
 void in_directory_of(unsigned i, const char *script) {
     char command[600];
+    at_stop[i].mark.index = 0;
     snprintf(command, sizeof command, "cd %s && %s", nodes[i].directory, script);
     assert_int_equal(system(command), 0);
 }

@@ -35,6 +35,9 @@ struct node {
     unsigned open; /* while it closes: parts that have not closed yet */
     enum consensus_role role;
     char leader[32];
+    char follows[512]; /* why it was told to rejoin by itself */
+    bool must_reopen;
+    uint64_t serves_since_ms;
     nsec applied_at;
     unsigned applied[TRACKED_MAX]; /* how often each tracked command was applied */
 };

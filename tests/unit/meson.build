@@ -168,6 +168,7 @@ unit_tests = {
   'raft/test_consensus_strangers': [consensus_world_dep],
   'raft/test_raft_failures': [raft_failures_dep],
   'raft/test_hello': [consensus_world_dep, nanopb_dep, declare_dependency(sources: consensus_pb[1])],
+  'raft/test_meeting': [consensus_world_dep, nanopb_dep, declare_dependency(sources: consensus_pb[1])],
   'raft/test_feed': [consensus_world_dep, nanopb_dep, declare_dependency(sources: consensus_pb[1])],
   'raft/test_long_links': [consensus_world_dep, nanopb_dep, declare_dependency(sources: consensus_pb[1])],
   'raft/test_disk_queue': [consensus_world_dep, nanopb_dep, declare_dependency(sources: consensus_pb[1])],

@@ -3,6 +3,7 @@ import pytest
 
 import byhand
 from cluster import postgres_programs
+from machines import wait_shown, wait_side
 from two_sites import TwoSites
 from waiting import REPLAYS
 
@@ -30,26 +31,28 @@ def test_a_promoted_standby_is_passed_over_and_a_second_recovery_is_given_up(of_
     said = west.ttorch("recover", "--yes", timeout=90)
     assert "m3 is the primary" in said and "it ran outside of ttorch" in said and "have priority 0" in said, said
     assert "Subscriptions into this cluster" in said and "did not wait for a standby" not in west.ttorch("history")
-    west.ttorch("member", "set", west.name, "--priority", "100")  # its lease ends while it is frozen
+    west.ttorch("member", "set", west.name, "--priority", "100")  # it has to open another epoch
     west.query("SET synchronous_commit = local; INSERT INTO events SELECT 'west' FROM generate_series(1, 5000)")
 
     promoted.kill_everything()
-    with west.frozen():
-        east.start()
-        cluster.wait(east.status, 30, "m1 answers")
-        east.ttorch("recover", "--yes", timeout=90)
-        east.query("SET synchronous_commit = local; INSERT INTO events VALUES ('east')")
-        other.start()
-        witness.start()
-        cluster.wait(lambda: (other.status() or {}).get("replaced"), 30, "m2 is left behind")
-        assert "ttorch member add" in other.ttorch("status", check=False).stdout
-        other.ttorch("rejoin", "--yes", timeout=90)
-        assert "knows no member of site east that needs" in other.ttorch("rejoin", "--yes", check=False).stderr
-        cluster.wait(lambda: other.query("SELECT count(*) FROM events") == 2, 60, "m2 follows m1", despite=REPLAYS)
-    for member in east, west:
-        cluster.wait(lambda member=member: "has made two clusters" in member.ttorch("status", check=False).stdout, 30,
-                     f"{member} tells of the other cluster")
-    assert "gives up the cluster of m1" in east.ttorch("rejoin", "--dry-run")
+    west.kill_everything()
+    east.start()
+    cluster.wait(east.status, 30, "m1 answers")
+    east.ttorch("recover", "--yes", timeout=90)
+    east.query("SET synchronous_commit = local; INSERT INTO events VALUES ('east')")
+    other.start()
+    witness.start()
+    cluster.wait(lambda: (other.status() or {}).get("replaced"), 30, "m2 is left behind")
+    assert "ttorch member add" in other.ttorch("status", check=False).stdout
+    other.ttorch("rejoin", "--yes", timeout=90)
+    assert "knows no member of site east that needs" in other.ttorch("rejoin", "--yes", check=False).stderr
+    cluster.wait(lambda: other.query("SELECT count(*) FROM events") == 2, 60, "m2 follows m1", despite=REPLAYS)
+    west.start()
+    wait_side(west, stop="replaced")  # the other side has a primary
+    wait_shown(west, "has made two clusters")
+    wait_shown(east, "m3 has another history")
+    west.ttorch("recover", "--keep-this-side", "--yes", timeout=90)
+    wait_side(east, stop="replaced")
     east.ttorch("rejoin", "--yes", timeout=90)
     west.query("SET synchronous_commit = local; INSERT INTO events VALUES ('later')")
     rows = "SELECT json_object_agg(name, count) FROM (SELECT name, count(*) FROM events GROUP BY name) AS counts"

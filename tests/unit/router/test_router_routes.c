@@ -193,6 +193,23 @@ static void test_routes_never_return_to_a_replaced_cluster(void **state) {
     assert_string_equal(merge.routes.primary, "m3");
 }
 
+static void test_routes_return_to_a_cluster_that_an_operator_has_kept(void **state) {
+    Routes recovered = make_routes((struct told){"m3", "m3", 102, 20, .cluster_id = 2});
+    Routes kept = make_routes((struct told){"m1", "m1", 2, 12, .cluster_id = 1});
+    (void)state;
+    recovered.replaced_cluster_id = recovered.line = 1;
+    kept.replaced_cluster_id = kept.line = 2;
+    merge_hear(&merge, &recovered);
+    pass(0);
+    merge_hear(&merge, &kept);
+    pass(0);
+    assert_string_equal(merge.routes.primary, "m1");
+    merge_hear(&merge, &recovered);
+    pass(0);
+    pass(MERGE_GO_BACK_MS);
+    assert_string_equal(merge.routes.primary, "m1");
+}
+
 /* ---- choosing ---- */
 
 static void apply(struct told told) {
@@ -332,6 +349,7 @@ int main(void) {
         TEST(test_stored_routes_yield_to_another_cluster_but_not_to_a_late_member),
         TEST(test_routes_follow_a_cluster_that_was_restored_from_images),
         TEST(test_routes_never_return_to_a_replaced_cluster),
+        TEST(test_routes_return_to_a_cluster_that_an_operator_has_kept),
         TEST(test_choice_by_routes),
         TEST(test_readers_go_to_the_fewest_and_take_turns),
         TEST(test_readers_avoid_servers_in_trouble),

@@ -1,0 +1,107 @@
+#include "cli/sites/recover_side.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "cli/common/text.h"
+#include "cli/sites/following.h"
+
+#define CUT_WAIT_S 15 /* ttorchd takes a majority for lost after 10 s */
+
+static int print_primary(const struct follower *follower, const struct cluster_status *own, bool as_json) {
+    char duration[TEXT_MAX];
+    uint64_t after_ms = msec_between(follower->began, time_now());
+    json_auto_t *result = json_pack("{s:s, s:I, s:I}", "primary", own->primary, "epoch", (json_int_t)own->epoch,
+                                    "after_ms", (json_int_t)after_ms);
+    if (as_json)
+        cli_print_json(result);
+    else
+        printf("%s is the primary since epoch %lld, after %s.\n", own->primary, (long long)own->epoch,
+               text_duration(after_ms, duration));
+    return EXIT_DONE;
+}
+
+/* The daemon first applies its old log, which names a primary that no longer runs. */
+static int await_primary(const struct client *client, const struct recover_options *options) {
+    struct follower follower = {client, time_now(), options->timeout};
+    auto_status *own = NULL;
+    while (follow_next(&follower, &own))
+        if (flag_of(own->side, "serves") && own->fresh && status_admits_clients(own) &&
+            flag_of(own->side, "independent") >= options->independent)
+            return print_primary(&follower, own, options->json);
+    return cli_fail("ttorchd keeps trying. To see the progress, run \"ttorch status\".", "no primary within %g s: %s",
+                    options->timeout, recover_find_delay(own));
+}
+
+static int carry_out(const struct client *client, const struct cluster_status *own,
+                     const struct recover_options *options) {
+    json_auto_t *result = json_pack("{s:{s:s, s:b, s:b}}", "plan", "member", own->self, "independent",
+                                    options->independent, "keep_this_side", !options->independent);
+    if (options->dry_run && options->json)
+        cli_print_json(result);
+    if (options->dry_run)
+        return EXIT_DONE;
+    if (!options->yes && !cli_confirmed())
+        return EXIT_FAILED;
+    json_t *body =
+        json_pack("{s:b, s:b}", "independent", options->independent, "keep_this_side", options->keep_this_side);
+    return cli_post(client, "/v1/recover", body) == EXIT_DONE ? await_primary(client, options) : EXIT_FAILED;
+}
+
+static void print_return(const struct cluster_status *own) {
+    if (strcmp(text_of(own->side, "stop"), "replaced") == 0)
+        printf("The cluster of %s resumes with its own data, and chooses a primary as after a restart. It needs a "
+               "majority\nof its voters that have not rejoined the other side.\n",
+               own->self);
+    else
+        printf("%s continues alone, as a new cluster with its present data. If another member of this side has more "
+               "WAL,\nrun this command there instead.\n",
+               own->self);
+    printf("The other side %s. Its members stop as soon as they reach this one.\n"
+           "Every commit that it has made since the two sides parted is given up. Its hosts keep their data until you "
+           "run\n\"ttorch rejoin\" there.\n",
+           flag_of(own->side, "refused") ? "answers, and has a majority"
+                                         : "has no majority that answers, but it may still accept writes");
+}
+
+int recover_stopped_side(const struct client *client, const struct cluster_status *own,
+                         const struct recover_options *options) {
+    if (!flag_of(own->json, "replaced") || own->side == NULL)
+        return cli_fail("Run this command on a member of the side that has stopped.",
+                        "%s has not stopped for another side; nothing was changed", own->self);
+    if (strcmp(text_of(own->side, "stop"), "copy") == 0 || (flag_of(own->side, "refused") && !options->keep_this_side))
+        return cli_fail("", "%s", own->waiting);
+    if (!options->json)
+        print_return(own);
+    return carry_out(client, own, options);
+}
+
+static void print_independence(const struct cluster_status *own) {
+    bool has_sites = json_is_object(json_object_get(own->json, "recovery"));
+    printf("%s becomes the primary of an independent copy of the cluster, with its present data.%s\n"
+           "The original cluster does not stop for it. The copy does not write to the repository of the backups, "
+           "serves no\n"
+           "routers, changes no DNS records or poolers, runs no hook or subscription, and sends no alerts.\n"
+           "Clients and load balancers that list its hosts directly can still find its primary: keep them away.\n",
+           own->self, has_sites ? " The members of its site that answer follow it." : "");
+}
+
+int recover_independently(const struct client *client, const struct recover_options *options) {
+    struct follower follower = {client, time_now(), CUT_WAIT_S};
+    auto_status *own = NULL;
+    while (follow_next(&follower, &own)) {
+        if (own->side == NULL)
+            return cli_fail("Restart it after the upgrade.", "this ttorchd is too old for --independent");
+        if (flag_of(own->side, "independent"))
+            return cli_fail("", "%s already belongs to an independent copy; nothing was changed", own->self);
+        if (!flag_of(own->side, "apart"))
+            continue;
+        if (!options->json)
+            print_independence(own);
+        return carry_out(client, own, options);
+    }
+    if (own == NULL)
+        return cli_failed(&follower.error);
+    return cli_fail("For a drill, first cut the link to the other site.",
+                    "%s still takes part in its cluster; nothing was changed", own->self);
+}

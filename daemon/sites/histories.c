@@ -1,0 +1,135 @@
+#include "daemon/sites/histories.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/file.h"
+#include "base/log.h"
+#include "base/path.h"
+#include "base/str.h"
+#include "config/marks.h"
+#include "daemon/late_file.h"
+#include "model/backup_access.h"
+#include "model/sites/followers.h"
+
+#define MARK_FILE "%s/committed"
+
+/* ---- what raft/ asks ---- */
+
+struct consensus_record histories_find_record(void *user, const char *name) {
+    const Topology *topology = &((const struct daemon *)user)->replica.topology;
+    const Member *member = topology_member_named(topology, name);
+    if (member == NULL)
+        return (struct consensus_record){0};
+    const Peer *peer = topology_peer(topology, member->id);
+    return (struct consensus_record){.raft_id = member->raft_id,
+                                     .start_id = member->start_id,
+                                     .start_count = member->start_count,
+                                     .is_left_behind = member_is_left_behind(member),
+                                     .host = peer != NULL ? peer->peer_host : NULL,
+                                     .port = peer != NULL ? (uint16_t)peer->peer_port : 0};
+}
+
+/* The state in a snapshot of a host is open too, so the primary must be heard to run. */
+uint64_t histories_serves_since_ms(void *user) {
+    const struct core *core = &((const struct daemon *)user)->core;
+    const Topology *topology = &core->topology;
+    if (!core->synced || !topology->open || topology->sealed ||
+        !core_has_heard(core, topology->primary.member, HEARD_AGE_SELDOM) ||
+        core_observation(core, topology->primary.member)->running_epoch != topology->epoch)
+        return 0;
+    for (unsigned i = core->history.entries_count; i-- > 0;)
+        if (core->history.entries[i].kind == HISTORY_OPENED)
+            return core->history.entries[i].wall_ms;
+    return 1; /* before all that the history remembers */
+}
+
+/* ---- the newest committed command ---- */
+
+void histories_read_mark(const struct config *config, struct consensus_config *consensus) {
+    char *text = NULL, *rest;
+    struct error error;
+    if (file_read_checked(&text, STR_FORMAT(MARK_FILE, config->data_directory), &error) != OK)
+        log_warning("ignoring the stored position in the Raft log: %s", error.text);
+    if (text == NULL)
+        return;
+    consensus->mark_cluster_id = strtoull(text, &rest, 16);
+    consensus->mark_raft_id = strtoull(rest, &rest, 16);
+    consensus->mark.index = strtoull(rest, &rest, 16);
+    consensus->mark.digest = (uint32_t)strtoul(rest, NULL, 16);
+    free(text);
+}
+
+void histories_store_mark(const struct daemon *daemon) {
+    static struct late_file file = LATE_FILE("could not store the position in the Raft log, so after a restart of "
+                                             "ttorchd this member may not notice hosts that were restored");
+    static struct consensus_mark stored;
+    struct consensus_status now;
+    consensus_status(daemon->consensus, &now);
+    if (now.mark.index == 0 || (now.mark.index == stored.index && now.mark.digest == stored.digest))
+        return;
+    stored = now.mark;
+    late_file_write(&file, STR_FORMAT(MARK_FILE, daemon->config->data_directory),
+                    STR_FORMAT("%" PRIx64 " %" PRIx64 " %" PRIx64 " %" PRIx32 "\n", now.cluster_id, now.raft_id,
+                               now.mark.index, now.mark.digest));
+}
+
+/* ---- an independent copy ---- */
+
+/* That file decides how PostgreSQL archives, until the replicated state replaces it. */
+static status make_repository_read_only(const struct config *config, struct error *error) {
+    const char *path = STR_FORMAT("%s/pgbackrest.conf", config->data_directory);
+    char *text = file_read(path), *changed = NULL;
+    if (text == NULL)
+        return file_exists(path) ? error_set(error, "could not read %s", path) : OK;
+    status result = asprintf(&changed, "%s" BACKUP_READ_ONLY_LINE, text) < 0 ? error_set(error, "out of memory")
+                                                                             : file_write(path, 0600, changed, error);
+    free(text);
+    free(changed);
+    return result;
+}
+
+status histories_note_independence(const struct daemon *daemon, struct error *error) {
+    struct consensus_status now;
+    consensus_status(daemon->consensus, &now);
+    if (now.is_independent && !mark_is_set(daemon->config, MARK_INDEPENDENT) &&
+        make_repository_read_only(daemon->config, error) != OK)
+        return FAILED;
+    return mark_set(daemon->config, MARK_INDEPENDENT, now.is_independent, error);
+}
+
+bool histories_is_parting(const struct daemon *daemon) {
+    struct consensus_status now;
+    consensus_status(daemon->consensus, &now);
+    return now.is_independent && now.cluster_id != daemon->core.topology.cluster_id;
+}
+
+/* A cluster of 0.3.0 knows no read-only repository, so this command disables its backups. */
+bool histories_protect_backups(const struct daemon *daemon, Command *command) {
+    const Topology *topology = &daemon->replica.topology;
+    const Backup *backup = &daemon->replica.history.backup;
+    if (!histories_is_parting(daemon) || backup->settings.size == 0 || backup_is_read_only(backup))
+        return false;
+    command->version = topology->protocol;
+    command->epoch = topology->epoch;
+    command->which_body = Command_set_backup_tag;
+    command->body.set_backup =
+        (Backup){.access = topology->protocol >= PROTOCOL_OF_GRANTS ? ACCESS_READ_ONLY : ACCESS_UNCHANGED};
+    command_set_reason(command, "this independent copy does not write to the repository of the original cluster");
+    return true;
+}
+
+/* ---- giving a history up ---- */
+
+/* A standby.signal without ttorch's text ends the custody: pgctl/host/custody.h. */
+status histories_leave(const struct config *config, struct error *error) {
+    const char *data = config->postgresql.data_directory;
+    if (!config_member_has_data(&config->members[config->self]))
+        return OK;
+    if (file_exists(STR_FORMAT("%s/ttorch.label", data)) &&
+        (file_write(STR_FORMAT("%s/standby.signal", data), 0600, "", error) != OK ||
+         path_remove(STR_FORMAT("%s/ttorch.writes", data), error) != OK))
+        return FAILED;
+    return path_remove(STR_FORMAT("%s/postgresql/pledge", config->data_directory), error);
+}

@@ -1,0 +1,22 @@
+/* The daemon's share in telling histories apart (raft/meeting.h), and in making a copy of a cluster independent. */
+#pragma once
+#include "daemon/internal.h"
+
+/* The callbacks `find_record` and `serves_since_ms` of raft/. */
+struct consensus_record histories_find_record(void *user, const char *name);
+uint64_t histories_serves_since_ms(void *user);
+
+/* A restarted member knows from this file which of its Raft entries were committed. */
+void histories_read_mark(const struct config *config, struct consensus_config *consensus);
+void histories_store_mark(const struct daemon *daemon);
+
+/* Sets or removes MARK_INDEPENDENT, as raft/ has it. Call it before any part opens that can reach production. */
+status histories_note_independence(const struct daemon *daemon, struct error *error) must_check;
+/* This copy is independent, and its replicated state is still that of the original. */
+bool histories_is_parting(const struct daemon *daemon);
+/* Fills in the command that keeps an independent copy from the original's repository; false if none is needed. */
+bool histories_protect_backups(const struct daemon *daemon, Command *command);
+
+/* Before a member rejoins from another history, whose epochs and timelines can have the same numbers: removes its
+ * pledge, and makes its data directory doubted, so that its WAL is compared by content. */
+status histories_leave(const struct config *config, struct error *error) must_check;

@@ -1,0 +1,151 @@
+"""Hosts that are reverted or cloned, drills, and recoveries that are taken back."""
+import pytest
+
+from machines import clone, power_off, revert, rows, snapshot, wait_shown, wait_side, write
+from two_sites import TwoSites
+
+pytestmark = pytest.mark.limit(300)
+
+
+@pytest.fixture(name="make_sites")
+def sites_of_this_test(of_file, limit):
+    def make(*shape, **options):
+        cluster = of_file(lambda: TwoSites(*shape, **options), TwoSites.start)
+        cluster.wait_redundant(90)
+        return cluster
+    return make
+
+
+def test_a_reverted_standby_repairs_itself_each_time(make_cluster):
+    cluster = make_cluster(3).bootstrap()
+    primary, coordinator = cluster.primary(), cluster.wait_coordinator()
+    machine = next(member for member in cluster.standbys() if member is not coordinator)
+    primary.ttorch("maintenance", machine.name, "--yes")
+    snapshot(machine)
+    primary.ttorch("maintenance", machine.name, "--end")
+    for name in "first", "second":
+        cluster.wait_redundant(60)
+        revert(machine)
+        write(primary, name, reaches=[machine])
+    cluster.wait_redundant(60)
+    assert "was restored to an older state" in primary.ttorch("history")
+
+
+def test_a_clone_cannot_stop_production_and_becomes_independent(make_cluster):
+    cluster = make_cluster(2, witness=True, postgresql={"parameters": {"archive_mode": "on"}}).bootstrap()
+    primary, (standby,) = cluster.primary(), cluster.standbys()
+    primary.ttorch("backup", "enable", "--yes", *cluster.repository(), timeout=120)
+    write(primary, "both", reaches=[standby])
+    epoch = cluster.epoch()
+    snapshot(standby)
+    with clone(standby) as copy:
+        wait_side(copy, stop="copy")
+        assert "ttorch recover --independent" in copy.ttorch("recover", "--yes", check=False).stderr
+        copy.ttorch("recover", "--independent", "--yes", timeout=90)
+        write(copy, "copy")
+        segment = copy.query("SELECT pg_walfile_name(pg_switch_wal())")
+        cluster.wait((copy.pgdata / f"pg_wal/archive_status/{segment}.done").exists, 60, "the copy has passed its WAL on")
+        assert not list(cluster.directory.glob(f"repository/archive/**/{segment[:8]}*"))
+        assert copy.ttorch("backup", "now", check=False).returncode == 1
+        assert copy.query("SHOW max_logical_replication_workers") == "0"
+        standby.kill_daemon()
+        write(primary, "production", reaches=[standby])
+        cluster.wait_redundant(60)
+        assert (rows(copy), rows(primary), cluster.epoch()) == (["both", "copy"], ["both", "production"], epoch)
+
+
+@pytest.mark.parametrize("keeps_later", [True, False])
+def test_a_reverted_site_waits_for_an_operator(make_sites, keeps_later):
+    cluster = make_sites(2, 1, witness=True)
+    first, second, west, witness = cluster.members
+    write(first, "both", reaches=[second, west])
+    snapshot(first, second, witness)
+    first.ttorch("switchover", "--yes")
+    cluster.wait_redundant(60)
+    write(second, "later", reaches=[west])
+    revert(first, second, witness)
+    for member in cluster.members:
+        wait_side(member, diverged=True, serves=False)
+    west.kill_daemon()
+    wait_shown(west, 'on m3, run "ttorch recover" to keep its data')
+    if keeps_later:
+        west.ttorch("recover", "--yes", timeout=90)
+        wait_side(first, stop="replaced")
+    (first if keeps_later else west).ttorch("rejoin", "--yes", "--timeout", "120", timeout=130)
+    cluster.wait_redundant(90)
+    write(cluster.primary(), "now", reaches=cluster.data_members)
+    for member in cluster.data_members:
+        assert rows(member) == ["both", *["later"] * keeps_later, "now"]
+
+
+def test_a_recovery_is_taken_back(make_sites):
+    cluster = make_sites(2, 1, witness=True)
+    first, second, west, witness = cluster.members
+    write(first, "both", reaches=[west])
+    power_off(west)
+    write(first, "east")
+    with cluster.silenced("east"):
+        west.start()
+        cluster.wait(west.status, 30, "m3 answers")
+        west.ttorch("recover", "--yes", timeout=90)
+        write(west, "west")
+    for member in first, second, witness:
+        wait_side(member, stop="replaced", refused=True)
+    assert "--keep-this-side" in first.ttorch("recover", "--yes", check=False).stderr
+    assert "is given up" in witness.ttorch("recover", "--keep-this-side", "--yes", timeout=90)
+    wait_side(west, stop="replaced")
+    wait_shown(first, "m3 has another history")
+    west.ttorch("rejoin", "--yes", "--timeout", "120", timeout=130)
+    write(cluster.primary(), "now", reaches=[west])
+    assert rows(west) == ["both", "east", "now"]
+
+
+def test_a_drill_leaves_production_alone(make_sites):
+    cluster = make_sites(1, 2)
+    east, west, follower = cluster.members
+    write(east, "both", reaches=[west, follower])
+    with cluster.silenced("east"):
+        west.ttorch("recover", "--independent", "--yes", timeout=90)
+        write(west, "drill", reaches=[follower])
+    wait_shown(east, "m2 belongs to an independent copy")
+    cluster.wait(lambda: (status := east.status())["epoch"] > 1 and status["open"], 60, "m1 has a new lease")
+    write(east, "production")
+    wait_side(follower, independent=True, serves=True)
+    for member in follower, west:
+        member.ttorch("rejoin", "--yes", timeout=90)
+    write(east, "then", reaches=[west, follower])
+    assert rows(west) == rows(follower) == ["both", "production", "then"]
+    assert west.query("SHOW max_logical_replication_workers") != "0"
+
+
+def test_a_member_in_maintenance_is_recovered_if_it_has_the_most_wal(make_cluster):
+    cluster = make_cluster(3, witness=True).bootstrap()
+    primary, (ahead, behind) = cluster.primary(), cluster.standbys()
+    primary.ttorch("maintenance", ahead.name, "--yes")
+    power_off(behind)
+    write(primary, "last", reaches=[ahead])
+    power_off(primary, ahead, cluster.members[-1])
+    for member in ahead, behind:
+        member.start()
+    cluster.wait(lambda: all((member.status() or {}).get("stranded") for member in (ahead, behind)), 40, "both miss the majority")
+    assert f"{ahead} has more WAL" in behind.ttorch("recover", "--yes", check=False).stderr
+    ahead.ttorch("recover", "--yes", timeout=90)
+    assert rows(ahead) == ["last"]
+
+
+def test_a_promoted_relay_and_its_standby_do_not_both_give_way(make_sites):
+    cluster = make_sites(1, 2)
+    east, relay, behind = cluster.members
+    cluster.wait(lambda: behind.query("SELECT max(sender_port) FROM pg_stat_wal_receiver") == relay.port, 40, "m2 relays to m3")
+    write(east, "both", reaches=[behind])
+    power_off(east)
+    for member in relay, behind:
+        member.kill_daemon(restart=False)
+    relay.query("SELECT pg_promote()")
+    relay.query("SET synchronous_commit = local; INSERT INTO events VALUES ('hand')")
+    cluster.wait(lambda: rows(behind) == ["both", "hand"], 40, "m3 follows the promoted relay")
+    power_off(relay, behind)
+    for member in relay, behind:
+        member.start()
+    cluster.wait(relay.status, 30, "m2 answers")
+    assert "becomes the primary at site west" in relay.ttorch("recover", "--dry-run")
