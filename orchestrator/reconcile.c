@@ -136,7 +136,7 @@ static struct next_op op_when_replaced(const struct core *core) {
     ServerState server = core->facts.server;
     if (server == SERVER_DOWN || server == SERVER_UNKNOWN)
         return no_op();
-    return next_op(server == SERVER_STANDBY ? OP_STOP : OP_KILL, "the cluster was recovered without this member");
+    return next_op(server == SERVER_STANDBY ? OP_STOP : OP_KILL, "the cluster continues without this member");
 }
 
 static struct next_op next_op_now(struct core *core) {

@@ -23,10 +23,17 @@ static uint64_t serves_since_ms(const struct consensus *consensus) {
     return may_serve ? consensus->callbacks.serves_since_ms(consensus->user) : 0;
 }
 
+/* A member that has stopped for another history shows that one. So the rest of its own side learns of it, even if the
+ * other side is a copy that they never call. */
 void meeting_fill(const struct consensus *consensus, PeerIdentity *ours) {
+    bool shows_other = consensus->is_replaced && consensus->side.stop == STOP_DIVERGED;
+    struct consensus_mark mark = shows_other ? consensus->side.other_mark : consensus->committed.newest;
     ours->compares = true;
-    ours->mark_index = consensus->committed.newest.index;
-    ours->mark_digest = consensus->committed.newest.digest;
+    ours->mark_cluster_id = shows_other                    ? consensus->side.other_id
+                            : consensus->damage[0] == '\0' ? ours->cluster_id
+                                                           : 0;
+    ours->mark_index = mark.index;
+    ours->mark_digest = mark.digest;
     ours->has_majority = meeting_has_majority(consensus);
     ours->serves_since_ms = serves_since_ms(consensus);
     ours->stop = consensus->side.stop;
@@ -46,6 +53,7 @@ static void store_side(struct consensus *consensus) {
 static void note_other_side(struct side *side, const PeerIdentity *theirs) {
     side->other_id = theirs->cluster_id;
     side->other_line = theirs->line;
+    side->other_mark = (struct consensus_mark){theirs->mark_index, theirs->mark_digest};
     side->has_forked |= theirs->has_forked;
 }
 
@@ -140,7 +148,7 @@ static bool shows_other_history(const struct consensus *consensus, const struct 
 }
 
 static void note_answer(const struct consensus *consensus, struct meeting *met, const PeerIdentity *theirs) {
-    bool is_of_ours = is_related(consensus, theirs) && theirs->cluster_id == consensus->identity.cluster_id;
+    bool is_of_ours = theirs->mark_cluster_id != 0 && theirs->mark_cluster_id == consensus->identity.cluster_id;
     struct consensus_mark mark = {is_of_ours ? theirs->mark_index : 0, theirs->mark_digest};
     met->at = time_now();
     if (mark.index != met->mark.index)
@@ -151,7 +159,7 @@ static void note_answer(const struct consensus *consensus, struct meeting *met, 
     met->has_stopped_apart = theirs->stop != STOP_NONE && theirs->stop != STOP_COPY && theirs->has_forked;
     met->is_independent = theirs->copied_from != 0 && theirs->copied_from == identity_origin(&consensus->identity);
     /* Only the member that is ahead can compare, so the other one remembers what it was told. */
-    met->has_diverged &= is_ahead(consensus, met);
+    met->has_diverged = (met->has_diverged && is_ahead(consensus, met)) || shows_other_history(consensus, met);
     met->must_yield &= met->has_diverged;
 }
 
@@ -185,7 +193,7 @@ status meeting_compare(struct consensus *consensus, struct member *member, const
             settle(consensus, member, theirs, "\"ttorch recover\" has made two clusters");
         return OK;
     }
-    if (says_diverged || member->met.has_diverged || shows_other_history(consensus, &member->met)) {
+    if (says_diverged || member->met.has_diverged) {
         settle(consensus, member, theirs, "the cluster has two histories, as after a restore of hosts from snapshots");
         refusal->code = REFUSED_DIVERGED;
         return error_set(&refusal->reason, "%s and %s have different histories of the cluster",

@@ -10,7 +10,7 @@
 #define SIDE_FILE "%s/side"
 
 status side_read(struct side *ret_side, const char *directory, struct error *error) {
-    enum { STOP, OTHER_ID, OTHER_LINE, OVERRULED_ID, COPIED_FROM, HAS_FORKED, NUMBERS };
+    enum { STOP, OTHER_ID, OTHER_LINE, OVERRULED_ID, COPIED_FROM, HAS_FORKED, OTHER_INDEX, OTHER_DIGEST, NUMBERS };
     uint64_t numbers[NUMBERS] = {0};
     char *text;
     if (file_read_checked(&text, STR_FORMAT(SIDE_FILE, directory), error) != OK)
@@ -27,6 +27,7 @@ status side_read(struct side *ret_side, const char *directory, struct error *err
                                                                        : STOP_REPLACED,
                               .other_id = numbers[OTHER_ID],
                               .other_line = (uint32_t)numbers[OTHER_LINE],
+                              .other_mark = {numbers[OTHER_INDEX], (uint32_t)numbers[OTHER_DIGEST]},
                               .overruled_id = numbers[OVERRULED_ID],
                               .copied_from = numbers[COPIED_FROM],
                               .has_forked = numbers[HAS_FORKED] != 0};
@@ -34,8 +35,9 @@ status side_read(struct side *ret_side, const char *directory, struct error *err
 }
 
 status side_write(const struct side *side, const char *directory, struct error *error) {
-    const char *text = STR_FORMAT("%x %" PRIx64 " %" PRIx32 " %" PRIx64 " %" PRIx64 " %d\n", side->stop, side->other_id,
-                                  side->other_line, side->overruled_id, side->copied_from, side->has_forked);
+    const char *text = STR_FORMAT("%x %" PRIx64 " %" PRIx32 " %" PRIx64 " %" PRIx64 " %d %" PRIx64 " %" PRIx32 "\n",
+                                  side->stop, side->other_id, side->other_line, side->overruled_id, side->copied_from,
+                                  side->has_forked, side->other_mark.index, side->other_mark.digest);
     return file_write_checked(STR_FORMAT(SIDE_FILE, directory), 0600, text, error);
 }
 

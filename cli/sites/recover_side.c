@@ -21,16 +21,26 @@ static int print_primary(const struct follower *follower, const struct cluster_s
     return EXIT_DONE;
 }
 
+/* Until a follower has joined, the original cluster could take it back. */
+static bool lacks_followers(const struct cluster_status *own) {
+    json_auto_t *all = following_left_behind(own, NULL, false);
+    json_auto_t *waiting = following_left_behind(own, NULL, true);
+    return json_array_size(all) > json_array_size(waiting);
+}
+
 /* The daemon first applies its old log, which names a primary that no longer runs. */
 static int await_primary(const struct client *client, const struct recover_options *options) {
     struct follower follower = {client, time_now(), options->timeout};
     auto_status *own = NULL;
-    while (follow_next(&follower, &own))
-        if (flag_of(own->side, "serves") && own->fresh && status_admits_clients(own) &&
-            flag_of(own->side, "independent") >= options->independent)
+    bool serves = false;
+    while (follow_next(&follower, &own)) {
+        serves = flag_of(own->side, "serves") && own->fresh && status_admits_clients(own) &&
+                 (flag_of(own->side, "independent") || !options->independent);
+        if (serves && !(options->independent && lacks_followers(own)))
             return print_primary(&follower, own, options->json);
-    return cli_fail("ttorchd keeps trying. To see the progress, run \"ttorch status\".", "no primary within %g s: %s",
-                    options->timeout, recover_find_delay(own));
+    }
+    return cli_fail("ttorchd keeps trying. To see the progress, run \"ttorch status\".", "not finished within %g s: %s",
+                    options->timeout, serves ? "a member of this site has not joined" : recover_find_delay(own));
 }
 
 static int carry_out(const struct client *client, const struct cluster_status *own,

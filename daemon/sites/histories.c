@@ -31,12 +31,25 @@ struct consensus_record histories_find_record(void *user, const char *name) {
                                      .port = peer != NULL ? (uint16_t)peer->peer_port : 0};
 }
 
+/* What came on an earlier connection can be from before a revert. */
+static bool hears_primary_now(const struct daemon *daemon) {
+    const struct core *core = &daemon->core;
+    uint32_t primary = core->topology.primary.member;
+    unsigned self, count = peers_count(daemon->peers, &self);
+    for (unsigned i = 0; i < count; i++) {
+        const struct peer *peer = peers_get(daemon->peers, i);
+        if (strcmp(peer->address.name, core_member_name(core, primary)) == 0)
+            return i == self ||
+                   (peer_is_heard(peer) && core->heard_at[member_place(primary)] > peer->connection->opened_at);
+    }
+    return false;
+}
+
 /* The state in a snapshot of a host is open too, so the primary must be heard to run. */
 uint64_t histories_serves_since_ms(void *user) {
     const struct core *core = &((const struct daemon *)user)->core;
     const Topology *topology = &core->topology;
-    if (!core->synced || !topology->open || topology->sealed ||
-        !core_has_heard(core, topology->primary.member, HEARD_AGE_SELDOM) ||
+    if (!core->synced || !topology->open || topology->sealed || !hears_primary_now(user) ||
         core_observation(core, topology->primary.member)->running_epoch != topology->epoch)
         return 0;
     for (unsigned i = core->history.entries_count; i-- > 0;)

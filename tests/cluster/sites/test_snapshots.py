@@ -8,9 +8,12 @@ pytestmark = pytest.mark.limit(300)
 
 
 @pytest.fixture(name="make_sites")
-def sites_of_this_test(of_file, limit):
+def sites_of_this_test(clusters, make_cluster):
+    """make_cluster closes them."""
     def make(*shape, **options):
-        cluster = of_file(lambda: TwoSites(*shape, **options), TwoSites.start)
+        cluster = TwoSites(*shape, **options)
+        clusters.own.append(cluster)
+        cluster.start()
         cluster.wait_redundant(90)
         return cluster
     return make
@@ -56,10 +59,11 @@ def test_a_clone_cannot_stop_production_and_becomes_independent(make_cluster):
 
 @pytest.mark.parametrize("keeps_later", [True, False])
 def test_a_reverted_site_waits_for_an_operator(make_sites, keeps_later):
-    cluster = make_sites(2, 1, witness=True)
+    cluster = make_sites(2, 1, witness=True, lease="6s")  # it outlasts the snapshot
     first, second, west, witness = cluster.members
     write(first, "both", reaches=[second, west])
     snapshot(first, second, witness)
+    cluster.wait_redundant(60)
     first.ttorch("switchover", "--yes")
     cluster.wait_redundant(60)
     write(second, "later", reaches=[west])
@@ -108,7 +112,6 @@ def test_a_drill_leaves_production_alone(make_sites):
         west.ttorch("recover", "--independent", "--yes", timeout=90)
         write(west, "drill", reaches=[follower])
     wait_shown(east, "m2 belongs to an independent copy")
-    cluster.wait(lambda: (status := east.status())["epoch"] > 1 and status["open"], 60, "m1 has a new lease")
     write(east, "production")
     wait_side(follower, independent=True, serves=True)
     for member in follower, west:

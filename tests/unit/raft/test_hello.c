@@ -80,6 +80,7 @@ static void test_who_comes_back(void **state) {
     consensus_use_protocol(nodes[0].consensus, 1);
     const PeerHello sound = hello;
     struct member *member = &nodes[0].consensus->members[1], before = *member;
+    member->peer->was_dialled = false; /* on its own call, a leader lets it rejoin: test_meeting.c */
     for (unsigned i = 0; i < sizeof rows / sizeof *rows; i++) {
         *member = before;
         hello = sound;

@@ -180,6 +180,24 @@ static void test_the_side_with_a_primary_continues_until_an_operator_keeps_the_o
     assert_true(status_of(0).has_forked);
 }
 
+static void test_a_member_that_has_stopped_tells_its_own_side(void **state) {
+    (void)state;
+    part_from(2, 20);
+    states_equal();
+    node_stop(1);
+    node_start(2);
+    meeting_stop(nodes[0].consensus, STOP_DIVERGED,
+                 &(PeerIdentity){.cluster_id = status_of(2).cluster_id,
+                                 .mark_index = status_of(2).mark.index,
+                                 .mark_digest = status_of(2).mark.digest},
+                 "m3 continues");
+    node_stop(2);
+    node_stop(0);
+    node_start(0);
+    node_start(1);
+    run_until(has_diverged, &nodes[1]);
+}
+
 static void test_at_most_one_history_continues(void **state) {
     (void)state;
     for (unsigned i = 0; i < 6 * 6; i++) {
@@ -285,6 +303,7 @@ int main(void) {
         consensus_test(test_a_reverted_majority_holds_beside_a_shorter_log),
         consensus_test(test_a_reverted_majority_holds_beside_an_observer),
         consensus_test(test_the_side_with_a_primary_continues_until_an_operator_keeps_the_other),
+        consensus_test(test_a_member_that_has_stopped_tells_its_own_side),
         consensus_test(test_at_most_one_history_continues),
         consensus_test(test_a_recovered_copy_stops_and_the_cluster_does_not),
         consensus_test(test_nobody_obeys_a_removed_member),
