@@ -53,6 +53,7 @@ ELSEWHERE = {  # commands that those tests leave out, on any page: the test that
     r"^ttorch member add \w+ --site ": "releases/test_sites.py",
     r"^ttorch member replace ": "cluster/members/test_membership.py",
     r"^ttorch switchover --site ": "cluster/sites/test_move.py",
+    r"^ttorch recover --(independent|keep-this-side)": "cluster/sites/test_snapshots.py",
     r"^ttorch (failover|recover|rejoin)\b": "cluster/members/test_wayout.py",
     r"restores\.py": "cluster/restores.py",
     r"^cmp -s %p": "PostgreSQL replaces %p in an archive_command; test_backup.py has the same one",
