@@ -50,10 +50,17 @@ void voter_renewed(struct core *core, struct actions *actions, uint32_t from, co
 
 void voter_primary_started(struct core *core) { core->voter.given_back = false; }
 
+/* Restore names its member as the primary while the last one may still write. */
+static uint32_t find_lease_holder(const Topology *topology) {
+    return topology->restoring != 0 && topology->epochs_count > 0
+               ? topology->epochs[topology->epochs_count - 1].primary.member
+               : topology->primary.member;
+}
+
 /* Only the primary can give back what it was granted. A renewal that comes later was delayed, unless its daemon has
  * started anew: then it does not know that it gave the epoch up, and may still begin it. */
 void voter_relinquished(struct core *core, uint32_t from, uint32_t epoch) {
-    if (epoch != 0 && epoch == core->topology.epoch && core->topology.primary.member == from)
+    if (epoch != 0 && epoch == core->topology.epoch && find_lease_holder(&core->topology) == from)
         core->voter.given_back = true;
 }
 
