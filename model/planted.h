@@ -116,6 +116,26 @@ enum planted_bug {
     PLANTED_UNCOVERED,      /* with `async`, the first primary after an Exchange need not cover its rule */
     PLANTED_ORPHAN,         /* a side is used although the primary has changed since it was built */
     PLANTED_TIDY,           /* a member removes its side before its live data follows the primary */
+    PLANTED_ONELESS,        /* one standby too few covers a rule */
+    PLANTED_FIRSTCOME,      /* the first primary is chosen before every member is heard */
+    PLANTED_TWODATA,        /* the first primary is chosen although another member has a database too */
+    PLANTED_SOURCERUNS,     /* an operator's word that the source is off counts although it answers */
+    PLANTED_ANYCOPY,        /* a takeover from the source does not wait for every copy */
+    PLANTED_SHORTCOPY,      /* a member takes over from the source although another copy has more WAL */
+    PLANTED_SOURCESILENT,   /* a source that does not answer counts as stopped */
+    PLANTED_SOURCEAHEAD,    /* a takeover ignores how far members have seen the source write */
+    PLANTED_SOURCECRASH,    /* a takeover needs no clean shutdown of the source */
+    PLANTED_SHUTOUT,        /* a takeover ignores that the source ran without admitting the member */
+    PLANTED_UNRESTORED,     /* old data directories answer the seal of a restore */
+    PLANTED_ABANDONED,      /* with `async`, a member brings back WAL that a restore has given up */
+    PLANTED_MAXLOSS,        /* with `async`, a failover loses more than max_loss */
+    PLANTED_OVERLOSS,       /* a failover loses more than an operator has accepted */
+    PLANTED_UNPROVEN,       /* with `async`, an older copy of the primary continues within max_loss */
+    PLANTED_LATER,          /* a primary is chosen although a member knows later decisions */
+    PLANTED_WALONLY,        /* the last primary's answer is not compared with the WAL of other members */
+    PLANTED_WENTBACK,       /* after the primary has gone back in time, only answers to the seal count */
+    PLANTED_STARTING,       /* a new coordinator does not wait for members that are starting */
+    PLANTED_MEMORY,         /* a primary continues although it has less WAL than it has reported */
     PLANTED_COUNT
 };
 

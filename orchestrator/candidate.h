@@ -1,17 +1,13 @@
 /* Who becomes primary once an epoch is sealed, and what that loses. */
 #pragma once
-#include "orchestrator/state/core.h"
+#include "orchestrator/gate.h"
+
+#define LATER_HISTORY_WORDS "%s knows decisions of the cluster that the voters lack; see \"ttorch status\" there"
 
 struct choice {
     bool found;
-    uint32_t member;
-    Position base;
-    Position known; /* how much of the base is known to be the history; all of it, unless the member is doubted */
-    uint32_t data_id;
-    bool runs;           /* the first primary was one before ttorch came: it is not promoted */
-    uint64_t lost_bytes; /* as far as is known */
-    bool loss_unknown;
-    bool is_quick;                   /* no majority has released the epoch, so the old primary may still run */
+    struct bid bid;
+    struct ruling ruling;
     bool fetch_was_slow;             /* a standby with fewer problems has not got its WAL in time */
     bool is_beyond_us;               /* not found, and waiting does not help unless another member answers */
     char why[REASON_MAX_LENGTH + 1]; /* who and why, or what is missing */
@@ -29,7 +25,7 @@ bool candidate_was_asked(struct core *core, const Member *member);
 const Member *candidate_standby(const struct core *core, bool with_room, char *ret_why, size_t size);
 /* The same at the site of this name, for an operator's move; "" = at the primary's site. */
 const Member *candidate_at_site(const struct core *core, const char *site, char *ret_why, size_t size);
-/* The member has answered the standing seal (answer.h), and its WAL is not doubted. */
+/* The member has answered the standing seal (gate.h), and its WAL is not doubted. */
 bool candidate_reports(const struct core *core, uint32_t member);
 /* The member from which this one streams WAL before a primary is chosen: it has more WAL than all that may become
  * primary and may not become primary itself, or it would serve clients worse than this one and the seal is recent. 0 =

@@ -2,10 +2,7 @@
 
 #include "model/planted.h"
 #include "model/sites/ticket.h"
-#include "orchestrator/proof.h"
 #include "orchestrator/state/rule.h"
-
-#define WAL_PAGE 8192 /* XLOG_BLCKSZ */
 
 /* ---- this member's data directory ---- */
 
@@ -52,16 +49,21 @@ void claim_propose(struct core *core, struct actions *actions) {
 
 /* ---- how much WAL each member had ---- */
 
-/* Keeps the furthest position. One at the end of a page may be in the middle of a record: replay ends before that, so
- * the member would seem to have less WAL than it had. */
-static void note_flushed(struct core *core, Flushed heard) {
+void claim_note(struct core *core, Flushed heard) {
     Flushed *most = &core->claim.had[member_place(heard.member)];
-    if (heard.lsn % WAL_PAGE == 0 || heard.data_id < most->data_id)
+    if (heard.data_id < most->data_id)
         return;
     if (heard.data_id == most->data_id &&
         (heard.epoch < most->epoch || (heard.epoch == most->epoch && heard.lsn <= most->lsn)))
         return;
     *most = heard;
+}
+
+/* Keeps the furthest position. One at the end of a page may be in the middle of a record: replay ends before that, so
+ * the member would seem to have less WAL than it had. */
+static void note_flushed(struct core *core, Flushed heard) {
+    if (heard.lsn % WAL_PAGE != 0)
+        claim_note(core, heard);
 }
 
 void claim_heard(struct core *core, uint32_t from, uint32_t epoch, uint64_t lsn, const Sender *senders,
@@ -90,18 +92,4 @@ void claim_tell(const struct core *core, Observation *own) {
         if (heard->data_id != 0 && member_is_full(&topology->members[i]) && own->heard_count < VOTERS_MAX)
             own->heard[own->heard_count++] = *heard;
     }
-}
-
-bool claim_has_less(const struct core *core, uint32_t member) {
-    const Flushed *most = &core->claim.had[member_place(member)];
-    const Observation *seen = core_observation(core, member);
-    Position end = proof_known_end(seen);
-    return !planted(RESTORED) && most->data_id != 0 && seen->data_id == most->data_id &&
-           end.timeline <= core->topology.timeline_offset + most->epoch && end.lsn < most->lsn;
-}
-
-bool claim_ends_earlier(const struct core *core, uint32_t member, uint32_t epoch) {
-    const Flushed *most = &core->claim.had[member_place(member)];
-    const Observation *seen = core_observation(core, member);
-    return most->epoch == epoch && seen->data_id == most->data_id && seen->position.lsn < most->lsn;
 }

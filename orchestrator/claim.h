@@ -9,6 +9,8 @@
 #pragma once
 #include "orchestrator/state/core.h"
 
+#define WAL_PAGE 8192 /* XLOG_BLCKSZ */
+
 /* ---- this member's data directory ---- */
 
 /* Decides anew whether our data directory counts under its number (`holds_data`). If a copy of it has taken that
@@ -29,9 +31,5 @@ void claim_heard(struct core *core, uint32_t from, uint32_t epoch, uint64_t lsn,
 void claim_learn(struct core *core, const Observation *seen);
 /* Passes on what we have heard. */
 void claim_tell(const struct core *core, Observation *own);
-/* The member's data directory has less WAL than it had before, under the same number: it was restored from a backup. It
- * may lack commits that it acknowledged, so it covers no rule. */
-bool claim_has_less(const struct core *core, uint32_t member);
-/* All its WAL, doubted or not, ends before what it had in that epoch. WAL that continues it on any timeline does not.
- */
-bool claim_ends_earlier(const struct core *core, uint32_t member, uint32_t epoch);
+/* The data directory once had complete records up to there. */
+void claim_note(struct core *core, Flushed heard);

@@ -10,13 +10,12 @@
 #include "model/quick.h"
 #include "model/successor.h"
 #include "model/view.h"
-#include "orchestrator/answer.h"
 #include "orchestrator/candidate.h"
-#include "orchestrator/claim.h"
 #include "orchestrator/configuration.h"
-#include "orchestrator/follow/move_in.h"
+#include "orchestrator/gate.h"
 #include "orchestrator/handover.h"
 #include "orchestrator/jobs.h"
+#include "orchestrator/move_in.h"
 #include "orchestrator/pause.h"
 #include "orchestrator/proof.h"
 #include "orchestrator/reach.h"
@@ -54,130 +53,118 @@ static bool is_at_site_of(const struct core *core, uint32_t primary, const Membe
     return members_share_site(member, topology_member(&core->topology, primary));
 }
 
-/* ---- 1. the first primary ---- */
-
-/* Of two data directories that this cluster has numbered, the newer one counts: the member with the other one was
- * removed meanwhile. 0 = ttorch made at most one of them, and an operator has to choose. */
-static uint32_t newer_data(const struct core *core, uint32_t a, uint32_t b) {
-    uint32_t number_a = core_observation(core, a)->data_id, number_b = core_observation(core, b)->data_id;
-    if (number_a == 0 || number_b == 0)
-        return 0;
-    return number_a > number_b ? a : b;
-}
-
-/* The member that becomes the first primary: the only one that has a data directory, or else the one with the highest
- * priority. 0 = that cannot be told yet. */
-static uint32_t first_primary(struct core *core) {
+/* Proposes every Assign, and only what the gate passes. The caller adds the standbys of the first rule, and the reason.
+ * NULL: nothing was proposed. */
+static Command *propose_assign(struct core *core, struct actions *actions, struct bid bid) {
     const Topology *topology = &core->topology;
-    uint32_t holder = 0, empty = 0, best_priority = 0;
-    for (unsigned i = 0; i < topology->members_count; i++) {
-        const Member *member = &topology->members[i];
-        const Observation *seen = core_observation(core, member->id);
-        if (!member_is_full(member) || member->leaves)
-            continue; /* the first may come at any time, the other one is not waited for */
-        if (!core_has_heard(core, member->id, HEARD_AGE) || !seen->synced) {
-            core_wait_for(
-                core,
-                "waiting for %s before the first primary is chosen; if its host is new, run \"ttorch rejoin\" there",
-                member->name);
-            return 0;
-        }
-        if (member->witness)
-            continue;
-        if (seen->data == DATA_UNKNOWN || seen->data == DATA_REFUSED) {
-            core_wait_for(core, "the data directory of %s cannot be used; its note in the table says why",
-                          member->name);
-            return 0;
-        }
-        if (seen->data == DATA_COMPLETE && holder != 0 && newer_data(core, holder, member->id) == 0) {
-            core_wait_for(core, "both %s and %s have a data directory; move one of them away",
-                          core_member_name(core, holder), member->name);
-            return 0;
-        }
-        if (seen->data == DATA_COMPLETE)
-            holder = holder != 0 ? newer_data(core, holder, member->id) : member->id;
-        else if (member->priority > best_priority) {
-            empty = member->id;
-            best_priority = member->priority;
-        }
-    }
-    if (holder == 0 && empty == 0)
-        core_wait_for(core,
-                      "every member has priority 0; set a higher one with \"ttorch member set NAME --priority 100\"");
-    return holder != 0 ? holder : empty;
-}
-
-static void assign(struct core *core, Command *command, const struct choice *choice) {
-    Topology *topology = &core->topology;
+    struct ruling ruling = gate_judge(core, bid);
+    Command *command = ruling.verdict == GATE_PASSES ? decide(core, actions, Command_assign_tag) : NULL;
+    if (command == NULL)
+        return NULL;
+    const Observation *seen = core_observation(core, bid.member);
     Assign *body = &command->body.assign;
-    body->epoch = topology->epoch == 0 ? 1 : proof_next_epoch(core, choice->base);
-    body->doubted_base = topology->epoch != 0 && (core_observation(core, choice->member)->doubted ||
-                                                  choice->base.timeline < proof_first_clear_timeline(topology));
-    body->seal_index = topology->seal_index;
-    body->primary = (DataId){.member = choice->member, .data_id = choice->data_id};
-    body->base = choice->base;
-    body->timeline = topology->epoch == 0 ? choice->base.timeline + 1 : topology->timeline_offset + body->epoch;
-    if (choice->runs) { /* it goes on where it is: no timeline comes before the first epoch's */
-        body->timeline = choice->base.timeline;
+    body->epoch = topology->epoch == 0 ? 1 : proof_next_epoch(core, ruling.base);
+    body->doubted_base =
+        topology->epoch != 0 && (seen->doubted || ruling.base.timeline < proof_first_clear_timeline(topology));
+    body->seal_index = topology->follows ? core->history.source.number : topology->seal_index;
+    body->primary = (DataId){.member = bid.member, .data_id = seen->data_id};
+    body->base = ruling.base;
+    body->timeline = topology->epoch == 0 ? ruling.base.timeline + 1 : topology->timeline_offset + body->epoch;
+    if (seen->server == SERVER_PRIMARY) { /* it goes on where it is: no timeline comes before the first epoch's */
+        body->timeline = ruling.base.timeline;
         body->base.timeline = 0;
     }
     if (planted(UNIQTL))
-        body->timeline = choice->base.timeline + 1;
-    body->system_identifier = core_observation(core, choice->member)->system_identifier;
+        body->timeline = ruling.base.timeline + 1;
+    body->system_identifier = seen->system_identifier;
     if (topology->restoring != 0 && topology->major != 0 && data_id_equal(body->primary, topology->primary))
-        body->major = core_observation(core, choice->member)->server_version / 10000;
-    body->lost_bytes = choice->lost_bytes;
-    body->loss_unknown = choice->loss_unknown;
+        body->major = seen->server_version / 10000;
+    body->lost_bytes = ruling.lost_bytes;
+    body->loss_unknown = ruling.loss_unknown;
+    body->quick = ruling.is_quick;
     Rule *rule = &body->rule;
     rule->generation = topology->generation + 1;
     rule->epoch = body->epoch;
     rule->primary = body->primary;
     votes_carry_over(core, rule);
+    return command;
 }
 
-static bool decide_move_in(struct core *core, struct actions *actions) {
-    struct choice choice;
-    Command *command = move_in_choose(core, actions, &choice) ? decide(core, actions, Command_assign_tag) : NULL;
-    if (command != NULL) {
-        assign(core, command, &choice);
-        move_in_fill(core, &choice, command);
+/* ---- 1. the first primary ---- */
+
+/* The member with the newest data directory, or else the one with the highest priority; 0 = there is none. */
+static uint32_t first_primary(const struct core *core) {
+    const Topology *topology = &core->topology;
+    uint32_t holder = 0, newest = 0, empty = 0, best_priority = 0;
+    for (unsigned i = 0; i < topology->members_count; i++) {
+        const Member *member = &topology->members[i];
+        const Observation *seen = core_observation(core, member->id);
+        if (!member_is_full(member) || member->leaves || member->witness)
+            continue;
+        if (seen->data == DATA_COMPLETE && (holder == 0 || (newest != 0 && seen->data_id > newest))) {
+            holder = member->id;
+            newest = seen->data_id;
+        } else if (member->priority > best_priority) {
+            empty = member->id;
+            best_priority = member->priority;
+        }
     }
-    return true;
+    return holder != 0 ? holder : empty;
+}
+
+static void prepare_first_data(struct core *core, struct actions *actions, const Member *member) {
+    if (member->data_id != 0) {
+        core_wait_for(core, "waiting for %s to prepare its data directory", member->name);
+        return;
+    }
+    Command *command = decide(core, actions, Command_new_data_id_tag);
+    if (command == NULL)
+        return;
+    command->body.new_data_id = (NewDataId){.member = member->id};
+    command_set_reason(command, "%s %s the data directory of the first primary", member->name,
+                       core_observation(core, member->id)->data == DATA_COMPLETE ? "provides" : "creates");
+}
+
+static void decide_founding(struct core *core, struct actions *actions) {
+    struct bid bid = {.member = first_primary(core)};
+    struct ruling ruling = gate_judge(core, bid);
+    const char *name = core_member_name(core, bid.member), *other = core_member_name(core, ruling.other);
+    if (ruling.verdict == GATE_LATER_HISTORY)
+        core_wait_for(core, LATER_HISTORY_WORDS, core->later_history);
+    else if (ruling.verdict == GATE_UNHEARD)
+        core_wait_for(
+            core, "waiting for %s before the first primary is chosen; if its host is new, run \"ttorch rejoin\" there",
+            other);
+    else if (ruling.verdict == GATE_UNUSABLE_DATA)
+        core_wait_for(core, "the data directory of %s cannot be used; its note in the table says why", other);
+    else if (ruling.verdict == GATE_OTHER_DATA)
+        core_wait_for(core, "both %s and %s have a data directory; move one of them away", name, other);
+    else if (bid.member == 0)
+        core_wait_for(core,
+                      "every member has priority 0; set a higher one with \"ttorch member set NAME --priority 100\"");
+    else if (ruling.verdict == GATE_NO_ANSWER)
+        prepare_first_data(core, actions, topology_member(&core->topology, bid.member));
+    Command *command = propose_assign(core, actions, bid);
+    if (command == NULL)
+        return;
+    bool runs = core_observation(core, bid.member)->server == SERVER_PRIMARY;
+    command->body.assign.rule.waits = topology_requires_standby(&core->topology) && !runs;
+    command_set_reason(command, "%s becomes the first primary%s", name, runs ? ", as it was before" : "");
+}
+
+static void decide_move_in(struct core *core, struct actions *actions) {
+    struct bid bid;
+    Command *command = move_in_choose(core, actions, &bid) ? propose_assign(core, actions, bid) : NULL;
+    if (command != NULL)
+        move_in_fill(core, command);
 }
 
 static bool decide_first_primary(struct core *core, struct actions *actions) {
     if (core->topology.follows)
-        return decide_move_in(core, actions);
-    if (core->topology.epoch != 0)
-        return false;
-    uint32_t id = first_primary(core);
-    if (id == 0)
-        return true;
-    const Observation *seen = core_observation(core, id);
-    const Member *member = topology_member(&core->topology, id);
-    if (member->data_id == 0) {
-        Command *command = decide(core, actions, Command_new_data_id_tag);
-        if (command != NULL) {
-            command->body.new_data_id = (NewDataId){.member = id};
-            command_set_reason(command, "%s %s the data directory of the first primary", member->name,
-                               seen->data == DATA_COMPLETE ? "provides" : "creates");
-        }
-        return true;
-    }
-    bool runs = seen->server == SERVER_PRIMARY;
-    if (!(runs || (seen->server == SERVER_STANDBY && seen->bootstrap_ready)) || seen->data_id != member->data_id ||
-        seen->position.lsn == 0 || seen->position.timeline == 0) {
-        core_wait_for(core, "waiting for %s to prepare its data directory", member->name);
-        return true;
-    }
-    Command *command = decide(core, actions, Command_assign_tag);
-    if (command != NULL) {
-        struct choice choice = {.member = id, .base = seen->position, .data_id = seen->data_id, .runs = runs};
-        assign(core, command, &choice);
-        command->body.assign.rule.waits = topology_requires_standby(&core->topology) && !runs;
-        command_set_reason(command, "%s becomes the first primary%s", member->name, runs ? ", as it was before" : "");
-    }
-    return true;
+        decide_move_in(core, actions);
+    else if (core->topology.epoch == 0)
+        decide_founding(core, actions);
+    return core->topology.epoch == 0;
 }
 
 /* ---- 2. seal ---- */
@@ -382,7 +369,7 @@ static bool decide_disown(struct core *core, struct actions *actions) {
     for (unsigned i = 0; i < topology->members_count; i++) {
         const Member *member = &topology->members[i];
         const Observation *seen = core_observation(core, member->id);
-        if (!candidate_reports(core, member->id) || !claim_has_less(core, member->id) || member->ticket == 0 ||
+        if (!candidate_reports(core, member->id) || !gate_has_less(core, member->id) || member->ticket == 0 ||
             member->held_data_id != seen->data_id)
             continue;
         Command *command = decide(core, actions, Command_disown_tag);
@@ -416,14 +403,14 @@ static bool answer_is_on_its_way(const struct core *core, const Member *member) 
     const Observation *seen = core_observation(core, member->id);
     return move_target(&core->topology) != NULL && member_is_remote(&core->topology, member) &&
            member_is_full(member) && core_has_heard(core, member->id, HEARD_AGE) && seen->server == SERVER_STANDBY &&
-           !answer_is_given(core, member->id);
+           !gate_has_answer(core, 0, member->id);
 }
 
 /* The first rule of the new epoch names the members that can follow at once: their WAL is part of the new primary's,
  * which still has what comes next. Returns how many others can follow soon, once they have replayed what they received.
  */
 static unsigned rule_of_reporters(const struct core *core, const struct choice *choice, Assign *assign) {
-    Position known = choice->known;
+    Position known = choice->ruling.known;
     bool strict = core->topology.settings.durability == DURABILITY_STRICT;
     unsigned replaying = 0;
     Rule *rule = &assign->rule;
@@ -489,14 +476,14 @@ static bool old_primary_returns(const struct core *core) {
     return rule_hands_over_to_last_standby(&core->topology) &&
            core->topology.settings.durability == DURABILITY_QUORUM && handover_stays(core, old) && !seen->leaving &&
            seen->relinquished_epoch == core->topology.epoch && seen->data == DATA_COMPLETE && seen->room != ROOM_NONE &&
-           !answer_is_given(core, old);
+           !gate_has_answer(core, 0, old);
 }
 
 /* The new rule would ask for fewer acknowledgements without a standby that still replays: so that standby is waited
  * for, but not for long. `strict` waits until it can follow: else writes would wait for it. */
 static bool followers_are_awaited(struct core *core, const struct choice *choice) {
     const Topology *topology = &core->topology;
-    Assign trial = {.primary = {.member = choice->member, .data_id = choice->data_id}, .base = choice->base};
+    Assign trial = {.primary.member = choice->bid.member};
     if (topology->settings.durability == DURABILITY_ASYNC)
         return false;
     unsigned replaying = rule_of_reporters(core, choice, &trial), ready = trial.rule.standbys_count;
@@ -508,7 +495,7 @@ static bool followers_are_awaited(struct core *core, const struct choice *choice
 /* If the first rule named no standby, no member could take over from the chosen one. So the old primary gets a moment
  * to become its standby. */
 static bool old_primary_is_awaited(struct core *core, const struct choice *choice) {
-    Assign trial = {.primary = {.member = choice->member, .data_id = choice->data_id}, .base = choice->base};
+    Assign trial = {.primary.member = choice->bid.member};
     if (!old_primary_returns(core))
         return false;
     (void)rule_of_reporters(core, choice, &trial);
@@ -529,14 +516,14 @@ static bool decide_assign(struct core *core, struct actions *actions) {
         core->coordinator.chosen_at = core->now;
     if (followers_are_awaited(core, &choice)) {
         core_wait_for(core, "%s can take over, and waits for a standby that is still replaying WAL",
-                      core_member_name(core, choice.member));
+                      core_member_name(core, choice.bid.member));
         return true;
     }
     if (exchange_awaits_holders(core, candidate_reports))
         return true;
     if (old_primary_is_awaited(core, &choice)) {
         core_wait_for(core, "%s can take over, and waits up to 1 s for %s to start as its standby",
-                      core_member_name(core, choice.member), core_member_name(core, core->topology.primary.member));
+                      core_member_name(core, choice.bid.member), core_member_name(core, core->topology.primary.member));
         return true;
     }
     if (!core_due(core, core->coordinator.sealed_at + retry_pause(core))) {
@@ -544,10 +531,9 @@ static bool decide_assign(struct core *core, struct actions *actions) {
                       core->coordinator.unopened);
         return true;
     }
-    Command *command = decide(core, actions, Command_assign_tag);
+    Command *command = propose_assign(core, actions, choice.bid);
     if (command == NULL)
         return true;
-    assign(core, command, &choice);
     Assign *body = &command->body.assign;
     core->coordinator.awaited_epoch = body->epoch;
     if (core->topology.settings.durability != DURABILITY_ASYNC) {
@@ -559,10 +545,9 @@ static bool decide_assign(struct core *core, struct actions *actions) {
         body->rule.waits = body->rule.needed == 0 && topology_requires_standby(&core->topology);
     }
     const Member *target = move_target(&core->topology);
-    body->rule.waits = body->rule.waits || (target != NULL && target->id == choice.member);
-    body->quick = choice.is_quick;
-    command_set_reason(command, "%s becomes primary%s: %.140s", core_member_name(core, choice.member),
-                       choice.is_quick ? " before the old lease ends" : "", choice.why);
+    body->rule.waits = body->rule.waits || (target != NULL && target->id == choice.bid.member);
+    command_set_reason(command, "%s becomes primary%s: %.140s", core_member_name(core, choice.bid.member),
+                       choice.ruling.is_quick ? " before the old lease ends" : "", choice.why);
     slots_judge_assignment(core, command);
     return true;
 }
@@ -573,6 +558,8 @@ static bool decide_open(struct core *core, struct actions *actions) {
     const Topology *topology = &core->topology;
     if (topology->open)
         return false;
+    if (core->later_history[0] != '\0') /* that member was met after the gate had passed this primary */
+        return !core_wait_for(core, LATER_HISTORY_WORDS, core->later_history);
     const Observation *seen = core_observation(core, topology->primary.member);
     if (seen->running_epoch != topology->epoch || !seen->durable || seen->rule_in_force != topology->generation) {
         core_wait_for(core, "waiting for %s to accept writes in epoch %u",

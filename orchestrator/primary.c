@@ -10,6 +10,7 @@
 #include "orchestrator/handover.h"
 #include "orchestrator/patience.h"
 #include "orchestrator/room.h"
+#include "orchestrator/setback.h"
 #include "orchestrator/sites/relay.h"
 #include "orchestrator/standby.h"
 #include "orchestrator/state/drain.h"
@@ -369,6 +370,8 @@ struct next_op primary_next_op(struct core *core) {
         return op_before_the_first_epoch(core);
     if (core->facts.taken_over && core->facts.data_id == 0 && !core->claim.lost_data)
         return no_op(); /* it was to be a standby of this cluster, and is somebody's primary */
+    if (setback_was_resumed(core))
+        return next_op(OP_KILL, "its host went back in time: it has less WAL than it had reported");
     if (core->claim.lost_data)
         return next_op(OP_KILL, "a copy of its data directory was started elsewhere");
     if (core_is_primary(core) && !core->topology.sealed && core_running_epoch(core) == core->topology.epoch &&

@@ -2,7 +2,7 @@
 
 #include "model/planted.h"
 #include "model/sites.h"
-#include "orchestrator/answer.h"
+#include "orchestrator/gate.h"
 #include "orchestrator/pause.h"
 
 #define HEIR_WAIT   msec(15000) /* after the seal: for a doubted member to start, answer and compare */
@@ -17,51 +17,20 @@ uint32_t proof_first_clear_timeline(const Topology *topology) {
     return 0;
 }
 
-/* A fork at or after the compared answer claims WAL that the member was then found to lack. */
-Position proof_known_end(const Observation *seen) {
-    if (!seen->doubted)
-        return seen->position;
-    return seen->verdict == WAL_DIFFERS && position_compare(seen->fork, seen->compared) >= 0 ? (Position){0}
-                                                                                             : seen->fork;
-}
-
 static Position known_end_of(const struct core *core, uint32_t member) {
-    return member != 0 ? proof_known_end(core_observation(core, member)) : (Position){0};
-}
-
-uint32_t proof_highest_answer(const struct core *core, uint32_t except) {
-    uint32_t highest = 0;
-    for (unsigned i = 0; i < core->topology.members_count; i++) {
-        uint32_t id = core->topology.members[i].id;
-        if (id != except && answer_is_given(core, id) &&
-            position_compare(known_end_of(core, id), known_end_of(core, highest)) > 0)
-            highest = id;
-    }
-    return highest;
+    return member != 0 ? gate_known_end(core_observation(core, member)) : (Position){0};
 }
 
 /* A directory without a fork may come from anywhere. Only one that a rule names is known to have been ours. With a
  * fork it can have confirmed commits of a promoted primary, so it counts whatever its priority is. */
 static bool may_inherit(const struct core *core, const Member *member) {
     const Observation *seen = core_observation(core, member->id);
-    const Intent *accepted = answer_accepted_failover(core);
+    const Intent *accepted = gate_accepted_failover(core);
     bool is_distant = member_is_remote(&core->topology, member) && !rules_name_member(&core->topology, member) &&
                       (accepted == NULL || accepted->to != member->id);
     bool is_excluded = !pause_may_promote(core, member) && (core_is_paused(core) || seen->fork.lsn == 0 || is_distant);
     return seen->doubted && !is_excluded && member_is_full(member) && !member->leaves &&
            (seen->fork.lsn != 0 || rules_name_data(&core->topology, (DataId){member->id, seen->data_id}));
-}
-
-/* A standby that does not answer was heard to have more than this. It may still point to the last primary, and
- * PostgreSQL would let it continue with other WAL of the same timeline. */
-static bool some_standby_has_more(const struct core *core, Position position) {
-    for (unsigned i = 0; i < core->topology.members_count; i++) {
-        uint32_t id = core->topology.members[i].id;
-        const Flushed *had = &core->claim.had[member_place(id)];
-        if (id != core->topology.primary.member && had->epoch == core->topology.epoch && had->lsn > position.lsn)
-            return true;
-    }
-    return false;
 }
 
 /* In a pause ttorch starts no PostgreSQL, so the time begins again when the pause ends. */
@@ -70,26 +39,8 @@ static bool heir_has_had_its_time(struct core *core) {
     return core_due(core, (counts_from_pause ? core->paused_at : core->coordinator.sealed_at) + HEIR_WAIT);
 }
 
-enum inheritance { INHERITS, DOES_NOT_INHERIT, NOT_YET_KNOWN };
-
-static enum inheritance judge_heir(struct core *core, uint32_t member) {
-    const Observation *seen = core_observation(core, member);
-    Position other = known_end_of(core, proof_highest_answer(core, member));
-    bool has_fork = seen->fork.lsn != 0;
-    if (!answer_is_given(core, member))
-        return NOT_YET_KNOWN;
-    if (other.lsn == 0 || planted(UNVERIFIED))
-        return INHERITS;
-    if (has_fork && position_compare(seen->fork, other) < 0)
-        return DOES_NOT_INHERIT;
-    if (!has_fork && member == core->topology.primary.member && some_standby_has_more(core, other))
-        return DOES_NOT_INHERIT;
-    bool is_compared = position_compare(seen->compared, other) == 0;
-    if (is_compared && seen->verdict != WAL_UNKNOWN)
-        return seen->verdict == WAL_SAME ? INHERITS : DOES_NOT_INHERIT;
-    if (!is_compared && !heir_has_had_its_time(core))
-        return NOT_YET_KNOWN;
-    return has_fork ? INHERITS : DOES_NOT_INHERIT; /* the old WAL is gone, and only the history file is left to ask */
+static bool comparison_is_awaited(struct core *core, uint32_t skipped, uint32_t member) {
+    return gate_judge_heir(core, skipped, member).may_change && !heir_has_had_its_time(core);
 }
 
 /* The standbys of the last primary have at most a part of what that one wrote. */
@@ -102,11 +53,12 @@ static bool inherits_first(const struct core *core, uint32_t a, uint32_t b) {
                       : topology_member(&core->topology, a)->priority > topology_member(&core->topology, b)->priority;
 }
 
-uint32_t proof_find_heir(struct core *core) {
+uint32_t proof_find_heir(struct core *core, uint32_t skipped) {
     uint32_t heir = 0;
     for (unsigned i = 0; i < core->topology.members_count; i++) {
         const Member *member = &core->topology.members[i];
-        if (may_inherit(core, member) && judge_heir(core, member->id) == INHERITS &&
+        if (may_inherit(core, member) && gate_has_answer(core, skipped, member->id) &&
+            !comparison_is_awaited(core, skipped, member->id) && gate_judge_heir(core, skipped, member->id).inherits &&
             (heir == 0 || inherits_first(core, member->id, heir)))
             heir = member->id;
     }
@@ -123,16 +75,15 @@ static bool is_suspected(const struct core *core, uint32_t member) {
     return false;
 }
 
-uint32_t proof_awaited_member(struct core *core) {
+uint32_t proof_awaited_member(struct core *core, uint32_t skipped) {
     for (unsigned i = 0; i < core->topology.members_count; i++) {
         const Member *member = &core->topology.members[i];
         const Observation *seen = core_observation(core, member->id);
-        if (!is_suspected(core, member->id) || member->id == core->coordinator.passed_over ||
-            seen->data != DATA_COMPLETE || !core_has_heard(core, member->id, HEARD_AGE) ||
-            core->topology.protocol < PROTOCOL_OF_GRANTS)
+        if (!is_suspected(core, member->id) || member->id == skipped || seen->data != DATA_COMPLETE ||
+            !core_has_heard(core, member->id, HEARD_AGE) || core->topology.protocol < PROTOCOL_OF_GRANTS)
             continue;
-        bool may_be_heir = answer_is_given(core, member->id)
-                               ? may_inherit(core, member) && judge_heir(core, member->id) == NOT_YET_KNOWN
+        bool may_be_heir = gate_has_answer(core, skipped, member->id)
+                               ? may_inherit(core, member) && comparison_is_awaited(core, skipped, member->id)
                                : rules_name_data(&core->topology, (DataId){member->id, member->held_data_id});
         if (may_be_heir && !heir_has_had_its_time(core))
             return member->id;
@@ -151,7 +102,7 @@ uint32_t proof_next_epoch(const struct core *core, Position base) {
         const Observation *seen = core_observation(core, id);
         if (!seen->doubted || !core_has_heard(core, id, HEARD_AGE) || topology->protocol < PROTOCOL_OF_GRANTS)
             continue;
-        uint32_t timeline = answer_is_given(core, id) ? seen->position.timeline : present + 1; /* of one promotion */
+        uint32_t timeline = gate_has_answer(core, 0, id) ? seen->position.timeline : present + 1; /* of one promotion */
         if (timeline > taken && timeline <= present + SKIPPED_MAX)
             taken = timeline;
     }
@@ -190,7 +141,7 @@ bool proof_has_verdict(const struct core *core, WalVerdict *ret_verdict) {
 
 bool proof_is_due(const struct core *core) {
     const struct detached *detached = &core->standby.detached;
-    Position other = known_end_of(core, proof_highest_answer(core, core->self));
+    Position other = known_end_of(core, gate_highest_answer(core, 0, core->self));
     if (!proof_is_doubted(core) || other.lsn == 0 || core_is_observer(core))
         return false;
     return detached->verified.seal != core->topology.seal_index ||
@@ -201,7 +152,7 @@ bool proof_is_due(const struct core *core) {
  * server may be one that an operator has promoted. */
 uint32_t proof_fill(const struct core *core, struct operation *operation) {
     Position own = core->standby.detached.position;
-    uint32_t other = core->topology.sealed ? proof_highest_answer(core, core->self) : core->topology.primary.member;
+    uint32_t other = core->topology.sealed ? gate_highest_answer(core, 0, core->self) : core->topology.primary.member;
     Position answer = core->topology.sealed ? known_end_of(core, other) : (Position){0};
     bool is_within = core->topology.sealed ? own.lsn <= answer.lsn && own.timeline <= answer.timeline
                                            : own.timeline <= core->topology.timeline_offset + core->topology.epoch;

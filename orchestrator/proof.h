@@ -36,14 +36,10 @@ void proof_tell(const struct core *core, Observation *own);
 
 /* WAL that ends on a lower timeline may have the numbers of other WAL; 0 = none has. */
 uint32_t proof_first_clear_timeline(const Topology *topology);
-/* How far the answer is known to be the cluster's history; lsn 0 = nobody knows. */
-Position proof_known_end(const Observation *seen);
-/* Of the members other than `except` that answer the seal, the one whose known WAL goes furthest; 0 = there is none. */
-uint32_t proof_highest_answer(const struct core *core, uint32_t except);
 /* The doubted member that can become primary without losing anything; 0 = there is none. Its priority may be 0. */
-uint32_t proof_find_heir(struct core *core);
+uint32_t proof_find_heir(struct core *core, uint32_t skipped);
 /* The number of the epoch that begins at `base`. It skips those whose timelines an operator's promotions or restores
  * have taken. */
 uint32_t proof_next_epoch(const struct core *core, Position base);
 /* A doubted member that may turn out to be the heir in a moment; 0 = there is none, or it has had its time. */
-uint32_t proof_awaited_member(struct core *core);
+uint32_t proof_awaited_member(struct core *core, uint32_t skipped);

@@ -123,8 +123,8 @@ static void request_switchover(struct core *core, struct actions *actions, const
 /* ---- a failover that loses something ---- */
 
 static bool loss_is_accepted(const struct event *event, const struct choice *choice) {
-    return choice->loss_unknown ? event->request.accept_unknown_loss
-                                : choice->lost_bytes <= event->request.accept_loss_bytes;
+    return choice->ruling.loss_unknown ? event->request.accept_unknown_loss
+                                       : choice->ruling.lost_bytes <= event->request.accept_loss_bytes;
 }
 
 /* Answers why a failover to `to` cannot be recorded; false if it can. */
@@ -146,21 +146,21 @@ static bool failover_refused(struct core *core, struct actions *actions, const s
     }
     candidate_choose(core, &by_itself);
     candidate_foresee(core, to, &choice);
-    if (by_itself.found && (to == 0 || to == by_itself.member))
+    if (by_itself.found && (to == 0 || to == by_itself.bid.member))
         answer(actions, serial, 409, "%s is becoming the primary automatically, without loss",
-               core_member_name(core, by_itself.member));
+               core_member_name(core, by_itself.bid.member));
     else if (!choice.found)
         answer(actions, serial, 409, "%s", choice.why);
     else if (loss_is_accepted(event, &choice))
         return false;
-    else if (choice.loss_unknown)
+    else if (choice.ruling.loss_unknown)
         answer(actions, serial, 409, "the loss with %s is unknown; to accept it, use --accept-loss=unknown",
-               core_member_name(core, choice.member));
+               core_member_name(core, choice.bid.member));
     else
         answer(actions, serial, 409,
                "failover to %s would lose %s of WAL (%llu bytes), which is more than you accepted",
-               core_member_name(core, choice.member), size_text(choice.lost_bytes, loss),
-               (unsigned long long)choice.lost_bytes);
+               core_member_name(core, choice.bid.member), size_text(choice.ruling.lost_bytes, loss),
+               (unsigned long long)choice.ruling.lost_bytes);
     return true;
 }
 
@@ -550,6 +550,26 @@ static void request_upgrade(struct core *core, struct actions *actions, const st
     upgrade_request_word(core, asker(event), command);
 }
 
+static void request_follow(struct core *core, struct actions *actions, const struct event *event) {
+    Source change;
+    struct error refusal;
+    if (follower_change_source(core, event, &change, &refusal) != OK) {
+        answer(actions, event->request.serial, 409, "%s", refusal.text);
+        return;
+    }
+    Command *command = propose(core, actions, event->request.serial, Command_change_source_tag);
+    if (command == NULL)
+        return;
+    command->body.change_source = change;
+    core->request.to = change.step;
+    core->request.number = command->wall_ms;
+    command_set_reason(command, "%s asked to %s %s%s", asker(event),
+                       change.step == SOURCE_LEFT       ? "take over from"
+                       : change.step == SOURCE_GIVEN_UP ? "stop following"
+                                                        : "follow",
+                       change.hosts, change.is_off ? ", and said that it is off" : "");
+}
+
 static void (*const handlers[])(struct core *core, struct actions *actions, const struct event *event) = {
     [REQUEST_KIND_SWITCHOVER] = request_switchover,
     [REQUEST_KIND_FAILOVER] = request_failover,
@@ -568,6 +588,7 @@ static void (*const handlers[])(struct core *core, struct actions *actions, cons
     [REQUEST_KIND_REPLAY] = request_replay,
     [REQUEST_KIND_RESTORE] = request_restore,
     [REQUEST_KIND_UPGRADE] = request_upgrade,
+    [REQUEST_KIND_FOLLOW] = request_follow,
 };
 _Static_assert(sizeof handlers / sizeof *handlers == REQUEST_KIND_JOB, "operator.c has all later kinds");
 
@@ -609,6 +630,8 @@ static bool is_asked_for(const struct core *core, const Command *command) {
         return command->body.backup_done.member == core->self;
     if (command->which_body == Command_change_upgrade_tag)
         return command->body.change_upgrade.step == core->request.to && command->wall_ms == core->request.number;
+    if (command->which_body == Command_change_source_tag)
+        return command->body.change_source.step == core->request.to && command->wall_ms == core->request.number;
     if (command->which_body == Command_restore_tag)
         return command->body.restore.member == core->self;
     if (command->which_body == Command_set_backup_tag || command->which_body == Command_ask_backup_tag)

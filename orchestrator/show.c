@@ -32,12 +32,12 @@ static const struct view_failover *failover(struct core *core) {
             continue;
         candidate_foresee(core, member->id, &choice);
         if (choice.found)
-            failover.losses[failover.losses_count++] =
-                (struct view_loss){.member = member->id, .bytes = choice.lost_bytes, .unknown = choice.loss_unknown};
+            failover.losses[failover.losses_count++] = (struct view_loss){
+                .member = member->id, .bytes = choice.ruling.lost_bytes, .unknown = choice.ruling.loss_unknown};
     }
     failover.is_stuck = candidate_is_stuck(core);
     candidate_foresee(core, 0, &choice);
-    failover.to = choice.found ? choice.member : 0;
+    failover.to = choice.found ? choice.bid.member : 0;
     snprintf(failover.why, sizeof failover.why, "%s", choice.why);
     return &failover;
 }

@@ -7,6 +7,7 @@
 #include "model/planted.h"
 #include "orchestrator/claim.h"
 #include "orchestrator/decide.h"
+#include "orchestrator/follow/follower.h"
 #include "orchestrator/handover.h"
 #include "orchestrator/lag.h"
 #include "orchestrator/membership.h"
@@ -18,6 +19,7 @@
 #include "orchestrator/reconcile.h"
 #include "orchestrator/request.h"
 #include "orchestrator/room.h"
+#include "orchestrator/setback.h"
 #include "orchestrator/sites/early_lease.h"
 #include "orchestrator/sites/isolation.h"
 #include "orchestrator/slots.h"
@@ -283,6 +285,9 @@ static void absorb(struct core *core, const struct event *event, struct actions 
     case EVENT_TASK:
         tasks_absorb(core, actions, &event->task);
         break;
+    case EVENT_LOOKED:
+        follower_looked(core, &event->looked.report, event->looked.began_at);
+        break;
     case EVENT_REQUEST:
         request_step(core, actions, event);
         break;
@@ -332,6 +337,7 @@ void core_step(struct core *core, const struct event *event, struct actions *ret
     restart_step(core, ret_actions);
     propose_started(core, ret_actions);
     claim_judge(core);
+    setback_watch_own_wal(core, ret_actions);
     isolation_step(core);
     reconcile_step(core, ret_actions);
     tasks_step(core, ret_actions);
@@ -344,6 +350,7 @@ void core_step(struct core *core, const struct event *event, struct actions *ret
     unreplicated_step(core, ret_actions);
     silence_step(core, ret_actions);
     observe_step(core, ret_actions);
+    setback_watch_last_primary(core);
     decide_step(core, ret_actions);
     suspicion_step(core, ret_actions);
     lag_step(core);

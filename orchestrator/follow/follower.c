@@ -165,6 +165,7 @@ const char *follower_refusal(const struct core *core, const struct event *event)
     case REQUEST_KIND_ADD_MEMBER:
     case REQUEST_KIND_REMOVE_MEMBER:
     case REQUEST_KIND_SETTINGS:
+    case REQUEST_KIND_FOLLOW:
         return NULL;
     case REQUEST_KIND_SET_MEMBER:
         return begins_delay(core, event) ? SOURCE_FOLLOWED_WORDS : NULL;
@@ -173,4 +174,30 @@ const char *follower_refusal(const struct core *core, const struct event *event)
     default:
         return SOURCE_FOLLOWED_WORDS;
     }
+}
+
+status follower_change_source(const struct core *core, const struct event *event, Source *ret_change,
+                              struct error *error) {
+    const Source *asked = &event->request.follow;
+    const Member *to = topology_member_named(&core->topology, event->request.to);
+    if (!core->synced)
+        return error_set(error, CORE_HAS_NO_VOTE, core->config.name);
+    if (!core->topology.follows)
+        return error_set(error, "the cluster follows no primary on other hosts; see \"ttorch status\"");
+    if (event->request.to[0] != '\0' && (to == NULL || to->witness || to->observer))
+        return error_set(error, "\"%s\" is not a voting member with data", event->request.to);
+    Source change = core->history.source;
+    change.step = asked->step;
+    change.is_off = asked->is_off;
+    change.to = to != NULL ? to->id : 0;
+    change.reason[0] = '\0';
+    if (asked->conninfo[0] != '\0') {
+        memcpy(change.conninfo, asked->conninfo, sizeof change.conninfo);
+        memcpy(change.password, asked->password, sizeof change.password);
+        memcpy(change.hosts, asked->hosts, sizeof change.hosts);
+    }
+    if (source_judge(&change, error) != OK)
+        return FAILED;
+    *ret_change = change;
+    return OK;
 }

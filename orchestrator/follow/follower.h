@@ -28,3 +28,6 @@ void follower_observe(const struct core *core, Observation *own, struct problems
 
 /* Why an operator's request makes no sense before the takeover; NULL if it does, or if there is no source. */
 const char *follower_refusal(const struct core *core, const struct event *event);
+/* Makes the ChangeSource for a REQUEST_KIND_FOLLOW, or fails with the refusal. */
+status follower_change_source(const struct core *core, const struct event *event, Source *ret_change,
+                              struct error *error) must_check;

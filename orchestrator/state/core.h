@@ -139,6 +139,16 @@ struct claim {
     Flushed had[MEMBERS_MAX]; /* the furthest that each member was heard to have on its disk, by member_place */
 };
 
+/* ---- setback.c: a primary that has gone back in time ---- */
+
+struct setback {
+    uint64_t seal;         /* that has ended its epoch; 0 = none has gone back */
+    uint32_t member;       /* the one with the most WAL on that epoch's timeline; 0 = none has any */
+    Position end;          /* of that WAL */
+    bool outruns_standbys; /* no standby of the rule had as much, so these may have gone back too */
+    uint32_t resumed;      /* our data id, if it is our own running primary; else 0 */
+};
+
 /* ---- reconcile.c: our PostgreSQL, and the operation on it ---- */
 
 struct server {
@@ -343,14 +353,11 @@ struct trace {
 };
 
 struct coordinator {
-    nsec since;           /* leader since */
-    nsec assigned_at;     /* when we saw the standing epoch assigned */
-    nsec sealed_at;       /* when we saw the standing seal */
-    nsec chosen_at;       /* since when a member could be assigned, under the standing seal; 0 = none can */
-    unsigned unopened;    /* epochs in a row that did not open */
-    uint32_t passed_over; /* within candidate_choose: this member counts as if it did not answer */
-    uint32_t heir;        /* within candidate_choose: see proof.h; 0 = there is none */
-    bool leaves_heir;     /* within candidate_choose: there is one, and an operator wants another member */
+    nsec since;        /* leader since */
+    nsec assigned_at;  /* when we saw the standing epoch assigned */
+    nsec sealed_at;    /* when we saw the standing seal */
+    nsec chosen_at;    /* since when a member could be assigned, under the standing seal; 0 = none can */
+    unsigned unopened; /* epochs in a row that did not open */
     uint64_t counted_seal;
     uint64_t awaited_epoch; /* this coordinator assigned it and has not seen it open; 0 = none */
     uint64_t intent_number; /* the standing intent, and since when we know it */
@@ -496,6 +503,7 @@ struct core {
     struct pause pause;
     struct hand hand;
     struct claim claim;
+    struct setback setback;
     struct server server;
     struct op op;
     struct drain drain;

@@ -18,6 +18,7 @@ enum event_kind {
     EVENT_PROPOSED, /* a proposal was committed, or lost */
     EVENT_KNOCKED,  /* the round that ACTION_KNOCK began has ended */
     EVENT_TASK,     /* the task of an upgrade has reported */
+    EVENT_LOOKED,   /* a look at the source has ended */
     EVENT_REQUEST,  /* an operator asks */
     EVENT_RESTART,  /* the daemon was told to end, and to leave PostgreSQL to the next one */
     EVENT_STOP      /* the daemon was told to hand over and end */
@@ -43,6 +44,7 @@ enum request_kind {
     REQUEST_KIND_REPLAY,
     REQUEST_KIND_RESTORE,
     REQUEST_KIND_UPGRADE,
+    REQUEST_KIND_FOLLOW,
     REQUEST_KIND_JOB, /* from here on: operator.c */
     REQUEST_KIND_CANCEL,
     REQUEST_KIND_RESUME, /* with `to`: an operator has switched off the host of that primary */
@@ -104,6 +106,10 @@ struct event {
         struct knocks knocks;
         TaskReport task;
         struct {
+            SourceReport report;
+            nsec began_at;
+        } looked;
+        struct {
             enum proposer proposer;
             bool committed;
         } proposed;
@@ -134,6 +140,7 @@ struct event {
             bool has_delay;                 /* SET_MEMBER: else it stays */
             ChangeReplay replay;            /* REPLAY: `to` is its member */
             ChangeUpgrade upgrade;          /* UPGRADE: `from_major` is found out; a port of 0 is chosen */
+            Source follow;                  /* FOLLOW: the step, `is_off`, and the address if that changes */
             uint64_t serial;
         } request;
     };

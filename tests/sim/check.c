@@ -7,6 +7,7 @@
 #include "model/judge.h"
 #include "orchestrator/state/voter.h"
 #include "tests/sim/delays.h"
+#include "tests/sim/episodes/episodes.h"
 #include "tests/sim/isolation.h"
 #include "tests/sim/relays.h"
 #include "tests/sim/sites.h"
@@ -48,6 +49,10 @@ static bool holds(const struct modelled_postgres *postgres, uint32_t content) {
 }
 
 static bool granted(const struct world *world) { return world->plan.durability != DURABILITY_ASYNC; }
+
+static bool timeline_is_given_up(const struct world *world, unsigned member) {
+    return position_of(&world->members[member].postgres).timeline <= world->episode.given_up_timeline;
+}
 
 /* An operator accepted that what this member lacks is lost: nobody is promised it any more. */
 void check_accepted(struct world *world, unsigned member) {
@@ -102,7 +107,7 @@ static bool wrote(const struct world *world, unsigned member, uint32_t timeline)
 
 static void see(struct world *world, unsigned member, uint32_t content) {
     uint8_t *seen = &world->seen[content & ~COMMIT_BIT];
-    if ((content & COMMIT_BIT) == 0 || *seen != 0)
+    if ((content & COMMIT_BIT) == 0 || *seen != 0 || timeline_is_given_up(world, member))
         return;
     *seen = PROMISED;
     if (!world->plan.even) /* a story is about something else */
@@ -156,7 +161,7 @@ static void grant_exposed(struct world *world, unsigned member) {
 }
 
 void check_acknowledged(struct world *world, unsigned member, uint32_t content, bool exposed) {
-    if (side_is_given_up(world, member))
+    if (side_is_given_up(world, member) || timeline_is_given_up(world, member))
         return;
     bool has_granted = !exposed || weakness_is_recorded(world, member);
     world->acknowledged[content & ~COMMIT_BIT] = has_granted ? PROMISED : EXPOSED;
@@ -530,7 +535,7 @@ void check_step(struct world *world) {
     losses_watch(world);
     check_site_step(world);
     check_relays(world);
-    if (!judges_time || world->now < world->looked_at + LOOK_EVERY)
+    if (!judges_time || world->plan.episode != EPISODE_NONE || world->now < world->looked_at + LOOK_EVERY)
         return;
     world->looked_at = world->now;
     if (plan_upgrades(&world->plan))
@@ -606,6 +611,9 @@ void check_committed(struct world *world, const Command *command, enum applied a
     if (topology_judge(topology, &why) != OK)
         violated(world, "I6: no member would take this from a snapshot: %s", why.text);
     check_site_command(world, command);
+    choices_check_command(world, command);
+    if (command->which_body == Command_assign_tag && topology->epoch == 1 && world->plan.episode == EPISODE_MOVE_IN)
+        source_check_assignment(world, &command->body.assign);
     if (command->which_body == Command_assign_tag && topology->epochs_count > 1 && !planted(UNIQTL)) {
         const Epoch *epochs = &topology->epochs[topology->epochs_count - 2];
         if (epochs[1].epoch <= epochs[0].epoch || epochs[1].timeline <= epochs[0].timeline)

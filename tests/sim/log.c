@@ -5,6 +5,7 @@
 
 #include "base/panic.h"
 #include "tests/sim/disasters.h"
+#include "tests/sim/episodes/episodes.h"
 #include "tests/sim/sites.h"
 #include "tests/sim/upgrades/upgrades.h"
 #include "tests/sim/world.h"
@@ -97,6 +98,8 @@ void log_bootstrap(struct world *world) {
     Bootstrap *body = &command->body.bootstrap;
     body->cluster_id = 1;
     strcpy(body->cluster_name, "sim");
+    if (world->plan.episode == EPISODE_MOVE_IN)
+        source_create(world, &body->source);
     body->settings = (Settings){.durability = world->plan.durability,
                                 .lease_ms = world->plan.lease_ms,
                                 .max_loss_bytes = 100000,

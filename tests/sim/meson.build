@@ -6,6 +6,7 @@ sim_core_lib = static_library('sim_core', model_sources, orchestrator_sources, t
 world_lib = static_library('world', 'world.c', 'log.c', 'postgres.c', 'check.c', 'plan.c', 'scenes.c', 'faults.c', 'directories.c', 'tell.c', 'former.c', 'hands.c', 'operator.c', 'pauses.c', 'quick.c', 'losses.c', 'drains.c',
   'sites.c', 'site_plans.c', 'site_checks.c', 'isolation.c', 'disasters.c', 'relays.c', 'delays.c',
   'upgrades/sides.c', 'upgrades/tasks.c', 'upgrades/operator.c', 'upgrades/checks.c',
+  'episodes/episodes.c', 'episodes/choices.c', 'episodes/source.c', 'episodes/machines.c',
   ttorch_pb[1],
   link_with: sim_core_lib, dependencies: [base_dep, nanopb_dep], include_directories: include_directories('../../model'),
   c_args: ['-DPLANTED_BUGS', '-DNEXT_PROTOCOL'], override_options: sim_options)
@@ -26,5 +27,6 @@ test('replaced_before_a_switch', sim, args: ['--seeds', '1', '--seed', '9304995'
 # The next switch begins before a slow primary has admitted its clients again.
 test('switch_after_switch', sim, args: ['--seeds', '1', '--seed', '18355', '--time'], suite: 'sim')
 test('sim_seeds', sim, args: ['--seeds', '2000', '--time'], suite: 'sim', timeout: 1700)
+test('episodes', sim, args: ['--seeds', '800', '--time', '--episode', 'any'], suite: 'sim', timeout: 600)
 stories = executable('stories', 'stories.c', dependencies: [world_dep, api_dep, cli_dep])
 test('stories', stories, args: meson.current_source_dir() / 'stories', suite: 'unit')

@@ -4,27 +4,31 @@
 #include <string.h>
 
 #include "tests/sim/delays.h"
+#include "tests/sim/episodes/episodes.h"
 #include "tests/sim/sites.h"
 #include "tests/sim/upgrades/upgrades.h"
 #include "tests/sim/world.h"
 
 static const char *const planted_names[PLANTED_COUNT] = {
-    "CUT",         "JOINT",      "UNIQTL",     "BARRIER",        "PLEDGE",     "TAG",       "VOIDSEAL",
-    "HIGHEST",     "FOLLOWCHK",  "NAMES",      "COPY",           "BASECHK",    "NOBROKEN",  "STANDBYRST",
-    "SENDERS",     "DEFINED",    "ACKNEW",     "DOMIN",          "RETRY",      "PRESEAL",   "AMNESIA",
-    "STALETOPO",   "MIXED",      "DEADREP",    "DRIFT",          "REPLYTIME",  "EARLY",     "UNOPENED",
-    "UNFLUSHED",   "REPLAYED",   "SHOWN",      "HASTE",          "UNWRITTEN",  "TICKET",    "RESTORED",
-    "CLOSED",      "WEAKENED",   "OUTDATED",   "UNANIMOUS",      "IMPATIENT",  "LATEJOIN",  "EVERYSET",
-    "HELD",        "NEWESTSET",  "GUARDSAYS",  "ABLE",           "ORDER",      "ASKFIRST",  "LINE",
-    "FAR",         "WHO",        "ONECOPY",    "NAMED",          "HALF",       "NEWER",     "PROVEN",
-    "FORMER",      "ENDLESS",    "UNPAUSED",   "ALONE",          "LONGEST",    "LINGERS",   "BYHAND",
-    "RECEIVED",    "UNVERIFIED", "AMBIGUOUS",  "REWINDCHK",      "NEEDED",     "SEALSWAP",  "LAX",
-    "YIELDS",      "LATEARM",    "ANYBODY",    "UNGUARDED",      "LEFTOVER",   "OVERTIME",  "UNDERTIME",
-    "ANSWERS",     "OLDSLOT",    "SILENT",     "FORGETS",        "UNPROMISED", "UNLOWERED", "STRANDED",
-    "UNPROTECTED", "ACCEPTED",   "NOKNOCK",    "ANYROUND",       "AGELESS",    "LOOP",      "EAGER",
-    "STRAY",       "JOBSITE",    "FARHIGHEST", "FARVOTE",        "FARRULE",    "STUCK",     "FARLACKS",
-    "FARSHOWN",    "FARACK",     "UNTRIMMED",  "IMPATIENTDELAY", "BOTHSIDES",  "CALLEDOFF", "OLDIDS",
-    "HOLDERS",     "RESUMED",    "UNRELEASED", "UNCOVERED",      "ORPHAN",     "TIDY"};
+    "CUT",         "JOINT",      "UNIQTL",     "BARRIER",        "PLEDGE",     "TAG",          "VOIDSEAL",
+    "HIGHEST",     "FOLLOWCHK",  "NAMES",      "COPY",           "BASECHK",    "NOBROKEN",     "STANDBYRST",
+    "SENDERS",     "DEFINED",    "ACKNEW",     "DOMIN",          "RETRY",      "PRESEAL",      "AMNESIA",
+    "STALETOPO",   "MIXED",      "DEADREP",    "DRIFT",          "REPLYTIME",  "EARLY",        "UNOPENED",
+    "UNFLUSHED",   "REPLAYED",   "SHOWN",      "HASTE",          "UNWRITTEN",  "TICKET",       "RESTORED",
+    "CLOSED",      "WEAKENED",   "OUTDATED",   "UNANIMOUS",      "IMPATIENT",  "LATEJOIN",     "EVERYSET",
+    "HELD",        "NEWESTSET",  "GUARDSAYS",  "ABLE",           "ORDER",      "ASKFIRST",     "LINE",
+    "FAR",         "WHO",        "ONECOPY",    "NAMED",          "HALF",       "NEWER",        "PROVEN",
+    "FORMER",      "ENDLESS",    "UNPAUSED",   "ALONE",          "LONGEST",    "LINGERS",      "BYHAND",
+    "RECEIVED",    "UNVERIFIED", "AMBIGUOUS",  "REWINDCHK",      "NEEDED",     "SEALSWAP",     "LAX",
+    "YIELDS",      "LATEARM",    "ANYBODY",    "UNGUARDED",      "LEFTOVER",   "OVERTIME",     "UNDERTIME",
+    "ANSWERS",     "OLDSLOT",    "SILENT",     "FORGETS",        "UNPROMISED", "UNLOWERED",    "STRANDED",
+    "UNPROTECTED", "ACCEPTED",   "NOKNOCK",    "ANYROUND",       "AGELESS",    "LOOP",         "EAGER",
+    "STRAY",       "JOBSITE",    "FARHIGHEST", "FARVOTE",        "FARRULE",    "STUCK",        "FARLACKS",
+    "FARSHOWN",    "FARACK",     "UNTRIMMED",  "IMPATIENTDELAY", "BOTHSIDES",  "CALLEDOFF",    "OLDIDS",
+    "HOLDERS",     "RESUMED",    "UNRELEASED", "UNCOVERED",      "ORPHAN",     "TIDY",         "ONELESS",
+    "FIRSTCOME",   "TWODATA",    "SOURCERUNS", "ANYCOPY",        "SHORTCOPY",  "SOURCESILENT", "SOURCEAHEAD",
+    "SOURCECRASH", "SHUTOUT",    "UNRESTORED", "ABANDONED",      "MAXLOSS",    "OVERLOSS",     "UNPROVEN",
+    "LATER",       "WALONLY",    "WENTBACK",   "STARTING",       "MEMORY"};
 const char *planted_name(unsigned bug) { return planted_names[bug]; }
 
 /* The faults in which a planted bug shows. */
@@ -100,6 +104,7 @@ static const unsigned long favoured[PLANTED_COUNT] = {
     [PLANTED_UNVERIFIED] = F(RUN_BY_HAND) | F(POSTGRES_KILL) | F(CUT_PAIR),
     [PLANTED_REWINDCHK] = F(RUN_BY_HAND) | F(PROMOTED) | F(DAEMON_KILL) | F(POSTGRES_KILL),
     [PLANTED_NEEDED] = F(PROMOTED) | F(RECLONE) | F(CUT_PAIR),
+    [PLANTED_ONELESS] = F(HOST_KILL) | F(POSTGRES_KILL) | F(CUT_PAIR) | F(POSTGRES_FREEZE),
     [PLANTED_LAX] = F(POSTGRES_KILL),
     [PLANTED_UNPROMISED] = F(DAEMON_RESTART),
     [PLANTED_UNLOWERED] = F(DAEMON_RESTART),
@@ -227,6 +232,10 @@ void plan_draw(struct plan *plan, uint64_t seed, int bug) {
     static const unsigned sizes[] = {2, 3, 3, 3, 3, 3, 4, 4, 5, 5};
     static const unsigned leases[] = {2000, 2000, 1000, 3000};
     plan_plain(plan, sizes[roll(&dice, 10)], seed, DURABILITY_QUORUM);
+    if (episode_of_bug(bug) != EPISODE_NONE) {
+        episode_plan(plan, episode_of_bug(bug));
+        return;
+    }
     uint64_t durability = roll(&dice, 100);
     if (durability < 7)
         plan->durability = DURABILITY_ASYNC;

@@ -5,6 +5,7 @@
 
 #include "base/panic.h"
 #include "tests/sim/delays.h"
+#include "tests/sim/episodes/episodes.h"
 #include "tests/sim/sites.h"
 #include "tests/sim/upgrades/upgrades.h"
 #include "tests/sim/world.h"
@@ -887,7 +888,7 @@ static struct modelled_postgres *source_of(struct world *world, unsigned member,
     return is_there && postgres_serves(from) ? from : NULL;
 }
 
-static void take_wal(struct modelled_postgres *to, const struct wal_record *wal, unsigned length, uint32_t timeline) {
+void postgres_take_wal(struct modelled_postgres *to, const struct wal_record *wal, unsigned length, uint32_t timeline) {
     memcpy(to->wal, wal, sizeof *wal * length);
     to->length = to->flushed = length;
     to->unreplayed = 0;
@@ -915,7 +916,7 @@ static bool replace(struct world *world, unsigned member, const struct operation
     if (clone->length == 0 || postgres->server != SERVER_DOWN)
         return false;
     check_discard(world, member, clone);
-    take_wal(postgres, clone->wal, clone->length, operation->timeline);
+    postgres_take_wal(postgres, clone->wal, clone->length, operation->timeline);
     clone->length = 0;
     return true;
 }
@@ -925,7 +926,7 @@ static bool end_rewind(struct world *world, unsigned member, const struct operat
     struct modelled_postgres *to = postgres_of(world, member), *from = source_of(world, member, operation);
     if (from == NULL || to->server != SERVER_DOWN || (to->data != DATA_BROKEN && !planted(NOBROKEN)))
         return false;
-    take_wal(to, from->wal, from->length, operation->timeline);
+    postgres_take_wal(to, from->wal, from->length, operation->timeline);
     return true;
 }
 
@@ -975,7 +976,8 @@ void pgctl_begin(struct world *world, unsigned member, const struct operation *o
     self->carried_out = false;
     self->operation = *operation;
     self->operation_began = world->now;
-    world->timers[member][TIMER_OPERATION] = world->now + usual_time(world, operation->kind);
+    world->timers[member][TIMER_OPERATION] =
+        world->now + usual_time(world, operation->kind) + (operation->kind == OP_START ? self->slow_start : 0);
     if (operation->kind == OP_REWIND)
         begin_rewind(world, member, operation);
     if (operation->kind == OP_CLONE)
@@ -1145,7 +1147,8 @@ static bool carry_out(struct world *world, unsigned member, struct operation_res
     struct modelled_postgres *postgres = &self->postgres;
     const struct operation *operation = &self->operation;
     bool done = true;
-    if (pause_carries_out(world, member, result) || sides_carry_out(world, member, result) ||
+    if (source_carries_out(world, member, result) || pause_carries_out(world, member, result) ||
+        sides_carry_out(world, member, result) ||
         delays_carry_out(world, member, source_of(world, member, operation), result))
         return true;
     switch (operation->kind) {
@@ -1176,6 +1179,11 @@ static bool carry_out(struct world *world, unsigned member, struct operation_res
         break;
     case OP_CLONE:
         done = clone_from(world, member, operation);
+        break;
+    case OP_RESTORE:
+        done = choices_restore_directory(world, member);
+        if (done)
+            label(postgres, operation);
         break;
     case OP_VERIFY:
         done = verify(world, member, result);

@@ -12,8 +12,9 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "orchestrator/answer.h"
+#include "orchestrator/gate.h"
 #include "orchestrator/proof.h"
+#include "tests/sim/episodes/episodes.h"
 #include "tests/sim/sites.h"
 #include "tests/sim/upgrades/upgrades.h"
 #include "tests/sim/world.h"
@@ -161,7 +162,7 @@ static void choose_by_hand(const struct core *core, char ret_name[NAME_MAX_LENGT
     uint64_t longest = 0;
     for (unsigned i = 0; i < core->topology.members_count; i++) {
         const Member *member = &core->topology.members[i];
-        if (!answer_is_given(core, member->id) || core_observation(core, member->id)->position.lsn <= longest)
+        if (!gate_has_answer(core, 0, member->id) || core_observation(core, member->id)->position.lsn <= longest)
             continue;
         longest = core_observation(core, member->id)->position.lsn;
         memcpy(ret_name, member->name, sizeof member->name);
@@ -189,7 +190,11 @@ static bool run(const struct plan *plan, bool trace, struct totals *totals) {
     seed_under_way = plan->seed;
     world->trace = trace ? stdout : NULL;
     world_init(world, plan);
-    world_advance(world, plan->ends - world->now);
+    if (plan->episode != EPISODE_NONE)
+        episode_play(world);
+    else
+        world_advance(world, plan->ends - world->now);
+    totals->waiting += world->episode.was_helped;
     if (world->violation[0] == '\0' && !world_run(world, world_has_healed, HEALS_WITHIN) &&
         world->violation[0] == '\0') {
         if (waits_for_an_upgrade()) {
@@ -268,6 +273,7 @@ struct options {
     uint64_t seed, seeds; /* 0 = as many as there is time for */
     unsigned jobs;
     int bug;
+    enum episode episode;
     bool json, trace, tap, keep_going;
 };
 
@@ -303,6 +309,8 @@ static struct totals run_many(const struct options *options, unsigned job) {
          i += options->jobs) {
         struct plan plan;
         plan_draw(&plan, options->seed + i, options->bug);
+        if (options->episode != EPISODE_NONE)
+            episode_plan(&plan, options->episode);
         if (run(&plan, options->trace, &totals))
             continue;
         totals.violations++;
@@ -471,11 +479,15 @@ int main(int argc, char **argv) {
             options.seeds = strtoull(value, NULL, 10), options.seconds = 0, i++;
         else if (strcmp(argv[i], "--jobs") == 0)
             options.jobs = (unsigned)strtoul(value, NULL, 10), i++;
+        else if (strcmp(argv[i], "--episode") == 0 && episode_named(value) != EPISODE_NONE)
+            options.episode = episode_named(value), i++;
         else if (strcmp(argv[i], "--plant") == 0)
             options.bug = bug_named(value), i++;
         else {
-            fprintf(stderr, "usage: sim [--seconds N | --seeds N] [--seed S] [--jobs N] [--json] [--trace] "
-                            "[--keep-going] [--time] [--quick] [--sites] [--upgrade] [--plant BUG | --planted]\n");
+            fprintf(
+                stderr,
+                "usage: sim [--seconds N | --seeds N] [--seed S] [--jobs N] [--json] [--trace] "
+                "[--keep-going] [--time] [--quick] [--sites] [--upgrade] [--episode NAME] [--plant BUG | --planted]\n");
             return 2;
         }
     }

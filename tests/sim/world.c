@@ -307,6 +307,7 @@ void give(struct world *world, unsigned member, struct event *event) {
     if (world->plan.wall_jumps)
         event->wall_ms = (world->now + member) * 0x9E3779B97F4A7C15ull >> 20;
     event->late_by = self->postgres.starved > 0 ? msec(1000) : 0;
+    event->later_history = self->knows_later_history ? "another member" : NULL;
     world->core_steps++;
     world->sites.request = event->kind == EVENT_REQUEST ? event : NULL;
     core_step(&self->core, event, &world->actions);

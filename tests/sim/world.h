@@ -15,7 +15,8 @@
  *   hands.c     operators who run PostgreSQL behind the back of ttorch
  *   quick.c     knocks, and what `failover: quick` may do
  *   sites.h     several sites, and the links between them
- *   upgrades/   major upgrades */
+ *   upgrades/   major upgrades
+ *   episodes/   restores, moves in, snapshots, clones and drills */
 #pragma once
 #include <stdio.h>
 
@@ -137,7 +138,21 @@ struct fault {
     bool off;              /* dropped while minimising */
 };
 
+enum episode {
+    EPISODE_NONE,
+    EPISODE_FOUNDING,
+    EPISODE_MOVE_IN,
+    EPISODE_RESTORE,
+    EPISODE_LOSS,
+    EPISODE_REVERT,
+    EPISODE_RESUME,
+    EPISODE_CLONE,
+    EPISODE_DRILL,
+    EPISODES
+};
+
 struct plan {
+    enum episode episode; /* it takes the place of the faults */
     uint64_t seed;
     unsigned members;
     unsigned observers; /* the last of the members: they apply the log, and have no vote */
@@ -364,12 +379,14 @@ struct modelled_member {
     } proposals[2];
     unsigned slow_apply, operations_fail, promotions_fail, slow_reload, late_proposals, slow_replay;
     unsigned firewalls;
-    unsigned host_is_silent; /* its kernel answers no knock */
-    struct knocks round;     /* that is under way */
-    unsigned misses;         /* its knocks in a row that the primary's host did not answer, while the network worked */
-    uint32_t missed_epoch;   /* the last one in which these were enough for `quick` */
-    uint32_t given_up_epoch; /* the last one, as it has told the others */
-    nsec overlaps_until;     /* true time: `quick` has replaced it, and so long it may run beside its successors */
+    nsec slow_start;          /* its PostgreSQL takes so much longer to start */
+    bool knows_later_history; /* it has met a member of another history, and holds */
+    unsigned host_is_silent;  /* its kernel answers no knock */
+    struct knocks round;      /* that is under way */
+    unsigned misses;          /* its knocks in a row that the primary's host did not answer, while the network worked */
+    uint32_t missed_epoch;    /* the last one in which these were enough for `quick` */
+    uint32_t given_up_epoch;  /* the last one, as it has told the others */
+    nsec overlaps_until;      /* true time: `quick` has replaced it, and so long it may run beside its successors */
     unsigned unfit, barred;
     uint8_t unreached_by; /* bits of the members that have noticed its firewall */
     struct modelled_drain {
@@ -526,6 +543,12 @@ struct world {
     struct pause_watch pause;
     struct site_watch sites;
     struct upgrade_watch upgrade;
+    struct {
+        uint32_t given_up_timeline; /* no further commit on this timeline or an earlier one is promised */
+        bool is_restored;
+        bool is_second;  /* this world has split off from the first one */
+        bool was_helped; /* the cluster has waited for an operator */
+    } episode;
     struct hearing {
         struct primary_mark recent, long_ago; /* what its core knew at `since`, and before it ran on for seconds */
         nsec since;
@@ -654,6 +677,8 @@ uint64_t system_of(const struct modelled_postgres *postgres); /* which initdb ma
 bool postgres_serves(const struct modelled_postgres *postgres);
 /* Records of WAL that it has removed. */
 unsigned postgres_oldest(const struct world *world, const struct modelled_postgres *postgres);
+/* Replaces the WAL of the data directory, which is in custody on this timeline afterwards. */
+void postgres_take_wal(struct modelled_postgres *to, const struct wal_record *wal, unsigned length, uint32_t timeline);
 void postgres_stop(struct world *world, unsigned member);
 /* PostgreSQL ends without a shutdown. Within `restart_within` somebody else starts it again; 0 = nobody does. */
 void postgres_kill(struct world *world, unsigned member, nsec restart_within);

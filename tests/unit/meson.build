@@ -57,6 +57,7 @@ unit_tests = {
   'orchestrator/test_primary': [core_world_dep],
   'orchestrator/test_founding': [core_world_dep],
   'orchestrator/test_failover': [core_world_dep],
+  'orchestrator/test_gate': [core_world_dep],
   'orchestrator/test_coordinator': [core_world_dep],
   'orchestrator/test_isolation': [orchestrator_dep],
   'orchestrator/test_reach': [core_world_dep],

@@ -1,0 +1,90 @@
+/* The rules of the gate about hosts that have gone back in time. test_failover.c, test_founding.c and test_move_in.c
+ * have the other rules. */
+#include <string.h>
+
+#include "tests/unit/core_world.h"
+
+#define OBSERVER 5
+
+static void test_wal_that_the_last_primary_lacks(void **state) {
+    static const struct {
+        const char *what;
+        uint64_t m1_lsn, m2_lsn;     /* 0 = it does not answer; m3 answers with 6000 */
+        uint64_t replayed, received; /* by the observer */
+        bool is_doubted, is_chosen;
+        const char *words;
+    } rows[] = {
+        {"an ordinary failover", 0, 6000, 7000, .is_chosen = true, .words = "has every acknowledged commit"},
+        {"all voters went back", 6000, 6000, 7000, .words = "m1 went back in time, and m5 has WAL that m2 lacks"},
+        {"the observer has only received it", 6000, 6000, 5500, 7000, .words = "m1 went back in time"},
+        {"it has half a record more", 6000, 6000, 6000, 8192, .is_chosen = true, .words = "has every"},
+        {"its WAL is doubted", 6000, 6000, 7000, .is_doubted = true, .is_chosen = true, .words = "has every"},
+        {"a standby has as much", 6000, 7000, 7000, .is_chosen = true, .words = "m2 has the most WAL that a member"},
+        {"the other standby is needed", 5500, 0, 5500, .words = "no member that answers has every"},
+    };
+    (void)state;
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+        witness_coordinates();
+        observers_join();
+        epoch_is_sealed();
+        proposals_are_lost();
+        says[OBSERVER] = (Observation){.data = DATA_COMPLETE,
+                                       .server = SERVER_STANDBY,
+                                       .data_id = 1,
+                                       .position = {4, rows[i].replayed},
+                                       .receive_lsn = rows[i].received,
+                                       .doubted = rows[i].is_doubted};
+        member_is_heard(OBSERVER);
+        if (rows[i].m1_lsn != 0)
+            member_answers(1, (Position){4, rows[i].m1_lsn});
+        if (rows[i].m2_lsn != 0)
+            member_answers(2, (Position){4, rows[i].m2_lsn});
+        member_answers(3, (Position){4, 6000});
+        time_passes(100);
+        if (proposed(Command_disown_tag) != NULL)
+            proposals_are_applied();
+        member_falls_silent(OBSERVER);
+        time_passes(5000);
+        const Command *assign = proposed(Command_assign_tag);
+        const char *words = assign != NULL ? assign->reason : core.coordinator.why;
+        if ((assign != NULL) != rows[i].is_chosen || strstr(words, rows[i].words) == NULL)
+            fail_msg("%s: %s", rows[i].what, words);
+    }
+}
+
+static void test_a_resumed_primary_stops_and_disowns_its_data(void **state) {
+    (void)state;
+    member_starts(1);
+    primary_serves();
+    says[2] = (Observation){.heard_epoch = 3, .heard_lsn = facts.position.lsn};
+    member_is_heard(2);
+    assert_int_not_equal(operation(), OP_KILL);
+    says[2].heard_lsn += 8;
+    member_is_heard(2);
+    assert_int_equal(operation(), OP_KILL);
+    assert_non_null(proposed(Command_disown_tag));
+}
+
+/* m1 may be cut off, and write until its lease ends. */
+static void test_a_restoring_standby_cannot_return_the_lease_of_the_primary(void **state) {
+    Command restore = {.version = 2, .which_body = Command_restore_tag, .body.restore = {.member = 3, .timeline = 50}};
+    (void)state;
+    member_starts(2);
+    replicated.topology.protocol = 2;
+    snapshot_comes();
+    assert_int_equal(command_is_applied(&restore), APPLIED);
+    says[3] = (Observation){.relinquished_epoch = core.topology.epoch};
+    member_is_heard(3);
+    assert_int_equal(tells()->released_seal, 0);
+    time_passes(core.topology.settings.lease_ms + 1);
+    assert_int_equal(tells()->released_seal, core.topology.seal_index);
+}
+
+int main(void) {
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_wal_that_the_last_primary_lacks),
+        cmocka_unit_test(test_a_resumed_primary_stops_and_disowns_its_data),
+        cmocka_unit_test(test_a_restoring_standby_cannot_return_the_lease_of_the_primary),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
