@@ -432,6 +432,7 @@ static void pass_on(struct daemon *daemon, enum request_kind kind, const struct 
         item->event.request.has_delay = request->has_delay;
         item->event.request.replay = request->replay;
         item->event.request.upgrade = request->upgrade;
+        item->event.request.follow = request->follow;
         item->event.request.job = request->job;
         memcpy(item->event.request.source, request->source, sizeof item->event.request.source);
         item->event.request.number = request->number;
@@ -604,6 +605,7 @@ static void on_request(void *user, const struct api_request *request, api_answer
                                               [REQUEST_BACKUP_DONE] = REQUEST_KIND_BACKUP_DONE,
                                               [REQUEST_ASK_BACKUP] = REQUEST_KIND_ASK_BACKUP,
                                               [REQUEST_UPGRADE] = REQUEST_KIND_UPGRADE,
+                                              [REQUEST_FOLLOW] = REQUEST_KIND_FOLLOW,
                                               [REQUEST_REPLAY] = REQUEST_KIND_REPLAY,
                                               [REQUEST_RESTORE] = REQUEST_KIND_RESTORE};
     if (request->kind != REQUEST_RECOVER && request->kind != REQUEST_REJOIN && !has_majority(user))
@@ -616,8 +618,6 @@ static void on_request(void *user, const struct api_request *request, api_answer
         on_recover(user, request, answer, context);
     else if (request->kind == REQUEST_DOCUMENT)
         document_request(user, request, answer, context);
-    else if (request->kind == REQUEST_FOLLOW)
-        source_request(user, request, answer, context);
     else if (request->kind == REQUEST_ROUTER)
         routers_request(user, request, answer, context);
     else if (request->kind == REQUEST_REJOIN)

@@ -122,8 +122,6 @@ struct daemon {
         uint64_t number;     /* the Source.number for which the last look began */
         nsec began_at, again_at;
         bool has_read_first, has_ended; /* the first file is removed; and so is the password file */
-        api_answer_callback *answer;    /* NULL: no request is being recorded */
-        void *context;
     } source;
     struct task_process *task; /* of task_runner.c; NULL = no task of an upgrade runs */
     bool response_known;       /* whether response_ms says how long PostgreSQL took to answer last */

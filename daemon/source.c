@@ -10,14 +10,12 @@
 #include "base/file.h"
 #include "base/names.h"
 #include "base/str.h"
-#include "daemon/propose.h"
 #include "model/follow/source.h"
 #include "orchestrator/follow/follower.h"
 
-#define LOOK_EVERY          msec(3000)
-#define LOOK_SOON           msec(1000) /* while this member does not stream */
-#define LOOK_DEADLINE_MS    60000
-#define PROPOSE_DEADLINE_MS 5000
+#define LOOK_EVERY       msec(3000)
+#define LOOK_SOON        msec(1000) /* while this member does not stream */
+#define LOOK_DEADLINE_MS 60000
 
 #define OWN_FILE(config, name) STR_FORMAT("%s/" name, (config)->data_directory)
 #define COPY(field, text)      snprintf(field, sizeof(field), "%s", text)
@@ -62,9 +60,10 @@ static status write_password(const struct daemon *daemon, struct error *error) {
 static void tell_core(struct daemon *daemon, SourceReport *report) {
     report->number = daemon->source.number;
     text_clean(report->reason);
-    follower_looked(&daemon->core, report, daemon->source.began_at);
+    struct event *event = &inbox_add(&daemon->inbox, EVENT_LOOKED)->event;
+    event->looked.report = *report;
+    event->looked.began_at = daemon->source.began_at;
     daemon->source.again_at = time_now() + (daemon->core.facts.streaming ? LOOK_EVERY : LOOK_SOON);
-    inbox_add(&daemon->inbox, EVENT_TICK);
 }
 
 static void tell_failure(struct daemon *daemon, const struct error *error) {
@@ -157,71 +156,3 @@ void source_settle(struct daemon *daemon) {
 }
 
 void source_close(struct daemon *daemon) { child_cancel(&daemon->source.child); }
-
-/* ---- operators ---- */
-
-static void on_recorded(void *user, enum consensus_outcome outcome, uint64_t index, const char *why) {
-    struct daemon *daemon = user;
-    api_answer_callback *answer = daemon->source.answer;
-    struct api_answer said = {.http_status = 202, .number = index};
-    (void)why;
-    if (outcome != CONSENSUS_COMMITTED)
-        said = (struct api_answer){503, "the request may not have been recorded; see \"ttorch follow\"", 0};
-    else if (daemon->replica.history.source.number < index && daemon->replica.topology.assign_index < index)
-        said = (struct api_answer){409, "another request came first; see \"ttorch follow\"", 0};
-    daemon->source.answer = NULL;
-    answer(daemon->source.context, &said);
-}
-
-static status check_request(const struct daemon *daemon, const struct api_request *request, struct error *error) {
-    const Topology *topology = &daemon->replica.topology;
-    const Member *to = topology_member_named(topology, request->to);
-    if (!daemon->core.synced || core_is_observer(&daemon->core))
-        return error_set(error, CORE_HAS_NO_VOTE, daemon->config->member);
-    if (!topology->follows)
-        return error_set(error, "the cluster follows no primary on other hosts; see \"ttorch status\"");
-    if (request->to[0] != '\0' && (to == NULL || to->witness || to->observer))
-        return error_set(error, "\"%s\" is not a voting member with data", request->to);
-    return OK;
-}
-
-static void fill_change(const struct daemon *daemon, const struct api_request *request, Command *command) {
-    const Source *asked = &request->follow;
-    const Member *to = topology_member_named(&daemon->replica.topology, request->to);
-    Source *change = &command->body.change_source;
-    *change = daemon->replica.history.source;
-    change->step = asked->step;
-    change->is_off = asked->is_off;
-    change->to = to != NULL ? to->id : 0;
-    change->reason[0] = '\0';
-    if (asked->conninfo[0] != '\0') {
-        COPY(change->conninfo, asked->conninfo);
-        COPY(change->password, asked->password);
-        COPY(change->hosts, asked->hosts);
-    }
-    command_set_reason(command, "%s asked to %s %s%s", request->by,
-                       asked->step == SOURCE_LEFT       ? "take over from"
-                       : asked->step == SOURCE_GIVEN_UP ? "stop following"
-                                                        : "follow",
-                       change->hosts, asked->is_off ? ", and said that it is off" : "");
-}
-
-void source_request(struct daemon *daemon, const struct api_request *request, api_answer_callback *answer,
-                    void *context) {
-    struct api_answer refused = {.http_status = 409};
-    struct error error;
-    Command *command = &(Command){.wall_ms = time_wall_ms(), .which_body = Command_change_source_tag};
-    command->version = daemon->replica.topology.protocol;
-    fill_change(daemon, request, command);
-    if (daemon->source.answer != NULL) {
-        answer(context, &(struct api_answer){429, "this member is busy with another request; try again", 0});
-    } else if (check_request(daemon, request, &error) == FAILED ||
-               source_judge(&command->body.change_source, &error) == FAILED) {
-        COPY(refused.text, error.text);
-        answer(context, &refused);
-    } else {
-        daemon->source.answer = answer;
-        daemon->source.context = context;
-        propose_command(daemon, command, PROPOSE_DEADLINE_MS, on_recorded);
-    }
-}

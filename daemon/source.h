@@ -16,6 +16,4 @@ static inline bool source_is_followed(const struct daemon *daemon) {
 }
 /* Keeps the password file up to date, and begins a look when one is due. To be called after the core's steps. */
 void source_settle(struct daemon *daemon);
-void source_request(struct daemon *daemon, const struct api_request *request, api_answer_callback *answer,
-                    void *context);
 void source_close(struct daemon *daemon);
