@@ -47,10 +47,17 @@ raft_failures_dep = declare_dependency(sources: ['raft_failures.c', consensus_pb
                                        dependencies: [consensus_world_dep, failures_dep, nanopb_dep],
                                        link_args: '-Wl,--wrap=' + ',--wrap='.join(failing_raft))
 core_world_dep = declare_dependency(link_whole: helpers['core_world'], dependencies: [orchestrator_dep], include_directories: root)
+wide_pb = custom_target('wide.pb', input: 'model/wide.proto', output: ['wide.pb.c', 'wide.pb.h'],
+  depend_files: files('model/wide.options'), depends: ttorch_pb,
+  command: [system_python, nanopb_generator.full_path(), '-q', '-I', meson.current_source_dir() / 'model',
+            '-I', meson.project_source_root() / 'model', '-D', meson.current_build_dir(), 'wide.proto'])
+wide_dep = declare_dependency(sources: wide_pb[1],
+                              link_with: static_library('wide_pb', wide_pb, dependencies: model_dep, c_args: ['-w', wide_offsets]))
 # folder/name: dependencies. The folder is that of the source
 unit_tests = {
   'model/test_model': [model_dep],
   'model/test_recovery': [model_dep],
+  'model/test_wide_state': [wide_dep, model_dep],
   'model/test_view': [model_dep],
   'model/test_timelines': [model_dep],
   'orchestrator/test_standby': [core_world_dep],
