@@ -499,7 +499,8 @@ static status replace(const struct client *client, const struct backups *backups
         (has_settings && restore_settings_begin(ret_saved, client, backups, KEPT_DIRECTORY(backups), error) != OK))
         return FAILED;
     bool was_requested = kept_is_requested(backups);
-    if (note_request(backups, true, error) != OK)
+    /* The restore that this one replaces must not find this data. */
+    if (!planned->restoring && note_request(backups, true, error) != OK)
         return FAILED;
     if (restored_is_interrupted()) {
         (void)note_request(backups, was_requested, error);
@@ -507,10 +508,11 @@ static status replace(const struct client *client, const struct backups *backups
                                  : error_set(error, "interrupted");
     }
     json_int_t identifier = kept->is_foreign ? kept->system_identifier : 0; /* a former version has another one, too */
-    return post(client, "/v1/backup/restore",
-                json_pack("{s:I, s:I, s:I}", "timeline", (json_int_t)kept->timeline, "system_identifier", identifier,
-                          "job", (json_int_t)restore_job_number()),
-                error);
+    result = post(client, "/v1/backup/restore",
+                  json_pack("{s:I, s:I, s:I}", "timeline", (json_int_t)kept->timeline, "system_identifier", identifier,
+                            "job", (json_int_t)restore_job_number()),
+                  error);
+    return result == OK && planned->restoring ? note_request(backups, true, error) : result;
 }
 
 /* ---- afterwards ---- */
@@ -560,7 +562,7 @@ static void tell_trouble(const struct member_status *member, char told[static ER
 }
 
 /* `restored` is the timeline of the restored data; 0 = another command has begun this restore. */
-static int watch(const struct client *client, uint32_t restored) {
+static int watch(const struct client *client, uint32_t restored, bool replaces_restore) {
     char told[MEMBERS_MAX] = "", why[ERROR_TEXT_MAX] = "", trouble[ERROR_TEXT_MAX] = "";
     bool is_primary = false, done = false;
     while (!done && !restored_is_interrupted()) {
@@ -577,8 +579,9 @@ static int watch(const struct client *client, uint32_t restored) {
             printf("%s is the primary%s\n", own->primary,
                    restored != 0 ? ", with the restored data" : "; \"ttorch history\" shows with which data");
         is_primary = is_primary || opened;
-        if (!is_primary)
-            tell_trouble(status_member(own, own->self), trouble);
+        const struct member_status *self = status_member(own, own->self);
+        if (!is_primary && !(replaces_restore && strstr(self->trouble, RESTORE_AGAIN) != NULL))
+            tell_trouble(self, trouble);
         done = is_primary && (look_at_standbys(own, told) || restore_job_is_unwatched());
         snprintf(why, sizeof why, "%s", own->waiting);
     }
@@ -603,7 +606,7 @@ static int finish(const struct client *client, const struct backups *backups, co
         return cli_failed(&error);
     }
     puts("The backup is restored. It now replaces the data.");
-    int code = watch(client, kept->timeline);
+    int code = watch(client, kept->timeline, planned->restoring);
     if (kept->is_foreign && code == EXIT_DONE)
         code = restore_settings_finish(&saved, client, backups);
     else if (saved.lines != NULL)
@@ -686,7 +689,10 @@ static int restore_anew(const struct client *client, const struct backups *backu
 static int tell_last_restore(const struct client *client, const struct cluster_status *own) {
     struct error error = {"no restore is in progress, and no restored data waits on this host",
                           "See \"ttorch history\". \"ttorch status\" names a host on which restored data waits."};
-    if (!own->fresh)
+    if (own->restoring)
+        (void)error_set_hint(&error, "Restore again with a target, such as --latest.",
+                             "the data of the recorded restore is missing");
+    else if (!own->fresh)
         (void)error_set_hint(&error, "Run this on a member that has contact with the majority.",
                              "no restored data waits on this host, and it cannot ask whether a restore is in progress");
     json_auto_t *jobs = NULL;
@@ -731,7 +737,7 @@ static int follow(const struct client *client, const json_t *job) {
            text_of(job, "text"));
     fflush(stdout);
     int code = job_follow(client, number_of(job, "number"), FOLLOW_MAX_S);
-    return code == EXIT_DONE ? watch(client, 0) : code;
+    return code == EXIT_DONE ? watch(client, 0, false) : code;
 }
 
 static int restore_here(const struct client *client, const struct backups *backups, const struct cluster_status *own,
@@ -755,16 +761,17 @@ int backup_restore_whole(const struct client *client, const struct restore_targe
     auto_status *own = cli_status();
     if (own == NULL)
         return EXIT_FAILED;
-    if (own->restoring && target != NULL)
+    bool is_stuck = own->restoring && strstr(status_member(own, own->self)->trouble, RESTORE_AGAIN) != NULL;
+    if (own->restoring && !is_stuck && target != NULL)
         return cli_fail("Wait with \"ttorch backup restore --continue\", or give it up with \"ttorch failover\". Then "
                         "run this again.",
                         "the cluster is already being restored, so this target was not used");
     const json_t *job = row_where(own->jobs, "kind", "restore");
-    if (target == NULL && job != NULL && own->fresh) /* without a majority, that job may have ended long ago */
+    if (target == NULL && job != NULL && own->fresh && !is_stuck) /* without a majority, that job may be long over */
         return follow(client, job);
-    if (own->restoring) {
+    if (own->restoring && !is_stuck) {
         puts("The cluster is already being restored.");
-        return watch(client, 0);
+        return watch(client, 0, false);
     }
     if (backups_open(&backups, &error) != OK)
         return cli_failed(&error);

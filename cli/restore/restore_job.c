@@ -32,8 +32,8 @@ bool restore_job_is_unwatched(void) { return command != 0 && getppid() != comman
 /* With the operator's own rights, so that the history has that name. */
 static status record(const struct client *client, const struct backups *backups, const struct cluster_status *own,
                      struct error *error) {
-    if (own->stranded || own->protocol < PROTOCOL_OF_GRANTS)
-        return OK;
+    if (own->stranded || own->restoring || own->protocol < PROTOCOL_OF_GRANTS)
+        return OK; /* the cluster can record no job then */
     json_auto_t *answer = NULL;
     json_auto_t *job = json_pack("{s:s, s:s}", "kind", "restore", "member", own->self);
     run_as_root();

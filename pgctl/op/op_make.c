@@ -323,10 +323,9 @@ static status put_in_place(struct pgctl *pgctl, struct error *error) {
     const char *restored = STR_FORMAT("%s" RESTORED_SUFFIX, live);
     char before[PATH_MAX];
     if (datadir_is_gone(restored))
-        return error_set(error, "%s is missing; to give the restore up, run \"ttorch failover\"", restored);
+        return error_set(error, "its restored data is missing; " RESTORE_AGAIN " (%s)", restored);
     if (datadir_has(restored, RESTORE_UNREQUESTED))
-        return error_set(error, "%s is of another restore; to give the recorded one up, run \"ttorch failover\"",
-                         restored);
+        return error_set(error, "its restored data is of another restore; " RESTORE_AGAIN " (%s)", restored);
     if (op_label_known(pgctl, restored, error) == FAILED || op_set_aside(pgctl, before, error) == FAILED)
         return FAILED;
     return datadir_swap(live, restored, error);
