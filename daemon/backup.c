@@ -34,6 +34,8 @@
 #define GAPS_MAX        6 /* each gap in a row doubles the time to the next check, and so to the next backup */
 #define QUEUE_MIN_MB    256
 #define CHECK_ALL_EVERY msec(300000)
+#define FIRST_CHECK     msec(2000)   /* of an epoch: by then the standbys stream, and can fill a gap */
+#define GAP_PATIENCE    msec(10000)  /* for a check that refutes the gap which a promotion has suspected */
 #define AGAIN           msec(300000) /* after a backup that failed */
 
 #define ARCHIVE_WAIT "false" /* an archive_command with which PostgreSQL keeps all WAL */
@@ -223,6 +225,7 @@ static void on_ended(void *user, const struct child_result *result) {
         result->exit_status == EXIT_DAMAGED && core_is_primary(&daemon->core) && interval > AGAIN ? interval : AGAIN;
     log_warning("backup: %s; the next try here is in %u min", error.text, (unsigned)(pause / NSEC_PER_SEC / 60));
     *again_at(daemon, daemon->backup.kind) = time_now() + pause;
+    daemon->backup.failed_at = daemon->core.archived;
 }
 
 static void on_line(void *user, const char *line) {
@@ -254,6 +257,7 @@ static void start(struct daemon *daemon, BackupKind kind, const char *name) {
 static void on_checked(void *user, const struct child_result *result) {
     struct daemon *daemon = user;
     struct archive_check *check = &daemon->backup.check;
+    daemon->backup.checked_epoch = check->epoch;
     if (result->exit_status != 0 && result->exit_status != EXIT_ARCHIVE_GAP)
         return; /* it could not look, so the last verdict stands */
     check->has_found_gap = result->exit_status == EXIT_ARCHIVE_GAP;
@@ -262,6 +266,7 @@ static void on_checked(void *user, const struct child_result *result) {
     if (result->exit_status == 0) {
         check->from = check->to;
         daemon->backup.gaps = 0;
+        daemon->backup.settled_epoch = check->epoch;
     }
 }
 
@@ -271,9 +276,10 @@ static void check_archive(struct daemon *daemon, bool has_changed) {
     char name[sizeof ARCHIVE_CHECK + 2 * LSN_TEXT_MAX], from[LSN_TEXT_MAX], to[LSN_TEXT_MAX];
     if (has_changed || check->epoch != daemon->core.topology.epoch || !backup_promises_wal(&daemon->core)) {
         child_cancel(&check->child);
-        *check = (struct archive_check){.epoch = daemon->core.topology.epoch,
-                                        .again_at = time_now() +
-                                                    (msec(period_ms(PERIOD_ARCHIVE_CHECK)) << daemon->backup.gaps)};
+        nsec pause = daemon->backup.checked_epoch != daemon->core.topology.epoch
+                         ? FIRST_CHECK
+                         : msec(period_ms(PERIOD_ARCHIVE_CHECK)) << daemon->backup.gaps;
+        *check = (struct archive_check){.epoch = daemon->core.topology.epoch, .again_at = time_now() + pause};
     }
     if (check->child == NULL && time_now() >= check->anew_at) { /* the repository can lose what it has had */
         check->anew_at = time_now() + CHECK_ALL_EVERY;
@@ -289,9 +295,48 @@ static void check_archive(struct daemon *daemon, bool has_changed) {
     (void)spawn(daemon, &check->child, name, on_checked);
 }
 
+static void on_filled(void *user, const struct child_result *result) {
+    struct archive_fill *fill = &((struct daemon *)user)->backup.fill;
+    if (result->exit_status == 0)
+        fill->done_epoch = fill->epoch;
+    else
+        fill->again_at = time_now() + msec(period_ms(PERIOD_ARCHIVE_CHECK));
+}
+
+/* A standby offers its WAL to the archive once in each epoch, because it may have been away when the primary asked. */
+static void fill_archive(struct daemon *daemon, bool has_changed) {
+    struct archive_fill *fill = &daemon->backup.fill;
+    uint64_t limit = backup_find_fill_limit(&daemon->core);
+    char lsn[LSN_TEXT_MAX];
+    if (has_changed || limit == 0) {
+        child_cancel(&fill->child);
+    } else if (fill->child == NULL && fill->done_epoch != daemon->core.topology.epoch && time_now() >= fill->again_at) {
+        fill->epoch = daemon->core.topology.epoch;
+        if (spawn(daemon, &fill->child, STR_FORMAT(ARCHIVE_FILL "%s", lsn_text(limit, lsn)), on_filled) != OK)
+            fill->again_at = time_now() + AGAIN;
+    }
+}
+
+/* The backup behind a gap does not wait for its next try once the repository takes WAL again. */
+static void follow_gap(struct daemon *daemon) {
+    if (!backup_has_gap(&daemon->core.history.backup)) {
+        daemon->backup.has_hurried = false;
+        return;
+    }
+    daemon->backup.settled_epoch = daemon->core.topology.epoch;
+    if (!daemon->backup.has_hurried && time_now() < daemon->backup.again_at &&
+        position_compare(daemon->core.archived, daemon->backup.failed_at) > 0) {
+        daemon->backup.has_hurried = true;
+        daemon->backup.again_at = 0;
+    }
+}
+
 bool backup_has_found_gap(const struct daemon *daemon) {
+    const struct suspected_gap *gap = &daemon->core.suspected_gap;
+    bool is_unrefuted = gap->epoch == daemon->core.topology.epoch && gap->epoch != daemon->backup.settled_epoch &&
+                        time_now() >= gap->since + GAP_PATIENCE;
     return backup_loses_wal(&daemon->core, (uint64_t)daemon->backup.queue_max_mb << 20) ||
-           (daemon->backup.check.has_found_gap && backup_promises_wal(&daemon->core));
+           ((daemon->backup.check.has_found_gap || is_unrefuted) && backup_promises_wal(&daemon->core));
 }
 
 /* A restore writes the name of its directory into a file that it has locked until it ends. */
@@ -336,6 +381,8 @@ bool backup_tick(struct daemon *daemon) {
     if (changed || has_new_version || (epoch != daemon->backup.epoch && daemon->backup.kind != BACKUP_DRILL))
         child_cancel(&daemon->backup.child);
     check_archive(daemon, changed);
+    fill_archive(daemon, changed);
+    follow_gap(daemon);
     repository_watch_tick(daemon, changed);
     /* An operator does not wait until it is tried again. Nor does a backup that the loss of the primary has ended. */
     if (changed || backup->every_s != daemon->backup.every_s ||
@@ -359,5 +406,6 @@ bool backup_tick(struct daemon *daemon) {
 void backup_close(struct daemon *daemon) {
     child_cancel(&daemon->backup.child);
     child_cancel(&daemon->backup.check.child);
+    child_cancel(&daemon->backup.fill.child);
     repository_watch_close(daemon);
 }

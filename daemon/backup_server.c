@@ -16,6 +16,7 @@
 #include "daemon/internal.h"
 #include "model/backup_access.h"
 #include "net/sql.h"
+#include "orchestrator/backup.h"
 
 #define BACKLOG_MAX (1 << 20) /* bytes that the other host has not taken yet: then pgBackRest has to wait */
 #define LOOK_MS     10
@@ -251,6 +252,11 @@ static status begin(const struct daemon *daemon, struct connection *connection, 
         return tell_place(daemon->config, connection);
     if (strcmp(text, RESTORE_LOCK_REQUEST) == 0)
         return tell(connection, restore_lock_is_held(daemon->config) ? "done\n" : "no\n");
+    if (strcmp(text, ARCHIVE_FILL) == 0)
+        return start_ttorch(
+            daemon, connection,
+            STR_FORMAT(ARCHIVE_FILL "%s", lsn_text(backup_find_fill_limit(&daemon->core), (char[LSN_TEXT_MAX]){""})),
+            error);
     if (strcmp(text, "archive") == 0 || str_starts_with(text, REPOSITORY_CHECK) ||
         (strncmp(text, "try:", 4) == 0 && name_is_valid(text + 4)))
         return start_ttorch(daemon, connection, text, error);

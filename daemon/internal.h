@@ -102,7 +102,16 @@ struct daemon {
         uint32_t every_s;
         uint32_t epoch; /* in which the last one began, or a later one */
         unsigned long long queue_max_mb;
-        unsigned gaps; /* that the checks have found in a row */
+        unsigned gaps;          /* that the checks have found in a row */
+        uint32_t checked_epoch; /* the last one in which a check has ended */
+        uint32_t settled_epoch; /* the last one in which a check has passed, or a gap was recorded */
+        Position failed_at;     /* how far the archive was when a backup last failed here */
+        bool has_hurried;       /* the present gap has ended the pause after such a failure once */
+        struct archive_fill {
+            struct child *child;
+            nsec again_at;
+            uint32_t epoch, done_epoch;
+        } fill;
         struct archive_check {
             struct child *child;
             nsec again_at, anew_at;
@@ -123,6 +132,12 @@ struct daemon {
         nsec began_at, again_at;
         bool has_read_first, has_ended; /* the first file is removed; and so is the password file */
     } source;
+    struct source_watch {
+        struct child *child;
+        nsec again_at;
+        bool follows;  /* as the cluster did when the last look began */
+        char host[64]; /* that this look has found; "" = none */
+    } source_watch;
     struct task_process *task; /* of task_runner.c; NULL = no task of an upgrade runs */
     bool response_known;       /* whether response_ms says how long PostgreSQL took to answer last */
     uint64_t response_ms;

@@ -31,6 +31,15 @@
 /* `ttorch backup run "check:FROM TO"` exits with this if the archive lacks WAL between those positions. */
 #define ARCHIVE_CHECK    "check:"
 #define EXIT_ARCHIVE_GAP 3
+/* `ttorch backup run fill:LSN`: see cli/repository/archive_fill.h. A request to another member has no LSN. */
+#define ARCHIVE_FILL "fill:"
+/* `ttorch backup run "unarchive:TIMELINE LSN LAST_TIMELINE"`, and the beginnings of the lines that it prints: see
+ * cli/repository/continuation.h. */
+#define UNARCHIVE           "unarchive:"
+#define UNARCHIVE_NEWEST    "newest timeline: "
+#define UNARCHIVE_FETCHED   "fetched: "
+#define UNARCHIVE_REMARK    "remark: "
+#define UNARCHIVE_TEMPORARY "pg_wal/xlogtemp.ttorch" /* the segment that is on its way */
 /* `ttorch backup run full` or `incremental` has stored a backup with damaged pages. */
 #define EXIT_DAMAGED 4
 

@@ -43,6 +43,8 @@ enum operation_kind {
     OP_HIDE,     /* primary: it lets nobody in but ttorch, and pgctl itself writes nothing there, until an ADMIT */
     OP_EXCHANGE, /* server down: the data directory becomes the side. The side of `exchange.copy` takes its place,
                   * labelled `data_id`; any other side is removed, and the place stays empty */
+    OP_UNARCHIVE, /* detached standby at `base`: put the archive's continuation of its WAL into pg_wal, up to
+                   * `timeline`. It is done also if the archive fails; result.error says what was left out */
     OP_KINDS
 };
 
@@ -139,17 +141,20 @@ struct operation_result {
     uint64_t serial;
     enum operation_kind kind;
     enum operation_outcome outcome;
-    Position position;      /* DETACH. COMPARE: where the lineage left the timeline of the last WAL */
-    enum wal_within within; /* COMPARE */
-    WalVerdict verdict;     /* VERIFY */
-    Position fork;          /* DETACH: where its WAL left the timelines that ttorch gave it; lsn 0 = not known to */
-    bool must_recover;      /* START */
-    bool has_copied;        /* CLONE: it has failed after the source began to send files */
-    bool fails_again;       /* CLONE: another copy would probably fail in the same way, */
-    bool lacked_space;      /* and this is why */
-    bool lacked_wal_space;  /* on the disk of the WAL, where the old data frees little */
-    uint64_t replay_left;   /* DETACH: bytes of WAL up to `position` that are not replayed yet */
-    uint64_t lsn;           /* RULE, PROMOTE. DETACH: start of the oldest WAL segment that is there; 0 = unknown */
+    Position position;         /* DETACH. COMPARE: where the lineage left the timeline of the last WAL */
+    enum wal_within within;    /* COMPARE */
+    WalVerdict verdict;        /* VERIFY */
+    Position fork;             /* DETACH: where its WAL left the timelines that ttorch gave it; lsn 0 = not known to */
+    bool must_recover;         /* START */
+    bool has_copied;           /* CLONE: it has failed after the source began to send files */
+    bool fails_again;          /* CLONE: another copy would probably fail in the same way, */
+    bool lacked_space;         /* and this is why */
+    bool lacked_wal_space;     /* on the disk of the WAL, where the old data frees little */
+    uint64_t replay_left;      /* DETACH: bytes of WAL up to `position` that are not replayed yet */
+    uint64_t lsn;              /* RULE, PROMOTE. DETACH: start of the oldest WAL segment that is there; 0 = unknown */
+    bool has_fetched;          /* UNARCHIVE: pg_wal has new files */
+    uint32_t archive_timeline; /* UNARCHIVE: the highest one in the archive; 0 = unknown */
+    uint64_t gap_lsn; /* PROMOTE: it lacks WAL before this that was not reported as archived; 0 = it lacks none */
     struct diverged_wal {
         uint64_t bytes;   /* 0 = none was kept */
         uint32_t commits; /* in it; those of ttorch's own probe do not count */

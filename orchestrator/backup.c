@@ -7,8 +7,10 @@
 #include "model/jobs.h"
 #include "model/sites.h"
 #include "orchestrator/checksums.h"
+#include "orchestrator/proof.h"
 
-#define CLOCKS_DIFFER_MS 600000 /* hosts whose clocks are so close do not repeat each other's backups */
+#define CLOCKS_DIFFER_MS 600000         /* hosts whose clocks are so close do not repeat each other's backups */
+#define GAP_SHOWN        msec(86400000) /* ttorch cannot see the next backup of the user's own tool */
 
 /* A clock was wrong then, or is wrong now. */
 static bool is_in_future(const struct core *core, uint64_t time_ms) {
@@ -163,6 +165,12 @@ void backup_problems(const struct core *core, struct problems *problems) {
             problems, "backup_read_only", PROBLEM_WARNING, "ttorch backup claim",
             "this cluster archives no WAL, also not with your own archive_command, because it was restored from "
             "another one; if that one is gone for good");
+    const struct suspected_gap *gap = &core->suspected_gap;
+    if (gap->epoch != 0 && backup_finds_own_archive(core) && core->now < gap->since + GAP_SHOWN)
+        problem_add(problems, "archive_gap", PROBLEM_WARNING,
+                    "make a backup with your own tool; this warning ends after a day",
+                    "your archive may lack WAL before %s, which this member did not have when it took over",
+                    lsn_text(gap->lsn, (char[LSN_TEXT_MAX]){""}));
     if (bypasses_repository(core))
         problem_add(problems, "archive_bypassed", core_is_primary(core) ? PROBLEM_CRITICAL : PROBLEM_WARNING,
                     "remove archive_command and archive_library from ALTER SYSTEM, ttorch config and ttorch.yaml",
@@ -239,4 +247,25 @@ bool backup_finds_own_archive(const struct core *core) {
     uint32_t primary = core->topology.primary.member;
     return core->history.backup.settings.size == 0 && has_archive(core) &&
            (primary == 0 || !core_observation(core, primary)->archiver_unset);
+}
+
+void backup_note_promotion(struct core *core, const struct operation_result *result) {
+    if (result->gap_lsn == 0)
+        return;
+    core->suspected_gap = (struct suspected_gap){core->op.operation.epoch, result->gap_lsn, core->now};
+    core_note(core, "the archive may have a gap: %s lacks WAL before %s that no primary has reported as archived",
+              core->config.name, lsn_text(result->gap_lsn, (char[LSN_TEXT_MAX]){""}));
+}
+
+uint64_t backup_find_fill_limit(const struct core *core) {
+    const Backup *backup = &core->history.backup;
+    uint64_t received =
+        core->facts.receive_lsn > core->facts.position.lsn ? core->facts.receive_lsn : core->facts.position.lsn;
+    if (!may_work(core) || backup_is_read_only(backup) || backup->last.ended_ms == 0 || backup->version_index != 0)
+        return 0;
+    const Observation *primary = core_observation(core, core->topology.primary.member);
+    if (!core->facts.streaming || core->standby.attached_epoch != core->topology.epoch || proof_is_open(core) ||
+        primary->running_epoch != core->topology.epoch)
+        return 0;
+    return received < primary->archived.lsn ? received : primary->archived.lsn;
 }

@@ -19,3 +19,8 @@ bool backup_promises_wal(const struct core *core);
 
 /* Backups are off, and the primary archives its WAL with a command of the user. */
 bool backup_finds_own_archive(const struct core *core);
+
+/* Notes in the history if this member lacks WAL that the last primary had not archived. */
+void backup_note_promotion(struct core *core, const struct operation_result *result);
+/* This standby's WAL before the returned LSN is the cluster's, and the primary will not archive it; 0 = not known. */
+uint64_t backup_find_fill_limit(const struct core *core);

@@ -27,6 +27,7 @@
 #include "model/restore.h"
 #include "model/upgrade/upgrade.h"
 #include "orchestrator/alone.h"
+#include "orchestrator/backup.h"
 #include "orchestrator/candidate.h"
 #include "orchestrator/claim.h"
 #include "orchestrator/cloning.h"
@@ -47,6 +48,7 @@
 #include "orchestrator/state/drain.h"
 #include "orchestrator/state/lease.h"
 #include "orchestrator/state/rule.h"
+#include "orchestrator/unarchive.h"
 #include "orchestrator/upgrade/exchange.h"
 #include "orchestrator/upgrade/switching.h"
 
@@ -67,7 +69,7 @@ static const uint32_t operation_deadline_ms[] = {
     [OP_ADMIT] = 5000,     [OP_LABEL] = 10000,      [OP_RECOVER] = 3600000,
     [OP_RESTORE] = 60000,  [OP_TAKE_BACK] = 60000,  [OP_VERIFY] = 60000,
     [OP_TRIM] = 3600000,   [OP_DELAY] = 5000,       [OP_REPLACE] = 24u * 3600 * 1000,
-    [OP_HIDE] = 5000,      [OP_EXCHANGE] = 3600000,
+    [OP_HIDE] = 5000,      [OP_EXCHANGE] = 3600000, [OP_UNARCHIVE] = 60000,
 };
 
 /* ---- which operation is next ---- */
@@ -190,6 +192,8 @@ static struct next_op op_to_break_off(struct core *core) {
         return next_op(OP_KILL, "the clone is given up, because the old data must not go now");
     if (operation->kind == OP_CLONE && cloning_has_lost_source(core))
         return next_op(OP_KILL, "the source of the clone does not answer");
+    if (operation->kind == OP_UNARCHIVE && (!unarchive_is_pending(core) || core->handover.stopping))
+        return next_op(OP_KILL, "the WAL from the archive is no longer awaited");
     if (exchange_breaks_off(core))
         return next_op(OP_KILL, "the cluster has changed to another version of PostgreSQL");
     if (operation->kind == OP_START && core->facts.server == SERVER_STARTING)
@@ -313,6 +317,7 @@ static void fill_promotion(const struct core *core, struct operation *operation)
     if (core->archived.timeline >= operation->base.timeline && taken > core->archived.timeline &&
         taken < operation->timeline)
         operation->archived.timeline = taken;
+    unarchive_fill_promotion(core, operation);
     if (upgrade_is_opening(&core->topology)) /* no backup leads to the WAL that it wrote as a side */
         operation->archived = (Position){.timeline = operation->base.timeline, .lsn = operation->base.lsn};
     /* What it has on its own timeline after a restore is in no archive yet, nor are the history files before it. */
@@ -396,6 +401,9 @@ static void fill_operation(const struct core *core, struct operation *operation)
         break;
     case OP_EXCHANGE:
         exchange_fill(core, operation);
+        break;
+    case OP_UNARCHIVE:
+        unarchive_fill(core, operation);
         break;
     case OP_REPLACE:
         operation->timeline = core->standby.clone.timeline;
@@ -572,6 +580,7 @@ static void succeeded(struct core *core, struct actions *actions, const struct o
         core->facts.former_ticket = op->operation.former_ticket;
     }
     note_diverged(core, result);
+    backup_note_promotion(core, result);
     core_log(actions, false, "%s done in %llu ms", operation_kind_name(kind),
              (unsigned long long)msec_between(op->began_at, core->now));
     if (op->failed_kind == kind || kind == OP_FOLLOW || kind == OP_PROMOTE) {
@@ -610,6 +619,7 @@ void reconcile_result(struct core *core, struct actions *actions, const struct o
     if (op->operation.kind != OP_PAUSE) /* that one is about the poolers: what is known of PostgreSQL still holds */
         op->ended_at = result->ended_at != 0 ? result->ended_at : core->now;
     op->progress[0] = '\0';
+    unarchive_note_result(core, result);
     follower_ended(core, result->outcome == OUTCOME_DONE);
     delay_ended(core, result);
     cloning_ended(core, result);

@@ -18,6 +18,7 @@
 #include "orchestrator/state/drain.h"
 #include "orchestrator/state/rule.h"
 #include "orchestrator/state/votes.h"
+#include "orchestrator/unarchive.h"
 
 #define NOT_STREAMING      msec(300000) /* a standby that is to stream and does not is cloned after this */
 #define IN_PLACE_WAIT      msec(5000)   /* for the seal, when a primary restarts in its place */
@@ -299,6 +300,8 @@ struct next_op standby_op_when_sealed(struct core *core) {
                                                           : next_op(OP_DETACH, "the primary has failed or was stopped");
     if (!standby_is_detached(core))
         return standby_op_to_detach(core, "");
+    if (unarchive_is_pending(core))
+        return unarchive_next_op(core);
     if (proof_is_due(core))
         return next_op(OP_VERIFY, "its WAL may come from outside of ttorch");
     if (source != 0 && !proof_is_needed(core, detached->position.timeline) &&

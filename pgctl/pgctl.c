@@ -23,15 +23,15 @@
 /* ---- operations ---- */
 
 static const struct op_steps *const steps_of[] = {
-    [OP_INITDB] = &initdb_steps,       [OP_ADOPT] = &adopt_steps,     [OP_CLONE] = &clone_steps,
-    [OP_REWIND] = &rewind_steps,       [OP_START] = &start_steps,     [OP_STOP] = &stop_steps,
-    [OP_KILL] = &kill_steps,           [OP_DETACH] = &detach_steps,   [OP_FOLLOW] = &follow_steps,
-    [OP_PROMOTE] = &promote_steps,     [OP_RULE] = &rule_steps,       [OP_CHECKPOINT] = &checkpoint_steps,
-    [OP_FETCH] = &fetch_steps,         [OP_COMPARE] = &compare_steps, [OP_ADMIT] = &admit_steps,
-    [OP_LABEL] = &label_steps,         [OP_RECOVER] = &recover_steps, [OP_RESTORE] = &restore_steps,
-    [OP_TAKE_BACK] = &take_back_steps, [OP_VERIFY] = &verify_steps,   [OP_REPLACE] = &replace_steps,
-    [OP_TRIM] = &trim_steps,           [OP_DELAY] = &delay_steps,     [OP_HIDE] = &hide_steps,
-    [OP_EXCHANGE] = &exchange_steps,
+    [OP_INITDB] = &initdb_steps,       [OP_ADOPT] = &adopt_steps,         [OP_CLONE] = &clone_steps,
+    [OP_REWIND] = &rewind_steps,       [OP_START] = &start_steps,         [OP_STOP] = &stop_steps,
+    [OP_KILL] = &kill_steps,           [OP_DETACH] = &detach_steps,       [OP_FOLLOW] = &follow_steps,
+    [OP_PROMOTE] = &promote_steps,     [OP_RULE] = &rule_steps,           [OP_CHECKPOINT] = &checkpoint_steps,
+    [OP_FETCH] = &fetch_steps,         [OP_COMPARE] = &compare_steps,     [OP_ADMIT] = &admit_steps,
+    [OP_LABEL] = &label_steps,         [OP_RECOVER] = &recover_steps,     [OP_RESTORE] = &restore_steps,
+    [OP_TAKE_BACK] = &take_back_steps, [OP_VERIFY] = &verify_steps,       [OP_REPLACE] = &replace_steps,
+    [OP_TRIM] = &trim_steps,           [OP_DELAY] = &delay_steps,         [OP_HIDE] = &hide_steps,
+    [OP_EXCHANGE] = &exchange_steps,   [OP_UNARCHIVE] = &unarchive_steps,
 };
 
 void pgctl_operate(struct pgctl *pgctl, const struct operation *operation) {

@@ -15,12 +15,14 @@
 #include "cli/common/cli.h"
 #include "cli/common/run.h"
 #include "cli/common/text.h"
+#include "cli/repository/archive_fill.h"
 #include "cli/repository/archive_gaps.h"
 #include "cli/repository/backup_damage.h"
 #include "cli/repository/backup_expiry.h"
 #include "cli/repository/backup_plan.h"
 #include "cli/repository/backup_primary.h"
 #include "cli/repository/backup_remote.h"
+#include "cli/repository/continuation.h"
 #include "cli/repository/versions.h"
 #include "cli/restore/restored.h"
 #include "cli/restore/watcher.h"
@@ -392,6 +394,48 @@ static bool has_lost_catalogue(const struct backups *backups) {
            backups_read(backups, "repo-ls", options, names, sizeof names, &error) == OK && names[0] != '\0';
 }
 
+static int fill_archive(const struct client *client, const struct backups *backups, uint64_t limit) {
+    struct error error;
+    struct survey survey = {0};
+    status result = survey_make(&survey, client, backups, &error);
+    if (result != OK)
+        (void)cli_failed(&error);
+    else
+        result = survey.own->fresh ? archive_fill(survey.lineage, survey.sets, survey.count, limit) : FAILED;
+    survey_free(&survey);
+    return result == OK ? EXIT_DONE : EXIT_FAILED;
+}
+
+static void fill_from(const struct survey *survey, const char *member, uint64_t limit) {
+    const struct config *config = survey->lineage->backups->config;
+    struct error error;
+    char answer[ERROR_TEXT_MAX];
+    if (strcmp(member, config->member) == 0)
+        (void)archive_fill(survey->lineage, survey->sets, survey->count, limit);
+    else
+        printf("%s: %s\n", member,
+               backup_remote_ask_line(config, member, ARCHIVE_FILL, answer, &error) == OK ? answer : error.text);
+}
+
+/* `ret_gap`: as of gaps_find_recent, after the members have added what they have. */
+static status find_lasting_gap(struct survey *survey, const char *range, uint64_t *ret_gap, struct error *error) {
+    struct lineage *lineage = survey->lineage;
+    uint64_t from = read_lsn(range), to = read_lsn(range + strcspn(range, " "));
+    if (gaps_find_recent(lineage, survey->sets, survey->count, from, to, ret_gap, error) != OK)
+        return FAILED;
+    for (const struct member_status *member = survey->own->members; *ret_gap != 0 && member < survey->own->members_end;
+         member++) {
+        if (strcmp(member->name, survey->own->self) != 0 && strcmp(member->state, "streaming") != 0)
+            continue;
+        fill_from(survey, member->name, to);
+        archive_index_free(&lineage->index);
+        if (archive_index_read(&lineage->index, lineage->backups, error) != OK ||
+            gaps_find_recent(lineage, survey->sets, survey->count, from, to, ret_gap, error) != OK)
+            return FAILED;
+    }
+    return OK;
+}
+
 static int check_archive(const struct client *client, const struct backups *backups, const char *range) {
     struct error error;
     char lsn[LSN_TEXT_MAX];
@@ -399,8 +443,7 @@ static int check_archive(const struct client *client, const struct backups *back
     struct survey survey = {0};
     status result = survey_make(&survey, client, backups, &error);
     if (result == OK)
-        result = gaps_find_recent(survey.lineage, survey.sets, survey.count, read_lsn(range),
-                                  read_lsn(range + strcspn(range, " ")), &gap, &error);
+        result = find_lasting_gap(&survey, range, &gap, &error);
     bool has_last = result == OK && has_last_backup(&survey, backups);
     survey_free(&survey);
     if (result != OK && !has_lost_catalogue(backups))
@@ -450,6 +493,10 @@ static int help(const struct client *client, const char *kind) {
         code = check_reach(client, &backups);
     else if (str_starts_with(kind, ARCHIVE_CHECK))
         code = check_archive(client, &backups, kind + strlen(ARCHIVE_CHECK));
+    else if (str_starts_with(kind, ARCHIVE_FILL))
+        code = fill_archive(client, &backups, read_lsn(kind + strlen(ARCHIVE_FILL)));
+    else if (str_starts_with(kind, UNARCHIVE))
+        code = continuation_fetch(client, &backups, kind + strlen(UNARCHIVE));
     else
         code = backup_help_standby(&backups, kind);
     backups_close(&backups);
@@ -485,7 +532,8 @@ int backup_run(const struct client *client, const char *kind) {
     struct backups backups;
     struct error error = {""};
     if (STR_IS_ONE_OF(kind, "archive", "clean", REACH_CHECK) || str_starts_with(kind, "try:") ||
-        str_starts_with(kind, REPOSITORY_CHECK) || str_starts_with(kind, ARCHIVE_CHECK))
+        str_starts_with(kind, REPOSITORY_CHECK) || str_starts_with(kind, ARCHIVE_CHECK) ||
+        str_starts_with(kind, ARCHIVE_FILL) || str_starts_with(kind, UNARCHIVE))
         return help(client, kind);
     struct aftermath aftermath = {0};
     be_modest();

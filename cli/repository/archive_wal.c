@@ -16,6 +16,13 @@
 #include "cli/common/run.h"
 #include "model/restore.h"
 
+const char *archive_name_segment(uint32_t timeline, uint64_t lsn, uint64_t segment_size,
+                                 char ret_name[static SEGMENT_NAME_MAX]) {
+    snprintf(ret_name, SEGMENT_NAME_MAX, "%08X%08X%08X", timeline, (unsigned)(lsn >> 32),
+             (unsigned)((lsn & UINT32_MAX) / segment_size));
+    return ret_name;
+}
+
 /* pgBackRest exits with 1 if the archive has no such file. No other end, such as by a signal, may pass for that. */
 status archive_get(const struct backups *backups, const char *data_directory, const char *name, const char *path,
                    bool *ret_is_there, struct error *error) {
@@ -76,7 +83,6 @@ static status fetch_histories(const struct timelines *line, const struct backups
 status archive_fetch(const struct timelines *line, const struct backups *backups, const char *data_directory,
                      uint32_t timeline, uint64_t lsn, uint64_t segment_size, unsigned *ret_segments,
                      struct error *error) {
-    uint64_t per_name = (1ull << 32) / segment_size;
     bool is_there = true;
     const char *fetched = STR_FORMAT("%s/" FETCHED_WAL, data_directory);
     *ret_segments = 0;
@@ -85,9 +91,9 @@ status archive_fetch(const struct timelines *line, const struct backups *backups
     if (fetch_histories(line, backups, data_directory, timeline, error) != OK)
         return FAILED;
     for (uint64_t segment = lsn / segment_size; is_there; segment++) {
-        char name[40]; /* a segment in which a timeline begins has the end of its parent, too */
-        snprintf(name, sizeof name, "%08X%08X%08X", timelines_find(line, (segment + 1) * segment_size - 1),
-                 (unsigned)(segment / per_name), (unsigned)(segment % per_name));
+        char name[SEGMENT_NAME_MAX]; /* a segment in which a timeline begins has the end of its parent, too */
+        archive_name_segment(timelines_find(line, (segment + 1) * segment_size - 1), segment * segment_size,
+                             segment_size, name);
         if (archive_get(backups, data_directory, name, STR_FORMAT("%s/%s", fetched, name), &is_there, error) != OK)
             return FAILED;
         *ret_segments += is_there;

@@ -64,6 +64,13 @@ uint32_t archive_index_newest_wal(const struct archive_index *index) { return fi
 
 uint32_t archive_index_newest(const struct archive_index *index) { return find_newest(index, false); }
 
+uint32_t archive_index_find_wal_below(const struct archive_index *index, uint32_t limit) {
+    uint32_t found = 0, timeline;
+    for (const char *cursor = index->listing; (timeline = archive_index_next(&cursor, true)) != 0;)
+        found = timeline > found && timeline < limit ? timeline : found;
+    return found;
+}
+
 const char *archive_index_list_wal(const struct archive_index *index, char *ret_text, size_t size) {
     uint32_t last = 0, timeline;
     ret_text[0] = '\0';

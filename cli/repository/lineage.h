@@ -22,6 +22,8 @@ bool archive_index_has_history(const struct archive_index *index, uint32_t timel
 /* The highest timeline of which the archive has WAL or a history file. */
 uint32_t archive_index_newest(const struct archive_index *index);
 uint32_t archive_index_newest_wal(const struct archive_index *index);
+/* The highest timeline below this one that has WAL; 0 = there is none. */
+uint32_t archive_index_find_wal_below(const struct archive_index *index, uint32_t limit);
 /* The timelines that have WAL, as in "3, 5". Returns `ret_text`. */
 const char *archive_index_list_wal(const struct archive_index *index, char *ret_text, size_t size);
 

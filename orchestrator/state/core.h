@@ -225,6 +225,14 @@ struct standby {
         uint32_t primary_epoch; /* it is a copy of this epoch's primary; 0 = of a standby or a backup */
         bool keeps_old;
     } clone;
+    /* unarchive.c: what the archive has given after `ttorch recover` */
+    struct unarchived {
+        uint64_t seal; /* of the recovery for which it was asked */
+        Position from; /* where the member's own WAL ended */
+        bool has_fetched, has_grown, must_restart, is_noted;
+        uint32_t newest_timeline; /* in the archive; 0 = unknown */
+        char remark[REASON_MAX_LENGTH + 1];
+    } unarchived;
     uint32_t given_data_id; /* number that was recorded for the data directory that we are about to make */
     struct replay {
         nsec since; /* it has much to replay; 0 = it has not */
@@ -480,6 +488,12 @@ struct core {
     nsec paused_at;              /* the last step at which the cluster was paused; 0 = none */
     bool archives_nothing;       /* what the last primary that was heard said of its archive; see struct slots */
     Position archived;
+    /* backup.c: at its promotion, this member lacked WAL that was not reported as archived */
+    struct suspected_gap {
+        uint32_t epoch;
+        uint64_t lsn; /* where it ends */
+        nsec since;
+    } suspected_gap;
 
     /* membership.c */
     uint64_t members_index; /* of the command that changed the members last */

@@ -35,7 +35,7 @@ struct op_steps {
 extern const struct op_steps initdb_steps, adopt_steps, clone_steps, rewind_steps, start_steps, stop_steps, kill_steps,
     detach_steps, follow_steps, fetch_steps, promote_steps, rule_steps, checkpoint_steps, compare_steps, admit_steps,
     label_steps, take_back_steps, recover_steps, restore_steps, verify_steps, replace_steps, trim_steps, delay_steps,
-    hide_steps, exchange_steps;
+    hide_steps, exchange_steps, unarchive_steps;
 
 struct op {
     struct operation operation; /* kind is OP_NONE when idle */

@@ -161,13 +161,16 @@ static status promote_archive(struct pgctl *pgctl, struct error *error) {
     Position archived = operation->archived;
     uint64_t gap;
     char from[LSN_TEXT_MAX], to[LSN_TEXT_MAX];
-    if (archived.lsn == 0 && state(pgctl)->archive_kept != 0)
-        archived = (Position){.timeline = operation->base.timeline - 1, .lsn = state(pgctl)->archive_kept};
+    if (archived.lsn == 0 && archived.timeline == 0)
+        archived.timeline = operation->base.timeline - 1;
+    if (archived.lsn == 0)
+        archived.lsn = state(pgctl)->archive_kept;
     if (archived.lsn == 0)
         return OK;
     if (archive_mark(pgctl->config->postgresql.data_directory, archived, operation->base, operation->timeline, &gap,
                      error) == FAILED)
         return error_prefix(error, "archive");
+    pgctl->op.result.gap_lsn = gap;
     if (gap != 0)
         pgctl_notice(pgctl, "the archive lacks the WAL from %s to %s, and this member does not have it",
                      lsn_text(archived.lsn, from), lsn_text(gap, to));

@@ -20,8 +20,11 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/companion.h"
+#include "base/file.h"
 #include "base/mounted.h"
 #include "base/str.h"
+#include "model/backup_access.h"
 #include "pgctl/host/custody.h"
 #include "pgctl/host/waldir.h"
 #include "pgctl/op/hints.h"
@@ -53,6 +56,7 @@ enum {
     REWIND_SYNC_KEPT,
     REWIND_PRUNE,
     REWIND_LIST,
+    REWIND_ARCHIVE,
     REWIND_RUN,
     REWIND_SYNC,
     REWIND_OLDEST,
@@ -62,7 +66,8 @@ enum {
 };
 
 #define NO_WAL              "no member has the required old WAL any more"
-#define LOOKS_BEFORE_ASKING 100 /* some seconds */
+#define ARCHIVE_MS          15000 /* the cluster lacks this standby meanwhile */
+#define LOOKS_BEFORE_ASKING 100   /* some seconds */
 
 static void rewind_check(struct pgctl *pgctl) {
     struct control control;
@@ -231,7 +236,7 @@ static void rewind_verified(struct pgctl *pgctl, const struct child_result *resu
 static void rewind_keep(struct pgctl *pgctl) {
     struct error error;
     if (diverged_is_kept(pgctl, state(pgctl)->diverged))
-        op_enter(pgctl, REWIND_RUN); /* by an earlier attempt */
+        op_enter(pgctl, REWIND_ARCHIVE); /* by an earlier attempt */
     else if (diverged_copy(pgctl, state(pgctl)->diverged, &error) == FAILED)
         op_failed(pgctl, &error);
 }
@@ -377,6 +382,23 @@ static void rewind_started(struct pgctl *pgctl, const PGresult *result) {
     op_done(pgctl);
 }
 
+/* pg_rewind removes the segments that the new primary lacks, also those that this member has never archived. */
+static void rewind_archive(struct pgctl *pgctl) {
+    char program[PATH_MAX], lsn[LSN_TEXT_MAX];
+    struct error error;
+    uint64_t fork = pgctl->op.operation.base.lsn, archived = pgctl->slots.wanted.archived.lsn;
+    uint64_t limit = archived != 0 && archived < fork ? archived : fork;
+    const char *const argv[] = {program,  "--config", pgctl->config->file,
+                                "backup", "run",      STR_FORMAT(ARCHIVE_FILL "%s", lsn_text(limit, lsn)),
+                                NULL};
+    if (file_exists(STR_FORMAT("%s/pgbackrest.conf", pgctl->config->data_directory)) &&
+        archive_waits_before(pgctl->config->postgresql.data_directory, limit) &&
+        companion_find_ttorch(program, sizeof program, &error) == OK)
+        op_run_program(pgctl, (struct child_config){.argv = argv, .deadline_ms = ARCHIVE_MS});
+    else
+        op_next(pgctl);
+}
+
 static const struct step steps[] = {
     [REWIND_CHECK] = {.name = "check", .enter = rewind_check},
     [REWIND_RECOVER] = {.name = "recover", .enter = rewind_recover, .ended = rewind_recovered},
@@ -388,7 +410,8 @@ static const struct step steps[] = {
     [REWIND_SYNC_KEPT] = {.name = "keep the diverged WAL", .enter = diverged_sync, .next = REWIND_PRUNE},
     [REWIND_PRUNE] = {.name = "prune", .enter = diverged_prune, .may_fail = true, .next = REWIND_LIST},
     [REWIND_LIST] =
-        {.name = "list", .enter = diverged_list, .ended = diverged_list_more, .may_fail = true, .next = REWIND_RUN},
+        {.name = "list", .enter = diverged_list, .ended = diverged_list_more, .may_fail = true, .next = REWIND_ARCHIVE},
+    [REWIND_ARCHIVE] = {.name = "archive", .enter = rewind_archive, .may_fail = true, .next = REWIND_RUN},
     [REWIND_RUN] = {.name = "pg_rewind", .enter = rewind_run, .ended = rewind_ended, .may_fail = true},
     /* pg_rewind would sync each file, also those that it has not touched. */
     [REWIND_SYNC] = {.name = "sync", .enter = op_sync_data, .ended = rewind_synced},

@@ -96,6 +96,13 @@ void archive_look(struct pgctl *pgctl, bool ended) {
         tell_archived(pgctl, &marks);
 }
 
+bool archive_waits_before(const char *data_directory, uint64_t lsn) {
+    struct marks marks;
+    uint64_t size = wal_segment_size(data_directory);
+    return size != 0 && read_marks(&marks, data_directory, size, 0) && marks.first_ready != 0 &&
+           marks.first_ready + size <= lsn;
+}
+
 static uint64_t oldest_segment(const char *data_directory, uint64_t segment_size) {
     const char *wal = STR_FORMAT("%s/pg_wal", data_directory);
     uint32_t timeline;

@@ -25,6 +25,8 @@ struct archive_watch {
 void archive_look(struct pgctl *pgctl, bool ended);
 /* Looks where the WAL of a standby begins, once a second at most. A clone has none from before its copy. */
 void archive_look_at_kept(struct pgctl *pgctl);
+/* Whether a segment that ends at `lsn` or earlier is marked as ready. */
+bool archive_waits_before(const char *data_directory, uint64_t lsn);
 /* Adds what an operator has to know about the archive. */
 void archive_problems(const struct pgctl *pgctl, struct problems *problems);
 
