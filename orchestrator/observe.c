@@ -27,6 +27,7 @@
 #include "orchestrator/state/drain.h"
 #include "orchestrator/state/lease.h"
 #include "orchestrator/state/voter.h"
+#include "orchestrator/unarchive.h"
 
 #define FACTS_AGE        msec(1500)   /* after a second without an answer pgctl calls a server hung */
 #define DISK_BUSY_AGE    msec(1000)   /* it was busy so lately that it still counts as busy */
@@ -235,7 +236,7 @@ static void observe_server(struct core *core, Observation *own) {
         own->position = detached->position;
         own->oldest_lsn = detached->oldest_lsn;
     }
-    if (is_final && core->topology.sealed && detached->pledged >= core->topology.epoch)
+    if (is_final && core->topology.sealed && detached->pledged >= core->topology.epoch && !unarchive_is_pending(core))
         own->prepared_seal = core->topology.seal_index;
     proof_tell(core, own);
     own->bootstrap_ready = is_final && own->replay_left == 0 && core->topology.epoch == 0;

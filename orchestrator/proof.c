@@ -107,6 +107,8 @@ uint32_t proof_next_epoch(const struct core *core, Position base) {
             taken = timeline;
     }
     uint32_t archived = core->history.backup.archive_timeline;
+    if (core->standby.unarchived.newest_timeline > archived) /* a drill has taken the timeline of this recovery */
+        archived = core->standby.unarchived.newest_timeline;
     if (archived > taken && archived <= present + SKIPPED_MAX && topology->protocol >= PROTOCOL_OF_GRANTS)
         taken = archived;
     return taken - topology->timeline_offset + 1;
