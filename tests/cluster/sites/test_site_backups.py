@@ -118,7 +118,10 @@ def test_a_move_and_a_disaster(of_file, limit):
     timeline = primary.status()["timeline"]
     lost = write_beyond_east(cluster, primary)
     with cluster.silenced("west"):
+        segment = max(cluster.directory.glob("repository/archive/*/*/*/*.lz4"))
+        late = segment.rename(cluster.directory / "late")  # as if west archived the row 4 after the recovery
         recover_at_east(cluster)
+        late.rename(segment)
         assert restored_rows(cluster, m1, "--to-time", lost) == [1, 2, 3]
         assert restored_rows(cluster, m1, "--to-time", lost, "--timeline", str(timeline)) == [1, 2, 3, 4]
         m1.kill_everything()

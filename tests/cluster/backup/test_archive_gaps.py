@@ -1,0 +1,71 @@
+"""A fresh clone takes over while WAL waits for the archive. A member fills the gap, or a backup ends it."""
+import signal
+
+import pytest
+
+import processes
+from test_recover_archive import ARCHIVING, back_up
+from test_site_backups import SEGMENT, problems, restored_rows
+
+pytestmark = pytest.mark.limit(300)
+
+
+def clone_behind_unarchived_wal(cluster, old, clone):
+    """Returns the segment that has the row 2."""
+    processes.send([old.query("SELECT pid FROM pg_stat_activity WHERE backend_type = 'archiver'")], signal.SIGSTOP)
+    old.query("INSERT INTO item VALUES (2)")
+    segment = old.query(SEGMENT)
+    old.ttorch("reclone", clone.name, "--from", old.name, "--yes")
+    cluster.wait_redundant()
+    return segment
+
+
+def is_archived(cluster, segment):
+    return any(cluster.directory.glob(f"repository/archive/*/*/*/{segment}-*.lz4"))
+
+
+def test_a_standby_fills_the_gap(make_cluster):
+    cluster = make_cluster(3, postgresql=ARCHIVING).bootstrap()
+    old, (clone, other) = back_up(cluster), cluster.standbys()
+    last = old.status()["backup"]["last"]
+    old.ttorch("member", "set", other.name, "--priority", "0")
+    segment = clone_behind_unarchived_wal(cluster, old, clone)
+    old.kill_everything()
+    assert cluster.wait_new_primary(old, 40) is clone
+    cluster.wait(lambda: is_archived(cluster, segment), 20, "the gap is filled")
+    assert restored_rows(cluster, clone, "--latest") == [1, 2]
+    assert clone.status()["backup"]["last"] == last and not problems(clone, "archive_gap")
+
+    next(cluster.directory.glob(f"repository/archive/*/*/*/{segment}-*")).unlink()
+    clone.kill_daemon()  # the next one checks the whole archive
+    cluster.wait(lambda: is_archived(cluster, segment), 40, "the primary has asked for what the repository lost")
+
+
+def test_a_gap_that_no_running_member_can_fill(make_cluster):
+    """It is reported although the repository cannot be read. The old primary adds its WAL before the rewind removes it."""
+    cluster = make_cluster(2, witness=True, postgresql=ARCHIVING).bootstrap()
+    old, (clone,), archive = back_up(cluster), cluster.standbys(), cluster.directory / "repository/archive"
+    segment = clone_behind_unarchived_wal(cluster, old, clone)
+    processes.send([old.query("SELECT pid FROM pg_stat_replication")], signal.SIGSTOP)
+    old.query("SET synchronous_commit = local; INSERT INTO item VALUES (-1)")
+    old.kill_everything()
+    archive.chmod(0)
+    cluster.wait_new_primary(old, 40)
+    cluster.wait(lambda: problems(clone, "archive_gap") and problems(clone, "backup"), 25, "the gap is reported, and a backup is tried")
+    assert "the archive may have a gap" in clone.ttorch("history")
+    archive.chmod(0o750)
+    clone.query(SEGMENT)
+    cluster.wait(lambda: not problems(clone, "archive_gap"), 60, "a backup has ended the gap")
+    assert restored_rows(cluster, clone, "--latest") == [1, 2] and not is_archived(cluster, segment)
+    old.start()
+    cluster.wait_redundant(60)
+    assert "rewind done" in old.log() and is_archived(cluster, segment)
+
+
+def test_the_users_own_archive(make_cluster):
+    cluster = make_cluster(2, witness=True, postgresql={"parameters": {"archive_command": "test -e %p"}}).bootstrap()
+    old, (clone,) = cluster.primary(), cluster.standbys()
+    old.query("CREATE TABLE item (id int)")
+    clone_behind_unarchived_wal(cluster, old, clone)
+    old.kill_everything()
+    cluster.wait(lambda: problems(clone, "archive_gap"), 40, "the gap is reported")
