@@ -13,7 +13,7 @@ cli_sources = files(
   'config/config_order.c', 'config/config_request.c', 'config/config_sections.c', 'config/config_set.c', 'config/config_text.c',
   'config/machine.c', 'config/tune.c',
   'connect/dsn.c', 'connect/haproxy_config.c', 'connect/site_option.c', 'connect/pgbouncer_config.c', 'connect/psql.c', 'connect/router.c',
-  'follow/address.c', 'follow/copy_settings.c', 'follow/look.c',
+  'follow/address.c', 'follow/copy_settings.c', 'follow/danger.c', 'follow/look.c',
   'delay/replay.c', 'delay/rescue.c',
   'inspect/alert.c', 'inspect/alert_post.c', 'inspect/check.c', 'inspect/dashboard.c', 'inspect/history.c', 'inspect/history_trace.c',
   'inspect/status.c', 'inspect/verify.c', 'inspect/why.c',

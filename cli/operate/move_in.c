@@ -17,6 +17,7 @@ static void print_plan(const struct cluster_status *cluster, const struct move_i
               : "ttorch first checks that the source has shut down cleanly, and that none of its hosts runs "
                 "PostgreSQL.\n",
           out);
+    fputs("Unlogged tables are empty afterwards. If you need their rows, dump them before you stop the source.\n", out);
 }
 
 /* The history says on which evidence the cluster took over. */

@@ -5,6 +5,7 @@
 #include "cli/common/ask.h"
 #include "cli/common/text.h"
 #include "cli/follow/copy_settings.h"
+#include "cli/follow/danger.h"
 #include "cli/follow/look.h"
 #include "cli/setup/survey.h"
 
@@ -118,7 +119,9 @@ static int run(void) {
         return program_complain(&verb_follow, "only set takes a connection string, and needs one: ttorch follow set "
                                               "\"host=db1,db2 user=mover\"");
     if (is_action("run"))
-        return strcmp(given.word, "look") == 0 ? look_at_source() : copy_settings_into(given.word);
+        return strcmp(given.word, "look") == 0     ? look_at_source()
+               : strcmp(given.word, "danger") == 0 ? danger_find_host()
+                                                   : copy_settings_into(given.word);
     auto_status *cluster = ask_status(&client);
     if (cluster == NULL)
         return EXIT_FAILED;

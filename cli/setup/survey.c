@@ -18,6 +18,7 @@
 #include "cli/common/cli.h"
 #include "cli/common/run.h"
 #include "cli/follow/copy_settings.h"
+#include "cli/follow/danger.h"
 #include "cli/setup/join_needs.h"
 #include "model/follow/source.h"
 #include "net/row.h"
@@ -253,9 +254,19 @@ static void check_needs(struct survey *survey, const char *programs, bool accept
         survey->faults = faults;
 }
 
+static void check_confirmations(struct survey *survey, bool accepts_problems) {
+    if (!danger_takes_any_standby(survey->primary))
+        return;
+    FAULT(survey,
+          "Replace the * with the names of the source's own standbys. To continue with it, add --accept-problems.",
+          "%s " SOURCE_ANY_STANDBY_WORDS, survey->primary_host);
+    survey->faults -= accepts_problems;
+}
+
 status survey_host(struct survey *survey, const char *programs, bool accepts_problems) {
     check_room(survey);
     check_tablespaces(survey);
+    check_confirmations(survey, accepts_problems);
     check_needs(survey, programs, accepts_problems);
     return survey->faults == 0 ? OK : FAILED;
 }
@@ -266,8 +277,7 @@ static const char notes_sql[] =
     "SELECT note FROM (VALUES "
     "(CASE WHEN current_setting('max_slot_wal_keep_size') = '-1' THEN 'While a member is down, its slot can fill "
     "the source''s disk; max_slot_wal_keep_size there limits that.' END), "
-    "(CASE WHEN current_setting('synchronous_standby_names') ~ '\\*' THEN 'The source''s synchronous_standby_names "
-    "has *, so members can confirm its commits.' END), "
+    "('Unlogged tables arrive empty. To keep their rows, run ALTER TABLE ... SET LOGGED on the source.'), "
     "(CASE WHEN current_setting('archive_mode') <> 'off' THEN 'The copy does not use the source''s archive. After the "
     "takeover, run \"ttorch backup enable\".' END), "
     "((SELECT 'The copy lacks the source''s logical slots, so their subscribers must start again: ' || "

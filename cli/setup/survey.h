@@ -15,7 +15,7 @@ struct survey {
  * terminal. The caller calls survey_end, also after a failure. */
 status survey_source(struct survey *ret_survey, const char *conninfo) must_check;
 /* Whether the source has room for another member, and this host can run a copy with these programs. With
- * `accepts_problems`, what the databases need is only a warning. */
+ * `accepts_problems`, what the databases need and a * in synchronous_standby_names are only warnings. */
 status survey_host(struct survey *survey, const char *programs, bool accepts_problems) must_check;
 /* Prints what ttorch creates on the source, and what the copy does not take over. */
 void survey_print_plan(const struct survey *survey, const char *member);

@@ -17,6 +17,10 @@
     "the cluster has not taken over from its source, so it cannot be recovered; start the other members. If they are " \
     "lost, see \"If members are lost before the takeover\" in MOVE_IN.md"
 
+#define SOURCE_ANY_STANDBY_WORDS                                                                                     \
+    "has * in synchronous_standby_names, so members confirm its commits, and a failover within the source can lose " \
+    "them"
+
 #define SOURCE_SLOT_MAX 64
 /* The slot of this member on the source. Returns `ret_name`. */
 const char *source_slot_name(const Source *source, const char *member, char ret_name[static SOURCE_SLOT_MAX]);
