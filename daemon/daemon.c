@@ -35,6 +35,7 @@
 #include "daemon/sites/histories.h"
 #include "daemon/sites/survey.h"
 #include "daemon/source.h"
+#include "daemon/source_watch.h"
 #include "daemon/stop.h"
 #include "daemon/task_runner.h"
 #include "daemon/unreplicated.h"
@@ -516,6 +517,7 @@ static void on_watchdog(uv_timer_t *timer) {
     own_reserve_tick(daemon->config);
     data_age_store(daemon->config, &daemon->core);
     daemon_note_release(daemon);
+    source_watch_tick(daemon);
     if (!daemon->ending)
         histories_store_mark(daemon);
     if (!daemon->ending && !histories_is_parting(daemon) && backup_tick(daemon))

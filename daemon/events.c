@@ -22,6 +22,7 @@
 #include "daemon/sites/histories.h"
 #include "daemon/sites/survey.h"
 #include "daemon/source.h"
+#include "daemon/source_watch.h"
 #include "daemon/stop.h"
 #include "daemon/task_runner.h"
 #include "daemon/view.h"
@@ -370,6 +371,7 @@ static void on_facts(void *user, const struct facts *facts) {
     item->facts = *facts;
     if (daemon->is_last_good)
         last_good_problem(&item->facts.problems, daemon->config->file);
+    source_watch_problem(daemon, &item->facts.problems);
     repository_watch_problem(daemon, &item->facts.problems);
     if (daemon->api != NULL && !daemon->ending)
         api_problems(daemon->api, &item->facts.problems);

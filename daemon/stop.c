@@ -5,6 +5,7 @@
 #include "config/marks.h"
 #include "daemon/backup.h"
 #include "daemon/source.h"
+#include "daemon/source_watch.h"
 #include "daemon/task_runner.h"
 #include "systemd/notify.h"
 
@@ -36,6 +37,7 @@ void daemon_end(struct daemon *daemon, bool keep, int exit_status, const char *w
     uv_timer_stop(&daemon->bootstrap_timer); /* it would propose after `consensus` is freed */
     backup_close(daemon);
     source_close(daemon);
+    source_watch_close(daemon);
     task_runner_close(daemon, keep);
     if (daemon->api != NULL) {
         daemon->closing++;
