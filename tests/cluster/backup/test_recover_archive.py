@@ -1,9 +1,11 @@
 """`ttorch recover` replays the archive's continuation of the survivor's WAL, and no WAL of a copy."""
 import os
+import signal
 import types
 
 import pytest
 
+import processes
 from cluster import Cluster, give
 from test_backup import Restored, run
 from test_site_backups import archive_all
@@ -111,3 +113,14 @@ def test_a_repository_that_hangs(make_cluster):
     give(last)
     _, note = recover(cluster, [survivor])
     assert rows(survivor) == [1, 2] and "did not answer for 10 s" in note, note
+
+
+def test_a_survivor_whose_wal_has_diverged(make_cluster):
+    cluster = make_cluster(2, witness=True, postgresql=ARCHIVING).bootstrap()
+    survivor = back_up(cluster)
+    processes.send([survivor.query("SELECT pid FROM pg_stat_replication")], signal.SIGSTOP)
+    survivor.query("SET synchronous_commit = local; INSERT INTO item VALUES (2)")
+    survivor.kill_everything()
+    archive_row(cluster.wait_new_primary(survivor, 40), 3)
+    _, note = recover(cluster, [survivor])
+    assert rows(survivor) == [1, 2] and "replayed no WAL" in note and "forks off earlier" in note, note

@@ -28,6 +28,12 @@ def enable_backups(member, repository, *options, **more):
     return member.ttorch("backup", "enable", "--yes", "--repository", str(repository), *options, timeout=120, **more)
 
 
+def remove_own_segment(member, segment):
+    """Otherwise ttorch would fill a gap in the archive with it."""
+    member.query("CHECKPOINT")
+    (member.pgdata / "pg_wal" / segment).unlink(missing_ok=True)
+
+
 def sql_in(member, database, *statements, role="postgres"):
     connection = psycopg2.connect(member.conninfo(), dbname=database, user=role)
     connection.autocommit = True
@@ -252,6 +258,7 @@ def test_gap_in_the_archive_is_no_end(live):
     archive = live.cluster.directory / "repository" / "archive"
     live.cluster.wait(lambda: list(archive.rglob(f"{segments[1]}-*z4")), 60, "both are archived")
     lost = next(archive.rglob(f"{segments[0]}-*"))
+    remove_own_segment(live, segments[0])
     aside = lost.rename(live.cluster.directory / "lost")
     try:
         done = live.ttorch("backup", "restore", "--latest", "--yes", timeout=120, check=False)

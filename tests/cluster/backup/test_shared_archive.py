@@ -5,7 +5,7 @@ import pytest
 
 import byhand
 from cluster import free_ports, postgres_programs
-from test_restore_safety import enable_backups, make_directory, restore_table
+from test_restore_safety import enable_backups, make_directory, remove_own_segment, restore_table
 
 
 @pytest.fixture(name="member")
@@ -109,7 +109,9 @@ def test_a_gap_is_found_in_the_repository_whatever_has_caused_it(member):
     repository, promised = member.cluster.directory / "repository", member.status()["backup"]["oldest_ms"]
     member.query("INSERT INTO orders VALUES (2)")
     segment = member.query("SELECT pg_walfile_name(pg_switch_wal())")
-    member.cluster.wait(lambda: next(repository.rglob(f"{segment}-*z4"), None), 30, "it is archived").unlink()
+    archived = member.cluster.wait(lambda: next(repository.rglob(f"{segment}-*z4"), None), 30, "it is archived")
+    remove_own_segment(member, segment)
+    archived.unlink()
     member.cluster.wait(lambda: member.status()["backup"]["oldest_ms"] > promised, 90, "a backup has closed the gap")
     assert "the archive lacks WAL" in member.log()
     promised = member.status()["backup"]["oldest_ms"]
