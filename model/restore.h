@@ -19,10 +19,6 @@ bool restore_excludes(const Topology *topology, DataId data_id);
  * an earlier restore may still be recorded, and must not put a later one's data in place. */
 #define RESTORE_UNREQUESTED "ttorch.unrequested"
 
-/* Is in the trouble of a member that lacks the data of the recorded restore. Only then can another restore replace it.
- */
-#define RESTORE_AGAIN "run \"ttorch backup restore\" there again"
-
 #define RESTORE_UNDONE "a failover has undone the restore: the primary has the old data"
 
 /* A restore skips at least so many timelines, for primaries that follow each other while the backup is restored. */

@@ -165,6 +165,10 @@ void backup_problems(const struct core *core, struct problems *problems) {
             problems, "backup_read_only", PROBLEM_WARNING, "ttorch backup claim",
             "this cluster archives no WAL, also not with your own archive_command, because it was restored from "
             "another one; if that one is gone for good");
+    if (core->topology.restoring != 0 && core_is_primary(core) && core->op.failed_kind == OP_RESTORE)
+        problem_add(problems, "restore_stuck", PROBLEM_CRITICAL,
+                    "correct the cause in its note, or run \"ttorch backup restore\" there again",
+                    "it cannot put the restored data in place");
     const struct suspected_gap *gap = &core->suspected_gap;
     if (gap->epoch != 0 && backup_finds_own_archive(core) && core->now < gap->since + GAP_SHOWN)
         problem_add(problems, "archive_gap", PROBLEM_WARNING,

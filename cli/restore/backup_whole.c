@@ -580,7 +580,7 @@ static int watch(const struct client *client, uint32_t restored, bool replaces_r
                    restored != 0 ? ", with the restored data" : "; \"ttorch history\" shows with which data");
         is_primary = is_primary || opened;
         const struct member_status *self = status_member(own, own->self);
-        if (!is_primary && !(replaces_restore && strstr(self->trouble, RESTORE_AGAIN) != NULL))
+        if (!is_primary && !(replaces_restore && row_where(self->problems, "kind", "restore_stuck") != NULL))
             tell_trouble(self, trouble);
         done = is_primary && (look_at_standbys(own, told) || restore_job_is_unwatched());
         snprintf(why, sizeof why, "%s", own->waiting);
@@ -761,7 +761,8 @@ int backup_restore_whole(const struct client *client, const struct restore_targe
     auto_status *own = cli_status();
     if (own == NULL)
         return EXIT_FAILED;
-    bool is_stuck = own->restoring && strstr(status_member(own, own->self)->trouble, RESTORE_AGAIN) != NULL;
+    bool is_stuck =
+        own->restoring && row_where(status_member(own, own->self)->problems, "kind", "restore_stuck") != NULL;
     if (own->restoring && !is_stuck && target != NULL)
         return cli_fail("Wait with \"ttorch backup restore --continue\", or give it up with \"ttorch failover\". Then "
                         "run this again.",

@@ -323,9 +323,11 @@ static status put_in_place(struct pgctl *pgctl, struct error *error) {
     const char *restored = STR_FORMAT("%s" RESTORED_SUFFIX, live);
     char before[PATH_MAX];
     if (datadir_is_gone(restored))
-        return error_set(error, "its restored data is missing; " RESTORE_AGAIN " (%s)", restored);
+        return error_set(error, "its restored data is missing; run \"ttorch backup restore\" there again (%s)",
+                         restored);
     if (datadir_has(restored, RESTORE_UNREQUESTED))
-        return error_set(error, "its restored data is of another restore; " RESTORE_AGAIN " (%s)", restored);
+        return error_set(
+            error, "its restored data is of another restore; run \"ttorch backup restore\" there again (%s)", restored);
     if (op_label_known(pgctl, restored, error) == FAILED || op_set_aside(pgctl, before, error) == FAILED)
         return FAILED;
     return datadir_swap(live, restored, error);
