@@ -605,7 +605,7 @@ static void say_who(const struct core *core, struct choice *choice) {
         snprintf(choice->why, sizeof choice->why, "%s has the data of PostgreSQL %u, up to %s on timeline %u", name,
                  core->topology.major, lsn, choice->ruling.base.timeline);
     else if (topology_epoch(&core->topology, core->topology.epoch) == NULL) /* see apply_recover */
-        snprintf(choice->why, sizeof choice->why, "%s continues with its own data, up to %s on timeline %u", name, lsn,
+        snprintf(choice->why, sizeof choice->why, "%s continues with WAL up to %s on timeline %u", name, lsn,
                  choice->ruling.base.timeline);
     else if (gate_primary_went_back(core) && gate_accepted_failover(core) == NULL)
         snprintf(choice->why, sizeof choice->why,

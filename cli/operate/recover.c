@@ -13,8 +13,9 @@ static struct recover_options given = {.timeout = 60};
 static void print_plan(const struct cluster_status *own) {
     const char *self = own->self;
     status_table_print(stdout, own, text_colours(stdout));
-    printf("\n%s continues alone, as a new cluster with its present data. Data that it had not received is lost "
-           "permanently.\nSubscriptions into this cluster can miss the lost rows for good. Compare their tables "
+    printf("\n%s continues alone, as a new cluster with its present data. Commits that it had not received are lost "
+           "permanently.\n" RECOVER_ARCHIVE_WORDS
+           "Subscriptions into this cluster can miss the lost rows for good. Compare their tables "
            "afterwards.\nIf another running member has more WAL, run this command there instead.\nKeep the lost hosts "
            "off until they can reach %s. Then run \"ttorch rejoin\" on each of them: they replace\ntheir data. New or "
            "empty hosts with the old addresses join automatically. ",

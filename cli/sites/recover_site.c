@@ -80,7 +80,9 @@ static void print_loss(FILE *out, const json_t *plan) {
             text_bytes((uint64_t)lost, text));
     else
         fprintf(out, "All later commits are lost. It is unknown whether there are any.\n");
-    fputs("Subscriptions into this cluster can miss the lost rows for good. Compare their tables afterwards.\n", out);
+    fputs(RECOVER_ARCHIVE_WORDS
+          "Subscriptions into this cluster can miss the lost rows for good. Compare their tables afterwards.\n",
+          out);
 }
 
 static void print_left_out(FILE *out, const json_t *recovery, const json_t *member) {

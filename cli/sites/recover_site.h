@@ -2,6 +2,9 @@
 #pragma once
 #include "cli/common/ask.h"
 
+#define RECOVER_ARCHIVE_WORDS \
+    "But with backups, it first replays those that it can get from the archive; \"ttorch history\" shows how much.\n"
+
 struct recover_options {
     bool yes, dry_run, json, independent, keep_this_side;
     double timeout;
