@@ -82,6 +82,21 @@ def test_a_reverted_site_waits_for_an_operator(make_sites, keeps_later):
         assert rows(member) == ["both", *["later"] * keeps_later, "now"]
 
 
+def test_a_reverted_site_fetches_the_wal_that_it_has_forgotten(make_sites):
+    """The cluster has decided nothing since the snapshot, and no daemon remembers how much WAL there was."""
+    cluster = make_sites(2, 1, witness=True, lease="6s")
+    first, second, west, witness = cluster.members
+    write(first, "both", reaches=[second, west])
+    snapshot(first, second, witness)
+    write(first, "later", reaches=[west])
+    power_off(*cluster.members)
+    west.start()
+    revert(first, second, witness)
+    cluster.wait_redundant(120)
+    assert rows(cluster.primary()) == ["both", "later"]
+    assert "every acknowledged commit" not in west.ttorch("history")
+
+
 def test_a_recovery_is_taken_back(make_sites):
     cluster = make_sites(2, 1, witness=True)
     first, second, west, witness = cluster.members
