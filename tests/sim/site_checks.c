@@ -154,7 +154,7 @@ static void follow_site(struct world *world, const Command *command, const Membe
     const SetMember *set = command->which_body == Command_set_member_tag ? &command->body.set_member : NULL;
     if (set != NULL && set->whole_site) {
         watch->first_is_named = true;
-        if (watch->home[0] == '\0')
+        if (watch->home[0] == '\0' || (primary != NULL && strcmp(primary->site, set->site) == 0))
             strcpy(watch->home, set->site);
     } else if (set != NULL && set->site[0] != '\0') {
         watch->relabelled |= 1u << host_of(world, set->member);
