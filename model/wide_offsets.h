@@ -9,8 +9,9 @@
 #include <pb.h>
 
 #undef PB_FIELDINFO_ASSERT_4
-#define PB_FIELDINFO_ASSERT_4(tag, type, data_offset, data_size, size_offset, array_size) \
-    _Static_assert((tag) <= PB_SIZE_MAX && (data_size) <= PB_SIZE_MAX && (array_size) <= UINT16_MAX && (size_offset) <= INT8_MAX, \
+#define PB_FIELDINFO_ASSERT_4(tag, type, data_offset, data_size, size_offset, array_size)              \
+    _Static_assert((tag) <= PB_SIZE_MAX && (data_size) <= PB_SIZE_MAX && (array_size) <= UINT16_MAX && \
+                       (size_offset) <= INT8_MAX,                                                      \
                    "one element of field " #tag " is too large for nanopb, or the field has too many");
 
 /* For the generator's #error. pb.h has chosen its types already. */

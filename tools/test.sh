@@ -17,7 +17,7 @@ prepare() { # prepare NEED: one line of `tests/run/main.py --needs`
     programs) build_programs ;;
     sanitized) build_sanitized ;;
     unit) setup_postgres; need "${unit_packages[@]}"; build_unit_tests ;;
-    lint) need "${new_lint_packages[@]}" ;;
+    lint) need "${new_lint_packages[@]}"; build tests/unit/wide.pb.h ;; # clang-tidy reads that generated header
     model) need "${model_packages[@]}" ;;
     clusters) setup_clusters ;;
     servers) setup_servers ;;
