@@ -1,4 +1,4 @@
-#include "daemon/sites/histories.h"
+#include "daemon/histories.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
