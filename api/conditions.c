@@ -358,8 +358,9 @@ static void find_of_cluster(struct conditions *found, const struct view *view, c
     } else if (view->side.has_diverged) {
         find(found, NO_PRIMARY, "", "ttorch why", "the cluster has two histories, and an operator has to choose one");
     } else if (view->topology->epoch == 0 && view->replaced) {
-        find(found, NO_PRIMARY, "", "ttorch why", "the cluster continues without %s, so it knows no primary",
-             view->name)
+        bool must_choose = view->side.stop != NULL && strcmp(view->side.stop, "replaced") != 0;
+        find(found, NO_PRIMARY, "", must_choose ? "ttorch why" : "ttorch rejoin",
+             "the cluster continues without %s, so it knows no primary", view->name)
             ->is_quiet = true;
     } else if (view->topology->epoch == 0 && !view->topology->follows) {
         find(found, NO_PRIMARY, "", cure.remedy, "there is no primary yet")->is_quiet = true;
