@@ -249,6 +249,7 @@ static void let_in(struct connection *connection, struct peer *peer) {
     peer->near_dials = NEAR_DIALS;
     resolve_doubt(peer->address.host); /* it may have come back with another address */
     peer->refused = false;
+    peer->refused_at = 0; /* a dial that has crossed this one was no refusal */
     if (!connection->outbound)
         snprintf(connection->name + length, sizeof connection->name - length, " (%s)", peer->address.name);
     if (old != NULL && old != connection) {
@@ -422,7 +423,7 @@ static void on_closed(struct connection *connection, const char *why) {
     peer->connection = NULL;
     if (connection->outbound && connection->round_trip_ms != 0)
         peer->round_trip_ms = connection->round_trip_ms;
-    if (refused || (!greeted && connection->has_spoken))
+    if (refused || (!greeted && connection->has_spoken && time_now() < connection->deadline))
         peer->refused_at = time_now();
     if (greeted)
         peer->missed_since = time_now();
