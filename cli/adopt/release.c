@@ -145,17 +145,38 @@ static void remove_matches(const char *pattern, const char *spared) {
 /* Removes ttorchd's files by their names, because the directory may also hold the database, or another cluster's state.
  * The log of a PostgreSQL that goes on, the settings by which it archives, and WAL that a failover left out, stay. */
 static void remove_own_files(bool keeps_log) {
-    static const char *const patterns[] = {
-        "addresses",         "cluster.settings*", "hosts",          "postgresql.pem", "replication.password",
-        "topology.json*",    "ttorchd.*",         "unreplicated",   "restore.kept",   "restore.log",
-        "restore.settings",  "restore.lock",      "restored.lock",  "drill.lock",     "pgbackrest.tried.conf",
-        "pgbackrest/*.lock", "restore.taken",     "restore.written"};
+    static const char *const patterns[] = {"addresses",
+                                           "cluster.settings*",
+                                           "hosts",
+                                           "postgresql.pem",
+                                           "replication.password",
+                                           "topology.json*",
+                                           "ttorchd.*",
+                                           "unreplicated",
+                                           "restore.kept",
+                                           "restore.log",
+                                           "restore.settings",
+                                           "restore.lock",
+                                           "restored.lock",
+                                           "drill.lock",
+                                           "pgbackrest.tried.conf",
+                                           "pgbackrest/*.lock",
+                                           "restore.taken",
+                                           "restore.written",
+                                           "committed",
+                                           "data_age",
+                                           "site",
+                                           "watched_source",
+                                           "ttorchd.spares/*",
+                                           "pgbackrest-fill/*"};
     struct error error;
     if (subtree_remove("raft", &error) != OK || subtree_remove("last_good", &error) != OK)
         fprintf(stderr, "ttorch: %s\n", error.text);
     for (size_t i = 0; i < sizeof patterns / sizeof *patterns; i++)
         remove_matches(patterns[i], "");
     (void)rmdir("pgbackrest");
+    (void)rmdir("pgbackrest-fill");
+    (void)rmdir("ttorchd.spares");
     struct stat info;
     if (lstat("postgresql", &info) != 0 || !S_ISDIR(info.st_mode) || file_exists("postgresql/PG_VERSION"))
         return;
