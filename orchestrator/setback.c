@@ -78,7 +78,7 @@ bool setback_was_resumed(const struct core *core) {
 
 void setback_watch_own_wal(struct core *core, struct actions *actions) {
     if (core->synced && core_is_primary(core) && core_running_epoch(core) == core->topology.epoch &&
-        has_told_more(core))
+        core->setback.shared_epoch != core->topology.epoch && has_told_more(core))
         core->setback.resumed = core->topology.primary.data_id;
     if (!setback_was_resumed(core) || !core->claim.holds_data || core->facts.data_id != core->setback.resumed)
         return;

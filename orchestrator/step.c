@@ -201,7 +201,10 @@ static void absorb_observation(struct core *core, uint32_t from, const Observati
     if (topology_full_member(&core->topology, from) == NULL)
         return; /* no decision rests on what an observer says of others */
     hear_of_archive(core, from, seen->archived, seen->archives_nothing);
-    hear_of_primary(core, seen->running_epoch, seen->position.lsn, core->topology.pause_ended_ms);
+    if (seen->running_epoch == core->topology.epoch && from != core->topology.primary.member)
+        core->setback.shared_epoch = seen->running_epoch; /* a standby was started without standby.signal */
+    else
+        hear_of_primary(core, seen->running_epoch, seen->position.lsn, core->topology.pause_ended_ms);
     hear_of_primary(core, seen->heard_epoch, seen->heard_lsn, seen->heard_pause_ended_ms);
     claim_heard(core, from, seen->running_epoch, seen->position.lsn, seen->senders, seen->senders_count);
     claim_learn(core, seen);

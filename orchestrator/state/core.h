@@ -147,6 +147,7 @@ struct setback {
     Position end;          /* of that WAL */
     bool outruns_standbys; /* no standby of the rule had as much, so these may have gone back too */
     uint32_t resumed;      /* our data id, if it is our own running primary; else 0 */
+    uint32_t shared_epoch; /* another member has written on its timeline, and older releases repeat that position */
 };
 
 /* ---- reconcile.c: our PostgreSQL, and the operation on it ---- */

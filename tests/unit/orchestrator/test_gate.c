@@ -80,11 +80,24 @@ static void test_a_restoring_standby_cannot_return_the_lease_of_the_primary(void
     assert_int_equal(tells()->released_seal, core.topology.seal_index);
 }
 
+static void test_a_standby_that_writes_by_hand_does_not_stop_the_primary(void **state) {
+    (void)state;
+    member_starts(1);
+    primary_serves();
+    says[2] = (Observation){.running_epoch = 3, .position = {4, facts.position.lsn + 8}};
+    member_is_heard(2);
+    assert_true(core.primary_wal.lsn <= facts.position.lsn);
+    says[3] = (Observation){.heard_epoch = 3, .heard_lsn = says[2].position.lsn}; /* as release 0.4.0 does */
+    member_is_heard(3);
+    assert_int_not_equal(operation(), OP_KILL);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_wal_that_the_last_primary_lacks),
         cmocka_unit_test(test_a_resumed_primary_stops_and_disowns_its_data),
         cmocka_unit_test(test_a_restoring_standby_cannot_return_the_lease_of_the_primary),
+        cmocka_unit_test(test_a_standby_that_writes_by_hand_does_not_stop_the_primary),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
