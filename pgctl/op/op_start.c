@@ -256,7 +256,10 @@ static void start_is_silent(struct pgctl *pgctl, const struct error *error) {
         return;
     }
     bool waits = waits_for_others(pgctl), may_recover = state(pgctl)->may_recover && state(pgctl)->consistent;
-    if (waits && (may_recover || pgctl->op.looks > (may_stream ? LOOKS_STREAMING : LOOKS_ALONE))) {
+    /* Its WAL receiver then stays connected, but never gets what logins wait for. It needs a rewind. */
+    bool has_diverged = may_stream && error->is_timeout && pgctl->op.looks > LOOKS_ALONE &&
+                        server_log_has(pgctl, "forked off current database system timeline");
+    if (has_diverged || (waits && (may_recover || pgctl->op.looks > (may_stream ? LOOKS_STREAMING : LOOKS_ALONE)))) {
         op_enter(pgctl, START_END);
         return;
     }
