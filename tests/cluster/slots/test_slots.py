@@ -343,6 +343,7 @@ def test_a_failover_before_the_adoption_of_a_slot_is_reported(shop):
     add_slot(shop)
     read_until_ready(shop)
     old = shop.primary()
+    old.ttorch("config", "set", "probe.timeout=30s", "--yes")  # the frozen server must stay the primary until the slot is added
     old.query("SELECT pg_create_physical_replication_slot('late', true)")
     old.query("SELECT pg_reload_conf()")
     shop.wait(lambda: any("late" in problem["text"] for problem in problems(shop, "slot_not_kept")), 20, "it is reported")
@@ -353,6 +354,7 @@ def test_a_failover_before_the_adoption_of_a_slot_is_reported(shop):
     shop.wait(lambda: any("slot late" in problem["text"] for problem in problems(shop, "slot_gap")), 30, "it is reported")
     assert listed(shop, "late")["gap_epoch"] == shop.epoch()
     new.ttorch("slot", "drop", "late", "--yes")
+    new.ttorch("config", "unset", "probe.timeout", "--yes")
     old.start()
     shop.wait_redundant(60)
     if listed(shop)["gap_epoch"]:
