@@ -333,8 +333,9 @@ static void follow_gap(struct daemon *daemon) {
 
 bool backup_has_found_gap(const struct daemon *daemon) {
     const struct suspected_gap *gap = &daemon->core.suspected_gap;
-    bool is_unrefuted = gap->epoch == daemon->core.topology.epoch && gap->epoch != daemon->backup.settled_epoch &&
-                        time_now() >= gap->since + GAP_PATIENCE;
+    bool has_later_backup = daemon->core.history.backup.last.began_index > daemon->core.topology.assign_index;
+    bool is_unrefuted = !has_later_backup && gap->epoch == daemon->core.topology.epoch &&
+                        gap->epoch != daemon->backup.settled_epoch && time_now() >= gap->since + GAP_PATIENCE;
     return backup_loses_wal(&daemon->core, (uint64_t)daemon->backup.queue_max_mb << 20) ||
            ((daemon->backup.check.has_found_gap || is_unrefuted) && backup_promises_wal(&daemon->core));
 }

@@ -6,6 +6,7 @@
 #include "model/backup_remedy.h"
 #include "model/jobs.h"
 #include "model/sites.h"
+#include "model/upgrade/upgrade.h"
 #include "orchestrator/checksums.h"
 #include "orchestrator/proof.h"
 
@@ -254,7 +255,7 @@ bool backup_finds_own_archive(const struct core *core) {
 }
 
 void backup_note_promotion(struct core *core, const struct operation_result *result) {
-    if (result->gap_lsn == 0)
+    if (result->gap_lsn == 0 || upgrade_is_opening(&core->topology)) /* another version begins an archive of its own */
         return;
     core->suspected_gap = (struct suspected_gap){core->op.operation.epoch, result->gap_lsn, core->now};
     core_note(core, "the archive may have a gap: %s lacks WAL before %s that no primary has reported as archived",
