@@ -490,5 +490,7 @@ bool jobs_take_down(const struct core *core, const Member *member) {
     const Job *reclone = job_of(core, member->id, JOB_RECLONE);
     bool restarts = restart != NULL && core_observation(core, member->id)->started_ms == restart->mark;
     bool clones = reclone != NULL && member->held_data_id == reclone->mark; /* its new data may join the rule */
-    return (restarts || clones) && rule->needed >= rule->standbys_count;
+    /* With `strict`, a failed standby leaves the rule only when another one takes its place. */
+    bool is_needed = topology->settings.durability == DURABILITY_STRICT && rule_responding(core, rule) < rule->needed;
+    return (restarts || clones) && rule->needed >= rule->standbys_count && !is_needed;
 }
