@@ -15,8 +15,9 @@ static unsigned hosts[WORLD_MEMBERS]; /* of the plan's members */
 static void add_report(const struct world *world, unsigned host) {
     const struct modelled_member *self = &world->members[host];
     struct recovery_member *member = &plan.members[plan.count];
-    bool has_wal =
-        self->postgres.data == DATA_COMPLETE && self->postgres.data_id != 0 && !core_data_is_foreign(&self->core);
+    /* A daemon that has not caught up can still have the system identifier from before an upgrade. */
+    bool is_foreign = self->core.synced && core_data_is_foreign(&self->core);
+    bool has_wal = self->postgres.data == DATA_COMPLETE && self->postgres.data_id != 0 && !is_foreign;
     hosts[plan.count++] = host;
     *member = (struct recovery_member){.is_observer = is_observer_member(world, host),
                                        .report = {.silent_ms = RECOVERY_AFTER_MS,

@@ -28,6 +28,25 @@ struct side {
     uint64_t opened_ms; /* of that epoch, by the clock of the first side */
 };
 
+/* Leaves out the unused hosts and messages, which are most of its bytes. */
+static void copy_world(struct world *to, const struct world *from) {
+    const size_t parts[][2] = {
+        {0, offsetof(struct world, members) + from->members_count * sizeof *from->members},
+        {offsetof(struct world, members) + sizeof from->members, offsetof(struct world, actions)},
+        {offsetof(struct world, snapshot), offsetof(struct world, messages)},
+        {offsetof(struct world, occasions), offsetof(struct world, log) + (size_t)from->log_length * ENTRY_MAX},
+        {offsetof(struct world, committed_at),
+         offsetof(struct world, former_log) + (size_t)from->former_length * ENTRY_MAX}};
+    bool is_free[MESSAGES_MAX] = {0};
+    for (size_t i = 0; i < sizeof parts / sizeof *parts; i++)
+        memcpy((char *)to + parts[i][0], (const char *)from + parts[i][0], parts[i][1] - parts[i][0]);
+    for (unsigned i = 0; i < from->free_messages_count; i++)
+        is_free[from->free_messages[i]] = true;
+    for (unsigned i = 0; i < MESSAGES_MAX; i++)
+        if (!is_free[i])
+            to->messages[i] = from->messages[i];
+}
+
 static bool has(unsigned set, unsigned host) { return (set >> host & 1) != 0; }
 static unsigned all_hosts(const struct world *world) { return (1u << world->members_count) - 1; }
 
@@ -84,7 +103,7 @@ static bool take_snapshot(struct world *world, bool with_faults) {
         return false;
     world_advance(world, msec(1500));
     tell(world, -1, "snapshots are taken");
-    past = *world;
+    copy_world(&past, world);
     if (with_faults) {
         episode_strike(world, chance(world, 500) ? FAULT_HOST_KILL : FAULT_DAEMON_KILL, episode_primary(world), 500);
         episode_disturb(world);
@@ -226,7 +245,7 @@ static void keep(struct side sides[2], unsigned number) {
     }
     world->next_content = past.next_content;
     if (kept->world != world)
-        *world = past;
+        copy_world(world, &past);
     episode_help(world);
     (void)episode_heal(world);
 }
@@ -338,7 +357,7 @@ void machines_play_drill(struct world *world) {
     if (!episode_heal(world))
         return;
     world_advance(world, msec(1500));
-    past = *world;
+    copy_world(&past, world);
     split(world, sites_local_hosts(world), all_hosts(world) & ~sites_local_hosts(world), sides);
     rehearse(world, sides);
     keep(sides, sides[1].line != 0 && !sides[1].is_independent && chance(world, 300));
