@@ -391,26 +391,6 @@ def data_restored(host):
     return host.power_on
 
 
-@alone("host reverted")
-def host_reverted(host):
-    """Both of its disks go back to a snapshot. It needs no operator if the other voters are a majority."""
-    state, saved_state = host.directory / "ttorch", host.cluster.directory / f"saved-state-{host.name}"
-    if host.observer or len(host.cluster.voters) < 3 or not cut_power_with_data(host):
-        return None
-    saved = save_data(host)
-    run("cp", "-a", state, saved_state)
-    host.power_on()
-    host.cluster.wait_redundant(90)
-    host.cluster.wait_writes()
-    host.power_cut()
-    put_data(saved, host)
-    run("find", state, "-mindepth", "1", "-delete")
-    run("cp", "-aT", saved_state, state)
-    run("sync", "--file-system", state)
-    shutil.rmtree(saved_state)
-    return host.power_on
-
-
 # ---- members come and go ----
 
 def typed(host, *words):

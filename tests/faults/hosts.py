@@ -33,6 +33,9 @@ NOBODY = "02:00:00:00:00:99"  # no network card has this address: what is sent t
 BRIDGE = "02:00:00:00:00:01"
 NETNS = pathlib.Path("/run/netns")
 RESTART_SEC = 0.1  # as in the unit file
+# In a build with sanitizers, each report is a crash. libclock.so is loaded before ASan.
+SANITIZER_OPTIONS = ["ASAN_OPTIONS=abort_on_error=1:verify_asan_link_order=0:detect_leaks=0",
+                     "UBSAN_OPTIONS=halt_on_error=1:abort_on_error=1"]
 PREVENTS_RESTART = 78
 CLONE_NEWNET = 0x40000000
 
@@ -186,7 +189,7 @@ class Host(Member):
 
     def preload(self):
         """What lets its clock be set."""
-        return ["env", f"LD_PRELOAD={self.cluster.program('libclock.so')}", f"TTORCH_CLOCK={self.clock}"]
+        return ["env", f"LD_PRELOAD={self.cluster.program('libclock.so')}", f"TTORCH_CLOCK={self.clock}", *SANITIZER_OPTIONS]
 
     def set_clock(self, off_by):
         """How far its wall clock is off, in seconds."""

@@ -28,13 +28,14 @@ from staffed import CHORES, ProductionHosts, StaffedHosts  # noqa: E402
 from backups import BACKUP_CHORES, Backups  # noqa: E402
 from hands import HAND_CHORES, PAUSE_CHORES  # noqa: E402
 from reclones import RECLONE_CHORES  # noqa: E402
+from reverts import REVERTS  # noqa: E402
 from cluster import BUILD  # noqa: E402
 from faults import ALONE, FAULTS, SITUATIONS, comes  # noqa: E402
 
 HEALED = 90  # seconds, from the last healing until every member streams
 ROUNDS_A_CLUSTER = 20
 WITH_FEEDS, WITH_BACKUPS, LIKE_PRODUCTION, WITH_QUICK = 0.75, 0.6, 0.5, 0.4  # of all clusters
-FENCE_ROUNDS = 0.25  # of the rounds without chores and people
+FENCE_ROUNDS, REVERT_ROUNDS = 0.25, 0.5  # of the rounds without chores and people
 GUARD_LATE = 1  # seconds that a guard may need to kill PostgreSQL here
 SLOT_READY = 5  # seconds that a round waits for the standbys to get the slot
 TAKES_OVER = 30  # seconds that a promised failover may take beyond what was promised: hosts here share two processors
@@ -72,6 +73,10 @@ def plan_round(rng):
     count = rng.choice([1, 1, 1, 2, 2, 3])
     targets = ["primary", "primary", "standby", "any"]
     return situation, [blow(rng.choice(names), rng.choice(targets), rng.uniform(0, 2) * (i > 0)) for i in range(count)]
+
+
+def plan_revert(rng):
+    return "nothing", [Blow(rng.choice(REVERTS), rng.choice(["primary", "standby"]), 0, rng.uniform(0, 4))]
 
 
 def plan_wave(rng, without):
@@ -216,7 +221,7 @@ class Soak:
 
     def round(self, number, rng):
         cluster, clients = self.cluster, self.cluster.clients
-        situation, blows = plan_round(rng)
+        situation, blows = plan_revert(rng) if rng.random() < REVERT_ROUNDS else plan_round(rng)
         begun = time.monotonic()
         under_way = SITUATIONS[situation](cluster, rng)
         struck = strike(cluster, blows, rng)

@@ -38,6 +38,7 @@ class Seed:
         finally:
             self.run("pg_ctl", "stop")
         rules.write_text("local all all peer\n", encoding="utf-8")
+        subprocess.run(["sync", "--file-system", rules], check=True)  # a soak can cut the power at once
 
 
 class Filled:
