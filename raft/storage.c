@@ -347,6 +347,35 @@ static void on_trace(struct raft_tracer *tracer, int type, const void *data) {
         }
 }
 
+struct snapshot_read {
+    struct raft_io_snapshot_get request, *original;
+    raft_io_snapshot_get_cb done;
+    struct consensus *consensus;
+};
+
+/* After a failed read, libraft would free pointers that it has never set. */
+static void on_snapshot_read(struct raft_io_snapshot_get *request, struct raft_snapshot *snapshot, int result) {
+    struct snapshot_read *reading = request->data;
+    if (result == 0)
+        reading->done(reading->original, snapshot, result);
+    else
+        consensus_fatal(reading->consensus, "could not read the Raft snapshot in %s: %s", reading->consensus->directory,
+                        raft_strerror(result));
+    free(reading);
+}
+
+static int watched_snapshot_get(struct raft_io *io, struct raft_io_snapshot_get *request,
+                                raft_io_snapshot_get_cb done) {
+    struct snapshot_read *reading = malloc(sizeof *reading);
+    if (reading == NULL)
+        return RAFT_NOMEM;
+    *reading = (struct snapshot_read){{.data = reading}, request, done, consensus_of_io(io)};
+    int result = reading->consensus->storage.uv.snapshot_get(io, &reading->request, on_snapshot_read);
+    if (result != 0)
+        free(reading);
+    return result;
+}
+
 void storage_watch(struct consensus *consensus) {
     struct storage *storage = &consensus->storage;
     struct raft_io *io = &consensus->engine.io;
@@ -359,6 +388,7 @@ void storage_watch(struct consensus *consensus) {
     io->append = watched_append;
     io->truncate = watched_truncate;
     io->snapshot_put = watched_snapshot_put;
+    io->snapshot_get = watched_snapshot_get;
     io->set_term = watched_set_term;
     io->set_vote = watched_set_vote;
     io->load = watched_load;

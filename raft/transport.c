@@ -123,6 +123,9 @@ static const char *message_fault(const struct consensus *consensus, const struct
     if (message->type == RAFT_REQUEST_VOTE_RESULT && message->request_vote_result.vote_granted &&
         term > raft->current_term + 1)
         return "a vote in a term without a candidate";
+    if (message->type == RAFT_APPEND_ENTRIES && term >= raft->current_term && raft->trail.offset > 0 &&
+        message->append_entries.prev_log_index == 0 && message->append_entries.n_entries > 0)
+        return "entries that a snapshot has replaced here"; /* libraft would append them again */
     if (message->type == RAFT_INSTALL_SNAPSHOT && consensus->storage.snapshots_writing > 0)
         return "";
     if (message->type == RAFT_APPEND_ENTRIES_RESULT && term == raft->current_term &&
