@@ -52,6 +52,7 @@ enum kind {
     NO_WAY_BACK,
     GIVEN_UP,
     UNFINISHED,
+    INDEPENDENT,
     KINDS
 };
 
@@ -83,6 +84,7 @@ static const struct {
     [NO_WAY_BACK] = {"upgrade_way_back", SEVERITY_WARNING, PERIOD_ALERT_HEALING},
     [GIVEN_UP] = {"upgrade_failed", SEVERITY_WARNING, PERIOD_ALERT_START},
     [UNFINISHED] = {"upgrade_unfinished", SEVERITY_WARNING, PERIOD_ALERT_START},
+    [INDEPENDENT] = {"independent", SEVERITY_WARNING, PERIOD_NONE},
 };
 
 const char *severity_name(enum severity severity) {
@@ -360,7 +362,9 @@ static void find_of_cluster(struct conditions *found, const struct view *view, c
     } else if (view->topology->epoch == 0 && view->replaced) {
         bool must_choose = view->side.stop != NULL && strcmp(view->side.stop, "replaced") != 0;
         find(found, NO_PRIMARY, "", must_choose ? "ttorch why" : "ttorch rejoin",
-             "the cluster continues without %s, so it knows no primary", view->name)
+             must_choose ? "%s has stopped, so it knows no primary"
+                         : "the cluster continues without %s, so it knows no primary",
+             view->name)
             ->is_quiet = true;
     } else if (view->topology->epoch == 0 && !view->topology->follows) {
         find(found, NO_PRIMARY, "", cure.remedy, "there is no primary yet")->is_quiet = true;
@@ -388,16 +392,19 @@ static void find_of_cluster(struct conditions *found, const struct view *view, c
     }
     if (topology_is_paused(view->topology))
         find(found, PAUSED, "", "ttorch resume", "the cluster is paused, so there is no automatic failover");
+    if (view->side.is_independent && view->side.is_exposed)
+        find(found, INDEPENDENT, "", "on each member of this copy, to end the drill: ttorch rejoin",
+             "the original cluster reaches this copy, so only sessions from \"ttorch dsn\" write here by default");
 }
 
 /* ---- of remote sites ---- */
 
-/* A member of that site answers, but not as a part of this history. */
+/* A member of that site has another history, or belongs to the original of this copy. */
 static bool is_site_apart(const struct view *view, const Member *site) {
     for (unsigned i = 0; i < view->topology->members_count; i++) {
         const Member *member = &view->topology->members[i];
         const struct view_member *shown = &view->members[member_place(member->id)];
-        if (members_share_site(member, site) && (shown->has_diverged || shown->is_independent))
+        if (members_share_site(member, site) && (shown->has_diverged || cure_is_of_original(view, member)))
             return true;
     }
     return false;
@@ -426,10 +433,16 @@ static void find_silent_sites(struct conditions *found, const struct view *view,
     if (was_left_behind)
         snprintf(remedy, sizeof remedy, "on one host of site %s, once its ttorchd runs: ttorch rejoin",
                  site_name(first->site));
+    bool is_drilling = view->members[member_place(first->id)].is_independent;
+    if (is_drilling)
+        snprintf(remedy, sizeof remedy, "on each member of site %s, to end the drill: ttorch rejoin",
+                 site_name(first->site));
     struct alert *row =
         find(found, SITE_SILENT, "", remedy, "no member of site %s %s, so new commits have no copy there: %s", names,
-             was_left_behind ? "has rejoined" : "answers",
-             was_left_behind ? "the cluster was recovered without it" : "its hosts or the link are down");
+             was_left_behind || is_drilling ? "has rejoined" : "answers",
+             is_drilling       ? "it belongs to an independent copy of the cluster"
+             : was_left_behind ? "the cluster was recovered without it"
+                               : "its hosts or the link are down");
     snprintf(row->cause, sizeof row->cause, "%s", first->name);
 }
 

@@ -64,6 +64,10 @@ static bool has_just_handed_over(const struct view *view, const Member *member) 
     return former != NULL && former->primary.member == member->id && !view->topology->open;
 }
 
+bool cure_is_of_original(const struct view *view, const Member *member) {
+    return view->side.is_independent && member_is_left_behind(member) && !followers_have(view->history, member);
+}
+
 bool cure_member(const struct view *view, const Member *member, const struct config *config, struct cure *ret_cure) {
     const Observation *seen = view_observation(view, member->id);
     char remedy[REMEDY_MAX], inclusion[INCLUSION_TEXT_MAX];
@@ -71,13 +75,15 @@ bool cure_member(const struct view *view, const Member *member, const struct con
     bool is_excluded = member_inclusion(view->topology, member, inclusion);
     bool is_maintained = topology_maintained(view->topology, member->id) != NULL;
     const struct view_member *shown = &view->members[member_place(member->id)];
-    if (seen == NULL && view->side.is_independent && member_is_left_behind(member) &&
-        !followers_have(view->history, member))
-        return fill(ret_cure, STR_FORMAT("ttorch member remove %s", member->name),
-                    "%s belongs to the original cluster, and not to this independent copy", member->name);
+    if (cure_is_of_original(view, member))
+        return false;
+    /* Only a majority can accept a member again. While two histories hold, the other one may have the later data. */
+    bool can_accept = view->fresh && !view->side.has_diverged;
     if (seen == NULL && (shown->has_diverged || shown->is_independent))
-        return fill(ret_cure, STR_FORMAT("on %s, to give its own commits up: ttorch rejoin", member->name), "%s %s",
-                    member->name,
+        return fill(ret_cure,
+                    can_accept ? STR_FORMAT("on %s, to give its own commits up: ttorch rejoin", member->name)
+                               : "ttorch why",
+                    "%s %s", member->name,
                     shown->has_diverged ? "has another history of the cluster, and keeps its data"
                                         : "belongs to an independent copy of the cluster");
     if (seen == NULL && member_is_left_behind(member) && !followers_have(view->history, member)) {
@@ -85,8 +91,8 @@ bool cure_member(const struct view *view, const Member *member, const struct con
         return fill(ret_cure, remedy, "%s was left behind by a recovery, and has not rejoined", member->name);
     }
     if (seen == NULL && shown->is_damaged)
-        return fill(ret_cure, STR_FORMAT("on %s: ttorch rejoin", member->name), "%s cannot use its Raft log",
-                    member->name);
+        return fill(ret_cure, can_accept ? STR_FORMAT("on %s: ttorch rejoin", member->name) : "ttorch why",
+                    "%s cannot use its Raft log", member->name);
     if (seen == NULL) {
         cure_silence(config, remedy);
         return fill(ret_cure, remedy, "%s %sdoes not answer", member->name,

@@ -18,3 +18,5 @@ bool cure_member(const struct view *view, const Member *member, const struct con
 /* The same for the first member that needs something, the primary left out. But if a failover waits, the lost primary
  * comes first. Without a majority, only a silent voter counts. */
 bool cure_any(const struct view *view, const struct config *config, struct cure *ret_cure);
+/* This cluster is an independent copy, and the member belongs to the original, so it needs no remedy. */
+bool cure_is_of_original(const struct view *view, const Member *member);

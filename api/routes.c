@@ -143,7 +143,9 @@ static void serve_check(struct routes *routes, struct http_exchange *exchange, c
     }
     const struct view *view = recent_view(routes, query.now);
     bool tagged = check->tags && http_argument_begins(exchange, "tag_");
-    unsigned http_status = !tagged && check->passes(view, &query) ? 200 : 503;
+    /* The load balancers of the original cluster can reach this copy. */
+    bool misleads = view->side.is_exposed && strcmp(check->path, "/liveness") != 0;
+    unsigned http_status = !tagged && !misleads && check->passes(view, &query) ? 200 : 503;
     if (strcmp(exchange->method, "GET") == 0)
         answer_json(exchange, http_status, made_once(&routes->patroni_text, patroni_json, view));
     else

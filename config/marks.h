@@ -7,6 +7,10 @@
 #define MARK_COPY "ttorchd.copy"
 /* `ttorch recover --independent` has made this cluster, so the settings name outputs of the original one. */
 #define MARK_INDEPENDENT "ttorchd.independent"
+/* The original cluster has reached this independent copy, so the clients of the original can reach it too. */
+#define MARK_EXPOSED "ttorchd.exposed"
+/* An operator has given up the data of an independent copy, and it is not replaced yet. */
+#define MARK_DRILL_DATA "ttorchd.drill-data"
 /* `ttorch release` has released the cluster. */
 #define MARK_RELEASED "ttorchd.released"
 /* `ttorch init` has adopted a running primary, which ttorchd has not labelled yet. */

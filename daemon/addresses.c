@@ -1,5 +1,6 @@
 #include "daemon/addresses.h"
 
+#include <arpa/inet.h>
 #include <inttypes.h>
 #include <pthread.h>
 #include <stdio.h>
@@ -124,13 +125,27 @@ void addresses_write(const struct config *config, const Topology *topology, bool
         write_now(letter);
 }
 
-void addresses_learn(const struct config *config, struct peers *peers) {
+static bool is_name(const char *host) {
+    struct in6_addr unused;
+    return inet_pton(AF_INET, host, &unused) != 1 && inet_pton(AF_INET6, host, &unused) != 1;
+}
+
+bool addresses_learn(const struct config *config, struct peers *peers) {
+    const struct config_member *self = &config->members[config->self];
     char *text = file_read(STR_FORMAT(ADDRESSES_FILE, config->data_directory)), *rest = text;
+    bool has_moved = false;
     for (const char *line; (line = strsep(&rest, "\n")) != NULL;) {
         struct peer_address address = {.port = 0};
         _Static_assert(NAME_MAX_LENGTH == 31 && HOST_MAX_LENGTH >= 253, "as in the format");
-        if (sscanf(line, "%31s %253s %" SCNu16, address.name, address.host, &address.port) == 3)
-            peers_learn(peers, &address);
+        if (sscanf(line, "%31s %253s %" SCNu16, address.name, address.host, &address.port) != 3)
+            continue;
+        peers_learn(peers, &address);
+        if (strcmp(address.name, self->name) != 0 || self->observer)
+            continue;
+        has_moved = strcmp(address.host, self->peer_host) != 0 || address.port != self->peer_port;
+        if (has_moved || is_name(address.host)) /* on a clone, an unchanged name leads to the original */
+            peers_call_twin(peers, &address);
     }
     free(text);
+    return has_moved;
 }

@@ -9,5 +9,5 @@
 /* Returns at once: a thread of its own writes, as the disk may hang. `is_present`: the topology is no older state, so
  * the list of members in the settings file is completed, too. */
 void addresses_write(const struct config *config, const Topology *topology, bool is_present);
-/* Tells the peers what the file says, if there is one. */
-void addresses_learn(const struct config *config, struct peers *peers);
+/* Tells the peers what the file says, if there is one. True: it has another address for this member. */
+bool addresses_learn(const struct config *config, struct peers *peers);

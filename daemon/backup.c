@@ -82,16 +82,14 @@ static void drop_users_archive(struct config_parameters *list) {
     list->count = kept;
 }
 
-/* They would take rows from the slots that the original cluster has at its publishers. */
-static void stop_subscriptions(struct config *config) {
-    static const char name[] = "max_logical_replication_workers";
+static void force_parameter(struct config *config, const char *name, const char *value) {
     struct config_parameters *lists[] = {&config->postgresql.all, &config->postgresql.primary,
                                          &config->postgresql.standby};
     for (size_t list = 0; list < sizeof lists / sizeof(void *); list++)
         for (unsigned i = 0; i < lists[list]->count; i++)
             if (strcasecmp(lists[list]->list[i].name, name) == 0)
-                snprintf(lists[list]->list[i].value, sizeof lists[list]->list[i].value, "0");
-    add_parameter(&config->postgresql.all, name, "0");
+                snprintf(lists[list]->list[i].value, sizeof lists[list]->list[i].value, "%s", value);
+    add_parameter(&config->postgresql.all, name, value);
 }
 
 struct config *backup_config(const struct config *config) {
@@ -102,8 +100,10 @@ struct config *backup_config(const struct config *config) {
     is_archive_unknown = unread != 0;
     bool is_independent = mark_is_set(config, MARK_INDEPENDENT);
     bool is_copy = is_independent || mark_is_set(config, MARK_COPY);
-    if (is_independent)
-        stop_subscriptions(copy);
+    if (is_independent) /* subscriptions would take rows from the slots of the original cluster */
+        force_parameter(copy, "max_logical_replication_workers", "0");
+    if (mark_is_set(config, MARK_EXPOSED)) /* drivers that look for a writable host skip this one */
+        force_parameter(copy, "default_transaction_read_only", "on");
     bool may_write = text != NULL && strstr(text, BACKUP_READ_ONLY_LINE) == NULL;
     if (is_copy) {
         drop_users_archive(&copy->postgresql.all);

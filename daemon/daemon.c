@@ -116,8 +116,10 @@ static void follow_members(struct daemon *daemon) {
     }
     addresses_write(daemon->config, topology, daemon->core.synced && known != NULL && !daemon->core.removed);
     names_follow_members(daemon);
-    peers_dial_all(daemon->peers, known == NULL || known->peer_port != self->peer_port ||
-                                      strcmp(known->peer_host, self->peer_host) != 0);
+    bool is_known_here =
+        known != NULL && known->peer_port == self->peer_port && strcmp(known->peer_host, self->peer_host) == 0;
+    daemon->has_moved &= !is_known_here;
+    peers_dial_all(daemon->peers, !is_known_here);
 }
 
 static void reload_pgctl(struct daemon *daemon);
@@ -158,6 +160,9 @@ static void drain(struct daemon *daemon) {
 }
 
 static void rejoin_if_asked(struct daemon *daemon) {
+    static const enum afterwards recoveries[] = {[RECOVERY_PLAIN] = AFTERWARDS_RECOVER,
+                                                 [RECOVERY_AS_COPY] = AFTERWARDS_PART,
+                                                 [RECOVERY_AS_ORIGINAL] = AFTERWARDS_TAKE_OVER};
     struct consensus_status consensus;
     if (daemon->rejoin_asked && !daemon->ending) {
         consensus_status(daemon->consensus, &consensus);
@@ -166,13 +171,14 @@ static void rejoin_if_asked(struct daemon *daemon) {
                      daemon->told.text);
     }
     if (daemon->recover_asked && !daemon->ending)
-        daemon_again(daemon, daemon->is_independence_asked ? AFTERWARDS_PART : AFTERWARDS_RECOVER, daemon->told.text);
+        daemon_again(daemon, recoveries[daemon->recovery], daemon->told.text);
 }
 
 static void on_prepare(uv_prepare_t *handle) { drain(handle->data); }
 static void on_check(uv_check_t *handle) {
     knocks_end_if_due(handle->data);
     drain(handle->data);
+    histories_follow_core(handle->data);
     rejoin_if_asked(handle->data);
 }
 
@@ -296,7 +302,7 @@ static status open_peers(struct daemon *daemon, struct error *error) {
     if (peers_open(&daemon->peers, daemon->loop, &peers, &daemon_peers_callbacks, daemon, error) != OK)
         return FAILED;
     known_addresses_open(STR_FORMAT("%s/hosts", config->data_directory));
-    addresses_learn(config, daemon->peers);
+    daemon->has_moved = addresses_learn(config, daemon->peers);
     peers_dial_all(daemon->peers, config->join);
     return OK;
 }
@@ -356,7 +362,9 @@ static void start_core(struct daemon *daemon) {
         .poolers = daemon->config->pgbouncer.poolers.count > 0,
         .stored_mark = unreplicated_read(daemon->config, consensus.raft_id),
         .is_replaced = consensus.replaced,
+        .is_independent = consensus.is_independent,
         .stored_current = data_age_read(daemon->config, consensus.raft_id),
+        .has_drill_data = mark_is_set(daemon->config, MARK_DRILL_DATA),
         .was_released = mark_is_set(daemon->config, MARK_RELEASED),
     };
     snprintf(core.name, sizeof core.name, "%s", daemon->config->member);
@@ -520,6 +528,8 @@ static void on_watchdog(uv_timer_t *timer) {
     source_watch_tick(daemon);
     if (!daemon->ending)
         histories_store_mark(daemon);
+    if (!daemon->ending && histories_follow_drill(daemon))
+        reload_pgctl(daemon);
     if (!daemon->ending && !histories_is_parting(daemon) && backup_tick(daemon))
         reload_pgctl(daemon);
     if (!daemon->ending && backup_has_found_gap(daemon))
@@ -668,8 +678,11 @@ static status prepare_next_life(const struct config *config, enum afterwards aft
     case AFTERWARDS_REJOIN:
         return consensus_reset(directory, refused);
     case AFTERWARDS_RECOVER:
+        return consensus_recover(directory, RECOVERY_PLAIN, refused);
     case AFTERWARDS_PART:
-        return consensus_recover(directory, afterwards == AFTERWARDS_PART, refused);
+        return consensus_recover(directory, RECOVERY_AS_COPY, refused);
+    case AFTERWARDS_TAKE_OVER:
+        return consensus_recover(directory, RECOVERY_AS_ORIGINAL, refused);
     default:
         return afterwards == AFTERWARDS_REOPEN ? OK : FAILED;
     }

@@ -352,7 +352,8 @@ const struct consensus_callbacks daemon_consensus_callbacks = {
     .judge_left_behind = left_behind_judge,
     .follow = left_behind_follow,
     .find_record = histories_find_record,
-    .serves_since_ms = histories_serves_since_ms,
+    .find_primary = histories_find_primary,
+    .fence = histories_fence,
     .reopen = on_reopen,
     .lost = on_lost,
     .notice = on_notice,
@@ -508,7 +509,11 @@ static status check_others(struct daemon *daemon, const struct consensus_status 
                            const struct api_request *request, struct error *error) {
     if (request->is_independent && consensus->is_apart && (consensus->replaced || consensus->last_stored != 0))
         return survey_check_alone(daemon, false, error);
-    if (consensus->stop == STOP_COPY || (consensus->is_refused && !(consensus->replaced && request->keeps_side)))
+    if (request->keeps_side && (consensus->is_independent || consensus->stop == STOP_COPY))
+        return consensus->can_rejoin
+                   ? error_set(error, "the original cluster answers, and has a majority; nothing was changed")
+                   : OK;
+    if (consensus->replaced ? !request->keeps_side : consensus->is_refused)
         return error_set(error, "%s", consensus->waiting);
     if (!consensus->replaced && !consensus->stranded)
         return error_set(error, "a majority of the voters answers, or did so in the last seconds; nothing was changed");
@@ -527,7 +532,7 @@ static void on_recover(struct daemon *daemon, const struct api_request *request,
                        void *context) {
     struct consensus_status consensus;
     consensus_status(daemon->consensus, &consensus);
-    const Member *ahead = request->is_independent ? NULL : membership_ahead(&daemon->core);
+    const Member *ahead = request->is_independent || consensus.is_independent ? NULL : membership_ahead(&daemon->core);
     struct api_answer refused = {.http_status = 409};
     struct error error;
     bool others_allow = check_others(daemon, &consensus, request, &error) == OK;
@@ -566,11 +571,13 @@ static void on_recover(struct daemon *daemon, const struct api_request *request,
         snprintf(refused.text, sizeof refused.text, "%s", error.text);
     if (refused.text[0] == '\0') {
         daemon->recover_asked = true;
-        daemon->is_independence_asked = request->is_independent;
+        daemon->recovery = request->is_independent                           ? RECOVERY_AS_COPY
+                           : request->keeps_side && consensus.is_independent ? RECOVERY_AS_ORIGINAL
+                                                                             : RECOVERY_PLAIN;
         (void)error_set(&daemon->told, "%s let %s continue %s", request->by, daemon->config->member,
                         request->is_independent ? "as an independent copy" : "without the others");
     }
-    if (daemon->is_independence_asked)
+    if (daemon->recovery == RECOVERY_AS_COPY)
         survey_take_site(daemon);
     answer(context, refused.text[0] == '\0' ? &(struct api_answer){.http_status = 202} : &refused);
 }

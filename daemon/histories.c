@@ -10,6 +10,7 @@
 #include "base/str.h"
 #include "config/marks.h"
 #include "daemon/late_file.h"
+#include "daemon/stop.h"
 #include "model/backup_access.h"
 #include "model/sites/followers.h"
 
@@ -27,6 +28,7 @@ struct consensus_record histories_find_record(void *user, const char *name) {
                                      .start_id = member->start_id,
                                      .start_count = member->start_count,
                                      .is_left_behind = member_is_left_behind(member),
+                                     .is_witness = member->witness,
                                      .host = peer != NULL ? peer->peer_host : NULL,
                                      .port = peer != NULL ? (uint16_t)peer->peer_port : 0};
 }
@@ -46,16 +48,34 @@ static bool hears_primary_now(const struct daemon *daemon) {
 }
 
 /* The state in a snapshot of a host is open too, so the primary must be heard to run. */
-uint64_t histories_serves_since_ms(void *user) {
+uint64_t histories_find_primary(void *user) {
     const struct core *core = &((const struct daemon *)user)->core;
     const Topology *topology = &core->topology;
     if (!core->synced || !topology->open || topology->sealed || !hears_primary_now(user) ||
         core_observation(core, topology->primary.member)->running_epoch != topology->epoch)
         return 0;
-    for (unsigned i = core->history.entries_count; i-- > 0;)
-        if (core->history.entries[i].kind == HISTORY_OPENED)
-            return core->history.entries[i].wall_ms;
-    return 1; /* before all that the history remembers */
+    return topology_member(topology, topology->primary.member)->ticket + topology->epoch;
+}
+
+/* The lease ends such a primary too, but a pause in its snapshot has replaced the lease. */
+void histories_fence(void *user, const char *why) {
+    struct daemon *daemon = user;
+    if (daemon->core.facts.server == SERVER_PRIMARY && !core_is_released(&daemon->core) &&
+        !daemon->core.facts.taken_over)
+        daemon_again(daemon, AFTERWARDS_REOPEN, why);
+}
+
+void histories_follow_core(struct daemon *daemon) {
+    if (daemon->ending)
+        return;
+    if (daemon->core.later_history[0] != '\0' && daemon->core.topology.sealed &&
+        consensus_apart(daemon->consensus, daemon->core.later_history) == APART_DIVERGED)
+        daemon->core.setback.rival_epoch = daemon->core.topology.epoch;
+    if (daemon->core.setback.has_forgotten_wal)
+        consensus_stop_diverged(daemon->consensus,
+                                STR_FORMAT("%s has WAL that the primary has lost, as after a restore of the other "
+                                           "hosts from snapshots",
+                                           daemon->config->member));
 }
 
 /* ---- the newest committed command ---- */
@@ -109,7 +129,27 @@ status histories_note_independence(const struct daemon *daemon, struct error *er
     if (now.is_independent && !mark_is_set(daemon->config, MARK_INDEPENDENT) &&
         make_repository_read_only(daemon->config, error) != OK)
         return FAILED;
+    if (!now.is_independent && mark_set(daemon->config, MARK_EXPOSED, false, error) != OK)
+        return FAILED;
     return mark_set(daemon->config, MARK_INDEPENDENT, now.is_independent, error);
+}
+
+bool histories_follow_drill(struct daemon *daemon) {
+    struct core *core = &daemon->core;
+    struct consensus_status now;
+    struct error error;
+    bool is_replaced = core->synced && core->facts_known && core->facts.data == DATA_COMPLETE && !core->facts.doubted;
+    if (core->config.has_drill_data && is_replaced && mark_set(daemon->config, MARK_DRILL_DATA, false, &error) == OK)
+        core->config.has_drill_data = false;
+    consensus_status(daemon->consensus, &now);
+    if (!now.is_independent || !now.can_rejoin || mark_is_set(daemon->config, MARK_EXPOSED))
+        return false;
+    if (mark_set(daemon->config, MARK_EXPOSED, true, &error) != OK) {
+        log_error("could not keep the clients of the original cluster away: %s", error.text);
+        return false;
+    }
+    log_notice("the original cluster reaches this copy, so sessions here are now read-only by default");
+    return true;
 }
 
 bool histories_is_parting(const struct daemon *daemon) {
@@ -140,6 +180,8 @@ status histories_leave(const struct config *config, struct error *error) {
     const char *data = config->postgresql.data_directory;
     if (!config_member_has_data(&config->members[config->self]))
         return OK;
+    if (mark_set(config, MARK_DRILL_DATA, mark_is_set(config, MARK_INDEPENDENT), error) != OK)
+        return FAILED;
     if (file_exists(STR_FORMAT("%s/ttorch.label", data)) &&
         (file_write(STR_FORMAT("%s/standby.signal", data), 0600, "", error) != OK ||
          path_remove(STR_FORMAT("%s/ttorch.writes", data), error) != OK))

@@ -1,10 +1,13 @@
-/* The daemon's share in telling histories apart (raft/meeting.h), and in making a copy of a cluster independent. */
+/* What the daemon does to tell histories apart (raft/meeting.h), and to keep a copy of a cluster independent. */
 #pragma once
 #include "daemon/internal.h"
 
-/* The callbacks `find_record` and `serves_since_ms` of raft/. */
+/* These three are callbacks of raft/. */
 struct consensus_record histories_find_record(void *user, const char *name);
-uint64_t histories_serves_since_ms(void *user);
+uint64_t histories_find_primary(void *user);
+void histories_fence(void *user, const char *why);
+/* Tells the core of another history, and stops this member if the core has found that it has one. */
+void histories_follow_core(struct daemon *daemon);
 
 /* A restarted member knows from this file which of its Raft entries were committed. */
 void histories_read_mark(const struct config *config, struct consensus_config *consensus);
@@ -12,6 +15,8 @@ void histories_store_mark(const struct daemon *daemon);
 
 /* Sets or removes MARK_INDEPENDENT, as raft/ has it. Call it before any part opens that can reach production. */
 status histories_note_independence(const struct daemon *daemon, struct error *error) must_check;
+/* Sets MARK_EXPOSED, and removes MARK_DRILL_DATA, when that is due. True: PostgreSQL's settings have changed. */
+bool histories_follow_drill(struct daemon *daemon);
 /* This copy is independent, and its replicated state is still that of the original. */
 bool histories_is_parting(const struct daemon *daemon);
 /* Fills in the command that keeps an independent copy from the original's repository; false if none is needed. */

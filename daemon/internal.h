@@ -23,12 +23,13 @@
 /* What follows once all parts have closed. */
 enum afterwards {
     AFTERWARDS_EXIT,
-    AFTERWARDS_STAND_BY, /* open the parts again without Raft, whose log cannot be used: an operator is told */
-    AFTERWARDS_REJOIN,   /* open the parts again, with an empty Raft log */
-    AFTERWARDS_LEAVE,    /* the same for a member that gives another history up: PostgreSQL ends */
-    AFTERWARDS_RECOVER,  /* open the parts again, as the only voter of a new cluster, with the log that there is */
-    AFTERWARDS_PART,     /* the same for an independent copy: PostgreSQL ends, because it gets other settings */
-    AFTERWARDS_REOPEN    /* only open the parts again, and start PostgreSQL again */
+    AFTERWARDS_STAND_BY,  /* open the parts again without Raft, whose log cannot be used: an operator is told */
+    AFTERWARDS_REJOIN,    /* open the parts again, with an empty Raft log */
+    AFTERWARDS_LEAVE,     /* the same for a member that gives another history up: PostgreSQL ends */
+    AFTERWARDS_RECOVER,   /* open the parts again, as the only voter of a new cluster, with the log that there is */
+    AFTERWARDS_PART,      /* the same for an independent copy: PostgreSQL ends, because it gets other settings */
+    AFTERWARDS_TAKE_OVER, /* the same for such a copy that replaces its original */
+    AFTERWARDS_REOPEN     /* only open the parts again, and start PostgreSQL again */
 };
 
 struct daemon {
@@ -144,7 +145,8 @@ struct daemon {
     nsec stopping_since;
     bool ending;
     bool rejoin_asked, recover_asked; /* by an operator, who has been answered */
-    bool is_independence_asked;       /* with `recover_asked` */
+    enum consensus_recovery recovery; /* with `recover_asked` */
+    bool has_moved;                   /* the cluster knows this member at another address */
     enum afterwards afterwards;
     struct error refused; /* AFTERWARDS_STAND_BY: why */
     struct error told;    /* AFTERWARDS_REJOIN, _RECOVER: who asked for it, for the history; "" = nobody did */

@@ -70,7 +70,7 @@ void daemon_again(struct daemon *daemon, enum afterwards afterwards, const char 
     log_warning("%s", why);
     daemon->afterwards = afterwards;
     (void)error_set(&daemon->refused, "%s", why);
-    bool ends_server =
-        afterwards == AFTERWARDS_LEAVE || afterwards == AFTERWARDS_PART || afterwards == AFTERWARDS_REOPEN;
+    bool ends_server = afterwards == AFTERWARDS_LEAVE || afterwards == AFTERWARDS_PART ||
+                       afterwards == AFTERWARDS_TAKE_OVER || afterwards == AFTERWARDS_REOPEN;
     daemon_end(daemon, !ends_server, 0, why);
 }

@@ -64,14 +64,19 @@ static void fill_sides(struct daemon *daemon, const struct consensus_status *con
     static const char *const stops[] = {
         [STOP_REPLACED] = "replaced", [STOP_DIVERGED] = "diverged", [STOP_COPY] = "copy"};
     const Topology *topology = &daemon->core.topology;
-    view->side = (struct view_side){.stop = stops[consensus->stop],
-                                    .serves = histories_serves_since_ms(daemon) != 0,
-                                    .is_refused = consensus->is_refused,
-                                    .is_apart = consensus->is_apart,
-                                    .has_diverged = consensus->has_diverged,
-                                    .is_independent = consensus->is_independent,
-                                    .line = consensus->line,
-                                    .overruled_id = consensus->overruled_id};
+    view->side =
+        (struct view_side){.stop = stops[consensus->stop],
+                           .serves = histories_find_primary(daemon) != 0,
+                           .is_refused = consensus->is_refused,
+                           .is_apart = consensus->is_apart && (daemon->core.facts_known || daemon->pgctl == NULL),
+                           .can_rejoin = consensus->can_rejoin,
+                           .is_overruled = consensus->is_overruled,
+                           .has_moved = daemon->has_moved,
+                           .is_exposed = consensus->is_independent && mark_is_set(daemon->config, MARK_EXPOSED),
+                           .has_diverged = consensus->has_diverged,
+                           .is_independent = consensus->is_independent,
+                           .line = consensus->line,
+                           .overruled_id = consensus->overruled_id};
     for (const Member *member = topology->members; member < topology->members + topology->members_count; member++) {
         struct view_member *shown = &view->members[member_place(member->id)];
         enum consensus_apart apart = consensus_apart(daemon->consensus, member->name);

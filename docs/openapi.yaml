@@ -1234,8 +1234,8 @@ components:
         replaced: {type: boolean, description: "the cluster continues without this member, for the reason in side.stop"}
         side:
           type: object
-          description: "how this member stands to other histories and copies of its cluster"
-          required: [stop, serves, refused, apart, diverged, independent]
+          description: "what this member knows of other histories and copies of its cluster"
+          required: [stop, serves, refused, apart, diverged, independent, can_rejoin, overruled, moved, exposed]
           properties:
             stop:
               type: string
@@ -1246,6 +1246,10 @@ components:
             apart: {type: boolean, description: "it takes no part in a cluster with other members, so it can become independent"}
             diverged: {type: boolean, description: "a member has another history, and neither side chooses a primary"}
             independent: {type: boolean, description: "ttorch recover --independent has made its cluster"}
+            can_rejoin: {type: boolean, description: "a member of another side answers, and has a majority there"}
+            overruled: {type: boolean, description: "an operator has kept that side against this one"}
+            moved: {type: boolean, description: "the cluster knows this member at another address"}
+            exposed: {type: boolean, description: "the original has reached this independent copy, so sessions are read-only by default"}
         left_behind:
           type: array
           description: "the members that have not rejoined since ttorch recover"

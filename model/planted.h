@@ -136,6 +136,7 @@ enum planted_bug {
     PLANTED_WENTBACK,       /* after the primary has gone back in time, only answers to the seal count */
     PLANTED_STARTING,       /* a new coordinator does not wait for members that are starting */
     PLANTED_MEMORY,         /* a primary continues although it has less WAL than it has reported */
+    PLANTED_LATEWAL,        /* a standby gives up WAL that a reverted primary has forgotten */
     PLANTED_COUNT
 };
 

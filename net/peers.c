@@ -37,6 +37,8 @@ struct peers {
     void *hooks_user;
     char cluster_name[NAME_MAX_LENGTH + 1];
     struct peer list[MEMBERS_MAX];
+    struct peer twin; /* see peers_call_twin */
+    bool calls_twin;
     unsigned count, self, connect_timeout_ms;
     bool dials_all;
     nsec patient_until;
@@ -85,7 +87,7 @@ size_t peer_under_way(const struct peer *peer) { return connection_under_way(pee
 
 void peer_report(struct peer *peer, bool up, const char *why) {
     struct peers *peers = peer->peers;
-    if (peer->up == up && strcmp(peer->why, why) == 0)
+    if (peer == &peers->twin || (peer->up == up && strcmp(peer->why, why) == 0))
         return;
     bool is_repeated = !up && !peer->up && strcmp(peer->former_why, why) == 0;
     memcpy(peer->former_why, peer->why, sizeof peer->former_why);
@@ -219,7 +221,9 @@ static void refuse(struct connection *connection, struct peer *peer, const struc
     const char *why = refusal->reason.text;
     bool is_missed = peer != NULL && peer->index != peers->self && !peer->up;
     PeerRefused refused = {.code = refusal->code};
-    if (!connection->outbound && !(is_missed && (strcmp(peer->why, why) == 0 || strcmp(peer->former_why, why) == 0)))
+    bool is_twin = peer != NULL && peer->index == peers->self;
+    if (!connection->outbound && !is_twin &&
+        !(is_missed && (strcmp(peer->why, why) == 0 || strcmp(peer->former_why, why) == 0)))
         connections_notice(&peers->connections, "connection from %s refused: %s", connection->name, why);
     if (is_missed) {
         peer->refused_at = time_now();
@@ -295,6 +299,10 @@ static status hello_received(struct connection *connection, const struct frame *
         return error_set(error, "malformed hello");
     text_clean(hello.cluster_name);
     text_clean(hello.member);
+    if (connection->peer == &peers->twin) {
+        peers->calls_twin = false;
+        return error_set(error, "another member has that address now");
+    }
     struct peer *peer = peer_named(peers, hello.member);
     if (peer != NULL && crosses_own_dial(connection, peer)) {
         connection_close(connection, "it has crossed another connection");
@@ -428,7 +436,7 @@ static void on_closed(struct connection *connection, const char *why) {
     if (greeted)
         peer->missed_since = time_now();
     peer->greeted = peer->refused = false;
-    if (peers->closing)
+    if (peers->closing || peer == &peers->twin)
         return;
     nsec retry_at = time_now() + msec(RECONNECT_MS + (unsigned)rand() % 20);
     if (self_of(peers)->observer)
@@ -511,6 +519,10 @@ void peers_tick(struct peers *peers, nsec now) {
     for (unsigned i = 0; i < peers->count; i++)
         if (i != peers->self)
             peer_tick(peers, &peers->list[i], now);
+    if (peers->calls_twin && peers->twin.connection == NULL && now >= peers->twin.retry_at) {
+        peers->twin.retry_at = now + msec(RECONNECT_REFUSED_MS);
+        dial(&peers->twin, now);
+    }
 }
 
 /* ---- life ---- */
@@ -528,6 +540,7 @@ static struct peers *peers_new(uv_loop_t *loop, const struct peers_config *confi
     snprintf(peers->cluster_name, sizeof peers->cluster_name, "%s", config->cluster_name);
     peers->count = config->count;
     peers->self = config->self;
+    peers->twin = (struct peer){.index = config->self, .peers = peers};
     peers->connect_timeout_ms = config->connect_timeout_ms;
     peers->connections = (struct connections){
         .callbacks = &connection_callbacks, .user = peers, .notices = &peers->notices, .strangers_max = STRANGERS_MAX};
@@ -592,6 +605,12 @@ void peers_forget(struct peers *peers, const char *name) {
         peers->hooks->changed(peers->hooks_user, peer);
 }
 
+void peers_call_twin(struct peers *peers, const struct peer_address *address) {
+    peers->calls_twin = address != NULL;
+    if (address != NULL)
+        peers->twin.address = *address;
+}
+
 void peers_dial_all(struct peers *peers, bool all) { peers->dials_all = all; }
 
 void peers_take_keys(struct peers *peers, const struct keys *keys) {
@@ -613,6 +632,7 @@ static void free_if_done(struct peers *peers) {
     }
     for (unsigned i = 0; i < peers->count; i++)
         resolver_close(&peers->list[i].resolver);
+    resolver_close(&peers->twin.resolver);
     tls_leave(peers->connections.keys.certificate);
     free(peers);
     if (closed != NULL)

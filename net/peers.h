@@ -69,6 +69,9 @@ void peers_learn(struct peers *peers, const struct peer_address *address);
 void peers_forget(struct peers *peers, const char *name);
 /* The others may not know where this member listens: as long as that is so, it dials all of them. */
 void peers_dial_all(struct peers *peers, bool all);
+/* Calls this address, at which the cluster knows this member, once a second; NULL ends that. If a host with this
+ * member's name answers, the hook `refused` gets a peer with this member's index. */
+void peers_call_twin(struct peers *peers, const struct peer_address *address);
 /* Until then, a silent connection stays open for longer: an overloaded member would be slow to make a new one. */
 void peers_allow_silence(struct peers *peers, nsec until);
 void peers_take_keys(struct peers *peers, const struct keys *keys);

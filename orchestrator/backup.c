@@ -161,6 +161,8 @@ bool backup_loses_wal(const struct core *core, uint64_t most_bytes) {
 
 void backup_problems(const struct core *core, struct problems *problems) {
     const Backup *backup = &core->history.backup;
+    if (core->config.is_independent && backup_is_read_only(backup))
+        return; /* the repository belongs to the original, which still uses it */
     if (core_is_primary(core) && backup_is_of_copy(backup) && backup->settings.size == 0)
         problem_add(
             problems, "backup_read_only", PROBLEM_WARNING, "ttorch backup claim",

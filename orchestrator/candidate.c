@@ -77,6 +77,14 @@ static bool explain_uncovered(const struct core *core, struct choice *choice) {
                        "%s ran outside of ttorch, and may lack acknowledged commits: start the other members; "
                        "\"ttorch failover\" shows the possible loss",
                        core_member_name(core, doubted));
+    const Observation *last = core_observation(core, rule->primary.member);
+    if (core_has_heard(core, rule->primary.member, HEARD_AGE) && last->server == SERVER_STANDBY &&
+        last->data_id > rule->primary.data_id)
+        return not_yet(
+            choice,
+            "%s has other data now, as after a revert, and the others may lack acknowledged commits: start any missing "
+            "member; \"ttorch failover\" shows the possible loss",
+            core_member_name(core, rule->primary.member));
     char text[96], standbys[32] = "";
     rule_text(&core->topology, rule, text, sizeof text);
     if (rule->needed > 0)
@@ -489,24 +497,25 @@ static bool settle_heir(struct core *core, struct choice *choice) {
                    core_member_name(core, heir), why_barred(core, heir));
 }
 
-/* All members were stopped, and are started again. The last primary has more WAL than the others, if only the record of
- * its last checkpoint. If another member were chosen without it, it would have to be rewound or cloned. */
-static bool old_primary_comes(struct core *core, struct choice *choice) {
-    uint32_t id = core->topology.primary.member;
-    if (core->now > core->started_at + YOUNG_AGE || gate_has_answer(core, choice->bid.skipped, id) ||
-        !core_has_heard(core, id, HEARD_AGE) || !core_observation(core, id)->coming ||
-        core_due(core, core->coordinator.sealed_at + COMING_WAIT))
-        return false;
-    snprintf(choice->why, sizeof choice->why,
-             "waiting for %s, the last primary, which is starting and may have more WAL", core_member_name(core, id));
-    return true;
-}
-
 /* It has yet to look at its data directory, to claim it, or to start PostgreSQL. */
 static bool is_starting(const Observation *seen) {
     if (seen->data != DATA_COMPLETE)
         return seen->data == DATA_UNKNOWN;
     return seen->data_id == 0 || (seen->coming && seen->server != SERVER_STANDBY);
+}
+
+/* All members were stopped, and are started again. The last primary has more WAL than the others, if only the record of
+ * its last checkpoint. If another member were chosen without it, it would have to be rewound or cloned. */
+static bool old_primary_comes(struct core *core, struct choice *choice) {
+    uint32_t id = core->topology.primary.member;
+    const Observation *seen = core_observation(core, id);
+    if (core->now > core->started_at + YOUNG_AGE || gate_has_answer(core, choice->bid.skipped, id) ||
+        !core_has_heard(core, id, HEARD_AGE) || !(seen->coming || is_starting(seen)) ||
+        core_due(core, core->coordinator.sealed_at + COMING_WAIT))
+        return false;
+    snprintf(choice->why, sizeof choice->why,
+             "waiting for %s, the last primary, which is starting and may have more WAL", core_member_name(core, id));
+    return true;
 }
 
 /* Hosts that were started together may have been reverted together. Any other member can show that: a witness or an

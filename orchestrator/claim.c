@@ -31,8 +31,13 @@ bool claim_needs_label(const struct core *core) { return may_claim(core) && core
 
 bool claim_doubts(const struct core *core) {
     const Member *self = topology_member(&core->topology, core->self);
-    return claim_needs_label(core) && !core_is_primary(core) && (self->ticket == TICKET_ANY || self->ticket == 0) &&
-           core->facts.given_timeline > core->topology.timeline_offset + RECOVER_JUMP;
+    const Topology *topology = &core->topology;
+    if (!claim_needs_label(core))
+        return false;
+    if (topology->epoch != 0 && core->facts.given_timeline > topology->timeline_offset + topology->epoch)
+        return true; /* only the Raft logs were reverted, so they lack the epoch of this timeline */
+    return !core_is_primary(core) && (self->ticket == TICKET_ANY || self->ticket == 0) &&
+           core->facts.given_timeline > topology->timeline_offset + RECOVER_JUMP;
 }
 
 void claim_propose(struct core *core, struct actions *actions) {

@@ -26,7 +26,7 @@ static bool data_was_put_back(const struct core *core) {
 
 static bool keeps_old(const struct core *core) {
     bool knows_fork = core->standby.must_rewind && core->standby.left_lineage_at.lsn != 0;
-    return data_was_put_back(core) || (proof_is_open(core) && !knows_fork);
+    return data_was_put_back(core) || (proof_is_open(core) && !knows_fork && !core->config.has_drill_data);
 }
 
 static const char *why_old_stays(const struct core *core) {

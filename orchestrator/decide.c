@@ -19,6 +19,7 @@
 #include "orchestrator/pause.h"
 #include "orchestrator/proof.h"
 #include "orchestrator/reach.h"
+#include "orchestrator/setback.h"
 #include "orchestrator/slots.h"
 #include "orchestrator/state/rule.h"
 #include "orchestrator/state/voter.h"
@@ -79,6 +80,7 @@ static Command *propose_assign(struct core *core, struct actions *actions, struc
     body->system_identifier = seen->system_identifier;
     if (topology->restoring != 0 && topology->major != 0 && data_id_equal(body->primary, topology->primary))
         body->major = seen->server_version / 10000;
+    body->whole_base = !body->doubted_base && setback_is_whole(core, ruling.base);
     body->lost_bytes = ruling.lost_bytes;
     body->loss_unknown = ruling.loss_unknown;
     body->quick = ruling.is_quick;

@@ -402,7 +402,8 @@ static enum gate_verdict judge_succession(const struct core *core, struct bid bi
         return verdict;
 
     /* The history must not promise more than the rules above have shown. */
-    if (gate_primary_went_back(core) && core->setback.outruns_standbys)
+    if ((gate_primary_went_back(core) && core->setback.outruns_standbys) ||
+        core->setback.rival_epoch == topology->epoch)
         ruling->loss_unknown = true;
     if (topology_epoch(topology, topology->epoch) == NULL && topology->restoring == 0 &&
         !upgrade_has_just_exchanged(topology))

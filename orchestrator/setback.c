@@ -44,7 +44,8 @@ void setback_watch_last_primary(struct core *core) {
     const Member *last = topology_member(topology, topology->primary.member);
     if (epoch == NULL || last == NULL || rule_newest(topology) == NULL || rule_newest(topology)->epoch != epoch->epoch)
         return; /* no commit was acknowledged in this epoch */
-    struct setback found = {.seal = topology->seal_index, .resumed = core->setback.resumed};
+    struct setback found = {
+        .seal = topology->seal_index, .resumed = core->setback.resumed, .rival_epoch = core->setback.rival_epoch};
     uint32_t noted = gate_primary_went_back(core) ? core->setback.member : 0;
     if (topology_member(topology, noted) != NULL && !core_observation(core, noted)->doubted)
         found = core->setback;
@@ -91,4 +92,22 @@ void setback_watch_own_wal(struct core *core, struct actions *actions) {
         command,
         "%s has less WAL than it had reported: its host went back in time, and its data directory counts as a new one",
         core->config.name);
+}
+
+/* ---- as a standby that has missed the seal ---- */
+
+bool setback_is_whole(const struct core *core, Position base) {
+    const Epoch *last = topology_epoch(&core->topology, core->topology.epoch);
+    if (last == NULL || last->timeline != base.timeline || !gate_has_answer(core, 0, last->primary.member))
+        return false;
+    const Observation *seen = core_observation(core, last->primary.member);
+    return !seen->doubted && seen->data_id == last->primary.data_id && position_compare(seen->position, base) == 0;
+}
+
+bool setback_keeps_wal(struct core *core, Position left_at) {
+    const Topology *topology = &core->topology;
+    for (const Epoch *epoch = topology->epochs; epoch < topology->epochs + topology->epochs_count; epoch++)
+        if (epoch->whole_base && epoch->epoch > topology->exchange_epoch && position_compare(epoch->base, left_at) == 0)
+            core->setback.has_forgotten_wal = !planted(LATEWAL);
+    return core->setback.has_forgotten_wal;
 }

@@ -15,3 +15,9 @@ void setback_watch_last_primary(struct core *core);
 void setback_watch_own_wal(struct core *core, struct actions *actions);
 /* That has happened, so our primary must stop. */
 bool setback_was_resumed(const struct core *core);
+
+/* The last primary has answered the seal, and its WAL ends at this base. */
+bool setback_is_whole(const struct core *core, Position base);
+/* Our WAL goes beyond `left_at`, where the history has left its timeline. True: the primary of that timeline had
+ * reported less, so it has forgotten our WAL. Those commits may be acknowledged, and only an operator gives them up. */
+bool setback_keeps_wal(struct core *core, Position left_at);

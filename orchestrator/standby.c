@@ -13,6 +13,7 @@
 #include "orchestrator/discard.h"
 #include "orchestrator/jobs.h"
 #include "orchestrator/proof.h"
+#include "orchestrator/setback.h"
 #include "orchestrator/sites/isolation.h"
 #include "orchestrator/sites/relay.h"
 #include "orchestrator/state/drain.h"
@@ -214,13 +215,14 @@ static struct next_op op_to_follow(struct core *core) {
         standby->must_rewind = false; /* a rewind that was reported as failed has done its work */
         return relay_wanted_upstream(core) != 0 ? next_op(OP_FOLLOW, "its WAL matches the primary's history") : no_op();
     }
+    Position left_at = {position.timeline, lineage_end(topology, topology->epoch, position.timeline)};
+    if (!needs_proof && setback_keeps_wal(core, left_at))
+        return no_op();
     if (!topology->open && !discard_is_named(core) && !planted(NOBROKEN))
         return no_op(); /* it could not be rewound yet, and the next failover may need its answer */
     standby->must_rewind = true;
     standby->is_unproven = needs_proof;
-    standby->left_lineage_at =
-        needs_proof ? standby->detached.fork
-                    : (Position){position.timeline, lineage_end(topology, topology->epoch, position.timeline)};
+    standby->left_lineage_at = needs_proof ? standby->detached.fork : left_at;
     return next_op(OP_STOP, "its WAL has diverged from the primary's: it must be rewound");
 }
 
@@ -398,6 +400,8 @@ static struct next_op op_to_start(struct core *core) {
         return op_to_start_now(core, "");
     if (comparison->epoch != topology->epoch)
         return next_op(OP_COMPARE, "");
+    if (comparison->within == WITHIN_NO && setback_keeps_wal(core, comparison->left_at))
+        return no_op();
     if (comparison->within != WITHIN_NO || !topology->open)
         return op_to_start_now(core, "");
     if (!primary_writes(core)) {

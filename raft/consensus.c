@@ -12,6 +12,7 @@
 #include "raft/propose.h"
 #include "raft/recover.h"
 #include "raft/transport.h"
+#include "raft/twins.h"
 
 /* ---- what members say ---- */
 
@@ -178,6 +179,7 @@ static void on_timer(uv_timer_t *timer) {
     if (is_first)
         kept_restore(consensus);
     kept_tick(consensus);
+    twins_tick(consensus, now);
     peers_tick(consensus->peers, now);
     meeting_tick(consensus, now);
     feed_tick(consensus, now);
@@ -376,10 +378,9 @@ void consensus_status(const struct consensus *consensus, struct consensus_status
     recover_describe(consensus, ret_status);
 }
 
-/* Members that refuse each other try again every second. */
 bool consensus_is_damaged_at(const struct consensus *consensus, const char *name) {
     const struct member *member = member_named((struct consensus *)consensus, name);
-    return member != NULL && member->damaged_at != 0 && time_now() < member->damaged_at + 5 * NSEC_PER_SEC;
+    return member != NULL && member_is_damaged(member);
 }
 
 uint64_t consensus_raft_id(const struct consensus *consensus, const char *name) {

@@ -82,11 +82,17 @@ enum consensus_stop {
     STOP_COPY      /* another host runs under its name */
 };
 
+enum consensus_recovery {
+    RECOVERY_PLAIN,
+    RECOVERY_AS_COPY,    /* the new cluster is an independent copy */
+    RECOVERY_AS_ORIGINAL /* an independent copy replaces its original */
+};
+
 /* What the replicated state says of a member. */
 struct consensus_record {
     uint64_t raft_id, start_id;
     uint32_t start_count;
-    bool is_left_behind;
+    bool is_left_behind, is_witness;
     const char *host; /* of its ttorchd; NULL = unknown */
     uint16_t port;
 };
@@ -130,8 +136,11 @@ struct consensus_callbacks {
     bool (*follow)(void *user, const char *why);
     /* All zeros for an unknown name. May be NULL. */
     struct consensus_record (*find_record)(void *user, const char *name);
-    /* When the primary has opened that is heard to run now; 0 = there is none. May be NULL. */
-    uint64_t (*serves_since_ms)(void *user);
+    /* Returns a number for the open primary that this member hears; 0 = it hears none. Members of one history return
+     * the same number. May be NULL. */
+    uint64_t (*find_primary)(void *user);
+    /* A majority refuses this member, so no primary may run here. Called again and again. May be NULL. */
+    void (*fence)(void *user, const char *why);
     /* The directory has changed in a way that only a start reads: close, and open again. */
     void (*reopen)(void *user, const char *why);
     /* The state here does not count any more, for the reason `why`: close, and open again with `refused`. */
@@ -193,6 +202,8 @@ struct consensus_status {
     bool has_rival;       /* or because `ttorch recover` has also run elsewhere, and made another cluster */
     enum consensus_stop stop;
     bool is_refused;   /* a majority answers, and does not let this member in */
+    bool can_rejoin;   /* a member that this one is not connected with answers, and has a majority */
+    bool is_overruled; /* an operator has kept that member's cluster against this one */
     bool is_apart;     /* it takes no part in a cluster with other members */
     bool has_diverged; /* a member has another history, and neither side chooses a primary */
     bool has_forked;   /* these three: see struct side */
@@ -207,6 +218,8 @@ void consensus_status(const struct consensus *consensus, struct consensus_status
 bool consensus_is_damaged_at(const struct consensus *consensus, const char *name);
 /* A member that has shown committed commands which this one lacks; NULL if there is none. */
 const char *consensus_later_history(const struct consensus *consensus);
+/* The caller has found that its data belongs to another history: this member stops with STOP_DIVERGED. */
+void consensus_stop_diverged(struct consensus *consensus, const char *why);
 /* Whether the member `name` is missing because it has another history, or belongs to an independent copy. */
 enum consensus_apart { APART_NOT, APART_DIVERGED, APART_INDEPENDENT };
 enum consensus_apart consensus_apart(const struct consensus *consensus, const char *name);
@@ -227,9 +240,9 @@ status consensus_concede(struct consensus *consensus, struct error *error) must_
 status consensus_reset(const char *directory, struct error *error) must_check;
 
 /* Begins the cluster anew with this member alone, because a majority is gone for good. A lost member that comes back
- * all the same gives up what it has once it hears of that, unless the new cluster `is_independent`. After
+ * all the same gives up what it has once it hears of that, unless the new cluster is independent. After
  * STOP_REPLACED the former cluster resumes instead, with all of its members. Not while it is open. */
-status consensus_recover(const char *directory, bool is_independent, struct error *error) must_check;
+status consensus_recover(const char *directory, enum consensus_recovery kind, struct error *error) must_check;
 
 /* Closes everything and then calls `closed` (may be NULL); no other callback comes after this call. Not after `fatal`:
  * then exit. */

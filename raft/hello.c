@@ -12,6 +12,7 @@
 #include "raft/engine.h"
 #include "raft/meeting.h"
 #include "raft/recover.h"
+#include "raft/twins.h"
 
 _Static_assert(PeerIdentity_size <= sizeof(((PeerHello *)0)->identity.bytes), "net/peer.options: identity");
 
@@ -23,6 +24,8 @@ void hello_fill(struct consensus *consensus, struct member *member, PeerHello *h
                          .raft_id = identity->raft_id,
                          .start_count = identity->start_count,
                          .start_id = identity->start_id,
+                         .run_id = identity->run_id,
+                         .address = twins_digest_address(consensus_self(consensus)),
                          .rejoining = identity->rejoining,
                          .origin = identity_origin(identity),
                          .line = identity->line,
@@ -176,7 +179,7 @@ status hello_check(struct consensus *consensus, struct member *member, const Pee
     if (!pb_decode(&stream, PeerIdentity_fields, &theirs))
         return error_set(&ret_refusal->reason, "malformed identity of %s", member->name);
     texts_clean(PeerIdentity_fields, &theirs);
-    if (meeting_check_caller(consensus, member, &theirs, ret_refusal) != OK)
+    if (twins_check_caller(consensus, member, &theirs, ret_refusal) != OK)
         return FAILED;
     check_own_age(consensus, member->name, &theirs);
     if (meeting_compare(consensus, member, &theirs, false, ret_refusal) != OK ||
@@ -228,10 +231,17 @@ void hello_refused(struct consensus *consensus, struct member *member, const Pee
     struct refusal unsent = {0};
     pb_istream_t stream = pb_istream_from_buffer(refused->identity.bytes, refused->identity.size);
     bool has_identity = pb_decode(&stream, PeerIdentity_fields, &theirs) && theirs.compares;
+    if (member == consensus_self(consensus)) {
+        twins_hear_twin(consensus, &theirs);
+        return;
+    }
     if (has_identity && code == REFUSED_COPY)
-        meeting_hear_of_original(consensus, member, &theirs);
+        twins_hear_verdict(consensus, member, &theirs);
     if (has_identity && code != REFUSED_FOLLOWS)
         (void)!meeting_compare(consensus, member, &theirs, code == REFUSED_DIVERGED, &unsent);
+    if ((code == REFUSED_STALE || code == REFUSED_REVERTED) && theirs.has_majority && !member->observer &&
+        consensus->callbacks.fence != NULL && !consensus_is_silent(consensus))
+        consensus->callbacks.fence(consensus->user, refused->reason);
     if (code == REFUSED_REVERTED && !member->observer && consensus->callbacks.follow != NULL &&
         !consensus_is_silent(consensus))
         consensus->callbacks.follow(

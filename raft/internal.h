@@ -45,9 +45,11 @@ enum lines { LINES_UNKNOWN, LINES_AGREE, LINES_DIFFER };
 struct meeting {
     nsec at;
     struct consensus_mark mark; /* only of a member of this cluster */
-    nsec mark_since;
+    nsec mark_since, majority_since;
     uint64_t own_index; /* of our mark at that time */
     bool has_majority, is_independent, has_stopped_apart;
+    bool is_original;              /* it has a majority in the cluster of which ours is an independent copy */
+    bool has_overruled;            /* an operator has kept its cluster against ours */
     bool has_diverged, must_yield; /* it runs with another history; and ours continues */
     uint64_t caller_start_id;      /* of a second host with its name */
     nsec caller_since;
@@ -135,8 +137,9 @@ struct consensus {
     uv_timer_t timer;
     uv_timer_cb on_tick;
     nsec opened_at, ticked_at;
-    nsec findable_at; /* by then, other members know this host's address */
-    uv_idle_t idle;   /* runs while something is deferred */
+    nsec first_served_at; /* when this run first heard a primary */
+    nsec findable_at;     /* by then, other members know this host's address */
+    uv_idle_t idle;       /* runs while something is deferred */
     uv_idle_cb on_turn;
     uv_check_t check;
     uv_prepare_t prepare;
@@ -175,6 +178,11 @@ struct consensus_record member_record(const struct consensus *consensus, const s
 
 static inline const struct member *consensus_self(const struct consensus *consensus) {
     return &consensus->members[consensus->self];
+}
+
+/* Members that refuse each other try again every second. */
+static inline bool member_is_damaged(const struct member *member) {
+    return member->damaged_at != 0 && time_now() < member->damaged_at + 5 * NSEC_PER_SEC;
 }
 
 static inline struct consensus *consensus_of_io(struct raft_io *io) {

@@ -3,10 +3,9 @@
 #include "base/str.h"
 #include "model/sites/histories.h"
 
-#define MAJORITY_AGE  msec(2000)
-#define ANSWER_AGE    msec(5000) /* members that refuse each other try again every second */
-#define OUTLIVES_LINK msec(3000) /* net/ closes a silent connection sooner, so no older message arrives after this */
-#define MEET_AGAIN    msec(1000)
+#define MAJORITY_AGE msec(2000)
+#define ANSWER_AGE   msec(5000) /* members that refuse each other try again every second */
+#define MEET_AGAIN   msec(1000)
 
 #define EACH_OTHER(consensus)                                                                                          \
     for (const struct member *at = (consensus)->members; at < (consensus)->members + (consensus)->members_count; at++) \
@@ -18,9 +17,9 @@ bool meeting_has_majority(const struct consensus *consensus) {
     return is_recent(engine_quorum_heard_at(consensus), MAJORITY_AGE);
 }
 
-static uint64_t serves_since_ms(const struct consensus *consensus) {
-    bool may_serve = consensus->callbacks.serves_since_ms != NULL && meeting_has_majority(consensus);
-    return may_serve ? consensus->callbacks.serves_since_ms(consensus->user) : 0;
+uint64_t meeting_find_primary(const struct consensus *consensus) {
+    bool may_serve = consensus->callbacks.find_primary != NULL && meeting_has_majority(consensus);
+    return may_serve ? consensus->callbacks.find_primary(consensus->user) : 0;
 }
 
 /* A member that has stopped for another history shows that one. So the rest of its own side learns of it, even if the
@@ -35,7 +34,7 @@ void meeting_fill(const struct consensus *consensus, PeerIdentity *ours) {
     ours->mark_index = mark.index;
     ours->mark_digest = mark.digest;
     ours->has_majority = meeting_has_majority(consensus);
-    ours->serves_since_ms = serves_since_ms(consensus);
+    ours->primary_id = meeting_find_primary(consensus);
     ours->stop = consensus->side.stop;
     ours->has_forked = consensus->side.has_forked;
     ours->overruled_id = consensus->side.overruled_id;
@@ -70,6 +69,10 @@ void meeting_stop(struct consensus *consensus, enum consensus_stop stop, const P
     consensus_give_up(consensus, "%s", why);
 }
 
+void consensus_stop_diverged(struct consensus *consensus, const char *why) {
+    meeting_stop(consensus, STOP_DIVERGED, NULL, why);
+}
+
 /* An operator has kept this cluster against another one, on the member that has sent `theirs`. */
 static void take_line(struct side *side, struct identity *identity, const PeerIdentity *theirs) {
     identity->line = theirs->line;
@@ -95,46 +98,13 @@ static void hear_while_stopped(struct consensus *consensus, const struct member 
                                     STR_FORMAT("an operator has kept this cluster, according to %s", member->name));
 }
 
-/* ---- two hosts with one name ---- */
+/* ---- two histories ---- */
 
-/* Its cluster descends from the same one as ours, and it uses its Raft log. */
-static bool is_related(const struct consensus *consensus, const PeerIdentity *theirs) {
+bool meeting_is_related(const struct consensus *consensus, const PeerIdentity *theirs) {
     const struct identity *own = consensus->is_replaced ? &consensus->stopped_identity : &consensus->identity;
     return theirs->cluster_id != 0 && own->cluster_id != 0 && theirs->damage[0] == '\0' &&
            (theirs->cluster_id == own->cluster_id || theirs->origin == identity_origin(own));
 }
-
-/* The connection of a host that has crashed stays for a moment. So the caller is a copy only if the other host still
- * speaks after that. */
-status meeting_check_caller(struct consensus *consensus, struct member *member, const PeerIdentity *theirs,
-                            struct refusal *refusal) {
-    struct meeting *met = &member->met;
-    if (!peer_is_heard(member->peer) || (theirs->raft_id == member->raft_id && theirs->start_id == member->start_id &&
-                                         theirs->start_count == member->start_count))
-        return OK;
-    if (met->caller_start_id != theirs->start_id || met->caller_since == 0) {
-        met->caller_start_id = theirs->start_id;
-        met->caller_since = time_now();
-    }
-    if (is_related(consensus, theirs) && theirs->cluster_id != consensus->identity.cluster_id &&
-        theirs->line < consensus->identity.line)
-        refusal->code = REFUSED_REPLACED;
-    else if (is_related(consensus, theirs) && meeting_has_majority(consensus) &&
-             !is_recent(met->caller_since, OUTLIVES_LINK))
-        refusal->code = REFUSED_COPY;
-    return error_set(&refusal->reason, "%s is already connected, from another directory or start", member->name);
-}
-
-void meeting_hear_of_original(struct consensus *consensus, const struct member *member, const PeerIdentity *theirs) {
-    if (theirs->cluster_id == consensus->identity.cluster_id && engine_voters(consensus) > 1 &&
-        meeting_has_majority(consensus))
-        return; /* the majority has taken this host */
-    meeting_stop(consensus, STOP_COPY, theirs,
-                 STR_FORMAT("this host is a copy: another host runs as %s, according to %s",
-                            consensus_self(consensus)->name, member->name));
-}
-
-/* ---- two histories ---- */
 
 static bool is_ahead(const struct consensus *consensus, const struct meeting *met) {
     return met->mark.index > consensus->committed.newest.index && met->mark.index > engine_applied(consensus);
@@ -155,19 +125,26 @@ static void note_answer(const struct consensus *consensus, struct meeting *met, 
         met->mark_since = met->at;
     met->mark = mark;
     met->own_index = consensus->committed.newest.index;
-    met->has_majority = is_related(consensus, theirs) && theirs->has_majority;
+    if (!met->has_majority)
+        met->majority_since = met->at;
+    met->has_majority = meeting_is_related(consensus, theirs) && theirs->has_majority;
     met->has_stopped_apart = theirs->stop != STOP_NONE && theirs->stop != STOP_COPY && theirs->has_forked;
+    met->is_original = theirs->has_majority && theirs->origin != 0 && theirs->origin == consensus->side.copied_from;
+    met->has_overruled = theirs->overruled_id != 0 && theirs->overruled_id == consensus->stopped_identity.cluster_id;
     met->is_independent = theirs->copied_from != 0 && theirs->copied_from == identity_origin(&consensus->identity);
-    /* Only the member that is ahead can compare, so the other one remembers what it was told. */
-    met->has_diverged = (met->has_diverged && is_ahead(consensus, met)) || shows_other_history(consensus, met);
+    /* A member that lacks the digest at that index cannot compare, so it remembers what it was told. */
+    bool is_unknown = mark.index != 0 && committed_compare(&consensus->committed, mark) == COMMITTED_UNKNOWN;
+    met->has_diverged = (met->has_diverged && is_unknown) || shows_other_history(consensus, met);
     met->must_yield &= met->has_diverged;
 }
 
 static void settle(struct consensus *consensus, struct member *member, const PeerIdentity *theirs, const char *why) {
     const struct identity *own = &consensus->identity;
-    const struct history_side ours = {own->line, serves_since_ms(consensus),
+    const struct history_side ours = {own->line, meeting_find_primary(consensus) != 0,
+                                      consensus->committed.newest.index,
                                       own->cluster_id ^ consensus->committed.newest.digest};
-    const struct history_side other = {theirs->line, theirs->serves_since_ms, theirs->cluster_id ^ theirs->mark_digest};
+    const struct history_side other = {theirs->line, theirs->primary_id != 0, theirs->mark_index,
+                                       theirs->cluster_id ^ theirs->mark_digest};
     enum history_verdict verdict = histories_judge(&ours, &other);
     member->met.has_diverged = true;
     member->met.must_yield = verdict == HISTORY_CONTINUES;
@@ -184,9 +161,9 @@ status meeting_compare(struct consensus *consensus, struct member *member, const
                        bool says_diverged, struct refusal *refusal) {
     struct identity *own = &consensus->identity;
     note_answer(consensus, &member->met, theirs);
-    if (is_related(consensus, theirs) && consensus->is_replaced)
+    if (meeting_is_related(consensus, theirs) && consensus->is_replaced && !member->observer)
         hear_while_stopped(consensus, member, theirs);
-    if (!is_related(consensus, theirs) || !theirs->compares || consensus->damage[0] != '\0')
+    if (!meeting_is_related(consensus, theirs) || !theirs->compares || consensus->damage[0] != '\0')
         return OK;
     if (theirs->cluster_id != own->cluster_id) { /* recover.c refuses it */
         if (theirs->line == own->line)
@@ -199,6 +176,8 @@ status meeting_compare(struct consensus *consensus, struct member *member, const
         return error_set(&refusal->reason, "%s and %s have different histories of the cluster",
                          consensus_self(consensus)->name, member->name);
     }
+    if (member->observer)
+        return OK; /* its key gives no right to speak for an operator */
     if (theirs->line > own->line ||
         (theirs->line == own->line && theirs->overruled_id != 0 && consensus->side.overruled_id == 0)) {
         take_line(&consensus->side, own, theirs);
@@ -218,7 +197,7 @@ static bool has_news_for(const struct consensus *consensus, const struct member 
 void meeting_tick(struct consensus *consensus, nsec now) {
     for (struct member *at = consensus->members; at < consensus->members + consensus->members_count; at++) {
         at->met.has_diverged |= shows_other_history(consensus, &at->met);
-        if (at->met.has_diverged && serves_since_ms(consensus) != 0)
+        if (at->met.has_diverged && meeting_find_primary(consensus) != 0)
             at->met.must_yield = true; /* if it is switched off now, it must not hold up the next failover */
         if (peer_is_reachable(at->peer) && (at->met.has_diverged || has_news_for(consensus, at, now)))
             peer_hang_up(at->peer, "the Raft logs are compared again");
@@ -230,6 +209,20 @@ void meeting_tick(struct consensus *consensus, nsec now) {
 const struct member *meeting_find_diverged(const struct consensus *consensus) {
     EACH_OTHER(consensus) {
         if (at->met.has_diverged && !at->met.must_yield)
+            return at;
+    }
+    return NULL;
+}
+
+/* A member claims a majority for a moment after it has lost it. */
+static bool keeps_majority(const struct meeting *met) {
+    return met->has_majority && (met->has_overruled || met->at > met->majority_since + MAJORITY_AGE);
+}
+
+const struct member *meeting_find_other_majority(const struct consensus *consensus) {
+    EACH_OTHER(consensus) {
+        if (!at->peer->up && is_recent(at->met.at, ANSWER_AGE) &&
+            (consensus->side.copied_from != 0 ? at->met.is_original : keeps_majority(&at->met)))
             return at;
     }
     return NULL;

@@ -1,4 +1,4 @@
-/* Notices hosts that have gone back in time, and copies of hosts. Two members that meet show each other their newest
+/* Notices hosts that have gone back in time. Two members that meet show each other their newest
  * committed command (committed.h), in a hello or in a refusal.
  *
  *   the other member has               this member
@@ -9,16 +9,13 @@
 #pragma once
 #include "raft/internal.h"
 
+#define OUTLIVES_LINK msec(3000) /* net/ closes a silent connection sooner, so no older message arrives after this */
+
 /* Completes this member's identity. */
 void meeting_fill(const struct consensus *consensus, PeerIdentity *ours);
-/* FAILED: another host is connected under the name of the caller, so nothing that the caller says counts. */
-status meeting_check_caller(struct consensus *consensus, struct member *member, const PeerIdentity *theirs,
-                            struct refusal *refusal) must_check;
 /* FAILED: the member has another history of this cluster. `says_diverged`: it has found that itself. */
 status meeting_compare(struct consensus *consensus, struct member *member, const PeerIdentity *theirs,
                        bool says_diverged, struct refusal *refusal) must_check;
-/* `member` is connected with another host under this member's name. */
-void meeting_hear_of_original(struct consensus *consensus, const struct member *member, const PeerIdentity *theirs);
 /* Makes members meet again that could not be compared at first. */
 void meeting_tick(struct consensus *consensus, nsec now);
 
@@ -31,3 +28,9 @@ const struct member *meeting_find_refusing(const struct consensus *consensus);
 /* A member with another history, against which this one does not continue; NULL if there is none. */
 const struct member *meeting_find_diverged(const struct consensus *consensus);
 bool meeting_has_majority(const struct consensus *consensus);
+/* Returns the result of the callback `find_primary`, or 0 without a majority. */
+uint64_t meeting_find_primary(const struct consensus *consensus);
+/* The other member's cluster descends from the same one as ours, and it uses its Raft log. */
+bool meeting_is_related(const struct consensus *consensus, const PeerIdentity *theirs);
+/* A member that answers from another side of this cluster, and has a majority there; NULL if there is none. */
+const struct member *meeting_find_other_majority(const struct consensus *consensus);

@@ -105,22 +105,45 @@ void recover_tick(struct consensus *consensus) {
     consensus_write_identity(consensus);
 }
 
+/* Lists the full members that answer without a usable Raft log, or else those that do not answer. */
+static void list_missing(const struct consensus *consensus, bool answers, char *ret_list, size_t size) {
+    ret_list[0] = '\0';
+    for (unsigned i = 0; i < consensus->members_count; i++) {
+        const struct member *member = &consensus->members[i];
+        bool lacks_log = member->peer->up ? member->cluster_id == 0 : member_is_damaged(member);
+        if (i != consensus->self && !member->observer && (answers ? lacks_log : !lacks_log && !member->peer->up))
+            str_append(ret_list, size, "%s%s", ret_list[0] != '\0' ? ", " : "", member->name);
+    }
+}
+
 /* No majority of the voters has been heard since `heard_at`, for long: who is missing, and what to type. */
 static bool recover_stranded(const struct consensus *consensus, nsec heard_at, char *ret_text, size_t size) {
-    size_t at = 0;
+    char silent[160], without_log[160];
     nsec since = heard_at > consensus->opened_at ? heard_at : consensus->opened_at;
     if (!consensus->engine.started || engine_leads(consensus) || time_now() < since + STRANDED_AFTER)
         return false;
-    for (unsigned i = 0; i < consensus->members_count; i++) {
-        const struct member *member = &consensus->members[i];
-        if (i != consensus->self && !member->observer && !member->peer->up && at < size)
-            at += (size_t)snprintf(ret_text + at, size - at, "%s%s", at > 0 ? ", " : "", member->name);
-    }
-    if (at == 0 || at >= size)
-        return false;
-    snprintf(ret_text + at, size - at,
-             " cannot be reached, and the cluster needs a majority of the voters; start them");
-    return true;
+    list_missing(consensus, false, silent, sizeof silent);
+    list_missing(consensus, true, without_log, sizeof without_log);
+    if (silent[0] != '\0')
+        snprintf(ret_text, size, "%s cannot be reached, and the cluster needs a majority of the voters; start them",
+                 silent);
+    else if (without_log[0] != '\0')
+        snprintf(ret_text, size, "the cluster has no majority without the Raft logs of %s", without_log);
+    return silent[0] != '\0' || without_log[0] != '\0';
+}
+
+/* A reverted minority repairs itself, so here the majority was reverted. */
+static void advise_on_histories(const struct consensus *consensus, const struct member *other, char *ret_text,
+                                size_t size) {
+    const struct member *self = consensus_self(consensus), *later = meeting_has_majority(consensus) ? other : self;
+    snprintf(ret_text, size,
+             "%s and %s have different histories, as after a restore of hosts from snapshots, so no primary is "
+             "chosen; on %s, ",
+             self->name, other->name, later->name);
+    str_append(ret_text, size, "%s",
+               later->observer || member_record(consensus, later).is_witness
+                   ? "which cannot become the primary, run \"ttorch rejoin\" to continue with the snapshots"
+                   : "run \"ttorch recover\" to keep its data, or \"ttorch rejoin\" to continue with the snapshots");
 }
 
 /* As the copy of a host that has the only vote. */
@@ -134,10 +157,13 @@ static bool is_alone(const struct consensus *consensus) {
 void recover_describe(const struct consensus *consensus, struct consensus_status *status_now) {
     const struct member *diverged = meeting_find_diverged(consensus);
     const struct member *refusing = meeting_has_majority(consensus) ? NULL : meeting_find_refusing(consensus);
+    const struct member *other_side = meeting_find_other_majority(consensus);
     char *text = status_now->waiting;
     size_t size = sizeof status_now->waiting;
     status_now->stop = consensus->side.stop;
     status_now->is_refused = refusing != NULL;
+    status_now->can_rejoin = other_side != NULL;
+    status_now->is_overruled = other_side != NULL && other_side->met.has_overruled;
     status_now->has_diverged = diverged != NULL;
     status_now->has_forked = consensus->side.has_forked;
     status_now->is_independent = consensus->side.copied_from != 0;
@@ -149,13 +175,9 @@ void recover_describe(const struct consensus *consensus, struct consensus_status
         return;
     status_now->stranded = refusing == NULL && recover_stranded(consensus, status_now->quorum_heard_at, text, size);
     status_now->is_apart |= status_now->stranded;
-    const char *self = consensus_self(consensus)->name;
     if (diverged != NULL) {
-        const char *minority = meeting_has_majority(consensus) ? diverged->name : self;
-        snprintf(text, size,
-                 "%s and %s have different histories, as after a restore of hosts from snapshots, so no primary is "
-                 "chosen; on %s, run \"ttorch recover\" to keep its data, or \"ttorch rejoin\" to give it up",
-                 self, diverged->name, minority);
+        status_now->stranded |= !meeting_has_majority(consensus) && !consensus_is_observer(consensus);
+        advise_on_histories(consensus, diverged, text, size);
     } else if (refusing != NULL) {
         snprintf(text, size, "%s answers, but does not accept this member: %.300s", refusing->name,
                  refusing->peer->why);
@@ -170,8 +192,13 @@ const char *recover_find_remedy(const struct consensus *consensus) {
             "member add\" in the cluster); to keep this side instead, run \"ttorch recover --keep-this-side\"",
         [STOP_DIVERGED] = "to give the history of this member up, run \"ttorch rejoin\"; to keep it instead, run "
                           "\"ttorch recover --keep-this-side\"",
-        [STOP_COPY] = "to use it as a cluster of its own, run \"ttorch recover --independent\"; to make it the member, "
-                      "stop the other host, and run \"ttorch rejoin\""};
+        [STOP_COPY] =
+            "to use it as a cluster of its own, run \"ttorch recover --independent\"; to make it the member, "
+            "stop the other host, and run \"ttorch rejoin\" (as the only voter: \"ttorch recover --keep-this-side\")"};
+    if (consensus->side.stop == STOP_DIVERGED && meeting_find_other_majority(consensus) == NULL)
+        return "if the others have no majority, run \"ttorch recover\" on the member with the later data, and then "
+               "\"ttorch "
+               "rejoin\" here; to keep this member's data instead, run \"ttorch recover --keep-this-side\"";
     return recover_has_rival(consensus) ? "run \"ttorch rejoin\" only in the one whose commits you give up"
                                         : remedies[consensus->side.stop];
 }

@@ -67,9 +67,10 @@ static status begin_new_cluster(struct identity *identity, struct side *side, bo
     return OK;
 }
 
-static status recover_locked(const char *directory, bool is_independent, struct error *error) {
+static status recover_locked(const char *directory, enum consensus_recovery kind, struct error *error) {
     struct identity identity;
     struct side side;
+    bool is_independent = kind == RECOVERY_AS_COPY;
     if (identity_load(&identity, directory, error) != OK || side_read(&side, directory, error) != OK)
         return FAILED;
     if (identity.cluster_id == 0 || !identity.log_begun)
@@ -77,7 +78,11 @@ static status recover_locked(const char *directory, bool is_independent, struct 
     if (side.stop != STOP_NONE) /* the other line is unknown if only a refusal of 0.4.0 has told of it */
         identity.line = side.other_line > identity.line ? side.other_line : identity.line + 1;
     identity.line++;
-    if (side.stop == STOP_REPLACED && !is_independent) {
+    if (kind == RECOVERY_AS_ORIGINAL && side.copied_from != 0) {
+        identity.origin = side.copied_from;
+        side.copied_from = 0;
+    }
+    if (side.stop == STOP_REPLACED && kind == RECOVERY_PLAIN) {
         side.overruled_id = side.other_id;
         side.has_forked = true;
     } else if (begin_new_cluster(&identity, &side, is_independent, error) != OK) {
@@ -86,11 +91,11 @@ static status recover_locked(const char *directory, bool is_independent, struct 
     return side_resume(&side, &identity, directory, error);
 }
 
-status consensus_recover(const char *directory, bool is_independent, struct error *error) {
+status consensus_recover(const char *directory, enum consensus_recovery kind, struct error *error) {
     struct identity locked;
     if (identity_lock(&locked, directory, error) != OK)
         return FAILED;
-    status result = recover_locked(directory, is_independent, error);
+    status result = recover_locked(directory, kind, error);
     identity_close(&locked);
     return result;
 }

@@ -314,7 +314,7 @@ static status make_body(const struct cluster_status *own, json_t **ret_body, boo
             "If that cluster is gone for good, add --claim. Otherwise name another --repository. A rehearsal needs a "
             "new cluster without data.",
             "a copy of this cluster, or the cluster from which this one was copied, has written into this repository");
-    if (*other != '\0')
+    if (*other != '\0' && given.stanza == NULL)
         printf("The repository also has backups named %s. If this cluster replaces that one, run this again with "
                "--stanza %s, and then: ttorch backup restore --latest\n",
                other, other);

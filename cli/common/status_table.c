@@ -424,6 +424,8 @@ static bool any_member_has(const struct cluster_status *cluster, const char *pro
 
 /* A recovery at another site leaves a gap, although archiving works. */
 static const char *archive_limit(const struct cluster_status *cluster) {
+    if (flag_of(cluster->side, "independent") && flag_of(cluster->backup, "read_only"))
+        return ", but only of the original cluster";
     if (any_member_has(cluster, "archive") || any_member_has(cluster, "archive_off") ||
         any_member_has(cluster, "archive_bypassed"))
         return ", but only until archiving began to fail";

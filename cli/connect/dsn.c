@@ -27,7 +27,12 @@ static void print_value(FILE *out, const char *key, const char *value) {
     fputc('\'', out);
 }
 
-static bool takes_clients(const struct member_status *member) { return holds_data(member) && member->delay == NULL; }
+/* The clients of an independent copy must never reach the original. */
+static bool takes_clients(const struct cluster_status *cluster, const struct member_status *member) {
+    bool is_of_original = flag_of(cluster->side, "independent") &&
+                          row_where(json_object_get(cluster->json, "left_behind"), "name", member->name) != NULL;
+    return holds_data(member) && member->delay == NULL && !is_of_original;
+}
 
 /* The members say so while no name server answers: then libpq needs addresses. */
 static void print_addresses(FILE *out, const struct cluster_status *cluster) {
@@ -36,7 +41,7 @@ static void print_addresses(FILE *out, const struct cluster_status *cluster) {
     for (const struct member_status *member = cluster->members; member < cluster->members_end; member++)
         needed |= *member->hostaddr != '\0';
     for (const struct member_status *member = cluster->members; member < cluster->members_end; member++)
-        if (needed && takes_clients(member))
+        if (needed && takes_clients(cluster, member))
             fprintf(out, "%s%s", count++ == 0 ? " hostaddr=" : ",", member->hostaddr);
 }
 
@@ -44,12 +49,12 @@ static void print_addresses(FILE *out, const struct cluster_status *cluster) {
 static unsigned print_hosts(FILE *out, const struct cluster_status *cluster) {
     unsigned count = 0;
     for (const struct member_status *member = cluster->members; member < cluster->members_end; member++)
-        if (takes_clients(member))
+        if (takes_clients(cluster, member))
             fprintf(out, "%s%s", count++ == 0 ? "host=" : ",", member->host);
     print_addresses(out, cluster);
     count = 0;
     for (const struct member_status *member = cluster->members; member < cluster->members_end; member++)
-        if (takes_clients(member))
+        if (takes_clients(cluster, member))
             fprintf(out, "%s%lld", count++ == 0 ? " port=" : ",", (long long)member->port);
     return count;
 }
@@ -65,6 +70,8 @@ status dsn_text(const struct cluster_status *cluster, const struct dsn *dsn, cha
     print_value(out, "user", dsn->user);
     print_value(out, "target_session_attrs", dsn->session);
     print_value(out, "fallback_application_name", dsn->name);
+    if (flag_of(cluster->side, "independent"))
+        print_value(out, "options", DSN_OPTIONS_OF_COPY);
     fprintf(out, " connect_timeout=%d " SILENT_SERVER_PARAMETERS, CONNECT_TIMEOUT_SECONDS);
     if (cluster->tls_options[0] != '\0')
         fprintf(out, " %s", cluster->tls_options);

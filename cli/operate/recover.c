@@ -65,7 +65,8 @@ static const struct option options[] = {
     {"--independent", OPTION_FLAG, NULL,
      "make a cloned host or a drill site a cluster of its own, which leaves the original alone", &given.independent},
     {"--keep-this-side", OPTION_FLAG, NULL,
-     "on a member that has stopped for another side: continue, and stop that side", &given.keep_this_side},
+     "on a stopped member, a copy or a host with a new address: continue, and stop the other side",
+     &given.keep_this_side},
     {"--json", OPTION_FLAG, NULL, "print JSON; needs --yes or --dry-run", &given.json},
     {"--timeout", OPTION_SECONDS, "SECONDS", "how long to wait for the primary and its followers", &given.timeout},
     {0}};
@@ -82,8 +83,13 @@ static int run(void) {
     if (given.independent)
         return recover_independently(&client, &given);
     if ((flag_of(own->json, "replaced") && own->side != NULL) ||
-        (given.keep_this_side && !flag_of(own->side, "diverged")))
+        (given.keep_this_side && !flag_of(own->side, "diverged") && !flag_of(own->side, "moved")))
         return recover_stopped_side(&client, own, &given);
+    if (flag_of(own->side, "moved") && !flag_of(own->side, "independent") && !given.keep_this_side)
+        return cli_fail("On a clone, add --independent. To replace the cluster and stop its other hosts, add "
+                        "--keep-this-side.",
+                        "the cluster knows %s at another address, so this host may be a clone; nothing was changed",
+                        own->self);
     if (json_is_object(json_object_get(own->json, "recovery")))
         return recover_site(&client, &given);
     if (!own->stranded) {

@@ -5,8 +5,9 @@
 #include "cli/common/text.h"
 #include "cli/sites/rejoin_site.h"
 
-#define VOTE_WAIT msec(15000) /* it usually takes a second */
-#define NEWS_WAIT msec(2000)  /* a member that has just rejoined has not heard the others yet */
+#define VOTE_WAIT   msec(15000) /* it usually takes a second */
+#define CALL_WAIT_S 10          /* a missing member is called after 3 s */
+#define NEWS_WAIT   msec(2000)  /* a member that has just rejoined has not heard the others yet */
 
 static struct {
     bool yes, dry_run, json;
@@ -16,7 +17,7 @@ static struct {
 /* It runs with a history of its own, or has stopped with one. */
 static bool gives_history_up(const struct cluster_status *own) {
     if (own->raft_log_lost)
-        return strcmp(text_of(own->side, "stop"), "diverged") == 0;
+        return strcmp(text_of(own->side, "stop"), "diverged") == 0 || flag_of(own->side, "overruled");
     return flag_of(own->side, "diverged") || (flag_of(own->side, "independent") && !own->file_damaged);
 }
 
@@ -24,7 +25,7 @@ static void print_plan(const struct cluster_status *own) {
     if (gives_history_up(own))
         printf("%s gives up its own history, and rejoins the %s cluster. Its PostgreSQL stops, and is rewound or "
                "cloned.\nCommits that only this side has made are then gone from its database. If you need them, copy "
-               "PostgreSQL's data\ndirectory first. ",
+               "PostgreSQL's data\ndirectory first. Each member of this side needs this command. ",
                own->self, flag_of(own->side, "independent") ? "original" : "rest of the");
     else if (rejoin_site_is_due(own))
         rejoin_site_print_plan(own);
@@ -143,6 +144,16 @@ static int carry_out(const struct client *client, const struct cluster_status *o
     return code;
 }
 
+/* This member may have the last usable Raft log. An observer has none, and no member calls it. */
+static bool has_side_to_join(const struct client *client) {
+    struct follower follower = {client, time_now(), CALL_WAIT_S};
+    auto_status *own = NULL;
+    while (follow_next(&follower, &own))
+        if (flag_of(own->side, "can_rejoin") || flag_of(json_object_get(own->json, "recovery"), "observer"))
+            return true;
+    return false;
+}
+
 static int run(void) {
     struct client client;
     if (given.json && !given.yes && !given.dry_run)
@@ -152,6 +163,12 @@ static int run(void) {
         return EXIT_FAILED;
     if (!own->raft_log_lost && !own->file_damaged && !rejoin_site_is_due(own) && !gives_history_up(own))
         return rejoin_site_refuse(own);
+    if (gives_history_up(own) && !has_side_to_join(&client))
+        return cli_fail(
+            flag_of(own->side, "independent")
+                ? "Restore the link. If the original is lost for good, run \"ttorch recover --keep-this-side\"."
+                : "First run \"ttorch recover\" on the member whose data you keep.",
+            "no other side answers with a majority that %s could join; nothing was changed", own->self);
     json_auto_t *result = json_pack("{s:s, s:b}", "member", own->self, "whole_site", rejoin_site_is_due(own));
     if (!given.json && (given.dry_run || !given.yes))
         print_plan(own);

@@ -28,6 +28,14 @@ static bool lacks_followers(const struct cluster_status *own) {
     return json_array_size(all) > json_array_size(waiting);
 }
 
+/* The servers of a kept side have stopped, and a pause would start none. The caller repeats a request that fails. */
+static void end_pause(const struct client *client) {
+    json_auto_t *answer = NULL;
+    json_auto_t *nothing = json_object();
+    struct error error;
+    (void)!client_post(client, "/v1/resume", nothing, &answer, &error);
+}
+
 /* The daemon first applies its old log, which names a primary that no longer runs. */
 static int await_primary(const struct client *client, const struct recover_options *options) {
     struct follower follower = {client, time_now(), options->timeout};
@@ -35,7 +43,9 @@ static int await_primary(const struct client *client, const struct recover_optio
     bool serves = false;
     while (follow_next(&follower, &own)) {
         serves = flag_of(own->side, "serves") && own->fresh && status_admits_clients(own) &&
-                 (flag_of(own->side, "independent") || !options->independent);
+                 flag_of(own->side, "independent") == options->independent;
+        if (own->fresh && own->paused != NULL && !flag_of(own->paused, "ends"))
+            end_pause(client);
         if (serves && !(options->independent && lacks_followers(own)))
             return print_primary(&follower, own, options->json);
     }
@@ -61,25 +71,30 @@ static int carry_out(const struct client *client, const struct cluster_status *o
 static void print_return(const struct cluster_status *own) {
     if (strcmp(text_of(own->side, "stop"), "replaced") == 0)
         printf("The cluster of %s resumes with its own data, and chooses a primary as after a restart. It needs a "
-               "majority\nof its voters that have not rejoined the other side.\n",
+               "majority\nof its voters that have not rejoined the other side. A pause ends.\n",
+               own->self);
+    else if (flag_of(own->side, "independent"))
+        printf("%s replaces the original cluster, with the data of this copy and all of its changes. Afterwards, run\n"
+               "\"ttorch rejoin\" on the other members, and \"ttorch backup claim\" if there are backups.\n",
                own->self);
     else
         printf("%s continues alone, as a new cluster with its present data. If another member of this side has more "
                "WAL,\nrun this command there instead.\n",
                own->self);
-    printf("The other side %s. Its members stop as soon as they reach this one.\n"
-           "Every commit that it has made since the two sides parted is given up. Its hosts keep their data until you "
-           "run\n\"ttorch rejoin\" there.\n",
-           flag_of(own->side, "refused") ? "answers, and has a majority"
-                                         : "has no majority that answers, but it may still accept writes");
+    printf(
+        "The other side %s. Its members stop as soon as they reach this one.\n"
+        "Every commit that it has made since the two sides parted is given up, so copy the rows that you need first.\n"
+        "Its hosts keep their data until you run \"ttorch rejoin\" there.\n",
+        flag_of(own->side, "refused") ? "answers, and has a majority"
+                                      : "has no majority that answers, but it may still accept writes");
 }
 
 int recover_stopped_side(const struct client *client, const struct cluster_status *own,
                          const struct recover_options *options) {
-    if (!flag_of(own->json, "replaced") || own->side == NULL)
+    if (!(flag_of(own->json, "replaced") || flag_of(own->side, "independent")) || own->side == NULL)
         return cli_fail("Run this command on a member of the side that has stopped.",
                         "%s has not stopped for another side; nothing was changed", own->self);
-    if (strcmp(text_of(own->side, "stop"), "copy") == 0 || (flag_of(own->side, "refused") && !options->keep_this_side))
+    if (!options->keep_this_side)
         return cli_fail("", "%s", own->waiting);
     if (!options->json)
         print_return(own);
@@ -92,7 +107,7 @@ static void print_independence(const struct cluster_status *own) {
            "The original cluster does not stop for it. The copy does not write to the repository of the backups, "
            "serves no\n"
            "routers, changes no DNS records or poolers, runs no hook or subscription, and sends no alerts.\n"
-           "Clients and load balancers that list its hosts directly can still find its primary: keep them away.\n",
+           "Once the original reaches it, only sessions from \"ttorch dsn\" write there by default.\n",
            own->self, has_sites ? " The members of its site that answer follow it." : "");
 }
 

@@ -209,7 +209,8 @@ static enum applied apply_assign(Topology *topology, const struct applying *appl
                                                          .primary = assign->primary,
                                                          .timeline = assign->timeline,
                                                          .base = assign->base,
-                                                         .doubted_base = assign->doubted_base};
+                                                         .doubted_base = assign->doubted_base,
+                                                         .whole_base = assign->whole_base};
 
     HistoryEntry *entry = remember(applying, HISTORY_ASSIGNED, assign->epoch, assign->primary.member);
     entry->position = assign->base;

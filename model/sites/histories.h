@@ -2,12 +2,14 @@
  * recover`, and after a majority of the voters was restored from snapshots or cloned. Each of the two judges by
  * itself, from the same facts, so at most one of them continues. The simulator uses the same function. */
 #pragma once
+#include <stdbool.h>
 #include <stdint.h>
 
 struct history_side {
-    uint32_t line;            /* each `ttorch recover` raises it above every line that its member knew of */
-    uint64_t serves_since_ms; /* when its primary has opened; 0 = it has none, or no contact with a majority */
-    uint64_t tie_breaker;     /* differs between the two histories */
+    uint32_t line;        /* each `ttorch recover` raises it above every line that its member knew of */
+    bool serves;          /* it has a running primary, and contact with a majority */
+    uint64_t decisions;   /* the index of its newest committed command */
+    uint64_t tie_breaker; /* differs between the two histories */
 };
 
 enum history_verdict {

@@ -32,7 +32,9 @@ struct core_config {
     bool poolers;                            /* there are some that hold clients back during a switchover */
     bool serves_routers;                     /* a router follows this member; the daemon keeps this up to date */
     struct primary_mark stored_mark;         /* of the last ACTION_STORE_MARK of an earlier process */
-    bool is_replaced; /* `ttorch recover` has left this member behind, so its PostgreSQL must not run */
+    bool is_replaced;    /* `ttorch recover` has left this member behind, so its PostgreSQL must not run */
+    bool is_independent; /* `ttorch recover --independent` has made this cluster */
+    bool has_drill_data; /* an operator has given up our data with such a cluster */
     struct current_mark stored_current; /* the last one that an earlier process has stored */
     bool was_released; /* an earlier process saw the release; the others may be gone, and no majority can tell us */
 };
@@ -142,12 +144,14 @@ struct claim {
 /* ---- setback.c: a primary that has gone back in time ---- */
 
 struct setback {
-    uint64_t seal;         /* that has ended its epoch; 0 = none has gone back */
-    uint32_t member;       /* the one with the most WAL on that epoch's timeline; 0 = none has any */
-    Position end;          /* of that WAL */
-    bool outruns_standbys; /* no standby of the rule had as much, so these may have gone back too */
-    uint32_t resumed;      /* our data id, if it is our own running primary; else 0 */
-    uint32_t shared_epoch; /* another member has written on its timeline, and older releases repeat that position */
+    uint64_t seal;          /* that has ended its epoch; 0 = none has gone back */
+    uint32_t member;        /* the one with the most WAL on that epoch's timeline; 0 = none has any */
+    Position end;           /* of that WAL */
+    bool outruns_standbys;  /* no standby of the rule had as much, so these may have gone back too */
+    uint32_t resumed;       /* our data id, if it is our own running primary; else 0 */
+    bool has_forgotten_wal; /* we have WAL that a primary has lost; the daemon stops this member */
+    uint32_t rival_epoch;   /* a member with another history has held this epoch's successor back */
+    uint32_t shared_epoch;  /* another member has written on its timeline, and older releases repeat that position */
 };
 
 /* ---- reconcile.c: our PostgreSQL, and the operation on it ---- */

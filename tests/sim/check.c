@@ -531,6 +531,9 @@ void check_step(struct world *world) {
         writers += writes(world, i) && world->now >= world->members[i].overlaps_until;
     if (writers > 1)
         violated(world, "I2: two PostgreSQLs write");
+    for (unsigned i = 0; i < world->members_count; i++)
+        if (world->members[i].up && world->members[i].core.setback.has_forgotten_wal)
+            machines_give_wal_up(world, i);
     check_pause(world);
     losses_watch(world);
     check_site_step(world);

@@ -28,7 +28,7 @@ static const char *const planted_names[PLANTED_COUNT] = {
     "HOLDERS",     "RESUMED",    "UNRELEASED", "UNCOVERED",      "ORPHAN",     "TIDY",         "ONELESS",
     "FIRSTCOME",   "TWODATA",    "SOURCERUNS", "ANYCOPY",        "SHORTCOPY",  "SOURCESILENT", "SOURCEAHEAD",
     "SOURCECRASH", "SHUTOUT",    "UNRESTORED", "ABANDONED",      "MAXLOSS",    "OVERLOSS",     "UNPROVEN",
-    "LATER",       "WALONLY",    "WENTBACK",   "STARTING",       "MEMORY"};
+    "LATER",       "WALONLY",    "WENTBACK",   "STARTING",       "MEMORY",     "LATEWAL"};
 const char *planted_name(unsigned bug) { return planted_names[bug]; }
 
 /* The faults in which a planted bug shows. */

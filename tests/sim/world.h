@@ -546,8 +546,9 @@ struct world {
     struct {
         uint32_t given_up_timeline; /* no further commit on this timeline or an earlier one is promised */
         bool is_restored;
-        bool is_second;  /* this world has split off from the first one */
-        bool was_helped; /* the cluster has waited for an operator */
+        bool is_second;    /* this world has split off from the first one */
+        bool has_kept_wal; /* a standby has stopped with WAL that the cluster had forgotten */
+        bool was_helped;   /* the cluster has waited for an operator */
     } episode;
     struct hearing {
         struct primary_mark recent, long_ago; /* what its core knew at `since`, and before it ran on for seconds */

@@ -177,7 +177,12 @@ static struct consensus_record find_record(void *user, const char *name) {
     return (struct consensus_record){0};
 }
 
-static uint64_t serves_since_ms(void *user) { return ((struct node *)user)->serves_since_ms; }
+static uint64_t find_primary(void *user) { return ((struct node *)user)->primary_id; }
+
+static void on_fence(void *user, const char *why) {
+    (void)why;
+    ((struct node *)user)->is_fenced = true;
+}
 
 static void on_reopen(void *user, const char *why) {
     (void)why;
@@ -227,7 +232,8 @@ const struct consensus_callbacks callbacks = {.check = on_check,
                                               .recovered = on_recovered,
                                               .follow = on_follow,
                                               .find_record = find_record,
-                                              .serves_since_ms = serves_since_ms,
+                                              .find_primary = find_primary,
+                                              .fence = on_fence,
                                               .reopen = on_reopen,
                                               .lost = on_lost,
                                               .notice = on_notice,

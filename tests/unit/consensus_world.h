@@ -37,7 +37,8 @@ struct node {
     char leader[32];
     char follows[512]; /* why it was told to rejoin by itself */
     bool must_reopen;
-    uint64_t serves_since_ms;
+    uint64_t primary_id;
+    bool is_fenced;
     nsec applied_at;
     unsigned applied[TRACKED_MAX]; /* how often each tracked command was applied */
 };

@@ -80,6 +80,7 @@ def test_a_reverted_site_waits_for_an_operator(make_sites, keeps_later):
     write(cluster.primary(), "now", reaches=cluster.data_members)
     for member in cluster.data_members:
         assert rows(member) == ["both", *["later"] * keeps_later, "now"]
+    assert keeps_later or "every acknowledged commit" not in first.ttorch("history")
 
 
 def test_a_reverted_site_fetches_the_wal_that_it_has_forgotten(make_sites):
@@ -103,6 +104,7 @@ def test_a_recovery_is_taken_back(make_sites):
     write(first, "both", reaches=[west])
     power_off(west)
     write(first, "east")
+    first.ttorch("pause", "1h")
     with cluster.silenced("east"):
         west.start()
         cluster.wait(west.status, 30, "m3 answers")
@@ -126,14 +128,34 @@ def test_a_drill_leaves_production_alone(make_sites):
     with cluster.silenced("east"):
         west.ttorch("recover", "--independent", "--yes", timeout=90)
         write(west, "drill", reaches=[follower])
-    wait_shown(east, "m2 belongs to an independent copy")
+        assert "rejoin" not in west.ttorch("status", check=False).stdout
+    wait_shown(east, "it belongs to an independent copy")
     write(east, "production")
+    cluster.wait(lambda: west.query("SHOW default_transaction_read_only") == "on", 30, "production's clients skip the copy")
+    assert str(east.port) not in west.ttorch("dsn")
+    west.ttorch("psql", "-c", "INSERT INTO events VALUES ('still the drill')")
     wait_side(follower, independent=True, serves=True)
     for member in follower, west:
         member.ttorch("rejoin", "--yes", timeout=90)
     write(east, "then", reaches=[west, follower])
     assert rows(west) == rows(follower) == ["both", "production", "then"]
     assert west.query("SHOW max_logical_replication_workers") != "0"
+    assert not list(cluster.directory.glob("*/*.before-*"))
+
+
+def test_a_drill_becomes_real_when_production_is_lost(make_sites):
+    cluster = make_sites(1, 1)
+    east, west = cluster.members
+    write(east, "both", reaches=[west])
+    power_off(east)
+    west.ttorch("recover", "--independent", "--yes", timeout=90)
+    assert "--keep-this-side" in west.ttorch("rejoin", "--yes", check=False).stderr
+    west.ttorch("recover", "--keep-this-side", "--yes", timeout=90)
+    east.start()
+    wait_side(east, stop="replaced")
+    power_off(west)
+    wait_side(east, refused=False)
+    assert "--keep-this-side" in east.ttorch("recover", "--yes", check=False).stderr
 
 
 def test_a_member_in_maintenance_is_recovered_if_it_has_the_most_wal(make_cluster):

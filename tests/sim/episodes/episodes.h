@@ -45,3 +45,5 @@ void machines_play_revert(struct world *world);
 void machines_play_resume(struct world *world);
 void machines_play_clone(struct world *world);
 void machines_play_drill(struct world *world);
+/* The core of this host has found that the cluster has forgotten its WAL. This can happen in any run. */
+void machines_give_wal_up(struct world *world, unsigned host);

@@ -24,8 +24,6 @@ struct side {
     unsigned hosts, stopped;
     bool is_copy, is_independent;
     uint32_t line;
-    uint32_t open_epoch;
-    uint64_t opened_ms; /* of that epoch, by the clock of the first side */
 };
 
 /* Leaves out the unused hosts and messages, which are most of its bytes. */
@@ -136,7 +134,7 @@ static struct history_side describe(const struct side *side, unsigned host) {
     bool serves = has_majority && core->synced && core->topology.open &&
                   core_has_heard(core, primary, HEARD_AGE_SELDOM) &&
                   core_observation(core, primary)->running_epoch == core->topology.epoch;
-    return (struct history_side){side->line, serves ? side->opened_ms : 0, world->episode.is_second};
+    return (struct history_side){side->line, serves, world->members[host].applied, world->episode.is_second};
 }
 
 static void obey(struct side *side, unsigned host, enum history_verdict verdict) {
@@ -148,13 +146,24 @@ static void obey(struct side *side, unsigned host, enum history_verdict verdict)
     switch_off(side->world, 1u << host);
 }
 
+/* The first side shows that the host `b` of the second one is a copy: raft/twins.h. */
+static bool is_found_out(const struct side sides[2], unsigned a, unsigned b) {
+    const struct world *world = sides[0].world;
+    if (a == b)
+        return !is_observer_member(world, a) && world->leader >= 0 && connected(world, a, (unsigned)world->leader);
+    bool both_serve = describe(&sides[0], a).serves && describe(&sides[1], b).serves;
+    return (daemon_runs(world, b) && connected(world, a, b)) || (both_serve && sides[0].line == sides[1].line);
+}
+
 static void meet(struct side sides[2], unsigned a, unsigned b) {
-    if (a == b || !daemon_runs(sides[0].world, a) || !daemon_runs(sides[1].world, b) || sides[1].is_independent)
+    if (!daemon_runs(sides[0].world, a) || !daemon_runs(sides[1].world, b) || sides[1].is_independent)
         return;
-    if (sides[1].is_copy && daemon_runs(sides[0].world, b) && connected(sides[0].world, a, b)) {
+    if (sides[1].is_copy && is_found_out(sides, a, b)) {
         obey(&sides[1], b, HISTORY_STOPS);
         return;
     }
+    if (a == b)
+        return;
     struct history_side first = describe(&sides[0], a), second = describe(&sides[1], b);
     obey(&sides[0], a, histories_judge(&first, &second));
     obey(&sides[1], b, histories_judge(&second, &first));
@@ -163,13 +172,8 @@ static void meet(struct side sides[2], unsigned a, unsigned b) {
 static void run_both(struct side sides[2], unsigned ms, bool are_linked) {
     struct world *world = sides[0].world;
     for (unsigned step = 0; step < msec(ms) / STEP; step++) {
-        for (struct side *side = sides; side < sides + 2; side++) {
+        for (struct side *side = sides; side < sides + 2; side++)
             world_advance(side->world, STEP);
-            if (side->world->topology.open && side->open_epoch != side->world->topology.epoch) {
-                side->open_epoch = side->world->topology.epoch;
-                side->opened_ms = world->now / NSEC_PER_MSEC;
-            }
-        }
         unsigned count = world->members_count;
         for (unsigned pair = step % MEETS_WITHIN; pair < count * count && are_linked; pair += MEETS_WITHIN)
             meet(sides, pair / count, pair % count);
@@ -178,23 +182,13 @@ static void run_both(struct side sides[2], unsigned ms, bool are_linked) {
         violated(world, "%.200s, in the second history", past.violation);
 }
 
-/* No member dials its own name, so a host and its copy meet only through another member that still takes part. */
-static bool only_twins_run(const struct side sides[2]) {
-    unsigned running = (sides[0].hosts & ~sides[0].stopped) | (sides[1].hosts & ~sides[1].stopped);
-    return __builtin_popcount(running) == 1;
-}
-
 static void link_sides(struct side sides[2]) {
     struct world *world = sides[0].world;
     tell(world, -1, "the two histories meet");
     run_both(sides, DISTURBED_MS + 1000, true);
     uint32_t first = world->acknowledged_count, second = past.acknowledged_count;
     run_both(sides, 4000, true);
-    if (world->acknowledged_count == first || past.acknowledged_count == second || sides[1].is_independent)
-        return;
-    if (only_twins_run(sides))
-        world->untold = true; /* docs/SIMULATOR.md, "Known limits" */
-    else
+    if (world->acknowledged_count != first && past.acknowledged_count != second && !sides[1].is_independent)
         violated(world, "I41: two histories have met, and both acknowledge commits");
 }
 
@@ -295,10 +289,51 @@ static void revert_within_history(struct world *world, unsigned set) {
     (void)episode_heal(world);
 }
 
+static bool serves_again(const struct world *world) {
+    return world->topology.open && world->topology.epoch > past.topology.epoch;
+}
+
+/* All hosts but one standby are reverted, and open before that standby starts. */
+static void revert_before_standby(struct world *world, unsigned late) {
+    unsigned set = all_hosts(world) & ~(1u << late);
+    tell(world, (int)late, "is off while all other hosts are reverted");
+    switch_off(world, all_hosts(world));
+    for (unsigned host = 0; host < world->members_count; host++)
+        if (host != late)
+            copy_disk(&world->members[host], &past.members[host]);
+    check_accepted(world, episode_primary(world));
+    switch_on(world, set);
+    bool has_opened = world_run(world, serves_again, msec(10000));
+    switch_on(world, 1u << late);
+    episode_help(world);
+    if (episode_heal(world) && has_opened && !world->episode.has_kept_wal)
+        violated(world, "I42: m%u has given up acknowledged commits without an operator", late + 1);
+}
+
+/* The daemon stops, and an operator lets it rejoin. */
+void machines_give_wal_up(struct world *world, unsigned host) {
+    bool has_shrunk = world->plan.episode != EPISODE_NONE;
+    for (unsigned i = 0; i < world->plan.faults_count; i++)
+        has_shrunk |= world->plan.faults[i].kind == FAULT_RESTORED || world->plan.faults[i].kind == FAULT_COPIED ||
+                      world->plan.faults[i].kind == FAULT_RUN_BY_HAND;
+    if (!has_shrunk)
+        violated(world, "I42: m%u stops for forgotten WAL, but no data has gone back in time", host + 1);
+    tell(world, (int)host, "stops with WAL that the primary has lost, and an operator gives that up");
+    host_stop(world, host);
+    world->members[host].postgres.custody = (struct modelled_custody){.doubted = true};
+    daemon_start(world, host);
+    world->episode.has_kept_wal = true;
+}
+
 void machines_play_revert(struct world *world) {
     if (!take_snapshot(world, chance(world, 400)))
         return;
-    unsigned set = draw_hosts(world);
+    unsigned set = draw_hosts(world), late = (unsigned)(world->plan.seed / EPISODES % (5 * world->members_count));
+    if (world->log_length == past.log_length && late < world->members_count && late != episode_primary(world) &&
+        has_data(world, late)) {
+        revert_before_standby(world, late);
+        return;
+    }
     if (world->log_length > past.log_length && is_majority(world, set) && !is_majority(&past, set))
         set |= find_voters(&past); /* the only vote has moved, and no side would have it */
     if (world->log_length > past.log_length && is_majority(&past, set))

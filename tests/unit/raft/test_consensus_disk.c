@@ -133,10 +133,10 @@ static void test_recover(void **state) {
     commit(0, "before");
     run_until(is_all_applied, &count);
     uint64_t cluster_id = status_of(2).cluster_id;
-    assert_int_equal(consensus_recover(nodes[2].directory, false, &error), FAILED); /* it is open */
+    assert_int_equal(consensus_recover(nodes[2].directory, RECOVERY_PLAIN, &error), FAILED); /* it is open */
     for (unsigned i = 0; i < NODES; i++)
         node_stop(i);
-    assert_int_equal(consensus_recover(nodes[2].directory, false, &error), OK);
+    assert_int_equal(consensus_recover(nodes[2].directory, RECOVERY_PLAIN, &error), OK);
     node_start(2);
     run_until(has_voters, &one);
     commit(2, "alone");

@@ -269,7 +269,7 @@ static void test_identity_is_remembered(void **state) {
     (void)state;
     struct identity read;
     struct error damage, error;
-    assert_int_equal(consensus_recover(directory, false, &error), FAILED);
+    assert_int_equal(consensus_recover(directory, RECOVERY_PLAIN, &error), FAILED);
     assert_non_null(strstr(error.text, "belongs to no cluster yet"));
     for (unsigned flag = 0; flag < 4; flag++) {
         struct identity written = {
@@ -286,12 +286,12 @@ static void test_identity_is_remembered(void **state) {
         assert_true(read.bootstrapping == (flag == 0) && read.log_begun == (flag == 1));
         assert_true(read.rejoining == (flag == 2) && read.recovering == (flag == 3));
     }
-    assert_int_equal(consensus_recover(directory, false, &error), FAILED); /* it has no log */
+    assert_int_equal(consensus_recover(directory, RECOVERY_PLAIN, &error), FAILED); /* it has no log */
     assert_int_equal(
         identity_write(&(struct identity){.cluster_id = 21, .raft_id = 22, .log_begun = true, .rejoining = true},
                        directory, &error),
         OK);
-    assert_int_equal(consensus_recover(directory, false, &error), OK);
+    assert_int_equal(consensus_recover(directory, RECOVERY_PLAIN, &error), OK);
     assert_int_equal(identity_open(&read, directory, &damage, &error), OK);
     identity_close(&read);
     assert_true(read.cluster_id != 21 && read.raft_id == 22 && read.origin == 21 && read.line == 1);

@@ -107,6 +107,7 @@ static void test_a_reverted_follower_is_told_to_rejoin(void **state) {
     revert(reverted);
     node_start(reverted);
     run_until(is_told_to_rejoin, &nodes[reverted]);
+    assert_true(nodes[reverted].is_fenced);
 }
 
 /* m1 and m2 are restored, and commit something else while `later` is off. */
@@ -168,13 +169,13 @@ static void test_the_side_with_a_primary_continues_until_an_operator_keeps_the_o
     struct error error;
     (void)state;
     part_from(2, 1);
-    nodes[0].serves_since_ms = nodes[1].serves_since_ms = 1000;
+    nodes[0].primary_id = nodes[1].primary_id = 1000;
     node_start(2);
     run_until(has_stopped, &nodes[2]);
     assert_int_equal(status_of(2).stop, STOP_DIVERGED);
     node_stop(2);
     assert_false(has_stopped(&nodes[0]) || has_stopped(&nodes[1]));
-    assert_int_equal(consensus_recover(nodes[2].directory, false, &error), OK);
+    assert_int_equal(consensus_recover(nodes[2].directory, RECOVERY_PLAIN, &error), OK);
     node_start(2);
     run_until(has_stopped, &nodes[0]);
     assert_true(status_of(0).has_forked);
@@ -200,12 +201,29 @@ static void test_a_member_that_has_stopped_tells_its_own_side(void **state) {
 
 static void test_at_most_one_history_continues(void **state) {
     (void)state;
-    for (unsigned i = 0; i < 6 * 6; i++) {
-        const struct history_side a = {i % 2, i / 2 % 3, 1}, b = {i / 6 % 2, i / 12, 2};
+    for (unsigned i = 0; i < 8 * 8; i++) {
+        const struct history_side a = {i % 2, i / 2 % 2, i / 4 % 2, 1}, b = {i / 8 % 2, i / 16 % 2, i / 32, 2};
         enum history_verdict of_a = histories_judge(&a, &b), of_b = histories_judge(&b, &a);
         assert_int_equal(of_a == HISTORY_CONTINUES, of_b == HISTORY_STOPS);
-        assert_int_equal(of_a == HISTORY_HOLDS, a.line == b.line && a.serves_since_ms + b.serves_since_ms == 0);
+        assert_int_equal(of_a == HISTORY_HOLDS, a.line == b.line && !a.serves && !b.serves);
     }
+    const struct history_side resumed = {.serves = true, .decisions = 22, .tie_breaker = 2};
+    const struct history_side successor = {.serves = true, .decisions = 31, .tie_breaker = 1};
+    assert_int_equal(histories_judge(&resumed, &successor), HISTORY_STOPS);
+}
+
+static void test_a_copy_that_finds_its_original_stops(void **state) {
+    struct error error;
+    (void)state;
+    cluster_start();
+    commit_everywhere("before");
+    peers_call_twin(nodes[2].peers, &addresses[2]); /* its own name leads to itself */
+    in_directory_of(2, "cp -a . ../m4");
+    assert_int_equal(node_open_as(3, 2, &error), OK);
+    peers_call_twin(nodes[3].peers, &addresses[2]);
+    run_until(has_stopped, &nodes[3]);
+    assert_non_null(strstr(nodes[3].lost, "at the address that the cluster knows"));
+    assert_false(has_stopped(&nodes[2]));
 }
 
 /* ---- recoveries ---- */
@@ -221,19 +239,19 @@ static void test_a_recovered_copy_stops_and_the_cluster_does_not(void **state) {
     assert_int_equal(node_open_as(3, 0, &error), OK);
     run_until(is_refused, &nodes[3]);
     node_stop(3);
-    assert_int_equal(consensus_recover(nodes[3].directory, false, &error), OK);
+    assert_int_equal(consensus_recover(nodes[3].directory, RECOVERY_PLAIN, &error), OK);
     assert_int_equal(node_open_as(3, 0, &error), OK);
     run_until(has_stopped, &nodes[3]);
     assert_int_equal(status_of(3).stop, STOP_COPY);
     assert_false(has_stopped(&nodes[1]) || has_stopped(&nodes[2]));
 }
 
-static void recover_on_m3(bool is_independent) {
+static void recover_on_m3(enum consensus_recovery kind) {
     struct error error;
     cluster_start();
     commit_everywhere("before");
     node_stop(2);
-    assert_int_equal(consensus_recover(nodes[2].directory, is_independent, &error), OK);
+    assert_int_equal(consensus_recover(nodes[2].directory, kind, &error), OK);
     node_start(2);
 }
 
@@ -241,7 +259,7 @@ static void test_nobody_obeys_a_removed_member(void **state) {
     PeerHello hello = {.member = "m9"};
     struct refusal refusal = {0};
     (void)state;
-    recover_on_m3(false);
+    recover_on_m3(RECOVERY_PLAIN);
     hello_fill(nodes[2].consensus, &nodes[2].consensus->members[0], &hello);
     assert_int_equal(hello_unknown(nodes[0].consensus, &hello, &refusal), FAILED);
     assert_false(has_stopped(&nodes[0]));
@@ -253,7 +271,7 @@ static bool sees_independent_m3(void *user) {
 
 static void test_an_independent_copy_stops_nobody(void **state) {
     (void)state;
-    recover_on_m3(true);
+    recover_on_m3(RECOVERY_AS_COPY);
     run_until(sees_independent_m3, &nodes[0]);
     run_until(sees_independent_m3, &nodes[1]);
     commit(0, "production");
@@ -264,13 +282,13 @@ static void test_an_independent_copy_stops_nobody(void **state) {
 static void test_one_member_takes_a_recovery_back_for_all(void **state) {
     struct error error;
     (void)state;
-    recover_on_m3(false);
+    recover_on_m3(RECOVERY_PLAIN);
     uint64_t original = status_of(0).cluster_id, recovered = status_of(2).cluster_id;
     for (unsigned i = 0; i < 2; i++) {
         run_until(has_stopped, &nodes[i]);
         node_stop(i);
     }
-    assert_int_equal(consensus_recover(nodes[0].directory, false, &error), OK);
+    assert_int_equal(consensus_recover(nodes[0].directory, RECOVERY_PLAIN, &error), OK);
     node_start(0);
     node_start(1);
     run_until(must_reopen, &nodes[1]);
@@ -281,6 +299,19 @@ static void test_one_member_takes_a_recovery_back_for_all(void **state) {
     assert_int_equal(status_of(1).cluster_id, original);
     assert_int_equal(status_of(1).overruled_id, recovered);
     assert_true(status_of(2).has_forked);
+}
+
+static void test_an_observer_cannot_keep_a_side(void **state) {
+    struct refusal refusal = {0};
+    (void)state;
+    members = NODES + 1;
+    cluster_start();
+    struct consensus *consensus = nodes[0].consensus;
+    const PeerIdentity theirs = {.cluster_id = status_of(0).cluster_id, .line = 5, .compares = true};
+    assert_int_equal(meeting_compare(consensus, &consensus->members[NODES], &theirs, false, &refusal), OK);
+    assert_int_equal(status_of(0).line, 0);
+    assert_int_equal(meeting_compare(consensus, &consensus->members[1], &theirs, false, &refusal), OK);
+    assert_int_equal(status_of(0).line, 5);
 }
 
 static void test_voters_that_reject_the_key_are_not_lost(void **state) {
@@ -305,6 +336,8 @@ int main(void) {
         consensus_test(test_the_side_with_a_primary_continues_until_an_operator_keeps_the_other),
         consensus_test(test_a_member_that_has_stopped_tells_its_own_side),
         consensus_test(test_at_most_one_history_continues),
+        consensus_test(test_a_copy_that_finds_its_original_stops),
+        consensus_test(test_an_observer_cannot_keep_a_side),
         consensus_test(test_a_recovered_copy_stops_and_the_cluster_does_not),
         consensus_test(test_nobody_obeys_a_removed_member),
         consensus_test(test_an_independent_copy_stops_nobody),
