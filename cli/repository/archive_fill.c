@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/file.h>
+#include <sys/mman.h>
 #include <sys/sendfile.h>
 #include <unistd.h>
 
@@ -16,9 +17,11 @@
 #include "base/str.h"
 #include "base/wal_pages.h"
 #include "cli/repository/archive_gaps.h"
+#include "net/sha1.h"
 
 #define DIRECTORY_NAME  16 /* the archive has a directory for the segments whose names begin alike */
 #define POSITION_OFFSET 8  /* in the header of a page */
+#define PUSHES_MAX      3
 
 struct filling {
     const struct lineage *lineage;
@@ -58,14 +61,77 @@ static status copy_segment(const char *path, const char *copy, uint64_t lsn, uin
     return *ret_is_intact ? wal_pages_clear_rest(copy, error) : result;
 }
 
-/* With its usual limit, pgBackRest would drop the segment if much WAL waits here, and report a success. */
+/* Computes the checksum that pgBackRest adds to a segment's name. */
+static status hash_segment(const char *path, uint64_t size, char ret_checksum[static SHA1_TEXT_MAX],
+                           struct error *error) {
+    int fd = open(path, O_RDONLY | O_CLOEXEC);
+    if (fd < 0)
+        return error_set(error, "%s: %s", path, strerror(errno));
+    void *bytes = lseek(fd, 0, SEEK_END) == (off_t)size ? mmap(NULL, size, PROT_READ, MAP_PRIVATE, fd, 0) : MAP_FAILED;
+    close(fd);
+    if (bytes == MAP_FAILED)
+        return error_set(error, "could not read a whole segment from %s", path);
+    status result = sha1_compute(bytes, size, ret_checksum, error);
+    munmap(bytes, size);
+    return result;
+}
+
+/* Replaces `copy` with the archive's segment of that name. */
+static bool reads_back(const struct filling *filling, const char *copy, const char *checksum) {
+    const struct backups *backups = filling->lineage->backups;
+    char found[SHA1_TEXT_MAX];
+    struct error error;
+    bool is_there;
+    unlink(copy);
+    return archive_get(backups, backups->config->postgresql.data_directory, strrchr(copy, '/') + 1, copy, &is_there,
+                       &error) == OK &&
+           is_there && hash_segment(copy, filling->segment_size, found, &error) == OK && strcmp(found, checksum) == 0;
+}
+
+/* A damaged file would hide the gap from the primary's listing. A file with another checksum is not ours to remove. */
+static status remove_archived(const struct lineage *lineage, const char *name, const char *checksum,
+                              struct error *error) {
+    char *names;
+    if (lineage_list_segments(lineage, name, &names, error) != OK)
+        return FAILED;
+    const char *file = strstr(names, STR_FORMAT("%s-%s", name, checksum));
+    status result = OK;
+    if (file != NULL) {
+        const char *path =
+            STR_FORMAT("%s/%.*s/%.*s", lineage->index.place.path, DIRECTORY_NAME, name, (int)strcspn(file, "\n"), file);
+        result = backups_run(lineage->backups, "repo-rm", (const char *const[]){path, NULL}, error);
+    }
+    free(names);
+    return result;
+}
+
+/* With its usual limit, pgBackRest would drop the segment if much WAL waits here, and report a success.
+ *
+ * Two members that push one segment share a temporary file. The slower one still writes after the faster one has
+ * renamed it, and then fails. So this reads the segment back after a failed push, too. */
+static status push_copy(const struct filling *filling, const char *copy, struct error *error) {
+    const char *const options[] = {"--no-archive-async", "--reset-archive-push-queue-max", copy, NULL};
+    const char *name = strrchr(copy, '/') + 1;
+    char checksum[SHA1_TEXT_MAX];
+    if (hash_segment(copy, filling->segment_size, checksum, error) != OK)
+        return FAILED;
+    status pushed = backups_run(filling->lineage->backups, "archive-push", options, error);
+    if (reads_back(filling, copy, checksum))
+        return OK;
+    if (remove_archived(filling->lineage, name, checksum, error) != OK || pushed != OK)
+        return FAILED;
+    return error_set(error, "could not read segment %s back", name);
+}
+
 static status push_segment(struct filling *filling, const char *path, uint64_t lsn, struct error *error) {
     const char *copy = STR_FORMAT("%s%s", filling->copies, strrchr(path, '/'));
-    const char *const options[] = {"--no-archive-async", "--reset-archive-push-queue-max", copy, NULL};
-    bool is_intact;
-    status result = copy_segment(path, copy, lsn, filling->segment_size, &is_intact, error);
-    if (result == OK && is_intact)
-        result = backups_run(filling->lineage->backups, "archive-push", options, error);
+    bool is_intact = false;
+    status result = FAILED;
+    for (unsigned pushes = 0; pushes < PUSHES_MAX && result != OK; pushes++) {
+        result = copy_segment(path, copy, lsn, filling->segment_size, &is_intact, error);
+        if (result == OK && is_intact)
+            result = push_copy(filling, copy, error);
+    }
     filling->added += result == OK && is_intact;
     unlink(copy);
     return result;

@@ -1,10 +1,12 @@
 """A fresh clone takes over while WAL waits for the archive. A member fills the gap, or a backup ends it."""
+import os
+import shutil
 import signal
 
 import pytest
 
 import processes
-from test_recover_archive import ARCHIVING, back_up
+from test_recover_archive import ARCHIVING, archive_row, back_up
 from test_site_backups import SEGMENT, problems, restored_rows
 
 pytestmark = pytest.mark.limit(300)
@@ -69,3 +71,26 @@ def test_the_users_own_archive(make_cluster):
     clone_behind_unarchived_wal(cluster, old, clone)
     old.kill_everything()
     cluster.wait(lambda: problems(clone, "archive_gap"), 40, "the gap is reported")
+
+
+def test_a_filled_segment_is_read_back(make_cluster, monkeypatch):
+    """A wrapper plays the slower of two members: it writes into the finished file, and fails."""
+    cluster = make_cluster(1, postgresql={"parameters": {"archive_mode": "on", "wal_keep_size": "256MB"}}).bootstrap()
+    member, wrapper = back_up(cluster), cluster.directory / "pgbackrest"
+    archive_row(member, 2)
+    file = max(cluster.directory.glob("repository/archive/*/*/*/*.lz4"))
+    intact, limit = file.read_bytes(), member.query("SELECT pg_current_wal_lsn()::text")
+    member.ttorch("backup", "now", timeout=120)  # ttorchd's own check now ignores that segment
+    real = shutil.which("pgbackrest")
+    monkeypatch.setenv("PATH", f"{cluster.directory}:{os.environ['PATH']}")
+
+    def fill(is_damaged):
+        wrapper.write_text(f'#!/bin/sh\n{real} "$@" || exit\n'
+                           f'if [ $1 = archive-push ] && {is_damaged}; then echo damage 1<>{file}; exit 104; fi\n')
+        wrapper.chmod(0o755)
+        file.unlink()
+        return member.ttorch("backup", "run", f"fill:{limit}", check=False)
+
+    assert "added 1 missing" in fill(f"mkdir {member.directory}/once").stdout
+    assert (member.directory / "once").exists() and file.read_bytes() == intact
+    assert fill("true").returncode == 1 and not file.exists()
