@@ -258,6 +258,8 @@ static void on_checked(void *user, const struct child_result *result) {
     struct daemon *daemon = user;
     struct archive_check *check = &daemon->backup.check;
     daemon->backup.checked_epoch = check->epoch;
+    if (result->exit_status == 0 || result->exit_status == EXIT_ARCHIVE_MIXED)
+        daemon->backup.is_mixed = result->exit_status == EXIT_ARCHIVE_MIXED;
     if (result->exit_status != 0 && result->exit_status != EXIT_ARCHIVE_GAP)
         return; /* it could not look, so the last verdict stands */
     check->has_found_gap = result->exit_status == EXIT_ARCHIVE_GAP;
@@ -274,6 +276,8 @@ static void on_checked(void *user, const struct child_result *result) {
 static void check_archive(struct daemon *daemon, bool has_changed) {
     struct archive_check *check = &daemon->backup.check;
     char name[sizeof ARCHIVE_CHECK + 2 * LSN_TEXT_MAX], from[LSN_TEXT_MAX], to[LSN_TEXT_MAX];
+    if (daemon->core.history.backup.last.ended_ms == 0) /* the stanza is new, or backups are off */
+        daemon->backup.is_mixed = false;
     if (has_changed || check->epoch != daemon->core.topology.epoch || !backup_promises_wal(&daemon->core)) {
         child_cancel(&check->child);
         nsec pause = daemon->backup.checked_epoch != daemon->core.topology.epoch

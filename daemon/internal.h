@@ -126,6 +126,12 @@ struct daemon {
             uint64_t backup_ms;   /* when the backup ended that it has looked for last */
             struct error failure; /* "" = none */
         } watch;
+        struct first_listing {
+            struct child *child;
+            bool has_begun;
+            uint32_t timeline;
+        } listing;
+        bool is_mixed; /* the last check has found other WAL under the names of the cluster's */
     } backup;
     struct {
         struct child *child; /* that looks at the source; NULL = none does */

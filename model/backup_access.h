@@ -28,9 +28,15 @@
  */
 #define REACH_CHECK "reach"
 
+/* `ttorch backup run newest` prints UNARCHIVE_NEWEST and the timeline that a new primary must exceed. It fails, and
+ * prints why, if this host cannot read the archive. */
+#define ARCHIVE_NEWEST "newest"
+
 /* `ttorch backup run "check:FROM TO"` exits with this if the archive lacks WAL between those positions. */
 #define ARCHIVE_CHECK    "check:"
 #define EXIT_ARCHIVE_GAP 3
+/* It exits with this if the archive has other WAL under the names of the cluster's. */
+#define EXIT_ARCHIVE_MIXED 5
 /* `ttorch backup run fill:LSN`: see cli/repository/archive_fill.h. A request to another member has no LSN. */
 #define ARCHIVE_FILL "fill:"
 /* `ttorch backup run "unarchive:TIMELINE LSN LAST_TIMELINE"`, and the beginnings of the lines that it prints: see

@@ -138,6 +138,10 @@ struct facts {
     char not_reached[REASON_MAX_LENGTH + 1]; /* and why it does not */
     nsec guard_deadline;                     /* at which the guard kills; NSEC_NEVER if none is set (a standby) */
 
+    /* what ttorchd adds: see daemon/repository_watch.h */
+    bool lists_archive;
+    uint32_t archive_timeline;
+
     /* what PostgreSQL says, while it answers; position.timeline is that of its last WAL record */
     Position position;               /* standby: end of replay. primary: end of flushed WAL */
     uint32_t response_ms;            /* how long it took to answer last */

@@ -12,6 +12,8 @@
 
 #define CLOCKS_DIFFER_MS 600000         /* hosts whose clocks are so close do not repeat each other's backups */
 #define GAP_SHOWN        msec(86400000) /* ttorch cannot see the next backup of the user's own tool */
+#define STARTED_TOGETHER msec(60000)    /* hosts need different times to boot */
+#define LISTING_WAIT     msec(5000)
 
 /* A clock was wrong then, or is wrong now. */
 static bool is_in_future(const struct core *core, uint64_t time_ms) {
@@ -119,6 +121,33 @@ static bool drill_is_due(const struct core *core) {
            who_drills(core) == core->self && !core_observation(core, core->self)->sort_unchecked;
 }
 
+uint32_t backup_listed_timeline(const struct core *core) {
+    uint32_t newest = 0;
+    for (unsigned i = 0; i < core->topology.members_count; i++) {
+        uint32_t listed = core_observation(core, core->topology.members[i].id)->archive_timeline;
+        newest = listed > newest ? listed : newest;
+    }
+    return newest;
+}
+
+bool backup_awaits_listing(struct core *core, uint32_t chosen) {
+    if (topology_epoch(&core->topology, core->topology.epoch) == NULL)
+        return false; /* a recovery or a restore has asked the archive itself */
+    return core_observation(core, chosen)->lists_archive && core->now < core->started_at + STARTED_TOGETHER &&
+           !core_due(core, core->coordinator.chosen_at + LISTING_WAIT);
+}
+
+/* The repository's latest backups can be of the history that this epoch has skipped. */
+static bool lacks_backup_since_skip(const struct core *core) {
+    const Topology *topology = &core->topology;
+    uint64_t began = core->history.backup.full.began_index;
+    if (topology->epochs_count < 2 || began == 0 || began >= topology->assign_index)
+        return false;
+    const Epoch *present = &topology->epochs[topology->epochs_count - 1];
+    uint32_t listed = backup_listed_timeline(core);
+    return listed > present[-1].timeline && listed + 1 == present->timeline;
+}
+
 bool backup_is_due(const struct core *core, bool only_drill, BackupKind *ret_kind) {
     const Backup *backup = &core->history.backup;
     if (!may_work(core) || backup_is_read_only(backup) || !has_archive(core) || another_backs_up(core) ||
@@ -128,7 +157,8 @@ bool backup_is_due(const struct core *core, bool only_drill, BackupKind *ret_kin
     /* While the members' checksums differ, each change of primary would cause a full backup, and an expiry. */
     bool is_full = has_passed(core, backup->full.ended_ms, BACKUP_FULL_EVERY_S) ||
                    (is_asked && backup->asked_kind == BACKUP_FULL) || backup->fork_index != 0 ||
-                   backup->version_index != 0 || (checksums_need_full_backup(core) && checksums_agree(core));
+                   backup->version_index != 0 || lacks_backup_since_skip(core) ||
+                   (checksums_need_full_backup(core) && checksums_agree(core));
     if (!only_drill && who_backs_up(core) == core->self &&
         (is_asked || is_full || backup_has_gap(backup) || has_passed(core, backup->last.ended_ms, backup->every_s))) {
         *ret_kind = is_full || checksums_need_full_backup(core) ? BACKUP_FULL : BACKUP_INCREMENTAL;

@@ -10,6 +10,7 @@
 #include "model/quick.h"
 #include "model/successor.h"
 #include "model/view.h"
+#include "orchestrator/backup.h"
 #include "orchestrator/candidate.h"
 #include "orchestrator/configuration.h"
 #include "orchestrator/gate.h"
@@ -516,6 +517,10 @@ static bool decide_assign(struct core *core, struct actions *actions) {
     }
     if (core->coordinator.chosen_at == 0)
         core->coordinator.chosen_at = core->now;
+    if (backup_awaits_listing(core, choice.bid.member)) {
+        core_wait_for(core, "ttorchd has just started and waits up to 5 s for the repository of the backups");
+        return true;
+    }
     if (followers_are_awaited(core, &choice)) {
         core_wait_for(core, "%s can take over, and waits for a standby that is still replaying WAL",
                       core_member_name(core, choice.bid.member));

@@ -1,7 +1,9 @@
 #include "orchestrator/proof.h"
 
 #include "model/planted.h"
+#include "model/restore.h"
 #include "model/sites.h"
+#include "orchestrator/backup.h"
 #include "orchestrator/gate.h"
 #include "orchestrator/pause.h"
 
@@ -111,6 +113,9 @@ uint32_t proof_next_epoch(const struct core *core, Position base) {
         archived = core->standby.unarchived.newest_timeline;
     if (archived > taken && archived <= present + SKIPPED_MAX && topology->protocol >= PROTOCOL_OF_GRANTS)
         taken = archived;
+    uint32_t listed = backup_listed_timeline(core); /* never overtake a recovery, which may have replaced this site */
+    if (listed > taken && listed + 1 < present + TIMELINES_FREE && topology->protocol >= PROTOCOL_OF_GRANTS)
+        taken = listed;
     return taken - topology->timeline_offset + 1;
 }
 

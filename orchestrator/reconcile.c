@@ -317,6 +317,9 @@ static void fill_promotion(const struct core *core, struct operation *operation)
     if (core->archived.timeline >= operation->base.timeline && taken > core->archived.timeline &&
         taken < operation->timeline)
         operation->archived.timeline = taken;
+    uint32_t listed = backup_listed_timeline(core);
+    if (listed > operation->base.timeline && listed > operation->archived.timeline && listed < operation->timeline)
+        operation->archived.timeline = listed;
     unarchive_fill_promotion(core, operation);
     if (upgrade_is_opening(&core->topology)) /* no backup leads to the WAL that it wrote as a side */
         operation->archived = (Position){.timeline = operation->base.timeline, .lsn = operation->base.lsn};

@@ -23,6 +23,7 @@
 #include "cli/repository/backup_primary.h"
 #include "cli/repository/backup_remote.h"
 #include "cli/repository/continuation.h"
+#include "cli/repository/rival.h"
 #include "cli/repository/versions.h"
 #include "cli/restore/restored.h"
 #include "cli/restore/watcher.h"
@@ -442,6 +443,10 @@ static int check_archive(const struct client *client, const struct backups *back
     uint64_t gap = 0;
     struct survey survey = {0};
     status result = survey_make(&survey, client, backups, &error);
+    if (result == OK && rival_has_taken_names(survey.lineage, client, read_lsn(range + strcspn(range, " ")))) {
+        survey_free(&survey);
+        return EXIT_ARCHIVE_MIXED;
+    }
     if (result == OK)
         result = find_lasting_gap(&survey, range, &gap, &error);
     bool has_last = result == OK && has_last_backup(&survey, backups);
@@ -472,6 +477,22 @@ static int check_reach(const struct client *client, const struct backups *backup
     return result == OK ? EXIT_DONE : EXIT_FAILED;
 }
 
+/* Leaves out the far timelines of restores and recoveries, and the empty history files that lead to them. */
+static int print_newest_timeline(const struct backups *backups) {
+    struct archive_index index;
+    struct error error;
+    if (backups->is_read_only)
+        return EXIT_DONE;
+    if (archive_index_read(&index, backups, &error) != OK) {
+        printf("%.*s\n", (int)strcspn(error.text, "\n"), error.text);
+        return EXIT_FAILED;
+    }
+    uint32_t newest = archive_index_newest(&index), far = lineage_find_local_timeline(backups) + TIMELINES_FREE - 1;
+    printf(UNARCHIVE_NEWEST "%u\n", newest < far ? newest : archive_index_find_wal_below(&index, far));
+    archive_index_free(&index);
+    return EXIT_DONE;
+}
+
 /* PostgreSQL on this host goes first, with the processor and with the disk. The programs that follow inherit this. */
 static void be_modest(void) {
     enum { IOPRIO_WHO_PROCESS = 1, BEST_EFFORT = 2 << 13, LOWEST = 7 };
@@ -491,6 +512,8 @@ static int help(const struct client *client, const char *kind) {
         restored_clean(&backups);
     else if (strcmp(kind, REACH_CHECK) == 0)
         code = check_reach(client, &backups);
+    else if (strcmp(kind, ARCHIVE_NEWEST) == 0)
+        code = print_newest_timeline(&backups);
     else if (str_starts_with(kind, ARCHIVE_CHECK))
         code = check_archive(client, &backups, kind + strlen(ARCHIVE_CHECK));
     else if (str_starts_with(kind, ARCHIVE_FILL))
@@ -531,7 +554,7 @@ int backup_run(const struct client *client, const char *kind) {
         return backup_members_answer(kind + strlen(HOST_CHECK));
     struct backups backups;
     struct error error = {""};
-    if (STR_IS_ONE_OF(kind, "archive", "clean", REACH_CHECK) || str_starts_with(kind, "try:") ||
+    if (STR_IS_ONE_OF(kind, "archive", "clean", REACH_CHECK, ARCHIVE_NEWEST) || str_starts_with(kind, "try:") ||
         str_starts_with(kind, REPOSITORY_CHECK) || str_starts_with(kind, ARCHIVE_CHECK) ||
         str_starts_with(kind, ARCHIVE_FILL) || str_starts_with(kind, UNARCHIVE))
         return help(client, kind);

@@ -427,7 +427,7 @@ static const char *archive_limit(const struct cluster_status *cluster) {
     if (flag_of(cluster->side, "independent") && flag_of(cluster->backup, "read_only"))
         return ", but only of the original cluster";
     if (any_member_has(cluster, "archive") || any_member_has(cluster, "archive_off") ||
-        any_member_has(cluster, "archive_bypassed"))
+        any_member_has(cluster, "archive_bypassed") || any_member_has(cluster, "archive_mixed"))
         return ", but only until archiving began to fail";
     if (flag_of(cluster->backup, "new_version"))
         return ", but only until the version changed";

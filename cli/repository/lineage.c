@@ -104,7 +104,7 @@ char *lineage_read_local(const struct backups *backups, uint32_t timeline) {
 /* An empty file stands for a timeline that was skipped. */
 static bool has_content(const char *text) { return text != NULL && *text != '\0'; }
 
-static uint32_t find_local_timeline(const struct backups *backups) {
+uint32_t lineage_find_local_timeline(const struct backups *backups) {
     uint32_t newest = 1;
     const char *path = STR_FORMAT("%s/pg_wal", backups->config->postgresql.data_directory);
     DIRECTORY_FOREACH(entry, path) {
@@ -212,7 +212,7 @@ static status choose_timeline(const struct lineage *lineage, const struct cluste
     uint32_t archived = find_newest(&lineage->index, true), known = lineage_last_timeline(own);
     bool is_certain = known != 0 && own->fresh;
     if (known == 0)
-        known = find_local_timeline(lineage->backups);
+        known = lineage_find_local_timeline(lineage->backups);
     bool is_ours_now = !lineage->is_foreign && !lineage->is_former;
     if (is_ours_now && !is_certain && archived > known) {
         error_set(error,

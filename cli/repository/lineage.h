@@ -38,6 +38,8 @@ struct lineage {
 
 /* This host's history file of that timeline, which the caller frees; NULL if it cannot be read. */
 char *lineage_read_local(const struct backups *backups, uint32_t timeline);
+/* The newest timeline of which this host has a history file. */
+uint32_t lineage_find_local_timeline(const struct backups *backups);
 /* The system identifier of this host's data. `ret_identifier` stays unchanged if pg_control cannot be read. */
 bool lineage_read_identifier(const struct backups *backups, uint64_t *ret_identifier);
 

@@ -4,6 +4,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/file.h"
 #include "base/str.h"
 #include "cli/common/text.h"
 #include "model/restore.h"
@@ -148,4 +149,28 @@ status rival_list(const struct lineage *lineage, const struct backup_set *sets, 
             break;
     }
     return OK;
+}
+
+/* ---- while the cluster archives ---- */
+
+/* Compares two segments: the one that blocks the archiver, if any does, and the last one of the present timeline. The
+ * status is read after the listing, so that the primary's position includes all that it has archived itself. */
+bool rival_has_taken_names(const struct lineage *lineage, const struct client *client, uint64_t archived) {
+    const struct backups *backups = lineage->backups;
+    uint64_t place, size = archive_find_segment_size(backups->config->postgresql.data_directory);
+    uint32_t timeline = lineage->line.newest;
+    auto_status *own = NULL;
+    struct error error;
+    char name[SEGMENT_NAME_MAX];
+    if (size == 0 || lineage->is_foreign || lineage->is_former || find_end(&place, lineage, timeline, &error) != OK ||
+        status_get(client, &own, &error) != OK || own->timeline != timeline)
+        return false;
+    archive_name_segment(timelines_find(&lineage->line, archived + size - 1), archived, size, name);
+    if (file_exists(
+            STR_FORMAT("%s/pg_wal/archive_status/%s.ready", backups->config->postgresql.data_directory, name)) &&
+        compare_segment(backups, own, name, 0) == WAL_AUTHOR_OTHER)
+        return true;
+    uint64_t end = (place >> 32 << 32) + (place & UINT32_MAX) * size;
+    return end > archived &&
+           compare_segment(backups, own, archive_name_segment(timeline, end - 1, size, name), end) == WAL_AUTHOR_OTHER;
 }

@@ -32,9 +32,12 @@ static void test_choices(void **state) {
         uint32_t chosen, timeline; /* 0 = nobody, not even after 20 s */
         uint32_t barred;           /* has priority 0 */
         uint32_t archived;         /* the highest timeline in the archive */
+        uint32_t listed;           /* what m3 has found there at its start */
     } rows[] = {
         {"a restored copy has archived the next timelines", .m2 = {{4, 7000}}, .m3 = {{4, 6000}}, .archived = 6,
          .chosen = 2, .timeline = 7},
+        {"all hosts were reverted", .m2 = {{4, 7000}}, .m3 = {{4, 6000}}, .listed = 52, .chosen = 2, .timeline = 53},
+        {"another site was recovered", .m2 = {{4, 7000}}, .m3 = {{4, 6000}}, .listed = 105, .chosen = 2, .timeline = 5},
         {"its timeline is far away", .m2 = {{4, 7000}}, .m3 = {{4, 6000}}, .archived = 155, .chosen = 2, .timeline = 5},
         {"a promoted standby that contains the other one", .m2 = {{5, 9000}, true, {4, 7000}, {4, 7000}, WAL_SAME},
          .m3 = {{4, 7000}}, .chosen = 2, .timeline = 6},
@@ -67,6 +70,7 @@ static void test_choices(void **state) {
             says[id].released_seal = replicated.topology.seal_index;
             member_is_heard(id);
         }
+        says[3].archive_timeline = rows[i].listed;
         const struct answer *answers[] = {&rows[i].m1, &rows[i].m2, &rows[i].m3};
         for (uint32_t id = 1; id <= 3; id++) {
             member_gives(id, answers[id - 1]);
