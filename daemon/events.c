@@ -373,7 +373,7 @@ static void on_facts(void *user, const struct facts *facts) {
     if (daemon->is_last_good)
         last_good_problem(&item->facts.problems, daemon->config->file);
     source_watch_problem(daemon, &item->facts.problems);
-    repository_watch_problem(daemon, &item->facts.problems);
+    repository_watch_add_facts(daemon, &item->facts);
     if (daemon->api != NULL && !daemon->ending)
         api_problems(daemon->api, &item->facts.problems);
     item->event.facts = &item->facts;

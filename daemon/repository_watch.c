@@ -1,16 +1,21 @@
-/* Runs `ttorch backup run reach` on a remote standby: see daemon/repository_watch.h. */
+/* Runs `ttorch backup run reach` and `newest`: see daemon/repository_watch.h. */
 #include "daemon/repository_watch.h"
 
 #include <limits.h>
+#include <stdlib.h>
+#include <string.h>
 
 #include "base/companion.h"
+#include "base/file.h"
 #include "base/log.h"
+#include "base/str.h"
 #include "model/backup_access.h"
 #include "model/sites.h"
 
 #define EVERY       msec(300000)
 #define AGAIN       msec(5000) /* after a failure, which keeps a switchover from this member */
 #define DEADLINE_MS 60000      /* a share of a site that is cut off can hang */
+#define LISTING_MS  5000       /* a cluster that starts waits for the listing */
 
 /* The trial looks for the last backup, which tells the cluster's repository from another one at the same path. */
 static bool is_wanted(const struct core *core) {
@@ -51,7 +56,38 @@ void repository_watch_tick(struct daemon *daemon, bool has_changed) {
         start(daemon, watch);
 }
 
-void repository_watch_problem(const struct daemon *daemon, struct problems *problems) {
+static void on_listing_line(void *user, const char *line) {
+    struct first_listing *listing = user;
+    if (str_starts_with(line, UNARCHIVE_NEWEST))
+        listing->timeline = (uint32_t)strtoul(line + strlen(UNARCHIVE_NEWEST), NULL, 10);
+}
+
+static void on_listed(void *user, const struct child_result *result) {
+    struct error error;
+    (void)user;
+    if (child_succeeded(result, &error) != OK)
+        log_warning("could not list the timelines of the archive: %s", error.text);
+}
+
+static void start_listing(struct daemon *daemon, struct first_listing *listing) {
+    char program[PATH_MAX];
+    struct error error;
+    const char *const argv[] = {program, "--config", daemon->config->file, "backup", "run", ARCHIVE_NEWEST, NULL};
+    const struct child_config child = {
+        .argv = argv, .deadline_ms = LISTING_MS, .line = on_listing_line, .ended = on_listed, .user = listing};
+    listing->has_begun = true;
+    if (!file_exists(STR_FORMAT("%s/pgbackrest.conf", daemon->config->data_directory)))
+        return;
+    if (companion_find_ttorch(program, sizeof program, &error) != OK ||
+        child_spawn(&listing->child, daemon->loop, &child, &error) != OK)
+        log_error("could not list the timelines of the archive: %s", error.text);
+}
+
+static void add_problems(const struct daemon *daemon, struct problems *problems) {
+    if (daemon->backup.is_mixed && core_is_primary(&daemon->core))
+        problem_add(problems, "archive_mixed", PROBLEM_CRITICAL, "run \"ttorch backup enable\" with a new --stanza",
+                    "the archive has other WAL under this cluster's names, as after a revert to snapshots, so "
+                    "archiving and restores can fail");
     const char *failure = daemon->backup.watch.failure.text;
     if (*failure != '\0' && is_wanted(&daemon->core))
         problem_add(problems, "repository", PROBLEM_UNFIT,
@@ -59,4 +95,16 @@ void repository_watch_problem(const struct daemon *daemon, struct problems *prob
                     "as primary it could not archive WAL or make backups: %.130s", failure);
 }
 
-void repository_watch_close(struct daemon *daemon) { child_cancel(&daemon->backup.watch.child); }
+void repository_watch_add_facts(struct daemon *daemon, struct facts *facts) {
+    struct first_listing *listing = &daemon->backup.listing;
+    if (!listing->has_begun && !daemon->ending)
+        start_listing(daemon, listing);
+    facts->lists_archive = listing->child != NULL;
+    facts->archive_timeline = listing->timeline;
+    add_problems(daemon, &facts->problems);
+}
+
+void repository_watch_close(struct daemon *daemon) {
+    child_cancel(&daemon->backup.watch.child);
+    child_cancel(&daemon->backup.listing.child);
+}

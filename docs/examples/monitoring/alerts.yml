@@ -145,7 +145,7 @@ groups:
           documentation: /usr/share/doc/ttorch/docs/MONITORING.md#disk
       - alert: TtorchBackup
         expr: >-
-          group by (scope, member, kind, severity) (ttorch_alert{kind=~"backup|repository|restore_test|archive|archive_bypassed|archive_gap|archive_off"})
+          group by (scope, member, kind, severity) (ttorch_alert{kind=~"backup|repository|restore_test|archive|archive_bypassed|archive_gap|archive_mixed|archive_off"})
         annotations:
           summary: "{{ $labels.member }} reports a problem with the {{ $labels.kind }}"
           command: "ttorch alert"
@@ -172,7 +172,7 @@ groups:
         expr: >-
           group by (scope, member, kind, severity) (ttorch_alert{kind!~"no_primary|no_majority|degraded|weakened|no_takeover|unreachable|lag|response|commits_wait|logins|errors|sessions",
             kind!~"slot|slot_gap|disk|certificate|clock|publishing|site_silent|site_lag",
-            kind!~"backup|repository|restore_test|archive|archive_bypassed|archive_gap|archive_off"})
+            kind!~"backup|repository|restore_test|archive|archive_bypassed|archive_gap|archive_mixed|archive_off"})
         annotations:
           summary: "{{ $labels.member }} has a problem of the kind {{ $labels.kind }}"
           command: "ttorch alert"
