@@ -45,6 +45,7 @@
 #define UNARCHIVE_NEWEST    "newest timeline: "
 #define UNARCHIVE_FETCHED   "fetched: "
 #define UNARCHIVE_REMARK    "remark: "
+#define UNARCHIVE_RETRY     "trying again"
 #define UNARCHIVE_TEMPORARY "pg_wal/xlogtemp.ttorch" /* the segment that is on its way */
 /* `ttorch backup run full` or `incremental` has stored a backup with damaged pages. */
 #define EXIT_DAMAGED 4

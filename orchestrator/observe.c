@@ -172,6 +172,7 @@ static void observe_server(struct core *core, Observation *own) {
     own->lacks_unarchived = may_lack_unarchived(core);
     own->lists_archive = core->facts.lists_archive;
     own->archive_timeline = core->facts.archive_timeline;
+    unarchive_tell(core, own);
     own->checksums = facts->checksums;
     own->refused_settings = facts->refused_settings;
     own->settings_read = facts->server == SERVER_PRIMARY ? facts->settings_read + facts->needs_written : 0;

@@ -33,10 +33,11 @@ static void note_replay(struct core *core) {
     const char *remark = taken->remark;
     taken->is_noted = true;
     taken->has_grown = end.lsn > taken->from.lsn;
+    taken->replayed_bytes = taken->has_grown ? end.lsn - taken->from.lsn : 0;
     if (!taken->has_grown && *remark == '\0')
         remark = taken->has_fetched ? "the fetched files had no further record" : "the archive has no next segment";
     core_note(core, "%s replayed %s%s WAL from the archive after %s%s%s", core->config.name,
-              taken->has_grown ? size_text(end.lsn - taken->from.lsn, size) : "no", taken->has_grown ? " of" : "",
+              taken->has_grown ? size_text(taken->replayed_bytes, size) : "no", taken->has_grown ? " of" : "",
               lsn_text(taken->from.lsn, lsn), *remark != '\0' ? "; " : "", remark);
 }
 
@@ -83,4 +84,13 @@ void unarchive_fill_promotion(const struct core *core, struct operation *operati
         operation->archived = operation->base;
     if (taken->newest_timeline > operation->base.timeline && taken->newest_timeline < operation->timeline)
         operation->archived.timeline = taken->newest_timeline;
+}
+
+void unarchive_tell(const struct core *core, Observation *own) {
+    const struct unarchived *taken = &core->standby.unarchived;
+    if (!has_asked(core) || !taken->is_noted)
+        return;
+    own->unarchive_ended = true;
+    own->unarchived_bytes = taken->replayed_bytes;
+    own->unarchive_is_partial = taken->remark[0] != '\0';
 }

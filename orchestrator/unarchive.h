@@ -17,3 +17,5 @@ void unarchive_fill(const struct core *core, struct operation *operation);
 void unarchive_note_result(struct core *core, const struct operation_result *result);
 /* Keeps a promotion from archiving files under names that the archive was found to have. */
 void unarchive_fill_promotion(const struct core *core, struct operation *operation);
+/* Adds the result of the replay, which `ttorch recover` prints. */
+void unarchive_tell(const struct core *core, Observation *own);

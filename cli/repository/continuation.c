@@ -21,7 +21,8 @@
 #include "model/backup_access.h"
 #include "model/restore.h"
 
-#define WAL_PAGE 8192
+#define WAL_PAGE  8192
+#define TRIES_MAX 4
 
 struct fetch {
     const struct backups *backups;
@@ -32,6 +33,16 @@ struct fetch {
     uint64_t segment_size;
     struct lineage *later; /* NULL: it stays on the member's own timeline */
 };
+
+/* Counts a failed read, and waits a second if another one may follow. The line shows ttorchd that the fetch is alive.
+ */
+static bool may_retry(unsigned *failures) {
+    if (++*failures == TRIES_MAX)
+        return false;
+    puts(UNARCHIVE_RETRY);
+    sleep(1);
+    return true;
+}
 
 /* ---- segments ---- */
 
@@ -216,8 +227,9 @@ static status fetch_segments(const struct fetch *fetch, struct error *error) {
             return OK; /* a failover has given the rest of this timeline up */
         if (!has_room(fetch, lsn - first))
             return error_set(error, "the disk of pg_wal has too little free space");
-        if (get_segment(fetch, timeline, lsn, &is_there, error) != OK)
-            return FAILED;
+        for (unsigned failures = 0; get_segment(fetch, timeline, lsn, &is_there, error) != OK;)
+            if (!may_retry(&failures))
+                return FAILED;
         if (!is_there && is_needed)
             return report_gap(fetch, lsn, error);
         if (is_there && lsn == first && !begins_with_own_wal(fetch)) {
@@ -237,8 +249,9 @@ static status fetch_all(struct fetch *fetch, struct error *error) {
         if (path_remove(entry.path, error) != OK)
             return FAILED;
     }
-    if (choose_timeline(fetch, error) != OK)
-        return FAILED;
+    for (unsigned failures = 0; choose_timeline(fetch, error) != OK;)
+        if (!may_retry(&failures))
+            return FAILED;
     if (fetch->later == NULL || timelines_have(&fetch->later->line, fetch->from.timeline, fetch->from.lsn))
         return fetch_segments(fetch, error);
     printf(UNARCHIVE_REMARK "its timeline %u forks off earlier, so only a restore can reach those commits\n",

@@ -234,6 +234,7 @@ struct standby {
     struct unarchived {
         uint64_t seal; /* of the recovery for which it was asked */
         Position from; /* where the member's own WAL ended */
+        uint64_t replayed_bytes;
         bool has_fetched, has_grown, must_restart, is_noted;
         uint32_t newest_timeline; /* in the archive; 0 = unknown */
         char remark[REASON_MAX_LENGTH + 1];

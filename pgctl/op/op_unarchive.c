@@ -21,6 +21,8 @@ static void read_line(void *user, const char *line) {
         result->archive_timeline = (uint32_t)strtoul(line + strlen(UNARCHIVE_NEWEST), NULL, 10);
     } else if (str_starts_with(line, UNARCHIVE_REMARK)) {
         (void)error_set(&result->error, "%s", line + strlen(UNARCHIVE_REMARK));
+    } else if (str_starts_with(line, UNARCHIVE_RETRY)) {
+        op_progress(pgctl, "trying the archive again after a failed read");
     } else if (str_starts_with(line, UNARCHIVE_FETCHED)) {
         result->has_fetched = true;
         op_progress(pgctl, "fetching WAL from the archive: %s", line + strlen(UNARCHIVE_FETCHED));
