@@ -539,6 +539,10 @@ json_t *status_object(const struct view *view, const struct output *outputs, uns
     json_object_set_new(json, "upgrade", upgrade_summary(view));
     json_object_set_new(json, "unclaimed", json_boolean(backup_is_of_copy(&view->history->backup)));
     json_object_set_new(json, "restoring", json_boolean(topology->restoring != 0));
+    if (seen_primary(view)->unarchive_ended)
+        json_object_set_new(json, "archive_replay",
+                            json_pack("{s:I, s:b}", "bytes", (json_int_t)seen_primary(view)->unarchived_bytes,
+                                      "partial", seen_primary(view)->unarchive_is_partial));
     json_object_set_new(json, "newest_timeline", json_integer((json_int_t)topology->timeline_offset + topology->epoch));
     json_object_set_new(json, "max_loss_bytes", json_integer((json_int_t)topology->settings.max_loss_bytes));
     json_object_set_new(json, "routers", routers_summary(view));

@@ -1349,6 +1349,14 @@ components:
             refused: {$ref: "#/components/schemas/CountIfKnown"}
             shown: {type: array, description: "at most ten: first the unconnected ones, then those that hold connections; /v1/routers has all", items: {$ref: "#/components/schemas/Router"}}
         newest_timeline: {type: integer, minimum: 0, description: "newest timeline of the cluster"}
+        archive_replay:
+          type: object
+          description: "only after `ttorch recover` with backups: the WAL that the new primary has replayed from the archive"
+          required: [bytes, partial]
+          additionalProperties: false
+          properties:
+            bytes: {type: integer, minimum: 0}
+            partial: {type: boolean, description: "the archive may have more; /v1/history has the reason"}
         restoring: {type: boolean, description: "the cluster is being restored from a backup"}
         upgrade: {$ref: "#/components/schemas/Upgrade"}
         following:

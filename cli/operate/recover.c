@@ -44,6 +44,7 @@ static int follow(struct follower *follower, const char *old_id) {
             uint64_t after_ms = msec_between(follower->began, time_now());
             json_auto_t *result = json_pack("{s:s, s:I, s:I}", "primary", own->primary, "epoch", (json_int_t)own->epoch,
                                             "after_ms", (json_int_t)after_ms);
+            recover_report_replay(own, result, given.json);
             if (given.json)
                 cli_print_json(result);
             else
@@ -98,6 +99,7 @@ static int run(void) {
                 *own->waiting != '\0' ? ". " : "", own->waiting);
         return EXIT_FAILED;
     }
+    recover_try_archive(own);
     if (given.dry_run)
         return show_plan(own);
     if (!given.yes)

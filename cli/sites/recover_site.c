@@ -3,13 +3,19 @@
 #include <stdio.h>
 #include <string.h>
 #include <time.h>
+#include <unistd.h>
 
+#include "base/companion.h"
 #include "base/str.h"
+#include "base/subprocess.h"
 #include "cli/common/text.h"
+#include "cli/repository/pgbackrest.h"
 #include "cli/sites/following.h"
+#include "model/backup_access.h"
 
 #define IN_FLIGHT_MS 1000 /* a majority that is heard so long after the command's start is not lost */
 #define PLAN_WAIT_S  30
+#define ARCHIVE_MS   10000
 #define BEGIN_WAIT   msec(15000) /* for the first sign that the chosen member has taken the order */
 
 static const json_t *recovery_of(const struct cluster_status *cluster) {
@@ -18,6 +24,60 @@ static const json_t *recovery_of(const struct cluster_status *cluster) {
 
 static bool is_in_state(const json_t *recovery, const char *state) {
     return strcmp(text_of(recovery, "state"), state) == 0;
+}
+
+/* ---- the archive ---- */
+
+/* A member that was restarted without a majority knows of the backups only by its file. */
+static bool has_backups(const struct cluster_status *own) {
+    struct backups backups;
+    struct error error;
+    if (json_is_object(json_object_get(own->backup, "last")))
+        return true;
+    if (access(cli_settings_file(), R_OK) != 0 || backups_open(&backups, &error) != OK)
+        return false;
+    backups_close(&backups);
+    return true;
+}
+
+void recover_try_archive(const struct cluster_status *own) {
+    char program[PATH_MAX], output[2 * ERROR_TEXT_MAX] = "";
+    struct error error;
+    const char *const argv[] = {program, "--config", cli_settings_file(), "backup", "run", ARCHIVE_NEWEST, NULL};
+    const struct subprocess listing = {.argv = argv,
+                                       .output = STREAM_KEPT,
+                                       .errors = STREAM_KEPT,
+                                       .kept = output,
+                                       .kept_size = sizeof output,
+                                       .keeps_end = true,
+                                       .deadline_ms = ARCHIVE_MS,
+                                       .is_bound = true};
+    fflush(stdout);
+    if (!has_backups(own) ||
+        (companion_find_ttorch(program, sizeof program, &error) == OK && subprocess_run(&listing, &error) == 0))
+        return;
+    const char *why = *output != '\0' ? output : error.text;
+    fprintf(
+        stderr,
+        "warning: could not read the archive from this host: %.*s\n"
+        "hint: Repair that first if you can. Otherwise the recovery can lose the commits that only the archive has.\n",
+        (int)strcspn(why, "\n"), why);
+}
+
+void recover_report_replay(const struct cluster_status *own, json_t *result, bool as_json) {
+    json_t *replay = json_object_get(own->json, "archive_replay");
+    char size[TEXT_MAX];
+    if (replay == NULL)
+        return;
+    json_object_set(result, "archive_replay", replay);
+    if (!as_json)
+        printf("%s replayed %s of WAL from the archive.\n", own->primary,
+               text_bytes((uint64_t)number_of(replay, "bytes"), size));
+    fflush(stdout);
+    if (flag_of(replay, "partial"))
+        fputs("warning: the archive may have commits that were not replayed\n"
+              "hint: For the reason, run \"ttorch history\".\n",
+              stderr);
 }
 
 /* ---- the plan ---- */
@@ -245,6 +305,7 @@ static int carry_out(const struct client *client, const json_t *recovery, const 
     uint64_t after_ms = msec_between(follower.began, time_now());
     json_auto_t *result = json_pack("{s:O, s:s, s:I, s:I}", "plan", plan, "primary", own->primary, "epoch",
                                     (json_int_t)own->epoch, "after_ms", (json_int_t)after_ms);
+    recover_report_replay(own, result, options->json);
     if (!options->json)
         printf("%s is the primary since epoch %lld, after %s.\n", own->primary, (long long)own->epoch,
                text_duration(after_ms, duration));
@@ -261,6 +322,7 @@ int recover_site(const struct client *client, const struct recover_options *opti
         return cli_failed(&error);
     if (!options->json)
         print_plan(stdout, own);
+    recover_try_archive(own);
     if (options->dry_run && options->json) {
         json_auto_t *result = json_pack("{s:O}", "plan", json_object_get(recovery_of(own), "plan"));
         cli_print_json(result);

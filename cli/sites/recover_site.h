@@ -14,3 +14,8 @@ struct recover_options {
 int recover_site(const struct client *client, const struct recover_options *options);
 /* What a cluster without a primary waits for. `own` may be NULL. */
 const char *recover_find_delay(const struct cluster_status *own);
+/* For the plan: warns on stderr if this host cannot read the archive. It waits for at most 10 s. */
+void recover_try_archive(const struct cluster_status *own);
+/* Adds the result of the archive's replay to `result`, and prints it unless `as_json`. Warns of WAL that was left out.
+ */
+void recover_report_replay(const struct cluster_status *own, json_t *result, bool as_json);

@@ -1,4 +1,5 @@
 """`ttorch recover` replays the archive's continuation of the survivor's WAL, and no WAL of a copy."""
+import concurrent.futures
 import os
 import signal
 import types
@@ -34,15 +35,19 @@ def archive_row(primary, number):
     archive_all(primary.cluster, primary)
 
 
-def recover(cluster, survivors):
-    """Loses all other members. Returns the new primary, and what its history says of the archive."""
+def lose_others(cluster, survivors):
     for member in cluster.members:
         if member not in survivors:
             member.kill_everything()
     for member in survivors:
         member.start()
     cluster.wait(lambda: survivors[0].ttorch("recover", "--dry-run", check=False).returncode == 0, 60, "the majority is missed")
-    survivors[0].ttorch("recover", "--yes", timeout=120)
+
+
+def recover(cluster, survivors):
+    """Loses all other members. Returns the new primary, and what its history says of the archive."""
+    lose_others(cluster, survivors)
+    assert "of WAL from the archive." in survivors[0].ttorch("recover", "--yes", timeout=120)
     primary = cluster[survivors[0].status()["primary"]]
     notes = cluster.wait(lambda: [row["reason"] for row in primary.get("/v1/history")["history"] if "from the archive" in row["reason"]],
                          20, "the history names the archive")
@@ -124,3 +129,23 @@ def test_a_survivor_whose_wal_has_diverged(make_cluster):
     archive_row(cluster.wait_new_primary(survivor, 40), 3)
     _, note = recover(cluster, [survivor])
     assert rows(survivor) == [1, 2] and "replayed no WAL" in note and "forks off earlier" in note, note
+
+
+def test_an_archive_that_cannot_be_read(make_cluster):
+    """The listing succeeds at a later try. The last segment never does."""
+    cluster = make_cluster(2, witness=True, postgresql=ARCHIVING).bootstrap()
+    old, (survivor,), archive = back_up(cluster), cluster.standbys(), cluster.directory / "repository/archive"
+    survivor.stop()
+    archive_row(old, 2)
+    archive_row(old, 3)
+    lose_others(cluster, [survivor])
+    assert "archive" not in survivor.ttorch("recover", "--dry-run", check=False).stderr
+    max(archive.glob("*/*/*/*.lz4")).chmod(0)
+    archive.chmod(0)
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        recovery = pool.submit(survivor.ttorch, "recover", "--yes", timeout=120, check=False)
+        cluster.wait(lambda: "trying the archive again" in str(survivor.status()), 60, "the first read has failed")
+        archive.chmod(0o750)
+    done = recovery.result()
+    assert done.returncode == 0 and rows(survivor) == [1, 2] and "MB of WAL from the archive" in done.stdout, done
+    assert "could not read the archive from this host" in done.stderr and "commits that were not replayed" in done.stderr, done
