@@ -52,12 +52,14 @@ bool merge_hear(struct merge *merge, const Routes *news) {
 
 static bool is_fresh(const struct news *news) { return news->number != 0 && news->routes.fresh; }
 
-/* `ttorch recover` raises the epoch, so this also orders a cluster and the one that it was recovered from. */
 /* An operator has taken a `ttorch recover` back: `kept` continues, although `recovered` has the greater epoch. */
 static bool overrules(const Routes *kept, const Routes *recovered) {
-    return kept->replaced_cluster_id == recovered->cluster_id && kept->line > recovered->line;
+    bool are_related = kept->replaced_cluster_id == recovered->cluster_id ||
+                       (recovered->replaced_cluster_id == kept->cluster_id && recovered->line != 0);
+    return are_related && kept->line > recovered->line;
 }
 
+/* `ttorch recover` raises the epoch, so this also orders a cluster and the one that it was recovered from. */
 static bool is_older(const Routes *a, const Routes *b) {
     if (overrules(a, b) || overrules(b, a))
         return overrules(b, a);
