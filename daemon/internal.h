@@ -129,6 +129,7 @@ struct daemon {
         struct first_listing {
             struct child *child;
             bool has_begun;
+            nsec again_at; /* after a failure */
             uint32_t timeline;
         } listing;
         bool is_mixed; /* the last check has found other WAL under the names of the cluster's */

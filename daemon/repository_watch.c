@@ -15,7 +15,9 @@
 #define EVERY       msec(300000)
 #define AGAIN       msec(5000) /* after a failure, which keeps a switchover from this member */
 #define DEADLINE_MS 60000      /* a share of a site that is cut off can hang */
-#define LISTING_MS  5000       /* a cluster that starts waits for the listing */
+#define LIST_AGAIN  msec(1000) /* a share can be mounted after the start of ttorchd */
+#define LIST_UNTIL  msec(60000)
+#define LISTING_MS  5000 /* a cluster that starts waits for the listing */
 
 /* The trial looks for the last backup, which tells the cluster's repository from another one at the same path. */
 static bool is_wanted(const struct core *core) {
@@ -64,9 +66,11 @@ static void on_listing_line(void *user, const char *line) {
 
 static void on_listed(void *user, const struct child_result *result) {
     struct error error;
-    (void)user;
-    if (child_succeeded(result, &error) != OK)
-        log_warning("could not list the timelines of the archive: %s", error.text);
+    struct first_listing *listing = user;
+    if (child_succeeded(result, &error) == OK)
+        return;
+    log_warning("could not list the timelines of the archive: %s", error.text);
+    listing->again_at = time_now() + LIST_AGAIN;
 }
 
 static void start_listing(struct daemon *daemon, struct first_listing *listing) {
@@ -76,6 +80,7 @@ static void start_listing(struct daemon *daemon, struct first_listing *listing) 
     const struct child_config child = {
         .argv = argv, .deadline_ms = LISTING_MS, .line = on_listing_line, .ended = on_listed, .user = listing};
     listing->has_begun = true;
+    listing->again_at = 0;
     if (!file_exists(STR_FORMAT("%s/pgbackrest.conf", daemon->config->data_directory)))
         return;
     if (companion_find_ttorch(program, sizeof program, &error) != OK ||
@@ -85,7 +90,8 @@ static void start_listing(struct daemon *daemon, struct first_listing *listing) 
 
 static void add_problems(const struct daemon *daemon, struct problems *problems) {
     if (daemon->backup.is_mixed && core_is_primary(&daemon->core))
-        problem_add(problems, "archive_mixed", PROBLEM_CRITICAL, "run \"ttorch backup enable\" with a new --stanza",
+        problem_add(problems, "archive_mixed", PROBLEM_CRITICAL,
+                    "run \"ttorch backup enable\" with a new --stanza, and your --repository and --settings",
                     "the archive has other WAL under this cluster's names, as after a revert to snapshots, so "
                     "archiving and restores can fail");
     const char *failure = daemon->backup.watch.failure.text;
@@ -97,9 +103,12 @@ static void add_problems(const struct daemon *daemon, struct problems *problems)
 
 void repository_watch_add_facts(struct daemon *daemon, struct facts *facts) {
     struct first_listing *listing = &daemon->backup.listing;
-    if (!listing->has_begun && !daemon->ending)
+    const struct core *core = &daemon->core;
+    if (facts->server == SERVER_PRIMARY || facts->streaming || time_now() > core->started_at + LIST_UNTIL)
+        listing->again_at = 0;
+    if ((!listing->has_begun || (listing->again_at != 0 && time_now() >= listing->again_at)) && !daemon->ending)
         start_listing(daemon, listing);
-    facts->lists_archive = listing->child != NULL;
+    facts->lists_archive = listing->child != NULL || listing->again_at != 0;
     facts->archive_timeline = listing->timeline;
     add_problems(daemon, &facts->problems);
 }

@@ -21,6 +21,7 @@
 
 #define DIRECTORY_NAME  16 /* the archive has a directory for the segments whose names begin alike */
 #define POSITION_OFFSET 8  /* in the header of a page */
+#define READS_MAX       3  /* one failed read does not show that a segment is damaged */
 #define PUSHES_MAX      3
 
 struct filling {
@@ -116,8 +117,9 @@ static status push_copy(const struct filling *filling, const char *copy, struct 
     if (hash_segment(copy, filling->segment_size, checksum, error) != OK)
         return FAILED;
     status pushed = backups_run(filling->lineage->backups, "archive-push", options, error);
-    if (reads_back(filling, copy, checksum))
-        return OK;
+    for (unsigned reads = 0; reads < READS_MAX; reads++)
+        if (reads_back(filling, copy, checksum))
+            return OK;
     if (remove_archived(filling->lineage, name, checksum, error) != OK || pushed != OK)
         return FAILED;
     return error_set(error, "could not read segment %s back", name);

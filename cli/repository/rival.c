@@ -7,6 +7,7 @@
 #include "base/file.h"
 #include "base/str.h"
 #include "cli/common/text.h"
+#include "cli/repository/versions.h"
 #include "model/restore.h"
 
 #define USUAL_SEGMENT  (16 << 20)
@@ -162,9 +163,14 @@ bool rival_has_taken_names(const struct lineage *lineage, const struct client *c
     auto_status *own = NULL;
     struct error error;
     char name[SEGMENT_NAME_MAX];
-    if (size == 0 || lineage->is_foreign || lineage->is_former || find_end(&place, lineage, timeline, &error) != OK ||
+    if (lineage->is_foreign && !lineage->is_former) /* the hosts went back behind a major upgrade */
+        return status_get(client, &own, &error) == OK && own->fresh && !versions_await_backup(own);
+    if (size == 0 || lineage->is_former || find_end(&place, lineage, timeline, &error) != OK ||
         status_get(client, &own, &error) != OK || own->timeline != timeline)
         return false;
+    /* The cluster has gone back behind a restore or a recovery. A new cluster would restore that timeline. */
+    if (archive_index_find_wal_below(&lineage->index, UINT32_MAX) >= own->newest_timeline + TIMELINES_FREE)
+        return true;
     archive_name_segment(timelines_find(&lineage->line, archived + size - 1), archived, size, name);
     if (file_exists(
             STR_FORMAT("%s/pg_wal/archive_status/%s.ready", backups->config->postgresql.data_directory, name)) &&

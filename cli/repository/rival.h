@@ -17,5 +17,5 @@ uint32_t rival_find_timeline(const json_t *info);
 status rival_list(const struct lineage *lineage, const struct backup_set *sets, unsigned count,
                   char ret_timelines[static RIVAL_LIST_MAX], struct error *error) must_check;
 /* On the primary, which has archived its WAL up to `archived`: whether the archive has other WAL under names that this
- * server has yet to archive. False also if that cannot be told. */
+ * server has yet to archive, or of a history that the cluster has forgotten. False also if that cannot be told. */
 bool rival_has_taken_names(const struct lineage *lineage, const struct client *client, uint64_t archived);

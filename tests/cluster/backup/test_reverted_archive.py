@@ -48,11 +48,23 @@ def test_a_repository_that_hangs_at_the_start(make_cluster):
     give(catalogue)
     revert(member)
     cluster.wait(lambda: "could not list the timelines" in member.log(), 30, "the listing is given up")
-    kept.rename(catalogue)
     cluster.wait_new_epoch(1, 40)
+    kept.rename(catalogue)
     assert member.status()["timeline"] == timeline
     cluster.wait(lambda: problems(member, "archive_mixed"), 60, "the collision is reported")
     assert "with a new --stanza" in member.ttorch("doctor", check=False).stdout
     member.ttorch("backup", "enable", "--yes", "--repository", str(cluster.directory / "repository"), "--stanza", "new", timeout=120)
     archive_row(member, 2)
     assert restored_rows(cluster, member, "--latest") == [1, 2] and not problems(member, "archive_mixed")
+
+
+def test_a_revert_behind_a_restore_is_reported(make_cluster):
+    cluster = make_cluster(1, postgresql=ARCHIVING).bootstrap()
+    member = back_up(cluster)
+    snapshot(member)
+    member.ttorch("backup", "restore", "--latest", "--yes", timeout=150)
+    archive_row(member, -1)
+    revert(member)
+    cluster.wait_new_epoch(1, 40)
+    archive_row(member, 2)
+    cluster.wait(lambda: problems(member, "archive_mixed"), 90, "the forgotten timeline is reported")
