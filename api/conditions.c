@@ -393,8 +393,11 @@ static void find_of_cluster(struct conditions *found, const struct view *view, c
     if (topology_is_paused(view->topology))
         find(found, PAUSED, "", "ttorch resume", "the cluster is paused, so there is no automatic failover");
     if (view->side.is_independent && view->side.is_exposed)
-        find(found, INDEPENDENT, "", "on each member of this copy, to end the drill: ttorch rejoin",
-             "the original cluster reaches this copy, so only sessions from \"ttorch dsn\" write here by default");
+        find(found, INDEPENDENT, "",
+             view->side.can_rejoin ? "on each member of this copy, to end the drill: ttorch rejoin"
+                                   : "restore the link to end the drill; if the original is lost for good: ttorch "
+                                     "recover --keep-this-side",
+             "the original's clients can reach this copy, so only sessions from \"ttorch dsn\" write here by default");
 }
 
 /* ---- of remote sites ---- */

@@ -69,11 +69,11 @@ static json_t *left_behind_json(const struct view *view) {
 }
 
 static json_t *side_json(const struct view_side *side) {
-    return json_pack("{s:s, s:b, s:b, s:b, s:b, s:b, s:b, s:b, s:b, s:b}", "stop",
+    return json_pack("{s:s, s:b, s:b, s:b, s:b, s:b, s:b, s:b, s:b, s:b, s:b}", "stop",
                      side->stop != NULL ? side->stop : "none", "serves", side->serves, "refused", side->is_refused,
                      "apart", side->is_apart, "diverged", side->has_diverged, "independent", side->is_independent,
-                     "can_rejoin", side->can_rejoin, "overruled", side->is_overruled, "moved", side->has_moved,
-                     "exposed", side->is_exposed);
+                     "can_rejoin", side->can_rejoin, "contested", side->is_contested, "overruled", side->is_overruled,
+                     "moved", side->has_moved, "exposed", side->is_exposed);
 }
 
 void recovery_add_status(json_t *status_json, const struct view *view) {

@@ -7,7 +7,7 @@
 #define MARK_COPY "ttorchd.copy"
 /* `ttorch recover --independent` has made this cluster, so the settings name outputs of the original one. */
 #define MARK_INDEPENDENT "ttorchd.independent"
-/* The original cluster has reached this independent copy, so the clients of the original can reach it too. */
+/* This independent copy has an address at which the clients of the original look for their primary. */
 #define MARK_EXPOSED "ttorchd.exposed"
 /* An operator has given up the data of an independent copy, and it is not replaced yet. */
 #define MARK_DRILL_DATA "ttorchd.drill-data"

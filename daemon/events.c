@@ -509,11 +509,13 @@ static status check_others(struct daemon *daemon, const struct consensus_status 
                            const struct api_request *request, struct error *error) {
     if (request->is_independent && consensus->is_apart && (consensus->replaced || consensus->last_stored != 0))
         return survey_check_alone(daemon, false, error);
+    if (request->keeps_side && consensus->is_independent && !mark_is_set(daemon->config, MARK_EXPOSED))
+        return error_set(error, "this clone cannot tell whether its original runs, so it does not replace it");
     if (request->keeps_side && (consensus->is_independent || consensus->stop == STOP_COPY))
-        return consensus->can_rejoin
+        return consensus->can_rejoin || consensus->is_refused
                    ? error_set(error, "the original cluster answers, and has a majority; nothing was changed")
                    : OK;
-    if (consensus->replaced ? !request->keeps_side : consensus->is_refused)
+    if (consensus->replaced ? consensus->is_contested && !request->keeps_side : consensus->is_refused)
         return error_set(error, "%s", consensus->waiting);
     if (!consensus->replaced && !consensus->stranded)
         return error_set(error, "a majority of the voters answers, or did so in the last seconds; nothing was changed");
@@ -567,7 +569,8 @@ static void on_recover(struct daemon *daemon, const struct api_request *request,
                  "this member has no data of the cluster; run \"ttorch recover\" on a member that has it");
     else if (ahead != NULL)
         snprintf(refused.text, sizeof refused.text, "%s has more WAL; run \"ttorch recover\" there", ahead->name);
-    else if (keep_restored_data_waiting(daemon->config, &error) != OK)
+    else if (keep_restored_data_waiting(daemon->config, &error) != OK ||
+             (request->is_independent && histories_prepare_drill(daemon, &consensus, &error) != OK))
         snprintf(refused.text, sizeof refused.text, "%s", error.text);
     if (refused.text[0] == '\0') {
         daemon->recover_asked = true;

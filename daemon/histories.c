@@ -10,6 +10,7 @@
 #include "base/str.h"
 #include "config/marks.h"
 #include "daemon/late_file.h"
+#include "daemon/sites/survey.h"
 #include "daemon/stop.h"
 #include "model/backup_access.h"
 #include "model/sites/followers.h"
@@ -134,6 +135,11 @@ status histories_note_independence(const struct daemon *daemon, struct error *er
     return mark_set(daemon->config, MARK_INDEPENDENT, now.is_independent, error);
 }
 
+status histories_prepare_drill(struct daemon *daemon, const struct consensus_status *now, struct error *error) {
+    bool is_drill = survey_plan(daemon) != NULL && !daemon->has_moved && now->stop != STOP_COPY;
+    return mark_set(daemon->config, MARK_EXPOSED, is_drill, error);
+}
+
 bool histories_follow_drill(struct daemon *daemon) {
     struct core *core = &daemon->core;
     struct consensus_status now;
@@ -142,13 +148,15 @@ bool histories_follow_drill(struct daemon *daemon) {
     if (core->config.has_drill_data && is_replaced && mark_set(daemon->config, MARK_DRILL_DATA, false, &error) == OK)
         core->config.has_drill_data = false;
     consensus_status(daemon->consensus, &now);
-    if (!now.is_independent || !now.can_rejoin || mark_is_set(daemon->config, MARK_EXPOSED))
+    const Member *self = topology_member(&core->topology, core->self);
+    bool follows_drill = self != NULL && !histories_is_parting(daemon) && followers_include(&core->history, self);
+    if (!now.is_independent || !(now.can_rejoin || follows_drill) || mark_is_set(daemon->config, MARK_EXPOSED))
         return false;
     if (mark_set(daemon->config, MARK_EXPOSED, true, &error) != OK) {
         log_error("could not keep the clients of the original cluster away: %s", error.text);
         return false;
     }
-    log_notice("the original cluster reaches this copy, so sessions here are now read-only by default");
+    log_notice("the original's clients can reach this copy, so sessions here are now read-only by default");
     return true;
 }
 

@@ -15,6 +15,9 @@ void histories_store_mark(const struct daemon *daemon);
 
 /* Sets or removes MARK_INDEPENDENT, as raft/ has it. Call it before any part opens that can reach production. */
 status histories_note_independence(const struct daemon *daemon, struct error *error) must_check;
+/* Before this member becomes independent: sets MARK_EXPOSED if the original's clients can list it. */
+status histories_prepare_drill(struct daemon *daemon, const struct consensus_status *now,
+                               struct error *error) must_check;
 /* Sets MARK_EXPOSED, and removes MARK_DRILL_DATA, when that is due. True: PostgreSQL's settings have changed. */
 bool histories_follow_drill(struct daemon *daemon);
 /* This copy is independent, and its replicated state is still that of the original. */

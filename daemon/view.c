@@ -69,6 +69,7 @@ static void fill_sides(struct daemon *daemon, const struct consensus_status *con
                            .serves = histories_find_primary(daemon) != 0,
                            .is_refused = consensus->is_refused,
                            .is_apart = consensus->is_apart && (daemon->core.facts_known || daemon->pgctl == NULL),
+                           .is_contested = consensus->is_contested,
                            .can_rejoin = consensus->can_rejoin,
                            .is_overruled = consensus->is_overruled,
                            .has_moved = daemon->has_moved,

@@ -1235,7 +1235,7 @@ components:
         side:
           type: object
           description: "what this member knows of other histories and copies of its cluster"
-          required: [stop, serves, refused, apart, diverged, independent, can_rejoin, overruled, moved, exposed]
+          required: [stop, serves, refused, apart, diverged, independent, can_rejoin, contested, overruled, moved, exposed]
           properties:
             stop:
               type: string
@@ -1248,8 +1248,9 @@ components:
             independent: {type: boolean, description: "ttorch recover --independent has made its cluster"}
             can_rejoin: {type: boolean, description: "a member of another side answers, and has a majority there"}
             overruled: {type: boolean, description: "an operator has kept that side against this one"}
+            contested: {type: boolean, description: "it has stopped, and ttorch recover needs --keep-this-side"}
             moved: {type: boolean, description: "the cluster knows this member at another address"}
-            exposed: {type: boolean, description: "the original has reached this independent copy, so sessions are read-only by default"}
+            exposed: {type: boolean, description: "the original's clients can reach this independent copy, so sessions are read-only by default"}
         left_behind:
           type: array
           description: "the members that have not rejoined since ttorch recover"

@@ -22,10 +22,14 @@ struct view_member {
     int64_t behind_ms;      /* of a standby: how old is what its readers see; LAG_UNKNOWN if nobody can tell */
 };
 
+/* With these, a session can write to an independent copy that is read-only by default. */
+#define OPTIONS_OF_COPY "-cdefault_transaction_read_only=off"
+
 /* What this member knows of other histories and copies of its cluster: see `side` in docs/openapi.yaml. */
 struct view_side {
     const char *stop; /* NULL = it has not stopped */
-    bool serves, is_refused, is_apart, has_diverged, is_independent, can_rejoin, is_overruled, has_moved, is_exposed;
+    bool serves, is_refused, is_apart, has_diverged, is_independent, can_rejoin, is_contested, is_overruled, has_moved,
+        is_exposed;
     uint32_t line;         /* see model/sites/histories.h */
     uint64_t overruled_id; /* of the cluster against which an operator has kept this one */
 };

@@ -379,6 +379,7 @@ static status refusal_received(struct connection *connection, const struct frame
         return error_set(error, "malformed refusal");
     text_clean(refused.reason);
     peer->refused = true;
+    peer->was_dialled = connection->outbound;
     snprintf(peer->refusal, sizeof peer->refusal, "%.*s", (int)sizeof peer->refusal - 1, refused.reason);
     peer->retry_at = time_now() + msec(RECONNECT_REFUSED_MS);
     peers->hooks->refused(peers->hooks_user, peer, &refused);

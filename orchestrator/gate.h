@@ -62,7 +62,7 @@ struct ruling gate_judge(const struct core *core, struct bid bid);
 
 /* The request of an operator who accepts that this failover loses something; NULL if there is none. */
 const Intent *gate_accepted_failover(const struct core *core);
-/* The member has answered the standing seal: its position is final. Its WAL may be doubted. */
+/* The member has answered the current seal: its position is final. Its WAL may be doubted. */
 bool gate_has_answer(const struct core *core, uint32_t skipped, uint32_t member);
 /* How far the WAL is known to be the cluster's history; lsn 0 = not at all. */
 Position gate_known_end(const Observation *seen);

@@ -98,10 +98,13 @@ void setback_watch_own_wal(struct core *core, struct actions *actions) {
 
 bool setback_is_whole(const struct core *core, Position base) {
     const Epoch *last = topology_epoch(&core->topology, core->topology.epoch);
-    if (last == NULL || last->timeline != base.timeline || !gate_has_answer(core, 0, last->primary.member))
+    if (last == NULL || last->timeline != base.timeline)
         return false;
+    if (gate_primary_went_back(core))
+        return gate_accepted_failover(core) == NULL;
     const Observation *seen = core_observation(core, last->primary.member);
-    return !seen->doubted && seen->data_id == last->primary.data_id && position_compare(seen->position, base) == 0;
+    return gate_has_answer(core, 0, last->primary.member) && !seen->doubted && seen->data_id == last->primary.data_id &&
+           position_compare(seen->position, base) == 0;
 }
 
 bool setback_keeps_wal(struct core *core, Position left_at) {

@@ -473,6 +473,9 @@ struct next_op standby_op_while_down(struct core *core) {
         core->standby.is_recloned = core->facts.copy.is_asked;
     }
     follow_reclone_job(core);
+    if (keeps_delay(core) && standby->comparison.epoch == topology->epoch && standby->comparison.within == WITHIN_NO &&
+        setback_keeps_wal(core, standby->comparison.left_at))
+        return no_op();
     if (keeps_delay(core) && core->facts.data != DATA_EMPTY)
         return delay_op_while_down(core, proof_is_open(core));
     if (standby->clone.timeline != 0 && !core_is_primary(core) && !discard_must_answer(core))

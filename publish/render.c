@@ -10,6 +10,7 @@
 #include "config/client_tls.h"
 #include "config/client_url.h"
 #include "config/router/forms.h"
+#include "model/sites/followers.h"
 #include "model/takeover.h"
 #include "publish/json.h"
 
@@ -26,11 +27,17 @@ struct hosts hosts_one(const Member *member) {
     return hosts;
 }
 
+/* The clients of an independent copy must not reach its original, nor the other way round. */
+static bool takes_clients(const struct view *view, const Member *member) {
+    return !member->witness && !view->members[member_place(member->id)].is_independent &&
+           !(view->side.is_independent && member_is_left_behind(member));
+}
+
 struct hosts hosts_all(const struct view *view) {
     const Member *primary = view_open_primary(view);
     struct hosts hosts = hosts_one(primary);
     for (unsigned i = 0; i < view->topology->members_count; i++)
-        if (&view->topology->members[i] != primary && !view->topology->members[i].witness &&
+        if (&view->topology->members[i] != primary && takes_clients(view, &view->topology->members[i]) &&
             view->topology->members[i].delay_s == 0)
             add(&hosts, &view->topology->members[i]);
     return hosts;
@@ -118,6 +125,8 @@ static void each_parameter(const struct render_input *input, const struct hosts 
         print(out, "target_session_attrs", sessions[session]);
     if (session != SESSION_WRITE && hosts->count > 1 && libpq >= 16)
         print(out, "load_balance_hosts", "random");
+    if (input->view->side.is_independent)
+        print(out, "options", OPTIONS_OF_COPY);
     url_print_pairs(out, input->config->publish.options, print);
 }
 
@@ -126,7 +135,7 @@ static void each_parameter(const struct render_input *input, const struct hosts 
 /* Returns false unless the operator wants this member's forms to name a router on this host. */
 static bool find_router(const struct render_input *input, struct router_forms *ret_forms) {
     const struct config *config = input->config;
-    if (config->publish.router_port == 0)
+    if (config->publish.router_port == 0 || input->view->side.is_independent) /* it would lead to the original */
         return false;
     *ret_forms = (struct router_forms){.address = "127.0.0.1",
                                        .port = config->publish.router_port,
@@ -226,6 +235,8 @@ void print_jdbc_url(FILE *out, const struct render_input *input, const struct ho
     fprintf(out, "?%s", sessions[session]);
     if (input->config->publish.user[0] != '\0')
         url_print_parameter(out, "user", input->config->publish.user);
+    if (input->view->side.is_independent)
+        url_print_parameter(out, "options", OPTIONS_OF_COPY);
     url_print_pairs(out, input->config->publish.options, url_print_jdbc_parameter);
 }
 
@@ -285,7 +296,7 @@ struct hosts hosts_of_read_url(const struct render_input *input) {
     if (hosts.count == 0)
         return hosts_all_for_readers(view);
     for (unsigned i = 0; i < view->topology->members_count && hosts_standbys(view).count == 0; i++)
-        if (&view->topology->members[i] != view_primary(view) && !view->topology->members[i].witness &&
+        if (&view->topology->members[i] != view_primary(view) && takes_clients(view, &view->topology->members[i]) &&
             !shows_old_data(view, &view->topology->members[i]) &&
             !view_sorts_otherwise(view, &view->topology->members[i]))
             add(&hosts, &view->topology->members[i]);

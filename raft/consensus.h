@@ -203,6 +203,7 @@ struct consensus_status {
     enum consensus_stop stop;
     bool is_refused;   /* a majority answers, and does not let this member in */
     bool can_rejoin;   /* a member that this one is not connected with answers, and has a majority */
+    bool is_contested; /* it has stopped, and continuing could stop a side that serves clients */
     bool is_overruled; /* an operator has kept that member's cluster against this one */
     bool is_apart;     /* it takes no part in a cluster with other members */
     bool has_diverged; /* a member has another history, and neither side chooses a primary */

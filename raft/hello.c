@@ -249,6 +249,7 @@ void hello_refused(struct consensus *consensus, struct member *member, const Pee
                                         consensus_self(consensus)->name, member->name));
     member->disowns =
         code == REFUSED_STALE || code == REFUSED_REVERTED || code == REFUSED_REPLACED || code == REFUSED_RIVAL;
+    member->met.has_our_twin = code == REFUSED_COPY;
     member->is_rival = code == REFUSED_RIVAL;
     member->lacks_us = code == REFUSED_UNKNOWN;
     member->outdates = code == REFUSED_OUTDATED;

@@ -49,6 +49,7 @@ struct meeting {
     uint64_t own_index; /* of our mark at that time */
     bool has_majority, is_independent, has_stopped_apart;
     bool is_original;              /* it has a majority in the cluster of which ours is an independent copy */
+    bool has_our_twin;             /* it is connected with another host of our name */
     bool has_overruled;            /* an operator has kept its cluster against ours */
     bool has_diverged, must_yield; /* it runs with another history; and ours continues */
     uint64_t caller_start_id;      /* of a second host with its name */

@@ -53,6 +53,7 @@ static void note_other_side(struct side *side, const PeerIdentity *theirs) {
     side->other_id = theirs->cluster_id;
     side->other_line = theirs->line;
     side->other_mark = (struct consensus_mark){theirs->mark_index, theirs->mark_digest};
+    side->other_had_majority = theirs->has_majority;
     side->has_forked |= theirs->has_forked;
 }
 
@@ -83,6 +84,10 @@ static void take_line(struct side *side, struct identity *identity, const PeerId
 static void hear_while_stopped(struct consensus *consensus, const struct member *member, const PeerIdentity *theirs) {
     struct identity *own = &consensus->stopped_identity;
     struct error error;
+    if (theirs->cluster_id == consensus->side.other_id && theirs->has_majority && !consensus->side.other_had_majority) {
+        consensus->side.other_had_majority = true;
+        store_side(consensus);
+    }
     if (theirs->line <= consensus->side.other_line || theirs->line <= own->line || consensus_is_silent(consensus))
         return;
     if (theirs->cluster_id != own->cluster_id || consensus->side.stop != STOP_REPLACED) {
@@ -161,6 +166,7 @@ status meeting_compare(struct consensus *consensus, struct member *member, const
                        bool says_diverged, struct refusal *refusal) {
     struct identity *own = &consensus->identity;
     note_answer(consensus, &member->met, theirs);
+    member->met.is_original &= !member->peer->was_dialled; /* a clone at a new address is never called */
     if (meeting_is_related(consensus, theirs) && consensus->is_replaced && !member->observer)
         hear_while_stopped(consensus, member, theirs);
     if (!meeting_is_related(consensus, theirs) || !theirs->compares || consensus->damage[0] != '\0')
@@ -221,7 +227,7 @@ static bool keeps_majority(const struct meeting *met) {
 
 const struct member *meeting_find_other_majority(const struct consensus *consensus) {
     EACH_OTHER(consensus) {
-        if (!at->peer->up && is_recent(at->met.at, ANSWER_AGE) &&
+        if (!at->peer->up && is_recent(at->met.at, ANSWER_AGE) && !at->met.has_our_twin &&
             (consensus->side.copied_from != 0 ? at->met.is_original : keeps_majority(&at->met)))
             return at;
     }

@@ -162,6 +162,8 @@ void recover_describe(const struct consensus *consensus, struct consensus_status
     size_t size = sizeof status_now->waiting;
     status_now->stop = consensus->side.stop;
     status_now->is_refused = refusing != NULL;
+    status_now->is_contested = consensus->is_replaced && (consensus->side.stop != STOP_REPLACED || refusing != NULL ||
+                                                          consensus->side.other_had_majority);
     status_now->can_rejoin = other_side != NULL;
     status_now->is_overruled = other_side != NULL && other_side->met.has_overruled;
     status_now->has_diverged = diverged != NULL;
@@ -194,7 +196,11 @@ const char *recover_find_remedy(const struct consensus *consensus) {
                           "\"ttorch recover --keep-this-side\"",
         [STOP_COPY] =
             "to use it as a cluster of its own, run \"ttorch recover --independent\"; to make it the member, "
-            "stop the other host, and run \"ttorch rejoin\" (as the only voter: \"ttorch recover --keep-this-side\")"};
+            "stop the other host, and run \"ttorch rejoin\" (without a majority: \"ttorch recover --keep-this-side\")"};
+    if (consensus->side.stop == STOP_COPY && consensus_is_observer(consensus))
+        return "an observer cannot become a primary, so clone a full member for a test";
+    if (consensus->side.stop == STOP_DIVERGED && consensus_is_observer(consensus))
+        return "copy its data directory if you need its rows, and run \"ttorch rejoin\"";
     if (consensus->side.stop == STOP_DIVERGED && meeting_find_other_majority(consensus) == NULL)
         return "if the others have no majority, run \"ttorch recover\" on the member with the later data, and then "
                "\"ttorch "

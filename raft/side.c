@@ -10,7 +10,18 @@
 #define SIDE_FILE "%s/side"
 
 status side_read(struct side *ret_side, const char *directory, struct error *error) {
-    enum { STOP, OTHER_ID, OTHER_LINE, OVERRULED_ID, COPIED_FROM, HAS_FORKED, OTHER_INDEX, OTHER_DIGEST, NUMBERS };
+    enum {
+        STOP,
+        OTHER_ID,
+        OTHER_LINE,
+        OVERRULED_ID,
+        COPIED_FROM,
+        HAS_FORKED,
+        OTHER_INDEX,
+        OTHER_DIGEST,
+        HAD_MAJORITY,
+        NUMBERS
+    };
     uint64_t numbers[NUMBERS] = {0};
     char *text;
     if (file_read_checked(&text, STR_FORMAT(SIDE_FILE, directory), error) != OK)
@@ -30,14 +41,16 @@ status side_read(struct side *ret_side, const char *directory, struct error *err
                               .other_mark = {numbers[OTHER_INDEX], (uint32_t)numbers[OTHER_DIGEST]},
                               .overruled_id = numbers[OVERRULED_ID],
                               .copied_from = numbers[COPIED_FROM],
+                              .other_had_majority = numbers[HAD_MAJORITY] != 0,
                               .has_forked = numbers[HAS_FORKED] != 0};
     return OK;
 }
 
 status side_write(const struct side *side, const char *directory, struct error *error) {
-    const char *text = STR_FORMAT("%x %" PRIx64 " %" PRIx32 " %" PRIx64 " %" PRIx64 " %d %" PRIx64 " %" PRIx32 "\n",
-                                  side->stop, side->other_id, side->other_line, side->overruled_id, side->copied_from,
-                                  side->has_forked, side->other_mark.index, side->other_mark.digest);
+    const char *text =
+        STR_FORMAT("%x %" PRIx64 " %" PRIx32 " %" PRIx64 " %" PRIx64 " %d %" PRIx64 " %" PRIx32 " %d\n", side->stop,
+                   side->other_id, side->other_line, side->overruled_id, side->copied_from, side->has_forked,
+                   side->other_mark.index, side->other_mark.digest, side->other_had_majority);
     return file_write_checked(STR_FORMAT(SIDE_FILE, directory), 0600, text, error);
 }
 

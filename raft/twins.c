@@ -39,6 +39,10 @@ status twins_check_caller(struct consensus *consensus, struct member *member, co
                           struct refusal *refusal) {
     struct meeting *met = &member->met;
     bool is_second = is_connected_elsewhere(member, theirs), is_related = meeting_is_related(consensus, theirs);
+    if (theirs->stop == STOP_COPY && !member->peer->was_dialled) {
+        refusal->code = is_second ? REFUSED_COPY : REFUSED_OTHERWISE;
+        return error_set(&refusal->reason, "a copy of %s calls, which has stopped", member->name);
+    }
     if (!is_second && !serves_elsewhere(consensus, member, theirs)) {
         met->caller_since = 0;
         return OK;
@@ -66,11 +70,26 @@ void twins_hear_verdict(struct consensus *consensus, const struct member *member
                                 consensus_self(consensus)->name, member->name));
 }
 
+/* After the only voter has moved, its old host can be switched on by mistake. The other members stop that one. */
+static bool is_followed(const struct consensus *consensus) {
+    for (unsigned i = 0; i < consensus->members_count; i++)
+        if (i != consensus->self && consensus->members[i].peer->up)
+            return engine_leads(consensus) && engine_voters(consensus) == 1 && meeting_find_primary(consensus) != 0;
+    return false;
+}
+
+static bool is_original(const struct consensus *consensus, const PeerIdentity *theirs) {
+    if (theirs->raft_id != consensus->identity.raft_id || !meeting_is_related(consensus, theirs))
+        return false;
+    if (theirs->address == twins_digest_address(consensus_self(consensus)))
+        return true; /* our own name leads to it */
+    return theirs->has_majority && (theirs->primary_id != 0 || !is_followed(consensus));
+}
+
 void twins_hear_twin(struct consensus *consensus, const PeerIdentity *theirs) {
     if (theirs->run_id == consensus->identity.run_id) /* the address leads to this host */
         peers_call_twin(consensus->peers, NULL);
-    else if (theirs->raft_id == consensus->identity.raft_id && meeting_is_related(consensus, theirs) &&
-             theirs->has_majority)
+    else if (is_original(consensus, theirs))
         meeting_stop(consensus, STOP_COPY, theirs,
                      STR_FORMAT("this host is a copy: another host runs as %s, at the address that the cluster knows",
                                 consensus_self(consensus)->name));

@@ -2,9 +2,6 @@
 #pragma once
 #include "cli/common/cluster_status.h"
 
-/* An independent copy is read-only by default once the clients of its original can reach it. */
-#define DSN_OPTIONS_OF_COPY "-cdefault_transaction_read_only=off"
-
 struct dsn {
     const char *session;         /* target_session_attrs */
     const char *database, *user; /* NULL: not in the string */

@@ -15,10 +15,10 @@
 #include "base/str.h"
 #include "cli/common/cli.h"
 #include "cli/common/text.h"
-#include "cli/connect/dsn.h"
 #include "cli/router_host/local.h"
 #include "config/client_tls.h"
 #include "config/config.h"
+#include "model/view.h"
 
 static struct {
     const char *command, *database, *member, *user;
@@ -159,7 +159,7 @@ static status make_command(struct command_line *line, bool standby, struct error
         export_tls_options(cluster->tls_options);
     }
     if (flag_of(cluster->side, "independent"))
-        setenv("PGOPTIONS", DSN_OPTIONS_OF_COPY, 1);
+        setenv("PGOPTIONS", OPTIONS_OF_COPY, 1);
     if (local && geteuid() == 0 && line->user[0] != '\0' && become_user(line->user, error) == FAILED)
         return FAILED;
     fill_database(line, "postgres");

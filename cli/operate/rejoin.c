@@ -1,6 +1,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/str.h"
 #include "cli/common/ask.h"
 #include "cli/common/text.h"
 #include "cli/sites/rejoin_site.h"
@@ -17,7 +18,7 @@ static struct {
 /* It runs with a history of its own, or has stopped with one. */
 static bool gives_history_up(const struct cluster_status *own) {
     if (own->raft_log_lost)
-        return strcmp(text_of(own->side, "stop"), "diverged") == 0 || flag_of(own->side, "overruled");
+        return STR_IS_ONE_OF(text_of(own->side, "stop"), "diverged", "copy") || flag_of(own->side, "overruled");
     return flag_of(own->side, "diverged") || (flag_of(own->side, "independent") && !own->file_damaged);
 }
 
@@ -154,6 +155,17 @@ static bool has_side_to_join(const struct client *client) {
     return false;
 }
 
+static const char *advise_without_side(const struct cluster_status *own) {
+    if (strcmp(text_of(own->side, "stop"), "copy") == 0)
+        return "First stop the other host that runs under this name. If the old cluster is off for good, run \"ttorch "
+               "recover --keep-this-side\" on one host.";
+    if (flag_of(own->side, "independent") && !flag_of(own->side, "exposed"))
+        return "The original does not call this host. Restore the link, or discard this clone.";
+    if (flag_of(own->side, "independent"))
+        return "Restore the link. If the original is lost for good, run \"ttorch recover --keep-this-side\".";
+    return "First run \"ttorch recover\" on the member whose data you keep.";
+}
+
 static int run(void) {
     struct client client;
     if (given.json && !given.yes && !given.dry_run)
@@ -164,11 +176,8 @@ static int run(void) {
     if (!own->raft_log_lost && !own->file_damaged && !rejoin_site_is_due(own) && !gives_history_up(own))
         return rejoin_site_refuse(own);
     if (gives_history_up(own) && !has_side_to_join(&client))
-        return cli_fail(
-            flag_of(own->side, "independent")
-                ? "Restore the link. If the original is lost for good, run \"ttorch recover --keep-this-side\"."
-                : "First run \"ttorch recover\" on the member whose data you keep.",
-            "no other side answers with a majority that %s could join; nothing was changed", own->self);
+        return cli_fail(advise_without_side(own), "no majority answers that could accept %s; nothing was changed",
+                        own->self);
     json_auto_t *result = json_pack("{s:s, s:b}", "member", own->self, "whole_site", rejoin_site_is_due(own));
     if (!given.json && (given.dry_run || !given.yes))
         print_plan(own);

@@ -1,10 +1,14 @@
 #include "cli/sites/recover_side.h"
 
+#include <netdb.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "cli/common/text.h"
 #include "cli/sites/following.h"
+#include "config/config.h"
 
 #define CUT_WAIT_S 15 /* ttorchd takes a majority for lost after 10 s */
 
@@ -94,7 +98,7 @@ int recover_stopped_side(const struct client *client, const struct cluster_statu
     if (!(flag_of(own->json, "replaced") || flag_of(own->side, "independent")) || own->side == NULL)
         return cli_fail("Run this command on a member of the side that has stopped.",
                         "%s has not stopped for another side; nothing was changed", own->self);
-    if (!options->keep_this_side)
+    if (flag_of(own->side, "contested") && !options->keep_this_side)
         return cli_fail("", "%s", own->waiting);
     if (!options->json)
         print_return(own);
@@ -107,8 +111,32 @@ static void print_independence(const struct cluster_status *own) {
            "The original cluster does not stop for it. The copy does not write to the repository of the backups, "
            "serves no\n"
            "routers, changes no DNS records or poolers, runs no hook or subscription, and sends no alerts.\n"
-           "Once the original reaches it, only sessions from \"ttorch dsn\" write there by default.\n",
+           "If the original's clients can list its hosts, only sessions from \"ttorch dsn\" write there by default.\n",
            own->self, has_sites ? " The members of its site that answer follow it." : "");
+}
+
+static bool leads_here(const char *host) {
+    struct addrinfo *found = NULL;
+    bool is_own = getaddrinfo(host, NULL, &(struct addrinfo){.ai_socktype = SOCK_STREAM}, &found) != 0;
+    for (const struct addrinfo *at = found; at != NULL && !is_own; at = at->ai_next) {
+        int fd = socket(at->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
+        is_own = fd >= 0 && bind(fd, at->ai_addr, at->ai_addrlen) == 0;
+        if (fd >= 0)
+            close(fd);
+    }
+    if (found != NULL)
+        freeaddrinfo(found);
+    return is_own;
+}
+
+/* The settings file gives this member's PostgreSQL a name that leads to another host. */
+static bool has_foreign_address(void) {
+    struct config *own = calloc(1, sizeof *own);
+    bool is_foreign = own != NULL && cli_can_read_settings() &&
+                      config_load_for_client(own, cli_settings_file(), cli_print_complaint, NULL) == OK &&
+                      !leads_here(own->members[own->self].postgres_host);
+    free(own);
+    return is_foreign;
 }
 
 int recover_independently(const struct client *client, const struct recover_options *options) {
@@ -117,8 +145,15 @@ int recover_independently(const struct client *client, const struct recover_opti
     while (follow_next(&follower, &own)) {
         if (own->side == NULL)
             return cli_fail("Restart it after the upgrade.", "this ttorchd is too old for --independent");
+        if (flag_of(json_object_get(own->json, "recovery"), "observer"))
+            return cli_fail("Use a full member, or a clone of one.", "%s is an observer, and cannot become a primary",
+                            own->self);
         if (flag_of(own->side, "independent"))
             return cli_fail("", "%s already belongs to an independent copy; nothing was changed", own->self);
+        if (strcmp(text_of(own->side, "stop"), "copy") == 0 && !flag_of(own->side, "moved") && has_foreign_address())
+            return cli_fail("Give it its own peer and postgres addresses in ttorch.yaml, and restart ttorchd.",
+                            "this copy of %s has the original's address, so its clients would reach the original",
+                            own->self);
         if (!flag_of(own->side, "apart"))
             continue;
         if (!options->json)

@@ -13,8 +13,12 @@ static bool has_bit(const pb_byte_t *bytes, pb_size_t size, const Member *member
 }
 
 /* A bit can outlive its member. But only the next Recover leaves a member behind, and that replaces all bits. */
+bool followers_include(const History *history, const Member *member) {
+    return has_bit(history->followers.bytes, history->followers.size, member);
+}
+
 bool followers_have(const History *history, const Member *member) {
-    return member_is_left_behind(member) && has_bit(history->followers.bytes, history->followers.size, member);
+    return member_is_left_behind(member) && followers_include(history, member);
 }
 
 void followers_add(pb_byte_t *bytes, pb_size_t *size, const Member *member) {

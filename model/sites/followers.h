@@ -6,6 +6,8 @@
 /* The member has taken part before the last `ttorch recover`, and not since. */
 bool member_is_left_behind(const Member *member);
 bool followers_have(const History *history, const Member *member);
+/* The same, also after the member has rejoined. */
+bool followers_include(const History *history, const Member *member);
 /* Adds the member to the field `followers` of a command. */
 void followers_add(pb_byte_t *bytes, pb_size_t *size, const Member *member);
 

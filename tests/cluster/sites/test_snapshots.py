@@ -44,6 +44,7 @@ def test_a_clone_cannot_stop_production_and_becomes_independent(make_cluster):
     with clone(standby) as copy:
         wait_side(copy, stop="copy")
         assert "ttorch recover --independent" in copy.ttorch("recover", "--yes", check=False).stderr
+        assert "stop the other host" in copy.ttorch("rejoin", "--yes", check=False).stderr
         copy.ttorch("recover", "--independent", "--yes", timeout=90)
         write(copy, "copy")
         segment = copy.query("SELECT pg_walfile_name(pg_switch_wal())")
@@ -51,6 +52,7 @@ def test_a_clone_cannot_stop_production_and_becomes_independent(make_cluster):
         assert not list(cluster.directory.glob(f"repository/archive/**/{segment[:8]}*"))
         assert copy.ttorch("backup", "now", check=False).returncode == 1
         assert copy.query("SHOW max_logical_replication_workers") == "0"
+        assert copy.query("SHOW default_transaction_read_only") == "off"
         standby.kill_daemon()
         write(primary, "production", reaches=[standby])
         cluster.wait_redundant(60)
@@ -127,13 +129,14 @@ def test_a_drill_leaves_production_alone(make_sites):
     write(east, "both", reaches=[west, follower])
     with cluster.silenced("east"):
         west.ttorch("recover", "--independent", "--yes", timeout=90)
-        write(west, "drill", reaches=[follower])
-        assert "rejoin" not in west.ttorch("status", check=False).stdout
+        assert west.query("SHOW default_transaction_read_only") == "on"
+        west.ttorch("psql", "-c", "INSERT INTO events VALUES ('drill')")
+        cluster.wait(lambda: rows(follower) == ["both", "drill"], 60, "m3 follows the drill")
+        cluster.wait(lambda: follower.query("SHOW default_transaction_read_only") == "on", 30, "m3 would not take writes either")
+        assert "site east" not in west.ttorch("doctor", check=False).stdout
     wait_shown(east, "it belongs to an independent copy")
     write(east, "production")
-    cluster.wait(lambda: west.query("SHOW default_transaction_read_only") == "on", 30, "production's clients skip the copy")
     assert str(east.port) not in west.ttorch("dsn")
-    west.ttorch("psql", "-c", "INSERT INTO events VALUES ('still the drill')")
     wait_side(follower, independent=True, serves=True)
     for member in follower, west:
         member.ttorch("rejoin", "--yes", timeout=90)

@@ -149,8 +149,11 @@ static void obey(struct side *side, unsigned host, enum history_verdict verdict)
 /* The first side shows that the host `b` of the second one is a copy: raft/twins.h. */
 static bool is_found_out(const struct side sides[2], unsigned a, unsigned b) {
     const struct world *world = sides[0].world;
+    bool is_followed = describe(&sides[1], b).serves && find_voters(sides[1].world) == 1u << b &&
+                       (sides[1].hosts & ~sides[1].stopped) != 1u << b;
     if (a == b)
-        return !is_observer_member(world, a) && world->leader >= 0 && connected(world, a, (unsigned)world->leader);
+        return !is_observer_member(world, a) && world->leader >= 0 && connected(world, a, (unsigned)world->leader) &&
+               (describe(&sides[0], a).serves || !is_followed);
     bool both_serve = describe(&sides[0], a).serves && describe(&sides[1], b).serves;
     return (daemon_runs(world, b) && connected(world, a, b)) || (both_serve && sides[0].line == sides[1].line);
 }

@@ -7,12 +7,14 @@
 #include <stdlib.h>
 
 #include <cmocka.h>
+#include <string.h>
 
 #include "api/health.h"
 #include "api/redundancy.h"
 #include "api/sites.h"
 #include "base/str.h"
 #include "model/takeover.h"
+#include "publish/render.h"
 
 #define END (64 << 20) /* of the primary's WAL */
 enum { M1, M2, M3, W1, W2, MEMBERS };
@@ -193,6 +195,30 @@ static void test_a_slow_link_is_one_alert(void **state) {
     assert_string_equal(loud(), "lag/w1 lag/w2 ");
 }
 
+static void test_a_copy_and_its_original_publish_only_their_own_hosts(void **state) {
+    (void)state;
+    assert_int_equal(hosts_all(&view).count, MEMBERS);
+    view.members[W1].is_independent = true;
+    assert_int_equal(hosts_all(&view).count, MEMBERS - 1);
+    topology.members[W2].raft_id = 0;
+    topology.members[W2].start_count = 1;
+    assert_int_equal(hosts_all(&view).count, MEMBERS - 1);
+    view.side.is_independent = true;
+    assert_int_equal(hosts_all(&view).count, MEMBERS - 2);
+}
+
+static void test_no_remedy_gives_a_history_up_while_both_hold(void **state) {
+    struct cure cure;
+    (void)state;
+    view.members[M3].heard = false;
+    view.members[M3].has_diverged = true;
+    assert_true(cure_member(&view, &topology.members[M3], &config, &cure));
+    assert_non_null(strstr(cure.remedy, "ttorch rejoin"));
+    view.side.has_diverged = true;
+    assert_true(cure_member(&view, &topology.members[M3], &config, &cure));
+    assert_string_equal(cure.remedy, "ttorch why");
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup(test_forecast_of_sites, begin),
@@ -203,6 +229,8 @@ int main(void) {
         cmocka_unit_test_setup(test_remote_members_neither_hide_nor_cure_local_trouble, begin),
         cmocka_unit_test_setup(test_a_primary_that_is_alone_at_its_site_is_not_degraded, begin),
         cmocka_unit_test_setup(test_a_slow_link_is_one_alert, begin),
+        cmocka_unit_test_setup(test_a_copy_and_its_original_publish_only_their_own_hosts, begin),
+        cmocka_unit_test_setup(test_no_remedy_gives_a_history_up_while_both_hold, begin),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
