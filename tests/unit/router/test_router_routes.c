@@ -198,7 +198,7 @@ static void test_routes_return_to_a_cluster_that_an_operator_has_kept(void **sta
     Routes kept = make_routes((struct told){"m1", "m1", 2, 12, .cluster_id = 1});
     (void)state;
     recovered.replaced_cluster_id = recovered.line = 1;
-    kept.replaced_cluster_id = kept.line = 2;
+    kept.line = 2; /* from a member that has rejoined, and does not name the overruled cluster */
     merge_hear(&merge, &recovered);
     pass(0);
     merge_hear(&merge, &kept);
