@@ -32,7 +32,7 @@ static void test_choices(void **state) {
         uint32_t chosen, timeline; /* 0 = nobody, not even after 20 s */
         uint32_t barred;           /* has priority 0 */
         uint32_t archived;         /* the highest timeline in the archive */
-        uint32_t listed;           /* what m3 has found there at its start */
+        uint32_t listed;           /* what the members have found there at their start */
     } rows[] = {
         {"a restored copy has archived the next timelines", .m2 = {{4, 7000}}, .m3 = {{4, 6000}}, .archived = 6,
          .chosen = 2, .timeline = 7},
@@ -70,10 +70,13 @@ static void test_choices(void **state) {
             says[id].released_seal = replicated.topology.seal_index;
             member_is_heard(id);
         }
-        says[3].archive_timeline = rows[i].listed;
         const struct answer *answers[] = {&rows[i].m1, &rows[i].m2, &rows[i].m3};
         for (uint32_t id = 1; id <= 3; id++) {
             member_gives(id, answers[id - 1]);
+            if (rows[i].listed != 0) {
+                says[id].archive_timeline = rows[i].listed;
+                member_is_heard(id);
+            }
             proposals_are_lost(); /* what was decided on a part of the answers */
         }
         time_passes(20000);
