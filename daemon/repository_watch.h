@@ -5,7 +5,7 @@
 
 /* Once a second. `has_changed`: the settings of the backups are new. */
 void repository_watch_tick(struct daemon *daemon, bool has_changed);
-/* Adds the repository's problems, and its newest timeline (orchestrator/backup.h). On every member with data, the first
+/* Adds the repository's problems, and its newest timeline (orchestrator/proof.h). On every member with data, the first
  * call begins to list the archive, before the member can answer a seal. */
 void repository_watch_add_facts(struct daemon *daemon, struct facts *facts);
 void repository_watch_close(struct daemon *daemon);

@@ -121,15 +121,6 @@ static bool drill_is_due(const struct core *core) {
            who_drills(core) == core->self && !core_observation(core, core->self)->sort_unchecked;
 }
 
-uint32_t backup_listed_timeline(const struct core *core) {
-    uint32_t newest = 0;
-    for (unsigned i = 0; i < core->topology.members_count; i++) {
-        uint32_t listed = core_observation(core, core->topology.members[i].id)->archive_timeline;
-        newest = listed > newest ? listed : newest;
-    }
-    return newest;
-}
-
 bool backup_awaits_listing(struct core *core, uint32_t chosen) {
     if (topology_epoch(&core->topology, core->topology.epoch) == NULL)
         return false; /* a recovery or a restore has asked the archive itself */
@@ -144,7 +135,7 @@ static bool lacks_backup_since_skip(const struct core *core) {
     if (topology->epochs_count < 2 || began == 0 || began >= topology->assign_index)
         return false;
     const Epoch *present = &topology->epochs[topology->epochs_count - 1];
-    uint32_t listed = backup_listed_timeline(core);
+    uint32_t listed = proof_listed_timeline(core);
     return listed > present[-1].timeline && listed + 1 == present->timeline;
 }
 

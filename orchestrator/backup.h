@@ -25,8 +25,5 @@ void backup_note_promotion(struct core *core, const struct operation_result *res
 /* This standby's WAL before the returned LSN is the cluster's, and the primary will not archive it; 0 = not known. */
 uint64_t backup_find_fill_limit(const struct core *core);
 
-/* Hosts that were reverted together have forgotten their later timelines, but the archive still has them. This is the
- * newest one that a member has found there when its ttorchd started; 0 = unknown. */
-uint32_t backup_listed_timeline(const struct core *core);
 /* The coordinator and the chosen member have both just started, and that member still lists the archive. */
 bool backup_awaits_listing(struct core *core, uint32_t chosen);

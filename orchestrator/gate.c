@@ -391,8 +391,9 @@ static enum gate_verdict judge_succession(const struct core *core, struct bid bi
         return refuse_for(ruling, gate_highest_answer(core, bid.skipped, bid.member), GATE_LACKS_WAL);
 
     /* 6. If the last primary has gone back in time, its standbys may have too. So the WAL of every member counts. */
-    bool is_behind = gate_primary_went_back(core) && position_compare(core->setback.end, ruling->known) > 0;
-    if (is_behind && accepted == NULL && !planted(WENTBACK))
+    bool is_behind =
+        gate_primary_went_back(core) && position_compare(core->setback.end, ruling->known) > 0 && !planted(WENTBACK);
+    if (is_behind && accepted == NULL)
         return refuse_for(ruling, core->setback.member, GATE_WENT_BACK);
 
     /* 7. It loses nothing, or no more than an operator or max_loss allows. */

@@ -3,7 +3,6 @@
 #include "model/planted.h"
 #include "model/restore.h"
 #include "model/sites.h"
-#include "orchestrator/backup.h"
 #include "orchestrator/gate.h"
 #include "orchestrator/pause.h"
 
@@ -93,6 +92,15 @@ uint32_t proof_awaited_member(struct core *core, uint32_t skipped) {
     return 0;
 }
 
+uint32_t proof_listed_timeline(const struct core *core) {
+    uint32_t newest = 0;
+    for (unsigned i = 0; i < core->topology.members_count; i++) {
+        uint32_t listed = core_observation(core, core->topology.members[i].id)->archive_timeline;
+        newest = listed > newest ? listed : newest;
+    }
+    return newest;
+}
+
 /* The new timeline must be above the base's. Above those of other members it saves them a clone, because pg_rewind
  * cannot tell two timelines of one number apart. Nor can an archive, into which a restored copy may have written. */
 uint32_t proof_next_epoch(const struct core *core, Position base) {
@@ -113,7 +121,7 @@ uint32_t proof_next_epoch(const struct core *core, Position base) {
         archived = core->standby.unarchived.newest_timeline;
     if (archived > taken && archived <= present + SKIPPED_MAX && topology->protocol >= PROTOCOL_OF_GRANTS)
         taken = archived;
-    uint32_t listed = backup_listed_timeline(core); /* never overtake a recovery, which may have replaced this site */
+    uint32_t listed = proof_listed_timeline(core); /* never overtake a recovery, which may have replaced this site */
     if (listed > taken && listed + 1 < present + TIMELINES_FREE && topology->protocol >= PROTOCOL_OF_GRANTS)
         taken = listed;
     return taken - topology->timeline_offset + 1;

@@ -41,5 +41,8 @@ uint32_t proof_find_heir(struct core *core, uint32_t skipped);
 /* The number of the epoch that begins at `base`. It skips those whose timelines an operator's promotions or restores
  * have taken. */
 uint32_t proof_next_epoch(const struct core *core, Position base);
+/* Hosts that were reverted together have forgotten their later timelines, but the archive still has them. This is the
+ * newest one that a member has found there when its ttorchd started; 0 = unknown. */
+uint32_t proof_listed_timeline(const struct core *core);
 /* A doubted member that may turn out to be the heir in a moment; 0 = there is none, or it has had its time. */
 uint32_t proof_awaited_member(struct core *core, uint32_t skipped);

@@ -317,7 +317,7 @@ static void fill_promotion(const struct core *core, struct operation *operation)
     if (core->archived.timeline >= operation->base.timeline && taken > core->archived.timeline &&
         taken < operation->timeline)
         operation->archived.timeline = taken;
-    uint32_t listed = backup_listed_timeline(core);
+    uint32_t listed = proof_listed_timeline(core);
     if (listed > operation->base.timeline && listed > operation->archived.timeline && listed < operation->timeline)
         operation->archived.timeline = listed;
     unarchive_fill_promotion(core, operation);
