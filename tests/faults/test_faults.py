@@ -121,7 +121,8 @@ def test_postgres_disk_full(hosts):
     try:
         new = hosts.wait_new_primary(old, 30)
         hosts.wait_writes(30)
-        hosts.wait(lambda: "disk is full" in hosts.row(old)["trouble"], 10, f"{old} says that its disk is full")
+        states = "disk is full", "disk is nearly full"  # before and after it has freed its reserve
+        hosts.wait(lambda: any(state in hosts.row(old)["trouble"] for state in states), 10, f"{old} says that its disk is full")
     finally:
         heal()
     hosts.wait_redundant(60)
