@@ -92,7 +92,9 @@ void claim_learn(struct core *core, const Observation *seen) {
 
 void claim_tell(const struct core *core, Observation *own) {
     const Topology *topology = &core->topology;
-    for (unsigned i = 0; i < topology->members_count && topology->sealed; i++) {
+    /* A primary tells this when it gives up, because its successor can be chosen before it learns of the seal. */
+    bool has_ended = topology->sealed || (topology->epoch != 0 && own->relinquished_epoch == topology->epoch);
+    for (unsigned i = 0; i < topology->members_count && has_ended; i++) {
         const Flushed *heard = &core->claim.had[member_place(topology->members[i].id)];
         if (heard->data_id != 0 && member_is_full(&topology->members[i]) && own->heard_count < VOTERS_MAX)
             own->heard[own->heard_count++] = *heard;

@@ -32,6 +32,8 @@ test('strict_during_a_reclone', sim, args: ['--seeds', '1', '--seed', '147440', 
 test('revert_before_the_claim', sim, args: ['--seeds', '1', '--seed', '8404', '--episode', 'any'], suite: 'sim')
 # The copy of the only voter opens while its original is down.
 test('copy_of_the_only_voter', sim, args: ['--seeds', '1', '--seed', '494', '--episode', 'clone'], suite: 'sim')
+# The standby and the witness are reverted, and only the primary that gives up knows how much the standby had.
+test('revert_beside_the_primary', sim, args: ['--seeds', '1', '--seed', '23892', '--episode', 'any'], suite: 'sim')
 test('sim_seeds', sim, args: ['--seeds', '2000', '--time'], suite: 'sim', timeout: 1700)
 test('episodes', sim, args: ['--seeds', '800', '--time', '--episode', 'any'], suite: 'sim', timeout: 600)
 stories = executable('stories', 'stories.c', dependencies: [world_dep, api_dep, cli_dep])
