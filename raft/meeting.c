@@ -53,7 +53,7 @@ static void note_other_side(struct side *side, const PeerIdentity *theirs) {
     side->other_id = theirs->cluster_id;
     side->other_line = theirs->line;
     side->other_mark = (struct consensus_mark){theirs->mark_index, theirs->mark_digest};
-    side->other_had_majority = theirs->has_majority;
+    side->other_had_majority = false;
     side->has_forked |= theirs->has_forked;
 }
 
@@ -81,10 +81,16 @@ static void take_line(struct side *side, struct identity *identity, const PeerId
     side->has_forked = true;
 }
 
+/* A member claims a majority for a moment after it has lost it. */
+static bool keeps_majority(const struct meeting *met) {
+    return met->has_majority && (met->has_overruled || met->at > met->majority_since + MAJORITY_AGE);
+}
+
 static void hear_while_stopped(struct consensus *consensus, const struct member *member, const PeerIdentity *theirs) {
     struct identity *own = &consensus->stopped_identity;
     struct error error;
-    if (theirs->cluster_id == consensus->side.other_id && theirs->has_majority && !consensus->side.other_had_majority) {
+    if (theirs->cluster_id == consensus->side.other_id && keeps_majority(&member->met) &&
+        !consensus->side.other_had_majority) {
         consensus->side.other_had_majority = true;
         store_side(consensus);
     }
@@ -218,11 +224,6 @@ const struct member *meeting_find_diverged(const struct consensus *consensus) {
             return at;
     }
     return NULL;
-}
-
-/* A member claims a majority for a moment after it has lost it. */
-static bool keeps_majority(const struct meeting *met) {
-    return met->has_majority && (met->has_overruled || met->at > met->majority_since + MAJORITY_AGE);
 }
 
 const struct member *meeting_find_other_majority(const struct consensus *consensus) {

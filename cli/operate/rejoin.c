@@ -26,7 +26,8 @@ static void print_plan(const struct cluster_status *own) {
     if (gives_history_up(own))
         printf("%s gives up its own history, and rejoins the %s cluster. Its PostgreSQL stops, and is rewound or "
                "cloned.\nCommits that only this side has made are then gone from its database. If you need them, copy "
-               "PostgreSQL's data\ndirectory first. Each member of this side needs this command. ",
+               "PostgreSQL's data\ndirectory first. \"ttorch status\" then names the members that still need this "
+               "command. ",
                own->self, flag_of(own->side, "independent") ? "original" : "rest of the");
     else if (rejoin_site_is_due(own))
         rejoin_site_print_plan(own);

@@ -16,8 +16,7 @@ static const char *site_of(const struct cluster_status *own) { return text_of(re
 bool rejoin_site_is_due(const struct cluster_status *own) {
     if (!json_is_object(recovery_of(own)) || flag_of(recovery_of(own), "observer"))
         return false;
-    if (flag_of(own->side, "independent") || flag_of(own->side, "overruled") ||
-        STR_IS_ONE_OF(text_of(own->side, "stop"), "diverged", "copy"))
+    if (flag_of(own->side, "independent") || STR_IS_ONE_OF(text_of(own->side, "stop"), "diverged", "copy"))
         return false;
     json_auto_t *waiting = following_left_behind(own, site_of(own), true);
     return flag_of(own->json, "replaced") || flag_of(recovery_of(own), "has_rival") ||

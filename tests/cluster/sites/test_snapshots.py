@@ -155,7 +155,7 @@ def test_a_drill_becomes_real_when_production_is_lost(make_sites):
     assert "--keep-this-side" in west.ttorch("rejoin", "--yes", check=False).stderr
     west.ttorch("recover", "--keep-this-side", "--yes", timeout=90)
     east.start()
-    wait_side(east, stop="replaced")
+    wait_side(east, stop="replaced", can_rejoin=True)
     power_off(west)
     wait_side(east, refused=False)
     assert "--keep-this-side" in east.ttorch("recover", "--yes", check=False).stderr
