@@ -60,6 +60,7 @@ class Part:
     def _read_tap(self, output, failure):
         """A program that prints no TAP is one case."""
         cases = []
+        messages = "".join(re.findall(r"^ERROR: .*\n", output, re.MULTILINE))  # cmocka prints fail_msg outside of the TAP
         for result, title, comments in re.findall(r"^(ok|not ok) \d+ (?:- )?(.*)((?:\n#.*)*)", output, re.MULTILINE):
             name, is_skipped, reason = (text.strip() for text in title.partition("# SKIP"))
             if is_skipped:  # cmocka prints the name in the place of a reason
@@ -67,7 +68,7 @@ class Part:
             elif result == "ok":
                 cases.append(Case(f"{self.name}::{name}", "passed"))
             else:
-                cases.append(Case(f"{self.name}::{name}", "failed", comments.replace("\n#", "\n").strip() or find_cause(output)))
+                cases.append(Case(f"{self.name}::{name}", "failed", messages + comments.replace("\n#", "\n").strip() or find_cause(output)))
         plans = [int(count) for count in re.findall(r"^1\.\.(\d+)", output, re.MULTILINE)]
         if plans and not failure and (sum(plans) != len(cases) or not cases):
             cases.append(Case(self.name, "failed", f"it has planned {sum(plans)} cases, and reported {len(cases)}"))

@@ -328,17 +328,21 @@ bool has_login(const struct host *host) {
                   "1") == 0;
 }
 
-void must_tell_only(const struct host *host, const char *const *texts) {
+static void check_notices(const struct host *host, const char *topic, const char *const *texts) {
     char line[1024];
     for (const char *at = host->notices; *at != '\0'; at += strcspn(at, "\n") + 1) {
         snprintf(line, sizeof line, "%.*s", (int)strcspn(at, "\n"), at);
         bool expected = strstr(line, ": it answers late") != NULL; /* as on a busy machine: a problem, and solved */
         for (const char *const *text = texts; *text != NULL; text++)
             expected |= strstr(line, *text) != NULL;
-        if (!expected)
+        if (!expected && strstr(line, topic) != NULL)
             fail_msg("%s: %s", host->name, line);
     }
 }
+
+void must_be_quiet(const struct host *host) { check_notices(host, "", (const char *const[]){"max_connections", NULL}); }
+
+void must_revert_only(const struct host *host, const char *const *texts) { check_notices(host, ": reverted ", texts); }
 
 /* ---- around it ---- */
 

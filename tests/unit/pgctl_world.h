@@ -97,8 +97,11 @@ struct operation rule(enum operation_kind kind, unsigned needed, const char *nam
 struct operation promote(Position base, uint32_t timeline, uint32_t epoch, unsigned needed, const char *name);
 struct operation detach(uint32_t epoch);
 
-/* Operators were told nothing of `host` but these. */
-void must_tell_only(const struct host *host, const char *const *texts);
+/* Fails if `host` has logged a notice. Call it before the first fault: afterwards, the notices depend on whether a
+ * periodic check happened to run during a fault. */
+void must_be_quiet(const struct host *host);
+/* Fails if `host` has reverted other settings than these. */
+void must_revert_only(const struct host *host, const char *const *texts);
 
 /* ---- what may hold ---- */
 

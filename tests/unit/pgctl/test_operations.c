@@ -74,6 +74,8 @@ static void b_follows_a(void) {
     must(&b, follow(&a, "b_1_1", 1));
     until(is_streaming, &b, "does not stream");
     must(&a, rule(OP_RULE, 1, "b_1_1"));
+    must_be_quiet(&a);
+    must_be_quiet(&b);
 }
 
 /* The core decides by what it has heard, and that may be old. */
@@ -560,22 +562,11 @@ static void a_slow_clone_says_how_long_it_takes(void) {
 static void closed(void) {
     host_close(&a, false);
     host_close(&b, false);
-    must_tell_only(&a, (const char *const[]){"parameter max_connections waits for a restart of PostgreSQL",
-                                             "PostgreSQL must restart for max_connections",
-                                             "could not search the database postgres", /* it was stopped meanwhile */
-                                             "a: reverted synchronous_commit = 'off' (ALTER SYSTEM)",
-                                             "drain: the stop does not wait for transactions that are older than 1 ms",
-                                             "a: reverted fsync = 'off' (extra.conf, line 1)",
-                                             "a: reverted synchronous_commit = 'local' (ALTER SYSTEM)",
-                                             "a: reverted synchronous_standby_names = '' (ALTER SYSTEM)", NULL});
-    must_tell_only(&b,
-                   (const char *const[]){"b: reverted primary_conninfo = '***' (extra.conf, line 1)",
-                                         "parameter max_connections waits for a restart of PostgreSQL",
-                                         "PostgreSQL must restart for max_connections", "postmaster.pid",
-                                         "which ttorch did not start (process ", " has stopped; this member continues",
-                                         "could not search the database postgres", /* it was stopped meanwhile */
-                                         "/b/data: Permission denied", /* a rehearsal, while a test forbids writing */
-                                         "the diverged WAL could not be kept before the clone: ", NULL});
+    must_revert_only(&a, (const char *const[]){"a: reverted synchronous_commit = 'off' (ALTER SYSTEM)",
+                                               "a: reverted fsync = 'off' (extra.conf, line 1)",
+                                               "a: reverted synchronous_commit = 'local' (ALTER SYSTEM)",
+                                               "a: reverted synchronous_standby_names = '' (ALTER SYSTEM)", NULL});
+    must_revert_only(&b, (const char *const[]){"b: reverted primary_conninfo = '***' (extra.conf, line 1)", NULL});
 }
 
 int main(void) {

@@ -1134,25 +1134,11 @@ static void a_running_server_is_adopted(void) {
 static void closed(void) {
     host_close(&a, false);
     host_close(&b, false);
-    must_tell_only(
-        &a, (const char *const[]){"parameter max_connections waits for a restart of PostgreSQL",
-                                  "PostgreSQL must restart for max_connections", "it answers late",
-                                  "sessions for clients are in use", "too many clients already",
-                                  "the database postgres is closed", "slots: ", /* its server was killed */
-                                  "could not search the database postgres",     /* the same */
-                                  "other settings than this host: work_mem",
-                                  "other settings than this host: shared_buffers", /* if a looks while only b has it */
-                                  NULL});
-    must_tell_only(
-        &b, (const char *const[]){
-                "slots: ", "could not search the database postgres", /* its server was killed */
-                "repaired the replication role ttorch", "the database postgres is closed", "it answers late",
-                "PostgreSQL must restart for ", "parameter max_connections waits for a restart of PostgreSQL",
-                "ended the WAL sender ", "b: reverted primary_conninfo = '***' (ALTER SYSTEM)",
-                "parameter shared_buffers waits for a restart of PostgreSQL", "b: reverted ssl = 'off' (ALTER SYSTEM)",
-                "PostgreSQL could not read line ", "b: reverted ssl = 'off' (postgresql.conf, line ",
-                "b: reverted synchronous_commit = 'off' (ALTER SYSTEM)",
-                "/b/data/ttorch.label has a wrong checksum; to replace it, run \"ttorch rejoin\"", NULL});
+    must_revert_only(&a, (const char *const[]){NULL});
+    must_revert_only(&b, (const char *const[]){"b: reverted primary_conninfo = '***' (ALTER SYSTEM)",
+                                               "b: reverted ssl = 'off' (ALTER SYSTEM)",
+                                               "b: reverted ssl = 'off' (postgresql.conf, line ",
+                                               "b: reverted synchronous_commit = 'off' (ALTER SYSTEM)", NULL});
     assert_int_equal(descriptors(), descriptors_at_first);
     assert_int_equal(waitpid(-1, NULL, WNOHANG), -1);
 }
