@@ -73,9 +73,9 @@ def wait_for_unexpired(member):
                                         if problem["kind"] == "backup_expiry"], 10, "the status shows it")[0]
 
 
-def restore(member, *words):
+def restore(member, *words, timeout=120):
     dump = member.cluster.directory / "stock.sql"
-    return member.ttorch("backup", "restore", *words, "--table", "stock", "--into", str(dump), "--yes", timeout=120, check=False)
+    return member.ttorch("backup", "restore", *words, "--table", "stock", "--into", str(dump), "--yes", timeout=timeout, check=False)
 
 
 @pytest.mark.limit(200)
@@ -217,14 +217,14 @@ def add_incremental_backups(directory, count):
         catalogue.write(file, space_around_delimiters=False)
 
 
-@pytest.mark.limit(200)
+@pytest.mark.limit(450)
 def test_many_backups(alone):
-    """`--every 15m` makes 672 in a week."""
+    """`--every 15m` makes 672 in a week. With such a catalogue, this test needs about 45 processor seconds."""
     member = alone("repo1-retention-full=9")
     full, = labels(member)
     member.ttorch("backup", "now", timeout=120)
     add_incremental_backups(next(member.cluster.directory.glob("repository/backup/*")), 1100)
-    assert restore(member, "--latest", "--backup", full).returncode == 0
+    assert restore(member, "--latest", "--backup", full, timeout=360).returncode == 0
 
 
 @pytest.mark.limit(300)
