@@ -397,7 +397,7 @@ static void find_of_cluster(struct conditions *found, const struct view *view, c
              view->side.can_rejoin ? "on each member of this copy, to end the drill: ttorch rejoin"
                                    : "restore the link to end the drill; if the original is lost for good: ttorch "
                                      "recover --keep-this-side",
-             "the original's clients can reach this copy, so only sessions from \"ttorch dsn\" write here by default");
+             "this copy has the original's addresses, so its PostgreSQL uses other ports, which \"ttorch dsn\" prints");
 }
 
 /* ---- of remote sites ---- */

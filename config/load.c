@@ -13,6 +13,7 @@
 #include "config/client_tls.h"
 #include "config/common.h"
 #include "config/loader.h"
+#include "config/marks.h"
 #include "config/programs.h"
 
 static void share(struct loader *loader, const struct setting *setting, unsigned member) {
@@ -152,6 +153,8 @@ static status load(struct config *ret_config, const char *file, bool outside, co
     bytes[length] = '\0';
     if (result == OK && add_common(ret_config, bytes, NULL, outside, &error) == FAILED)
         snprintf(ret_config->left_out, sizeof ret_config->left_out, "%.255s", error.text);
+    if (result == OK)
+        ret_config->postgresql.port = marks_choose_port(ret_config);
     free(bytes);
     return result;
 }

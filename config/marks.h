@@ -9,6 +9,8 @@
 #define MARK_INDEPENDENT "ttorchd.independent"
 /* This independent copy has an address at which the clients of the original look for their primary. */
 #define MARK_EXPOSED "ttorchd.exposed"
+/* PostgreSQL's port is higher by this much on such a copy. */
+#define DRILL_PORT_OFFSET 200
 /* An operator has given up the data of an independent copy, and it is not replaced yet. */
 #define MARK_DRILL_DATA "ttorchd.drill-data"
 /* `ttorch release` has released the cluster. */
@@ -18,3 +20,5 @@
 
 bool mark_is_set(const struct config *config, const char *name);
 status mark_set(const struct config *config, const char *name, bool is_set, struct error *error) must_check;
+/* Returns the port of this member's PostgreSQL, which depends on MARK_EXPOSED; 0 for a member without data. */
+uint16_t marks_choose_port(const struct config *config);

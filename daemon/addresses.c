@@ -10,6 +10,7 @@
 #include "base/file.h"
 #include "base/log.h"
 #include "base/str.h"
+#include "config/marks.h"
 #include "config/members.h"
 
 #define ADDRESSES_FILE "%s/addresses"
@@ -107,6 +108,7 @@ void addresses_write(const struct config *config, const Topology *topology, bool
         free(letter);
         return;
     }
+    bool is_drill = mark_is_set(config, MARK_EXPOSED); /* its ports do not belong in the settings file */
     letter->number = ++number;
     snprintf(letter->path, sizeof letter->path, ADDRESSES_FILE, config->data_directory);
     snprintf(letter->settings_file, sizeof letter->settings_file, "%s", config->file);
@@ -115,7 +117,7 @@ void addresses_write(const struct config *config, const Topology *topology, bool
         if (peer == NULL)
             continue;
         fprintf(out, "%s %s %" PRIu32 "\n", topology->members[i].name, peer->peer_host, peer->peer_port);
-        if (is_present)
+        if (is_present && !is_drill)
             list_member(letter, &topology->members[i], peer);
     }
     fclose(out);

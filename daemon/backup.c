@@ -102,8 +102,6 @@ struct config *backup_config(const struct config *config) {
     bool is_copy = is_independent || mark_is_set(config, MARK_COPY);
     if (is_independent) /* subscriptions would take rows from the slots of the original cluster */
         force_parameter(copy, "max_logical_replication_workers", "0");
-    if (mark_is_set(config, MARK_EXPOSED)) /* drivers that look for a writable host skip this one */
-        force_parameter(copy, "default_transaction_read_only", "on");
     bool may_write = text != NULL && strstr(text, BACKUP_READ_ONLY_LINE) == NULL;
     if (is_copy) {
         drop_users_archive(&copy->postgresql.all);

@@ -370,7 +370,7 @@ static void start_core(struct daemon *daemon) {
     snprintf(core.name, sizeof core.name, "%s", daemon->config->member);
     const struct config_member *self = &daemon->config->members[daemon->config->self];
     snprintf(core.postgres_host, sizeof core.postgres_host, "%s", self->postgres_host);
-    core.postgres_port = self->postgres_port;
+    core.postgres_port = daemon->config->postgresql.port;
     snprintf(core.peer_host, sizeof core.peer_host, "%s", self->observer ? "" : self->peer_host);
     core.peer_port = self->observer ? 0 : self->peer_port;
     snprintf(core.clone_from, sizeof core.clone_from, "%s", daemon->config->replication.clone_from);
@@ -528,8 +528,8 @@ static void on_watchdog(uv_timer_t *timer) {
     source_watch_tick(daemon);
     if (!daemon->ending)
         histories_store_mark(daemon);
-    if (!daemon->ending && histories_follow_drill(daemon))
-        reload_pgctl(daemon);
+    if (!daemon->ending)
+        histories_follow_drill(daemon);
     if (!daemon->ending && !histories_is_parting(daemon) && backup_tick(daemon))
         reload_pgctl(daemon);
     if (!daemon->ending && backup_has_found_gap(daemon))

@@ -454,6 +454,9 @@ static void pass_on(struct daemon *daemon, enum request_kind kind, const struct 
     answer(context, &(struct api_answer){.http_status = 503, .text = "too many requests wait already"});
 }
 
+/* By its settings file, because it may have no replicated state. */
+static bool is_observer(const struct daemon *daemon) { return daemon->config->members[daemon->config->self].observer; }
+
 /* A log that is not lost is never thrown away: the other members may need it. */
 static void on_rejoin(struct daemon *daemon, const struct api_request *request, api_answer_callback *answer,
                       void *context) {
@@ -467,6 +470,12 @@ static void on_rejoin(struct daemon *daemon, const struct api_request *request, 
     bool ends_drill =
         consensus.is_independent && !consensus.lost && !request->whole_site && daemon->core.facts.damaged[0] == '\0';
     bool gives_log_up = consensus.lost || consensus.has_diverged || ends_drill;
+    if (gives_log_up && !consensus.lost && !consensus.can_rejoin && !is_observer(daemon)) {
+        answer(context,
+               &(struct api_answer){.http_status = 409,
+                                    .text = "no majority answers that could accept this member; nothing was changed"});
+        return;
+    }
     if ((consensus.has_rival || ends_drill) && consensus_concede(daemon->consensus, &error) != OK) {
         struct api_answer refused = {.http_status = 409};
         snprintf(refused.text, sizeof refused.text, "%s", error.text);
@@ -591,9 +600,6 @@ static bool has_majority(const struct daemon *daemon) {
     consensus_status(daemon->consensus, &consensus);
     return time_now() < lease_contact_until(&daemon->core, consensus.quorum_heard_at);
 }
-
-/* By its settings file, because it may have no replicated state. */
-static bool is_observer(const struct daemon *daemon) { return daemon->config->members[daemon->config->self].observer; }
 
 static void on_request(void *user, const struct api_request *request, api_answer_callback *answer, void *context) {
     static const enum request_kind kinds[] = {[REQUEST_SWITCHOVER] = REQUEST_KIND_SWITCHOVER,

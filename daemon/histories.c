@@ -10,7 +10,6 @@
 #include "base/str.h"
 #include "config/marks.h"
 #include "daemon/late_file.h"
-#include "daemon/sites/survey.h"
 #include "daemon/stop.h"
 #include "model/backup_access.h"
 #include "model/sites/followers.h"
@@ -130,17 +129,17 @@ status histories_note_independence(const struct daemon *daemon, struct error *er
     if (now.is_independent && !mark_is_set(daemon->config, MARK_INDEPENDENT) &&
         make_repository_read_only(daemon->config, error) != OK)
         return FAILED;
-    if (!now.is_independent && mark_set(daemon->config, MARK_EXPOSED, false, error) != OK)
+    if ((!now.is_independent || daemon->has_moved) && mark_set(daemon->config, MARK_EXPOSED, false, error) != OK)
         return FAILED;
+    daemon->config->postgresql.port = marks_choose_port(daemon->config);
     return mark_set(daemon->config, MARK_INDEPENDENT, now.is_independent, error);
 }
 
 status histories_prepare_drill(struct daemon *daemon, const struct consensus_status *now, struct error *error) {
-    bool is_drill = survey_plan(daemon) != NULL && !daemon->has_moved && now->stop != STOP_COPY;
-    return mark_set(daemon->config, MARK_EXPOSED, is_drill, error);
+    return mark_set(daemon->config, MARK_EXPOSED, !daemon->has_moved && now->stop != STOP_COPY, error);
 }
 
-bool histories_follow_drill(struct daemon *daemon) {
+void histories_follow_drill(struct daemon *daemon) {
     struct core *core = &daemon->core;
     struct consensus_status now;
     struct error error;
@@ -150,14 +149,14 @@ bool histories_follow_drill(struct daemon *daemon) {
     consensus_status(daemon->consensus, &now);
     const Member *self = topology_member(&core->topology, core->self);
     bool follows_drill = self != NULL && !histories_is_parting(daemon) && followers_include(&core->history, self);
-    if (!now.is_independent || !(now.can_rejoin || follows_drill) || mark_is_set(daemon->config, MARK_EXPOSED))
-        return false;
-    if (mark_set(daemon->config, MARK_EXPOSED, true, &error) != OK) {
+    bool is_exposed = now.is_independent && !daemon->has_moved && (now.can_rejoin || follows_drill);
+    if (!is_exposed || mark_is_set(daemon->config, MARK_EXPOSED))
+        return;
+    if (mark_set(daemon->config, MARK_EXPOSED, true, &error) != OK)
         log_error("could not keep the clients of the original cluster away: %s", error.text);
-        return false;
-    }
-    log_notice("the original's clients can reach this copy, so sessions here are now read-only by default");
-    return true;
+    else if (daemon->pgctl != NULL)
+        daemon_again(daemon, AFTERWARDS_REOPEN,
+                     "the original's clients can reach this copy, so PostgreSQL restarts on another port");
 }
 
 bool histories_is_parting(const struct daemon *daemon) {

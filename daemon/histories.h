@@ -13,13 +13,14 @@ void histories_follow_core(struct daemon *daemon);
 void histories_read_mark(const struct config *config, struct consensus_config *consensus);
 void histories_store_mark(const struct daemon *daemon);
 
-/* Sets or removes MARK_INDEPENDENT, as raft/ has it. Call it before any part opens that can reach production. */
+/* Updates MARK_INDEPENDENT and PostgreSQL's port. Call it before any part opens that can reach production. */
 status histories_note_independence(const struct daemon *daemon, struct error *error) must_check;
 /* Before this member becomes independent: sets MARK_EXPOSED if the original's clients can list it. */
 status histories_prepare_drill(struct daemon *daemon, const struct consensus_status *now,
                                struct error *error) must_check;
-/* Sets MARK_EXPOSED, and removes MARK_DRILL_DATA, when that is due. True: PostgreSQL's settings have changed. */
-bool histories_follow_drill(struct daemon *daemon);
+/* Moves PostgreSQL to the drill's port when this member has followed a drill, or when the original calls it. Removes
+ * MARK_DRILL_DATA after a clone has replaced that data. */
+void histories_follow_drill(struct daemon *daemon);
 /* This copy is independent, and its replicated state is still that of the original. */
 bool histories_is_parting(const struct daemon *daemon);
 /* Fills in the command that keeps an independent copy from the original's repository; false if none is needed. */

@@ -66,7 +66,7 @@ static void fill_sides(struct daemon *daemon, const struct consensus_status *con
     const Topology *topology = &daemon->core.topology;
     view->side =
         (struct view_side){.stop = stops[consensus->stop],
-                           .serves = histories_find_primary(daemon) != 0,
+                           .serves = histories_find_primary(daemon) != 0 && !membership_has_moved(&daemon->core),
                            .is_refused = consensus->is_refused,
                            .is_apart = consensus->is_apart && (daemon->core.facts_known || daemon->pgctl == NULL),
                            .is_contested = consensus->is_contested,

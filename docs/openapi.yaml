@@ -1250,7 +1250,7 @@ components:
             overruled: {type: boolean, description: "an operator has kept that side against this one"}
             contested: {type: boolean, description: "it has stopped, and ttorch recover needs --keep-this-side"}
             moved: {type: boolean, description: "the cluster knows this member at another address"}
-            exposed: {type: boolean, description: "the original's clients can reach this independent copy, so sessions are read-only by default"}
+            exposed: {type: boolean, description: "the original's clients can reach this independent copy, so PostgreSQL uses another port"}
         left_behind:
           type: array
           description: "the members that have not rejoined since ttorch recover"

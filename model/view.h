@@ -22,9 +22,6 @@ struct view_member {
     int64_t behind_ms;      /* of a standby: how old is what its readers see; LAG_UNKNOWN if nobody can tell */
 };
 
-/* With these, a session can write to an independent copy that is read-only by default. */
-#define OPTIONS_OF_COPY "-cdefault_transaction_read_only=off"
-
 /* What this member knows of other histories and copies of its cluster: see `side` in docs/openapi.yaml. */
 struct view_side {
     const char *stop; /* NULL = it has not stopped */

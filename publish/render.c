@@ -125,8 +125,6 @@ static void each_parameter(const struct render_input *input, const struct hosts 
         print(out, "target_session_attrs", sessions[session]);
     if (session != SESSION_WRITE && hosts->count > 1 && libpq >= 16)
         print(out, "load_balance_hosts", "random");
-    if (input->view->side.is_independent)
-        print(out, "options", OPTIONS_OF_COPY);
     url_print_pairs(out, input->config->publish.options, print);
 }
 
@@ -235,8 +233,6 @@ void print_jdbc_url(FILE *out, const struct render_input *input, const struct ho
     fprintf(out, "?%s", sessions[session]);
     if (input->config->publish.user[0] != '\0')
         url_print_parameter(out, "user", input->config->publish.user);
-    if (input->view->side.is_independent)
-        url_print_parameter(out, "options", OPTIONS_OF_COPY);
     url_print_pairs(out, input->config->publish.options, url_print_jdbc_parameter);
 }
 

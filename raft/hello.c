@@ -232,7 +232,8 @@ void hello_refused(struct consensus *consensus, struct member *member, const Pee
     pb_istream_t stream = pb_istream_from_buffer(refused->identity.bytes, refused->identity.size);
     bool has_identity = pb_decode(&stream, PeerIdentity_fields, &theirs) && theirs.compares;
     if (member == consensus_self(consensus)) {
-        twins_hear_twin(consensus, &theirs);
+        if (has_identity)
+            twins_hear_twin(consensus, &theirs);
         return;
     }
     if (has_identity && code == REFUSED_COPY)

@@ -203,8 +203,7 @@ const char *recover_find_remedy(const struct consensus *consensus) {
         return "copy its data directory if you need its rows, and run \"ttorch rejoin\"";
     if (consensus->side.stop == STOP_DIVERGED && meeting_find_other_majority(consensus) == NULL)
         return "if the others have no majority, run \"ttorch recover\" on the member with the later data, and then "
-               "\"ttorch "
-               "rejoin\" here; to keep this member's data instead, run \"ttorch recover --keep-this-side\"";
+               "\"ttorch rejoin\" here; to keep this member's data instead, run \"ttorch recover --keep-this-side\"";
     return recover_has_rival(consensus) ? "run \"ttorch rejoin\" only in the one whose commits you give up"
                                         : remedies[consensus->side.stop];
 }

@@ -70,8 +70,6 @@ status dsn_text(const struct cluster_status *cluster, const struct dsn *dsn, cha
     print_value(out, "user", dsn->user);
     print_value(out, "target_session_attrs", dsn->session);
     print_value(out, "fallback_application_name", dsn->name);
-    if (flag_of(cluster->side, "independent"))
-        print_value(out, "options", OPTIONS_OF_COPY);
     fprintf(out, " connect_timeout=%d " SILENT_SERVER_PARAMETERS, CONNECT_TIMEOUT_SECONDS);
     if (cluster->tls_options[0] != '\0')
         fprintf(out, " %s", cluster->tls_options);

@@ -158,8 +158,6 @@ static status make_command(struct command_line *line, bool standby, struct error
         fill_remote(line, server, cluster->superuser);
         export_tls_options(cluster->tls_options);
     }
-    if (flag_of(cluster->side, "independent"))
-        setenv("PGOPTIONS", OPTIONS_OF_COPY, 1);
     if (local && geteuid() == 0 && line->user[0] != '\0' && become_user(line->user, error) == FAILED)
         return FAILED;
     fill_database(line, "postgres");

@@ -8,7 +8,7 @@
 
 #include "cli/common/text.h"
 #include "cli/sites/following.h"
-#include "config/config.h"
+#include "config/marks.h"
 
 #define CUT_WAIT_S 15 /* ttorchd takes a majority for lost after 10 s */
 
@@ -111,8 +111,8 @@ static void print_independence(const struct cluster_status *own) {
            "The original cluster does not stop for it. The copy does not write to the repository of the backups, "
            "serves no\n"
            "routers, changes no DNS records or poolers, runs no hook or subscription, and sends no alerts.\n"
-           "If the original's clients can list its hosts, only sessions from \"ttorch dsn\" write there by default.\n",
-           own->self, has_sites ? " The members of its site that answer follow it." : "");
+           "On a host that keeps its address, PostgreSQL's port rises by %d, so that the original's clients skip it.\n",
+           own->self, has_sites ? " The members of its site that answer follow it." : "", DRILL_PORT_OFFSET);
 }
 
 static bool leads_here(const char *host) {

@@ -11,6 +11,7 @@ import struct
 
 # Below the ephemeral range, so that no outgoing connection takes a port while its server is down.
 PORTS = range(15000, 32000)
+DRILL_PORT_OFFSET = 200  # as in config/marks.h
 
 _claims = os.open(os.devnull, os.O_WRONLY)
 _given: set[int] = set()
@@ -31,7 +32,8 @@ def free_ports(count: int, among: range = PORTS) -> list[int]:
     """Ports on which nobody listens, and which no other test has got."""
     ports: list[int] = []
     for port in random.sample(among, len(among)):
-        if len(ports) < count and port not in _given and _claim(port):
+        is_for_drills = among is PORTS and port // DRILL_PORT_OFFSET % 2 == 1
+        if len(ports) < count and not is_for_drills and port not in _given and _claim(port):
             ports.append(port)
     if len(ports) < count:
         raise OSError(f"only {len(ports)} of {count} ports are free in {among}")

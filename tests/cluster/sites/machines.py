@@ -1,10 +1,11 @@
 """What people do with virtual machines: snapshots, reverts and clones."""
 import contextlib
 import subprocess
+from copy import copy as shallow_copy
 
 import psycopg2
 
-from cluster import free_ports
+from ports import DRILL_PORT_OFFSET, free_ports
 
 
 def snapshot(*members):
@@ -53,6 +54,13 @@ def clone(member):
     finally:
         copy.kill_everything()
         print(copy.log())
+
+
+def in_drill(member):
+    """Returns the member with the port that it has during a drill."""
+    moved = shallow_copy(member)
+    moved.port += DRILL_PORT_OFFSET
+    return moved
 
 
 def rows(member):

@@ -1,7 +1,8 @@
 """Hosts that are reverted or cloned, drills, and recoveries that are taken back."""
 import pytest
 
-from machines import clone, power_off, revert, rows, snapshot, wait_shown, wait_side, write
+import api
+from machines import clone, in_drill, power_off, revert, rows, snapshot, wait_shown, wait_side, write
 from two_sites import TwoSites
 
 pytestmark = pytest.mark.limit(300)
@@ -52,7 +53,6 @@ def test_a_clone_cannot_stop_production_and_becomes_independent(make_cluster):
         assert not list(cluster.directory.glob(f"repository/archive/**/{segment[:8]}*"))
         assert copy.ttorch("backup", "now", check=False).returncode == 1
         assert copy.query("SHOW max_logical_replication_workers") == "0"
-        assert copy.query("SHOW default_transaction_read_only") == "off"
         standby.kill_daemon()
         write(primary, "production", reaches=[standby])
         cluster.wait_redundant(60)
@@ -129,10 +129,10 @@ def test_a_drill_leaves_production_alone(make_sites):
     write(east, "both", reaches=[west, follower])
     with cluster.silenced("east"):
         west.ttorch("recover", "--independent", "--yes", timeout=90)
-        assert west.query("SHOW default_transaction_read_only") == "on"
+        assert str(in_drill(west).port) in west.ttorch("dsn")
         west.ttorch("psql", "-c", "INSERT INTO events VALUES ('drill')")
-        cluster.wait(lambda: rows(follower) == ["both", "drill"], 60, "m3 follows the drill")
-        cluster.wait(lambda: follower.query("SHOW default_transaction_read_only") == "on", 30, "m3 would not take writes either")
+        cluster.wait(lambda: rows(in_drill(follower)) == ["both", "drill"], 60, "m3 follows the drill")
+        assert rows(west) is None and rows(follower) is None, "production's clients must not reach the copy"
         assert "site east" not in west.ttorch("doctor", check=False).stdout
     wait_shown(east, "it belongs to an independent copy")
     write(east, "production")
@@ -153,7 +153,9 @@ def test_a_drill_becomes_real_when_production_is_lost(make_sites):
     power_off(east)
     west.ttorch("recover", "--independent", "--yes", timeout=90)
     assert "--keep-this-side" in west.ttorch("rejoin", "--yes", check=False).stderr
+    assert api.post(west.socket, "/v1/rejoin", {}) == 409
     west.ttorch("recover", "--keep-this-side", "--yes", timeout=90)
+    assert rows(west) == ["both"] and str(west.port) in west.ttorch("dsn")
     east.start()
     wait_side(east, stop="replaced", can_rejoin=True)
     power_off(west)
