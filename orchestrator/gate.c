@@ -476,7 +476,9 @@ static enum gate_verdict judge_move_in(const struct core *core, uint32_t id, str
     for (const Member *member = members; member < members_end(core) && !(planted(ANYCOPY) && id != 0); member++) {
         if (takes_part(member) && !core_has_caught_up(core, member))
             return refuse_for(ruling, member->id, GATE_UNHEARD);
-        if (has_copy(core, member) && !gate_has_left_source(core, member))
+        bool may_have_copy =
+            takes_part(member) && !member->witness && core_observation(core, member->id)->data == DATA_UNKNOWN;
+        if (may_have_copy || (has_copy(core, member) && !gate_has_left_source(core, member)))
             return refuse_for(ruling, member->id, GATE_UNREPORTED);
     }
     if (id == 0 || !gate_has_left_source(core, topology_member(&core->topology, id)))

@@ -179,6 +179,14 @@ static void test_an_observer_gets_no_delay_before_the_takeover(void **state) {
     assert_non_null(follower_refusal(&core, &set));
 }
 
+static void test_a_restarted_member_is_awaited_until_it_knows_its_data(void **state) {
+    (void)state;
+    members_report();
+    says[3] = (Observation){.member = 3, .synced = true, .applied_index = 1000};
+    reports_arrive();
+    assert_null(proposed(Command_assign_tag));
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_the_evidence_for_a_takeover),
@@ -189,6 +197,7 @@ int main(void) {
         cmocka_unit_test(test_a_copy_never_recovers_alone),
         cmocka_unit_test(test_a_copy_that_ran_by_hand_takes_no_part),
         cmocka_unit_test(test_an_observer_gets_no_delay_before_the_takeover),
+        cmocka_unit_test(test_a_restarted_member_is_awaited_until_it_knows_its_data),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
