@@ -504,13 +504,22 @@ static bool is_starting(const Observation *seen) {
     return seen->data_id == 0 || (seen->coming && seen->server != SERVER_STANDBY);
 }
 
+/* The last primary's ttorchd has restarted since its promotion. */
+static bool has_restarted(const struct core *core) {
+    const Observation *last = core_observation(core, core->topology.primary.member);
+    return last->relinquished_epoch != core->topology.epoch || last->unwritten;
+}
+
 /* All members were stopped, and are started again. The last primary has more WAL than the others, if only the record of
  * its last checkpoint. If another member were chosen without it, it would have to be rewound or cloned. */
 static bool old_primary_comes(struct core *core, struct choice *choice) {
     uint32_t id = core->topology.primary.member;
     const Observation *seen = core_observation(core, id);
+    /* If it notices its own revert before the coordinator does, it takes its answer back, and fetches WAL. */
+    bool may_fetch =
+        has_restarted(core) && seen->server == SERVER_STANDBY && !seen->doubted && seen->prepared_seal == 0;
     if (core->now > core->started_at + YOUNG_AGE || gate_has_answer(core, choice->bid.skipped, id) ||
-        !core_has_heard(core, id, HEARD_AGE) || !(seen->coming || is_starting(seen)) ||
+        !core_has_heard(core, id, HEARD_AGE) || !(seen->coming || is_starting(seen) || may_fetch) ||
         core_due(core, core->coordinator.sealed_at + COMING_WAIT))
         return false;
     snprintf(choice->why, sizeof choice->why,
@@ -522,10 +531,8 @@ static bool old_primary_comes(struct core *core, struct choice *choice) {
  * observer by its log, and a member with data by its WAL (setback.h). A delayed replica may never tell a position. */
 static bool starting_member_comes(struct core *core, struct choice *choice) {
     const Topology *topology = &core->topology;
-    const Observation *last = core_observation(core, topology->primary.member);
-    bool has_restarted = last->relinquished_epoch != topology->epoch || last->unwritten; /* since its promotion */
     bool can_compare =
-        gate_primary_went_back(core) || (has_restarted && gate_has_answer(core, 0, topology->primary.member));
+        gate_primary_went_back(core) || (has_restarted(core) && gate_has_answer(core, 0, topology->primary.member));
     if (core->now > core->started_at + YOUNG_AGE || !can_compare || topology_epoch(topology, topology->epoch) == NULL ||
         planted(STARTING))
         return false;

@@ -34,6 +34,7 @@ test('revert_before_the_claim', sim, args: ['--seeds', '1', '--seed', '8404', '-
 test('copy_of_the_only_voter', sim, args: ['--seeds', '1', '--seed', '494', '--episode', 'clone'], suite: 'sim')
 # The standby and the witness are reverted, and only the primary that gives up knows how much the standby had.
 test('revert_beside_the_primary', sim, args: ['--seeds', '1', '--seed', '23892', '--episode', 'any'], suite: 'sim')
+test('reverted_primary_fetches_first', sim, args: ['--seeds', '1', '--seed', '67700', '--episode', 'any'], suite: 'sim')
 test('sim_seeds', sim, args: ['--seeds', '2000', '--time'], suite: 'sim', timeout: 1700)
 test('episodes', sim, args: ['--seeds', '800', '--time', '--episode', 'any'], suite: 'sim', timeout: 600)
 stories = executable('stories', 'stories.c', dependencies: [world_dep, api_dep, cli_dep])
