@@ -82,6 +82,8 @@ static Command *propose_assign(struct core *core, struct actions *actions, struc
     if (topology->restoring != 0 && topology->major != 0 && data_id_equal(body->primary, topology->primary))
         body->major = seen->server_version / 10000;
     body->whole_base = !body->doubted_base && setback_is_whole(core, ruling.base);
+    bool is_recovery = topology->restoring != 0 || topology_epoch(topology, topology->epoch) == NULL;
+    body->has_every_commit = ruling.has_every_commit && !is_recovery;
     body->lost_bytes = ruling.lost_bytes;
     body->loss_unknown = ruling.loss_unknown;
     body->quick = ruling.is_quick;
@@ -358,6 +360,8 @@ static bool decide_seal(struct core *core, struct actions *actions) {
         const Observation *primary = core_observation(core, core->topology.primary.member);
         command->body.seal.unwritten = primary->relinquished_epoch == core->topology.epoch && primary->unwritten;
         command->body.seal.cause = cause;
+        command->body.seal.stopped_cleanly =
+            primary->relinquished_epoch == core->topology.epoch && primary->stopped_cleanly;
         command_set_reason(command, "epoch %u ends: %.160s", core->topology.epoch, reason);
     }
     return true;

@@ -255,6 +255,7 @@ static void observe_primary(struct core *core, Observation *own) {
     /* The coordinator begins a failover when it hears that the epoch was given up. It must know by then that commits
      * may be on our disk only. */
     own->relinquished_epoch = primary_hides_weakness(core) ? 0 : primary->relinquished_epoch;
+    own->stopped_cleanly = primary->stopped_cleanly;
     own->unwritten = primary->relinquished_epoch != 0 &&
                      (primary->relinquished_epoch != primary->promotion_epoch || planted(UNWRITTEN));
     own->durable = own->running_epoch != 0 && primary->durable_epoch == own->running_epoch;

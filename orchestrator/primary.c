@@ -37,6 +37,8 @@ static void relinquish(struct core *core, struct actions *actions, const char *w
     if (core->primary.relinquished_epoch == core->topology.epoch)
         return;
     core->primary.relinquished_epoch = core->topology.epoch;
+    core->primary.stopped_cleanly =
+        core->primary.killed.epoch != core->topology.epoch && (core->facts.shut_down || core->facts.finished);
     /* Each restore and each Exchange ends the server, and gives up its first epoch. */
     if (core->topology.restoring == 0 && !upgrade_has_just_exchanged(&core->topology))
         snprintf(core->op.trouble, sizeof core->op.trouble, "%.190s", why);

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/panic.h"
+#include "model/apply/failover_list.h"
 #include "model/apply/site_backup.h"
 #include "model/apply/version_backup.h"
 #include "model/command.h"
@@ -129,8 +130,11 @@ static void seal(Topology *topology, const struct applying *applying) {
     topology->open = false;
     topology->seal_index = applying->index;
     HistoryEntry *entry = remember(applying, HISTORY_SEALED, topology->epoch, topology->primary.member);
-    entry->cause = applying->command->which_body == Command_seal_tag ? applying->command->body.seal.cause : CAUSE_HOST;
-    entry->quick = applying->command->which_body == Command_seal_tag && applying->command->body.seal.quick;
+    const Seal how =
+        applying->command->which_body == Command_seal_tag ? applying->command->body.seal : (Seal){.cause = CAUSE_HOST};
+    entry->cause = how.cause;
+    entry->quick = how.quick;
+    failover_list_begin(topology, applying, &how);
 }
 
 static enum applied apply_seal(Topology *topology, const struct applying *applying, struct error *why) {
@@ -217,6 +221,7 @@ static enum applied apply_assign(Topology *topology, const struct applying *appl
     entry->lost_bytes = assign->lost_bytes;
     entry->loss_unknown = assign->loss_unknown;
     entry->quick = assign->quick;
+    failover_list_assign(applying);
     apply_slot_gaps(applying->history, applying->command);
     site_backup_note_fork(topology, applying);
     apply_upgrade_primary(applying, assign->primary);
@@ -236,6 +241,7 @@ static enum applied apply_open(Topology *topology, const struct applying *applyi
     HistoryEntry *entry = remember(applying, HISTORY_OPENED, topology->epoch, topology->primary.member);
     entry->steps_count = applying->command->body.open.steps_count;
     memcpy(entry->steps, applying->command->body.open.steps, sizeof(Step) * entry->steps_count);
+    failover_list_open(topology, applying);
     if (topology->intent.kind != INTENT_NONE && topology->intent.epoch < topology->epoch)
         memset(&topology->intent, 0, sizeof topology->intent);
     return APPLIED;
@@ -505,6 +511,7 @@ static enum applied apply_recover(Topology *topology, const struct applying *app
     }
     if (!data_id_equal(topology->primary, recover->survivor))
         topology->restoring = 0; /* the survivor does not have the restored data */
+    failover_list_begin(topology, applying, &(Seal){.cause = CAUSE_OTHER});
     topology->cluster_id = recover->cluster_id;
     topology->epoch += planted(FAR) ? 0 : RECOVER_JUMP;
     topology->newest_data_id += planted(FAR) ? 0 : RECOVER_JUMP;

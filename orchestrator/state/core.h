@@ -310,6 +310,7 @@ struct delay {
 
 struct primary {
     uint32_t relinquished_epoch;     /* given up: it never writes in it (again) */
+    bool stopped_cleanly;            /* PostgreSQL had shut down by then */
     uint32_t promotion_epoch;        /* this daemon has begun to promote it for this epoch */
     uint32_t failed_promotion_epoch; /* and that did not succeed: it is killed, and the epoch given up */
     struct {
