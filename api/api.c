@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "api/alerts/sharing.h"
 #include "api/http.h"
 #include "api/routes.h"
 #include "api/tcp.h"
@@ -113,7 +114,7 @@ void api_tell_others(const struct api *api, Observation *observation) {
         observation->problems_count = (pb_size_t)problems->count;
         memcpy(observation->problems, problems->list, sizeof *problems->list * problems->count);
     }
-    observation->alerts_told_count = (pb_size_t)alerts_told(&api->routes.alerts, observation->alerts_told);
+    observation->alerts_told_count = (pb_size_t)sharing_list_told(&api->routes.alerts, observation->alerts_told);
 }
 
 void api_reload(struct api *api) {

@@ -60,26 +60,27 @@ static const struct {
     const char *name;
     enum severity severity; /* the least; thresholds can raise it */
     enum period delay;      /* PERIOD_NONE = it never starts an alert */
+    enum alert_role role;
 } kinds[KINDS] = {
-    [NO_MAJORITY] = {"no_majority", SEVERITY_CRITICAL, PERIOD_ALERT_START},
-    [NO_PRIMARY] = {"no_primary", SEVERITY_CRITICAL, PERIOD_ALERT_START},
+    [NO_MAJORITY] = {"no_majority", SEVERITY_CRITICAL, PERIOD_ALERT_START, ROLE_OUTAGE},
+    [NO_PRIMARY] = {"no_primary", SEVERITY_CRITICAL, PERIOD_ALERT_START, ROLE_OUTAGE},
     [FOLLOWS] = {"follows", SEVERITY_WARNING, PERIOD_NONE},
-    [DEGRADED] = {"degraded", SEVERITY_CRITICAL, PERIOD_ALERT_HEALING},
-    [WEAKENED] = {"weakened", SEVERITY_CRITICAL, PERIOD_ALERT_HEALING},
-    [NO_TAKEOVER] = {"no_takeover", SEVERITY_WARNING, PERIOD_ALERT_HEALING},
+    [DEGRADED] = {"degraded", SEVERITY_CRITICAL, PERIOD_ALERT_HEALING, ROLE_EFFECT},
+    [WEAKENED] = {"weakened", SEVERITY_CRITICAL, PERIOD_ALERT_HEALING, ROLE_EFFECT},
+    [NO_TAKEOVER] = {"no_takeover", SEVERITY_WARNING, PERIOD_ALERT_HEALING, ROLE_EFFECT},
     [PAUSED] = {"paused", SEVERITY_WARNING, PERIOD_NONE},
-    [COMMITS_WAIT] = {"commits_wait", SEVERITY_CRITICAL, PERIOD_ALERT_START},
-    [UNREACHABLE] = {"unreachable", SEVERITY_CRITICAL, PERIOD_ALERT_START},
+    [COMMITS_WAIT] = {"commits_wait", SEVERITY_CRITICAL, PERIOD_ALERT_START, ROLE_OUTAGE},
+    [UNREACHABLE] = {"unreachable", SEVERITY_CRITICAL, PERIOD_ALERT_START, ROLE_SILENCE},
     [OBSERVER_SILENT] = {"observer_silent", SEVERITY_WARNING, PERIOD_NONE},
     [NOT_JOINED] = {"not_joined", SEVERITY_WARNING, PERIOD_NONE},
-    [DOWN] = {"down", SEVERITY_CRITICAL, PERIOD_ALERT_HEALING},
-    [NOT_STREAMING] = {"not_streaming", SEVERITY_WARNING, PERIOD_ALERT_HEALING},
+    [DOWN] = {"down", SEVERITY_CRITICAL, PERIOD_ALERT_HEALING, ROLE_EFFECT},
+    [NOT_STREAMING] = {"not_streaming", SEVERITY_WARNING, PERIOD_ALERT_HEALING, ROLE_EFFECT},
     [TROUBLE] = {"trouble", SEVERITY_WARNING, PERIOD_NONE},
-    [LAG] = {"lag", SEVERITY_WARNING, PERIOD_ALERT_HEALING},
+    [LAG] = {"lag", SEVERITY_WARNING, PERIOD_ALERT_HEALING, ROLE_EFFECT},
     [RESPONSE] = {"response", SEVERITY_WARNING, PERIOD_ALERT_HEALING},
     [CLOCK] = {"clock", SEVERITY_WARNING, PERIOD_ALERT_HEALING},
-    [SITE_SILENT] = {"site_silent", SEVERITY_CRITICAL, PERIOD_ALERT_START},
-    [SITE_LAG] = {"site_lag", SEVERITY_WARNING, PERIOD_ALERT_HEALING},
+    [SITE_SILENT] = {"site_silent", SEVERITY_CRITICAL, PERIOD_ALERT_START, ROLE_SILENCE},
+    [SITE_LAG] = {"site_lag", SEVERITY_WARNING, PERIOD_ALERT_HEALING, ROLE_EFFECT},
     [TASK_FAILS] = {"upgrade_task", SEVERITY_WARNING, PERIOD_ALERT_HEALING},
     [NO_WAY_BACK] = {"upgrade_way_back", SEVERITY_WARNING, PERIOD_ALERT_HEALING},
     [GIVEN_UP] = {"upgrade_failed", SEVERITY_WARNING, PERIOD_ALERT_START},
@@ -90,13 +91,6 @@ static const struct {
 const char *severity_name(enum severity severity) {
     static const char *const names[] = {"ok", "warning", "critical"};
     return names[severity];
-}
-
-uint64_t condition_delay_ms(const struct alert *alert) {
-    for (enum kind kind = 0; kind < KINDS; kind++)
-        if (strcmp(kinds[kind].name, alert->kind) == 0)
-            return period_ms(kinds[kind].delay);
-    return period_ms(PERIOD_ALERT_START);
 }
 
 const char *condition_reason(const struct alert *alert) { return alert->text + alert->reason_at; }
@@ -131,7 +125,10 @@ static struct alert *add_row(struct conditions *found, const struct alert *row) 
 
 __attribute__((format(printf, 5, 6))) static struct alert *
 find(struct conditions *found, enum kind kind, const char *member, const char *remedy, const char *format, ...) {
-    struct alert row = {.severity = kinds[kind].severity, .is_quiet = kinds[kind].delay == PERIOD_NONE};
+    struct alert row = {.severity = kinds[kind].severity,
+                        .is_quiet = kinds[kind].delay == PERIOD_NONE,
+                        .role = kinds[kind].role,
+                        .delay_ms = period_ms(kinds[kind].delay)};
     snprintf(row.kind, sizeof row.kind, "%s", kinds[kind].name);
     snprintf(row.member, sizeof row.member, "%s", member);
     snprintf(row.remedy, sizeof row.remedy, "%s", remedy);
@@ -461,7 +458,9 @@ static enum severity judge_site_lag(const struct view *view, const Member *site,
 static void find_lagging_sites(struct conditions *found, const struct view *view, const struct config *config) {
     const Topology *topology = view->topology;
     for (const Member *site = topology->members; site < topology->members + topology->members_count; site++) {
-        struct alert row = {.severity = judge_site_lag(view, site, config)};
+        struct alert row = {.severity = judge_site_lag(view, site, config),
+                            .role = kinds[SITE_LAG].role,
+                            .delay_ms = period_ms(kinds[SITE_LAG].delay)};
         char size[SIZE_TEXT_MAX];
         if (row.severity == SEVERITY_OK || !site_begins_with(topology, site))
             continue;
@@ -580,7 +579,8 @@ static void find_of_server(struct conditions *found, const struct view *view, co
 static void find_problems(struct conditions *found, const Member *member, const Problem *list, unsigned count) {
     for (const Problem *problem = list; problem < list + count; problem++) {
         struct alert row = {.severity = problem->critical ? SEVERITY_CRITICAL : SEVERITY_WARNING,
-                            .reason_at = (unsigned)strlen(member->name) + 2};
+                            .reason_at = (unsigned)strlen(member->name) + 2,
+                            .delay_ms = period_ms(PERIOD_ALERT_START)};
         snprintf(row.kind, sizeof row.kind, "%s", problem->kind);
         snprintf(row.member, sizeof row.member, "%s", member->name);
         snprintf(row.remedy, sizeof row.remedy, "%s", problem->remedy);
@@ -606,7 +606,9 @@ static void find_silent(struct conditions *found, const struct view *view, const
         find(found, member->observer ? OBSERVER_SILENT : UNREACHABLE, member->name, cure.remedy, "%s%s", cure.why,
              member_is_left_behind(member) || shown->is_damaged || shown->has_diverged || shown->is_independent
                  ? ""
-                 : ": its host, its ttorchd or the network is down");
+                 : STR_FORMAT(": its host, its ttorchd or the network is down (if the host is lost for good, run "
+                              "\"ttorch member replace %s\")",
+                              member->name));
 }
 
 /* A host in maintenance may be switched off, and its PostgreSQL may do what it likes. A host that was invited may take

@@ -14,7 +14,7 @@
 #define REJOINS_MS 30000
 
 void cure_silence(const struct config *config, char ret_remedy[static REMEDY_MAX]) {
-    snprintf(ret_remedy, REMEDY_MAX, "%.*s", REMEDY_MAX - 1, service_advise_elsewhere("start", config->file).text);
+    snprintf(ret_remedy, REMEDY_MAX, "%.*s", REMEDY_MAX - 1, service_advise("start", config->file).text);
 }
 
 __attribute__((format(printf, 3, 4))) static bool fill(struct cure *cure, const char *remedy, const char *format, ...) {

@@ -14,3 +14,8 @@ bool failover_is_upgrade(const History *history, unsigned sealed);
 /* Of an entry of the kind HISTORY_OPENED, in the order of their times. Returns how many there are: none for the first
  * primary, or if the coordinator changed meanwhile. */
 unsigned failover_steps(const Topology *topology, const HistoryEntry *opened, Step ret_steps[STEPS_MAX]);
+
+/* Returns the newest unplanned change of primary, or NULL. */
+const Failover *failover_find_last(const History *history);
+/* Writes one sentence with the members, the duration, the loss and the cause. Returns `ret_text`. */
+const char *failover_describe(const Failover *failover, char ret_text[static REASON_MAX_LENGTH + 1]);

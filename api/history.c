@@ -48,12 +48,24 @@ static json_t *history_entry(const struct view *view, const HistoryEntry *entry)
     return json;
 }
 
+static json_t *describe_failover(const Failover *failover) {
+    Cause cause = (unsigned)failover->cause < CAUSE_OTHER ? failover->cause : CAUSE_OTHER;
+    return json_pack("{s:I, s:I, s:I, s:o, s:o, s:s, s:I, s:I, s:b, s:o}", "index", (json_int_t)failover->index,
+                     "time_ms", (json_int_t)failover->wall_ms, "epoch", (json_int_t)failover->epoch, "from",
+                     json_text(failover->from), "member", json_text(failover->to), "cause", failover_cause_name(cause),
+                     "duration_ms", (json_int_t)failover->duration_ms, "lost_bytes", (json_int_t)failover->lost_bytes,
+                     "loss_unknown", failover->loss_unknown, "reason",
+                     json_text(failover_describe(failover, (char[REASON_MAX_LENGTH + 1]){0})));
+}
+
 char *history_json(const struct view *view) {
-    json_t *entries = json_array();
+    json_t *entries = json_array(), *failovers = json_array();
     for (unsigned i = 0; i < view->history->entries_count; i++)
         json_array_append_new(entries, history_entry(view, &view->history->entries[i]));
-    return json_print(json_pack("{s:o, s:b, s:o}", "cluster", json_text(view->topology->cluster_name), "fresh",
-                                view->fresh, "history", entries));
+    for (unsigned i = 0; i < view->history->failovers_count; i++)
+        json_array_append_new(failovers, describe_failover(&view->history->failovers[i]));
+    return json_print(json_pack("{s:o, s:b, s:o, s:o}", "cluster", json_text(view->topology->cluster_name), "fresh",
+                                view->fresh, "history", entries, "failovers", failovers));
 }
 
 /* ---- jobs ---- */

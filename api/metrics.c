@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "api/failover_record.h"
 #include "api/health.h"
 #include "api/patroni.h"
 #include "api/redundancy.h"
@@ -291,7 +292,8 @@ static void print_conditions(FILE *out, const struct view *view, const struct me
         print_condition(out, view, "ttorch_condition", &more->conditions->list[i]);
     print_head(out, "ttorch_alert", "1 for each condition that has lasted, as ttorch alert shows it", false);
     for (unsigned i = 0; i < more->alerts->tracked_count; i++)
-        if (more->alerts->tracked[i].started && !more->alerts->tracked[i].over)
+        if (more->alerts->tracked[i].started && !more->alerts->tracked[i].over &&
+            more->alerts->tracked[i].alert.role != ROLE_FAILOVER)
             print_condition(out, view, "ttorch_alert", &more->alerts->tracked[i].alert);
 }
 
@@ -351,6 +353,10 @@ static void print_failovers(FILE *out, const struct view *view, const struct fai
     char labels[2 * NAME_MAX_LENGTH + 32];
     snprintf(labels, sizeof labels, "scope=\"%s\",name=\"%s\"", view->topology->cluster_name, view->name);
     failovers_print(failovers, out, labels);
+    const Failover *last = failover_find_last(view->history);
+    print_head(out, "ttorch_last_failover_time",
+               "When the last unplanned change of primary ended, in seconds since 1970; 0 if there was none", false);
+    print_sample(out, "ttorch_last_failover_time", view, "} %" PRIu64 "\n", last != NULL ? last->wall_ms / 1000 : 0);
 }
 
 char *metrics_text(const struct view *view, const struct output *outputs, unsigned outputs_count,

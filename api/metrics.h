@@ -1,7 +1,7 @@
 /* This member's metrics, for Prometheus. Those named patroni_* have the names and meanings that Patroni gives them, so
  * that its dashboards work. */
 #pragma once
-#include "api/alerts.h"
+#include "api/alerts/alerts.h"
 #include "api/failovers.h"
 #include "publish/publish.h"
 

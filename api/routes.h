@@ -1,12 +1,12 @@
 /* What there is at which path: one row a resource. Knows who may ask, and for how long an answer may be reused. */
 #pragma once
+#include "api/alerts/notify.h"
 #include "api/api.h"
 #include "api/dashboard.h"
 #include "api/disk_trend.h"
 #include "api/failovers.h"
 #include "api/http.h"
 #include "api/measurements.h"
-#include "api/notify.h"
 #include "api/reports.h"
 #include "api/rights.h"
 

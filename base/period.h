@@ -16,6 +16,9 @@ enum period {
     PERIOD_RESTORE_CLEANUP,   /* between two searches for what an interrupted restore has left */
     PERIOD_ALERT_START,       /* a condition must last so long before its alert starts */
     PERIOD_ALERT_HEALING,     /* the same for a condition that often ends by itself */
+    PERIOD_ALERT_FAILOVER,    /* how long an alert waits for a change of primary */
+    PERIOD_ALERT_REBOOT,      /* how long it waits for a member that was stopped on purpose, or has just returned */
+    PERIOD_ALERT_MAINTENANCE, /* how long a member in maintenance may leave the cluster degraded */
     PERIOD_ALERT_END,         /* a condition must be over for so long, so that one that flaps gives one alert */
     PERIODS
 };

@@ -1488,6 +1488,24 @@ components:
         cluster: {type: string}
         fresh: {type: boolean}
         history: {type: array, items: {$ref: "#/components/schemas/Entry"}}
+        failovers:
+          type: array
+          description: "the last 100 unplanned changes of primary, oldest first"
+          items:
+            type: object
+            required: [index, time_ms, epoch, from, member, cause, duration_ms, lost_bytes, loss_unknown, reason]
+            additionalProperties: false
+            properties:
+              index: {$ref: "#/components/schemas/Count"}
+              time_ms: {type: integer, minimum: 0, description: "when the new primary opened"}
+              epoch: {$ref: "#/components/schemas/Count"}
+              from: {type: string, description: "the former primary"}
+              member: {type: string, description: "the new primary"}
+              cause: {type: string, enum: [server, host, other]}
+              duration_ms: {type: integer, minimum: 0, description: "since a majority noticed the failure, plus the lease if it waited for that"}
+              lost_bytes: {type: integer, minimum: 0, description: "known loss"}
+              loss_unknown: {type: boolean, description: "an operator accepted an unknown loss"}
+              reason: {type: string}
     Job:
       type: object
       required: [number, kind, phase, text, member, at_ms, now, done]

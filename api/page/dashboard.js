@@ -7,6 +7,7 @@ const HOUR_POINTS = 360;
 const MANY_MEMBERS = 7; /* more are shown as a table, without streams */
 const HISTORY_SHOWN = 12; /* `ttorch history` has the others */
 const PEAK = 8; /* so many times the usual height: what is higher leaves the chart */
+const RECENT_MS = 24 * 3600 * 1000; /* so long a failover stands at the top */
 const SILENT_MS = 5000; /* an event comes every second */
 const byId = id => document.getElementById(id);
 
@@ -124,6 +125,14 @@ function describePromise(status) {
   return parts.join(" ");
 }
 
+let lastFailover = null;
+
+function drawRecentFailover(status) {
+  const isRecent = lastFailover && status.time_ms - lastFailover.time_ms < RECENT_MS;
+  byId("recent").hidden = !isRecent;
+  if (isRecent) say("recent", `At ${moment(lastFailover.time_ms)}, ${lastFailover.reason}.`);
+}
+
 function drawOutages({ outages = [] }) {
   byId("outages").hidden = outages.length === 0;
   patchChildren(byId("outages"), outages.map(outage => element("li", { textContent: `${outage.text}.` })));
@@ -181,6 +190,11 @@ function diskGauge(member) {
 
 const DUTIES = { primary: "Primary", standby: "Standby", witness: "Witness", observer: "Observer" };
 
+function dutyOf(member, status) {
+  const hasFailed = lastFailover?.epoch === status.epoch && lastFailover.from === member.name && member.name !== status.primary;
+  return hasFailed && member.state !== "streaming" ? "Former primary" : DUTIES[member.duty];
+}
+
 function stateOf(member, status) {
   if (member.maintenance) return "in maintenance";
   return member.name === status.primary && status.open ? "writable" : member.state;
@@ -211,11 +225,11 @@ function memberCard(member, status, severity) {
   if (diskPercent(member) !== null) facts.append(fact("Disk used", `${diskPercent(member)} %`, diskGauge(member)));
   const note = noteOf(member), isSilent = member.state === "unreachable";
   const card = element("article", { className: `card${isPrimary ? " primary" : ""}${isSilent ? " silent" : ""}` },
-    element("header", {}, element("h3", { textContent: member.name }), element("span", { className: "duty", textContent: DUTIES[member.duty] || "" }),
+    element("header", {}, element("h3", { textContent: member.name }), element("span", { className: "duty", textContent: dutyOf(member, status) || "" }),
       element("span", { className: `state ${colourOf(member, severity)}`, textContent: stateOf(member, status) })),
     isSilent ? null : facts, note && element("p", { className: "note", textContent: note }));
   card.dataset.key = member.name;
-  card.setAttribute("aria-label", `${member.name}, ${DUTIES[member.duty] || "member"}, ${stateOf(member, status)}`);
+  card.setAttribute("aria-label", `${member.name}, ${dutyOf(member, status) || "member"}, ${stateOf(member, status)}`);
   const actions = actionsFor(member, status);
   if (actions.length) card.append(element("p", { className: "buttons" }, ...actions));
   return card;
@@ -246,7 +260,7 @@ function memberRow(member, status, severity) {
   };
   const used = diskPercent(member), isPrimary = member.name === status.primary;
   const name = element("th", { scope: "row" }, member.name);
-  const row = element("tr", { className: isPrimary ? "primary" : "" }, name, cell("Duty", DUTIES[member.duty] || ""),
+  const row = element("tr", { className: isPrimary ? "primary" : "" }, name, cell("Duty", dutyOf(member, status) || ""),
     cell("State", element("span", { className: colourOf(member, severity), textContent: stateOf(member, status) }),
       noteOf(member) && element("small", { textContent: ` ${noteOf(member)}` })),
     cell("Behind", isPrimary ? "" : behind(member) ?? ""), cell("Sessions", member.sessions_max ? `${member.sessions} of ${member.sessions_max}` : ""),
@@ -649,6 +663,7 @@ async function draw(event) {
   byId("cluster").textContent = status.cluster || "ttorch";
   say("verdict", element("b", { className: severity, textContent: word }), ` ${rest}`);
   say("promise", describePromise(status));
+  drawRecentFailover(status);
   drawOutages(status);
   const problems = listProblems(status, alerts);
   byId("attention").hidden = problems.length === 0;
@@ -660,7 +675,8 @@ async function draw(event) {
   byId("footer").textContent = `ttorch ${status.version}, asked ${status.self}. Epoch ${status.epoch}, timeline ${status.timeline ?? "-"}.`;
   if (shownIndex === status.index) return;
   shownIndex = status.index;
-  const events = groupEvents((await ask("v1/history")).history);
+  const { history, failovers = [] } = await ask("v1/history"), events = groupEvents(history);
+  lastFailover = failovers.at(-1);
   drawFailover(events);
   drawHistory(events);
 }

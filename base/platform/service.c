@@ -58,12 +58,6 @@ struct words service_advise(const char *verb, const char *settings_file) {
                                 : words_format("%s", say_without_systemd(verb));
 }
 
-struct words service_advise_elsewhere(const char *verb, const char *settings_file) {
-    const struct words here = service_advise(verb, settings_file);
-    return service_is_command(here.text) ? words_format("%s ttorchd; on a host like this one: %s", verb, here.text)
-                                         : here;
-}
-
 bool service_is_command(const char *advice) { return str_starts_with(advice, "systemctl "); }
 
 const char *service_advise_check(void) {

@@ -18,10 +18,8 @@ struct words service_of_process(pid_t pid);
 
 /* ---- advice ---- */
 
-/* What an operator does on this host to "reload", "restart" or "stop" the ttorchd with these settings. */
+/* What an operator does to "start", "reload", "restart" or "stop" the ttorchd with these settings. */
 struct words service_advise(const char *verb, const char *settings_file);
-/* What he does on another member's host to "start" or "reload" ttorchd. That host can have another service manager. */
-struct words service_advise_elsewhere(const char *verb, const char *settings_file);
 /* Whether such advice is a command, and not words. */
 bool service_is_command(const char *advice);
 /* A whole hint for a ttorchd that does not answer. */

@@ -33,17 +33,27 @@ static void reason_cell(struct table *table, const char *reason) {
     free(copy);
 }
 
-static void entry_row(struct table *table, const json_t *entry, bool doubtful) {
+static void entry_row(struct table *table, const json_t *entry, const char *event, bool doubtful) {
     char text[TEXT_MAX];
     const char *member = text_of(entry, "member");
     int64_t lost = number_of(entry, "lost_bytes");
     time_cell(table, number_of(entry, "time_ms"), doubtful);
     table_cell(table, PLAIN, STR_FORMAT("%" PRId64, number_of(entry, "epoch")));
-    table_cell(table, PLAIN, history_word(text_of(entry, "kind")));
+    table_cell(table, PLAIN, event);
     table_cell(table, BOLD, *member != '\0' ? member : "-");
     const char *unknown = !flag_of(entry, "loss_unknown") ? "" : lost > 0 ? " + unknown" : "unknown";
     table_cell(table, RED, STR_FORMAT("%s%s", lost > 0 ? text_bytes((uint64_t)lost, text) : "", unknown));
     reason_cell(table, text_of(entry, "reason"));
+}
+
+/* Adds the failovers whose first steps are no longer among the entries. */
+static void add_older_failovers(struct table *table, const json_t *history) {
+    const json_t *oldest_seal = row_where(json_object_get(history, "history"), "kind", "sealed"), *failover;
+    size_t i;
+    json_array_foreach(json_object_get(history, "failovers"), i, failover) {
+        if (oldest_seal == NULL || number_of(failover, "epoch") <= number_of(oldest_seal, "epoch"))
+            entry_row(table, failover, "failover", false);
+    }
 }
 
 void history_table_print(FILE *out, const json_t *history, bool colours) {
@@ -59,10 +69,11 @@ void history_table_print(FILE *out, const json_t *history, bool colours) {
     size_t i;
     int64_t before = 0;
     bool any_doubtful = false;
+    add_older_failovers(table, history);
     json_array_foreach(entries, i, entry) {
         int64_t wall_ms = number_of(entry, "time_ms");
         bool doubtful = wall_ms + TEXT_DOUBT_MS < before;
-        entry_row(table, entry, doubtful);
+        entry_row(table, entry, history_word(text_of(entry, "kind")), doubtful);
         any_doubtful = any_doubtful || doubtful;
         before = wall_ms;
     }
@@ -102,7 +113,7 @@ static int run(void) {
 const struct program verb_history = {
     .name = "ttorch history",
     .synonyms = "log logs events",
-    .summary = "Show all decisions with their reasons, the newest last.",
+    .summary = "Show the last 100 failovers and the last 64 decisions, with their reasons.",
     .details = "Times are in the local time zone. Lost is the WAL that a failover is known to have lost: the part that "
                "the old primary had reported. A trace begins when the old primary is suspected to have failed, and "
                "ends when the first write of the new one is acknowledged.",

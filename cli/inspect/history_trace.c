@@ -135,4 +135,5 @@ void history_keep_last(json_t *history) {
     for (size_t i = change_begin(entries, opened - 1); i < opened; i++)
         json_array_append(kept, json_array_get(entries, i));
     json_object_set_new(history, "history", kept);
+    json_array_clear(json_object_get(history, "failovers"));
 }

@@ -462,9 +462,9 @@ static void check_disks(struct pgctl *pgctl) {
 
 static void refuse_peer(struct pgctl *pgctl, const struct slot *peer, const char *why, bool refused) {
     const char *words = strstr(why, "FATAL:  ");
-    const char *remedy =
-        refused ? STR_FORMAT("on %s: %s", peer->member, service_advise_elsewhere("reload", pgctl->config->file).text)
-                : STR_FORMAT("let this host reach TCP port %u of %.80s", peer->port, peer->host);
+    const char *remedy = refused
+                             ? STR_FORMAT("on %s: %s", peer->member, service_advise("reload", pgctl->config->file).text)
+                             : STR_FORMAT("let this host reach TCP port %u of %.80s", peer->port, peer->host);
     problem_add(found(pgctl), "standby_login", PROBLEM_CRITICAL, remedy,
                 "it cannot log in to %s as %.30s, so it could not follow it as primary: %.90s", peer->member,
                 pgctl->config->replication.user, words != NULL ? words + 8 : why);

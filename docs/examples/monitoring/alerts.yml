@@ -1,8 +1,8 @@
 # Alerts for Prometheus: name this file in `rule_files` of prometheus.yml. Each one links to what it means and what to do.
 # `ttorch alert`, on any member, prints the command that ends what is wrong.
 #
-# ttorchd decides when an alert starts, and its label `severity`; see the metric ttorch_alert. Only the first three rules
-# judge by themselves, because no ttorchd may be able to.
+# ttorchd decides when an alert starts, and its label `severity`; see the metric ttorch_alert. Only the first four rules
+# judge by themselves.
 groups:
   - name: ttorch
     rules:
@@ -35,6 +35,13 @@ groups:
           summary: "{{ $labels.scope }} runs a release before 0.4, and has a problem"
           command: "ttorch alert"
           documentation: /usr/share/doc/ttorch/docs/MONITORING.md#problem
+      - alert: TtorchFailover
+        expr: time() - max by (scope) (ttorch_last_failover_time > 0) < 600
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.scope }} had an unplanned change of primary in the last 10 minutes"
+          command: "ttorch history --last"
+          documentation: /usr/share/doc/ttorch/docs/MONITORING.md#failover
       - alert: TtorchDegraded
         expr: group by (scope, member, kind, severity) (ttorch_alert{kind=~"degraded|weakened"})
         annotations:

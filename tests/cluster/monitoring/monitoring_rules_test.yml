@@ -28,3 +28,10 @@ tests:
         exp_samples:
           - {labels: '{alertname="TtorchDown",scope="shop"}', value: 1}
           - {labels: '{alertname="TtorchProblemOfOlderRelease",scope="old"}', value: 1}
+  - interval: 1m
+    input_series:
+      - {series: 'ttorch_last_failover_time{scope="shop",name="m1"}', values: "0x2 150x20"}
+    promql_expr_test:
+      - {expr: ALERTS, eval_time: 2m, exp_samples: []}
+      - {expr: count by (alertname) (ALERTS), eval_time: 4m, exp_samples: [{labels: '{alertname="TtorchFailover"}', value: 1}]}
+      - {expr: ALERTS, eval_time: 14m, exp_samples: []}

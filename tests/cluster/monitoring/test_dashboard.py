@@ -49,6 +49,7 @@ def test_a_failover_seen_in_the_browser(page):
     cluster.wait(lambda: f"{second} is primary" in text_of(driver, "#verdict"), 30, "the page shows the next primary")
     cluster.wait(lambda: f"{second} took over" in text_of(driver, "#failover-reason"), 30, "and how it came to that")
     assert f"Failover after a failure of PostgreSQL: {first} to {second}" in text_of(driver, "#history")
+    cluster.wait(lambda: f"a failover from {first} to {second}" in text_of(driver, "#recent"), 30, "the failover stands at the top")
     assert "Not enabled" in text_of(driver, "#backups")
     cluster.wait_redundant(60)
 

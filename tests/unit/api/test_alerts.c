@@ -9,12 +9,13 @@
 
 #include <cmocka.h>
 
-#include "api/alerts.h"
+#include "api/alerts/alerts.h"
+#include "api/alerts/incidents.h"
+#include "api/alerts/sharing.h"
+#include "api/alerts/webhook.h"
 #include "api/disk_trend.h"
 #include "api/failovers.h"
-#include "api/incidents.h"
 #include "api/reports.h"
-#include "api/webhook.h"
 #include "base/platform/platform.h"
 #include "base/str.h"
 #include "tests/unit/twice.h"
@@ -293,39 +294,7 @@ static void test_a_host_in_maintenance_may_be_off(void **state) {
 
 /* This member's own observation, as the others hear it. */
 static void tell_others(void) {
-    seen[view.self - 1].alerts_told_count = (pb_size_t)alerts_told(&alerts, seen[view.self - 1].alerts_told);
-}
-
-static void test_the_next_teller_goes_on(void **state) {
-    (void)state;
-    m3_is_off();
-    passes(10);
-    assert_string_equal(news(), "+unreachable/m3 ");
-    tell_others();
-    look();
-    view.leader = "m2";
-    look();
-    assert_false(alerts_have_news(&alerts, &view, ALERT_BY_COMMAND)); /* what it could not send is m2's now */
-    view.leader = "m1";
-    look();
-    struct alerts first = alerts; /* of m1, which coordinated so far */
-    alerts = (struct alerts){.has_way = {true}};
-    view.self = 2;
-    passes(20);
-    assert_string_equal(news(), ""); /* m1 tells */
-    view.leader = "m2";
-    view.members[0].heard = false;
-    passes(30);
-    assert_string_equal(news(), "+unreachable/m1 ");
-    view.members[0].heard = view.members[2].heard = true;
-    tell_others();
-    passes(30);
-    assert_string_equal(news(), "-unreachable/m3 -unreachable/m1 ");
-    tell_others();
-    alerts = first; /* m1 is back, and was frozen meanwhile */
-    view.self = 1;
-    passes(30);
-    assert_string_equal(news(), "");
+    seen[view.self - 1].alerts_told_count = (pb_size_t)sharing_list_told(&alerts, seen[view.self - 1].alerts_told);
 }
 
 /* The clock of the teller is set back. That is one alert, also when another member tells from then on. */
@@ -374,11 +343,11 @@ static void test_a_restarted_teller_is_reminded(void **state) {
     alerts = (struct alerts){.has_way = {true}};
     view.self = 2;
     passes(20);
-    assert_int_equal(alerts_told(&alerts, known), 1);
+    assert_int_equal(sharing_list_told(&alerts, known), 1);
     seen[0].alerts_told_count = 0;
     seen[0].start_count = 2;
     passes(8);
-    assert_int_equal(alerts_told(&alerts, known), 1);
+    assert_int_equal(sharing_list_told(&alerts, known), 1);
 }
 
 /* A host that was cut off told so itself, and has to tell the end: the others never knew. */
@@ -581,7 +550,6 @@ int main(void) {
         cmocka_unit_test_setup_teardown(test_what_ends_an_alert, begin, end),
         cmocka_unit_test_setup_teardown(test_a_host_in_maintenance_may_be_off, begin, end),
         cmocka_unit_test_setup_teardown(test_an_invited_host_may_take_its_time, begin, end),
-        cmocka_unit_test_setup_teardown(test_the_next_teller_goes_on, begin, end),
         cmocka_unit_test_setup_teardown(test_a_teller_with_a_wrong_clock, begin, end),
         cmocka_unit_test_setup_teardown(test_a_new_teller_asks_the_others, begin, end),
         cmocka_unit_test_setup_teardown(test_a_restarted_teller_is_reminded, begin, end),

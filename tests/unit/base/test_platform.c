@@ -126,12 +126,11 @@ static void hints_name_this_hosts_commands(void **state) {
 static void systemctl_is_named_only_where_it_works(void **state) {
     (void)state;
     assert_string_equal(service_advise("reload", "/etc/ttorch/shop.yaml").text, "send SIGHUP to ttorchd");
-    assert_string_equal(service_advise_elsewhere("start", "/etc/ttorch/shop.yaml").text, "start ttorchd");
+    assert_string_equal(service_advise("start", "/etc/ttorch/shop.yaml").text, "start ttorchd");
     put("/run/systemd/system/x", "");
     assert_string_equal(service_advise("reload", "/etc/ttorch/shop.yaml").text, "systemctl reload ttorchd@shop");
     assert_string_equal(service_advise("reload", "/etc/ttorch/old/shop.yaml").text, "send SIGHUP to ttorchd");
-    assert_string_equal(service_advise_elsewhere("start", "/etc/ttorch/shop.yaml").text,
-                        "start ttorchd; on a host like this one: systemctl start ttorchd@shop");
+    assert_string_equal(service_advise("start", "/etc/ttorch/shop.yaml").text, "systemctl start ttorchd@shop");
 }
 
 /* ---- servers ---- */

@@ -1,6 +1,7 @@
-/* Makes the request for a webhook, in the format of the service behind it. It sends nothing: api/notify.c does. */
+/* Makes the request for a webhook, in the format of the service behind it. It sends nothing: api/alerts/notify.c does.
+ */
 #pragma once
-#include "api/alerts.h"
+#include "api/alerts/alerts.h"
 
 /* The format of the settings; for "auto", the one that the URL shows. Never CONFIG_ALERTS_AUTO. */
 enum config_alert_format webhook_format(const struct config *config);

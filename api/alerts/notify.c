@@ -1,10 +1,10 @@
-#include "api/notify.h"
+#include "api/alerts/notify.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "api/incidents.h"
-#include "api/webhook.h"
+#include "api/alerts/incidents.h"
+#include "api/alerts/webhook.h"
 #include "base/companion.h"
 #include "base/redact.h"
 #include "base/str.h"

@@ -1,4 +1,4 @@
-#include "api/incidents.h"
+#include "api/alerts/incidents.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -7,7 +7,7 @@
 #include "base/file.h"
 #include "base/str.h"
 
-#define TEXT_SIZE (2 * ALERTS_MAX * (sizeof((struct alert *)0)->kind + NAME_MAX_LENGTH + 1) + 1)
+#define TEXT_SIZE (2 * ALERTS_MAX * (sizeof((struct alert *)0)->kind + NAME_MAX_LENGTH + sizeof " 4294967295") + 1)
 
 struct incidents {
     uv_loop_t *loop;
@@ -23,7 +23,8 @@ struct incidents {
 };
 
 static void add_line(char text[static TEXT_SIZE], const struct alert *alert) {
-    str_append(text, TEXT_SIZE, "%s/%s\n", alert->kind, alert->member);
+    str_append(text, TEXT_SIZE, "%s/%s%s\n", alert->kind, alert->member,
+               alert->epoch != 0 ? STR_FORMAT(" %u", alert->epoch) : "");
 }
 
 static void read_line(struct incidents *incidents, const char *line) {
@@ -33,7 +34,9 @@ static void read_line(struct incidents *incidents, const char *line) {
         return;
     const char *member = line + length + 1;
     snprintf(alert.kind, sizeof alert.kind, "%.*s", (int)length, line);
-    snprintf(alert.member, sizeof alert.member, "%.*s", (int)strcspn(member, "\n"), member);
+    length = strcspn(member, " \n");
+    snprintf(alert.member, sizeof alert.member, "%.*s", (int)length, member);
+    alert.epoch = member[length] == ' ' ? (uint32_t)strtoul(member + length, NULL, 10) : 0;
     snprintf(alert.text, sizeof alert.text, "the alert %s from before ttorchd's start", alert.kind);
     incidents->earlier[incidents->earlier_count++] = alert;
     add_line(incidents->text, &alert);

@@ -1,6 +1,6 @@
 /* An alert quotes the names of roles, which anybody can choose by trying to log in. So each format below turns off the
  * service's markup and mentions. */
-#include "api/webhook.h"
+#include "api/alerts/webhook.h"
 
 #include <ctype.h>
 #include <fnmatch.h>
@@ -175,7 +175,8 @@ static json_t *make_pagerduty(const struct alert_message *message) {
     const struct alert *alert = message->news->alert;
     json_t *event = json_pack("{s:s, s:s, s:s}", "routing_key", config->alerts.key, "event_action",
                               message->news->ended ? "resolve" : "trigger", "dedup_key",
-                              STR_FORMAT("ttorch/%s/%s/%s", config->cluster, alert->kind, alert->member));
+                              STR_FORMAT("ttorch/%s/%s/%s%s", config->cluster, alert->kind, alert->member,
+                                         alert->epoch != 0 ? STR_FORMAT("/%u", alert->epoch) : ""));
     if (!message->news->ended)
         json_object_set_new(event, "payload",
                             json_pack("{s:o, s:s, s:s, s:s, s:s, s:o}", "summary", make_line(message, 0), "source",

@@ -2,7 +2,7 @@
 #pragma once
 #include <uv.h>
 
-#include "api/alerts.h"
+#include "api/alerts/alerts.h"
 #include "publish/publish.h"
 
 struct notify;

@@ -3,9 +3,9 @@
 #pragma once
 #include <uv.h>
 
-#include "api/alerts.h"
+#include "api/alerts/alerts.h"
 
-#define INCIDENTS_FILE    "incidents" /* in the data directory; each line is "KIND/MEMBER" */
+#define INCIDENTS_FILE    "incidents" /* in the data directory; each line is "KIND/MEMBER[ EPOCH]" */
 #define INCIDENTS_WAIT_MS 30000       /* so long a cause has to show again, while this member hears the majority */
 
 struct incidents;

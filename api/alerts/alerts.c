@@ -1,0 +1,259 @@
+/* A message is due while the condition of an alert differs from what the receiver was told. */
+#include "api/alerts/alerts.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "api/alerts/delays.h"
+#include "api/alerts/grouping.h"
+#include "api/alerts/sharing.h"
+#include "api/failover_record.h"
+
+/* ---- the conditions ---- */
+
+static struct tracked_alert *find_tracked(struct alerts *alerts, const struct alert *alert) {
+    for (unsigned i = 0; i < alerts->tracked_count; i++) {
+        struct tracked_alert *tracked = &alerts->tracked[i];
+        if (strcmp(tracked->alert.kind, alert->kind) == 0 && strcmp(tracked->alert.member, alert->member) == 0 &&
+            tracked->alert.epoch == alert->epoch)
+            return tracked;
+    }
+    return NULL;
+}
+
+static struct tracked_alert *place_of(struct alerts *alerts, const struct alert *alert, uint64_t now_ms) {
+    struct tracked_alert *tracked = find_tracked(alerts, alert);
+    if (tracked != NULL || alerts->tracked_count == ALERTS_MAX)
+        return tracked;
+    tracked = &alerts->tracked[alerts->tracked_count++];
+    *tracked = (struct tracked_alert){.since_ms = now_ms, .due_ms = now_ms};
+    return tracked;
+}
+
+/* When planned work ends, its conditions get their usual delay from then on. */
+static void follow(struct alerts *alerts, const struct alert *alert, unsigned delay_ms, uint64_t now_ms) {
+    struct tracked_alert *tracked = alert->is_quiet ? find_tracked(alerts, alert) : place_of(alerts, alert, now_ms);
+    if (tracked == NULL || (alert->is_quiet && !tracked->started))
+        return;
+    if (tracked->due_ms < tracked->since_ms + delay_ms)
+        tracked->due_ms = tracked->since_ms + delay_ms;
+    if (tracked->due_ms > now_ms + delay_ms)
+        tracked->due_ms = now_ms + delay_ms;
+    tracked->alert = *alert;
+    tracked->seen_ms = now_ms;
+    tracked->over = false;
+}
+
+/* Failovers from before this daemon's start were the business of another daemon. */
+static void follow_new_failovers(struct alerts *alerts, const struct view *view, uint64_t now_ms) {
+    const History *history = view->history;
+    for (const Failover *failover = history->failovers; failover < history->failovers + history->failovers_count;
+         failover++) {
+        if (failover->epoch <= alerts->failover_epoch)
+            continue;
+        alerts->failover_epoch = failover->epoch;
+        struct alert alert = {.kind = "failover",
+                              .severity = failover->has_every_commit ? SEVERITY_WARNING : SEVERITY_CRITICAL,
+                              .role = ROLE_FAILOVER,
+                              .epoch = failover->epoch};
+        snprintf(alert.member, sizeof alert.member, "%s", failover->from);
+        failover_describe(failover, alert.text);
+        if (alerts->has_caught_up || failover->wall_ms >= alerts->began_wall_ms)
+            follow(alerts, &alert, period_ms(PERIOD_ALERT_START), now_ms);
+    }
+}
+
+/* If the former primary is silent, its failover gets the severity and the remedy of that alert. */
+static void complete_failover(struct alert *failover, const struct conditions *found) {
+    failover->remedy[0] = '\0';
+    for (const struct alert *row = found->list; row < found->list + found->count; row++) {
+        if (row->role != ROLE_SILENCE || strcmp(row->member, failover->member) != 0)
+            continue;
+        failover->severity = row->severity;
+        memcpy(failover->remedy, row->remedy, sizeof failover->remedy);
+    }
+}
+
+/* An alert is not solved while this member cannot see its subject. */
+static bool is_out_of_sight(const struct view *view, const struct alert *alert) {
+    const Topology *topology = view->topology;
+    const Member *member = topology_member_named(topology, alert->member);
+    if (!view->fresh)
+        return true;
+    if (member == NULL)
+        return alert->member[0] == '\0' && alert->role == ROLE_EFFECT && !topology->open;
+    if (topology_maintained(topology, member->id) != NULL)
+        return false;
+    return view_observation(view, member->id) == NULL;
+}
+
+static void update_state(const struct alerts *alerts, struct tracked_alert *tracked, const struct view *view,
+                         const struct conditions *found, uint64_t now_ms) {
+    bool is_new_failover = tracked->alert.role == ROLE_FAILOVER && !tracked->started;
+    if (is_new_failover)
+        complete_failover(&tracked->alert, found);
+    if (is_new_failover || (tracked->started && !tracked->over && is_out_of_sight(view, &tracked->alert)))
+        tracked->seen_ms = now_ms;
+    sharing_learn(alerts, tracked, view, now_ms);
+    tracked->over |= tracked->started && now_ms - tracked->seen_ms >= ALERT_END_MS;
+}
+
+/* The teller keeps the start of a short alert until it can send it. The other members forget it. */
+static void update_debts(const struct alerts *alerts, struct tracked_alert *tracked, const struct view *view,
+                         uint64_t now_ms) {
+    /* A member does not know the alert about its own absence, which stands for the effects of its return. */
+    bool is_of_own_absence = tracked->alert.role == ROLE_EFFECT &&
+                             now_ms < alerts->returned_ms + period_ms(PERIOD_ALERT_REBOOT) &&
+                             sharing_knows_less(alerts, view);
+    tracked->is_held = tracked->over && grouping_is_held(alerts, tracked, now_ms);
+    for (unsigned way = 0; way < ALERT_WAYS && tracked->started; way++) {
+        struct alert_told *told = &tracked->told[way];
+        told->is_covered = told->as == SEVERITY_OK && !told->sending &&
+                           (is_of_own_absence || grouping_is_covered(alerts, tracked, way, now_ms));
+        if (told->is_covered || (tracked->over && alerts->teller != view->self))
+            told->owed = false;
+        else if (told->as == SEVERITY_OK && tracked->seen_ms == now_ms && !tracked->over)
+            told->owed = true;
+    }
+}
+
+static bool is_told_to_the_end(const struct alerts *alerts, const struct tracked_alert *tracked) {
+    for (unsigned way = 0; way < ALERT_WAYS; way++) {
+        const struct alert_told *told = &tracked->told[way];
+        if (alerts->has_way[way] && (told->as != SEVERITY_OK || told->owed || told->sending))
+            return false;
+    }
+    return true;
+}
+
+static void forget_those_that_are_over(struct alerts *alerts, uint64_t now_ms) {
+    unsigned kept = 0;
+    for (unsigned i = 0; i < alerts->tracked_count; i++) {
+        struct tracked_alert *tracked = &alerts->tracked[i];
+        bool is_gone = tracked->started ? tracked->over && is_told_to_the_end(alerts, tracked)
+                                        : now_ms - tracked->seen_ms > ALERT_GAP_MS;
+        if (!is_gone)
+            alerts->tracked[kept++] = *tracked;
+    }
+    alerts->tracked_count = kept;
+}
+
+void alerts_look(struct alerts *alerts, const struct view *view, const struct config *config, uint64_t now_ms) {
+    if (view->side.is_independent)
+        return;
+    const struct conditions *found = conditions_find(view, config);
+    alerts->teller = sharing_find_teller(view);
+    if (alerts->began_wall_ms == 0)
+        alerts->began_wall_ms = view->wall_ms;
+    follow_new_failovers(alerts, view, now_ms);
+    if (!alerts->has_caught_up || !view->fresh)
+        alerts->returned_ms = now_ms;
+    alerts->has_caught_up |= view->fresh;
+    for (unsigned i = 0; i < found->count; i++)
+        follow(alerts, &found->list[i], delays_choose_ms(view, &found->list[i]), now_ms);
+    for (unsigned i = 0; i < alerts->tracked_count; i++)
+        update_state(alerts, &alerts->tracked[i], view, found, now_ms);
+    grouping_start(alerts, now_ms);
+    for (unsigned i = 0; i < alerts->tracked_count; i++)
+        update_debts(alerts, &alerts->tracked[i], view, now_ms);
+    forget_those_that_are_over(alerts, now_ms);
+}
+
+bool alerts_inherit(struct alerts *alerts, const struct view *view, const struct alert *alert, bool may_end) {
+    const struct tracked_alert *tracked = find_tracked(alerts, alert);
+    if (tracked != NULL)
+        return tracked->told[ALERT_BY_WEBHOOK].as != SEVERITY_OK;
+    if (!may_end || sharing_has_holder(view, alert) || alerts->tracked_count == ALERTS_MAX)
+        return false;
+    alerts->tracked[alerts->tracked_count++] = (struct tracked_alert){
+        .alert = *alert, .started = true, .over = true, .told[ALERT_BY_WEBHOOK].as = alert->severity};
+    return true;
+}
+
+/* ---- messages ---- */
+
+static bool is_ours_to_tell(const struct alerts *alerts, const struct view *view, const struct tracked_alert *tracked,
+                            enum alert_way way) {
+    uint32_t sender = tracked->over ? sharing_find_closer(alerts, view, &tracked->told[way]) : alerts->teller;
+    return tracked->started && view->self != 0 && sender == view->self;
+}
+
+/* If messages have a limit, the end of an alert waits until its start has arrived. */
+static struct alert_news news_of(const struct alerts *alerts, const struct tracked_alert *tracked, enum alert_way way) {
+    const struct alert_told *told = &tracked->told[way];
+    bool is_worse = !tracked->over && told->as != SEVERITY_OK && tracked->alert.severity > told->as;
+    bool can_end = told->owed ? alerts->most_news[way] == 0 : told->as != SEVERITY_OK;
+    return (struct alert_news){.alert = &tracked->alert,
+                               .started = told->owed || is_worse,
+                               .ended = tracked->over && !tracked->is_held && can_end};
+}
+
+static bool is_news(const struct alert_news *news) { return news->started || news->ended; }
+
+static bool has_room(const struct alerts *alerts, enum alert_way way, unsigned count) {
+    return alerts->most_news[way] == 0 || count < alerts->most_news[way];
+}
+
+bool alerts_have_news(const struct alerts *alerts, const struct view *view, enum alert_way way) {
+    for (unsigned i = 0; i < alerts->tracked_count; i++) {
+        struct alert_news news = news_of(alerts, &alerts->tracked[i], way);
+        if (is_ours_to_tell(alerts, view, &alerts->tracked[i], way) && is_news(&news))
+            return true;
+    }
+    return false;
+}
+
+bool alerts_are_due(const struct alerts *alerts, const struct view *view, enum alert_way way) {
+    for (unsigned i = 0, count = 0; i < alerts->tracked_count && has_room(alerts, way, count); i++) {
+        const struct tracked_alert *tracked = &alerts->tracked[i];
+        const struct alert_told *told = &tracked->told[way];
+        struct alert_news news = news_of(alerts, tracked, way);
+        if (!is_ours_to_tell(alerts, view, tracked, way) || !is_news(&news))
+            continue;
+        if (!told->sending || told->is_over != news.ended || told->sending_as < tracked->alert.severity)
+            return true;
+        count++;
+    }
+    return false;
+}
+
+unsigned alerts_take_news(struct alerts *alerts, const struct view *view, enum alert_way way,
+                          struct alert_news ret_news[static ALERTS_MAX]) {
+    unsigned count = 0;
+    for (unsigned i = 0; i < alerts->tracked_count; i++) {
+        struct tracked_alert *tracked = &alerts->tracked[i];
+        struct alert_told *told = &tracked->told[way];
+        struct alert_news news = news_of(alerts, tracked, way);
+        told->sending = is_ours_to_tell(alerts, view, tracked, way) && is_news(&news) && has_room(alerts, way, count);
+        if (!told->sending)
+            continue;
+        told->is_over = news.ended;
+        told->sending_as = tracked->alert.severity;
+        ret_news[count++] = news;
+    }
+    return count;
+}
+
+void alerts_delivered(struct alerts *alerts, enum alert_way way, bool arrived) {
+    for (unsigned i = 0; i < alerts->tracked_count; i++) {
+        struct alert_told *told = &alerts->tracked[i].told[way];
+        if (told->sending && arrived) {
+            told->as = told->is_over ? SEVERITY_OK : told->sending_as;
+            told->owed = false;
+        }
+        told->sending = false;
+    }
+}
+
+void alerts_repeat(struct alerts *alerts, enum alert_way way) {
+    for (unsigned i = 0; i < alerts->tracked_count; i++)
+        alerts->tracked[i].told[way].owed |= alerts->tracked[i].started && !alerts->tracked[i].over;
+}
+
+json_t *alerts_active_json(const struct alerts *alerts) {
+    json_t *list = json_array();
+    for (unsigned i = 0; i < alerts->tracked_count; i++)
+        if (alerts->tracked[i].started && !alerts->tracked[i].over)
+            json_array_append_new(list, alert_json(&alerts->tracked[i].alert));
+    return list;
+}

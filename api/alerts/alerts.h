@@ -1,0 +1,30 @@
+/* Decides which messages are due: one when an incident starts, and one when it ends. Every member follows all alerts,
+ * so that another one can continue when the sender dies. api/alerts/notify.c sends the messages. */
+#pragma once
+#include "api/alerts/tracked.h"
+
+/* Looks at the cluster; to be called every second. `now_ms` is of a clock that is never set. */
+void alerts_look(struct alerts *alerts, const struct view *view, const struct config *config, uint64_t now_ms);
+
+/* The webhook was told of this alert before this daemon started. With `may_end`, its end becomes due unless its
+ * condition is there, or another member follows it. True: `alerts` has it now, and will tell its end. */
+bool alerts_inherit(struct alerts *alerts, const struct view *view, const struct alert *alert, bool may_end);
+
+/* Whether this member has anything to tell this way, be it under way or not. */
+bool alerts_have_news(const struct alerts *alerts, const struct view *view, enum alert_way way);
+/* Whether a message is due this way: there is something in it that is not under way already. */
+bool alerts_are_due(const struct alerts *alerts, const struct view *view, enum alert_way way);
+/* Takes what the message says, and counts it as under way. What does not fit is due when this has arrived. */
+struct alert_news {
+    const struct alert *alert;
+    bool started, ended; /* both: it was short, and nothing could be sent meanwhile */
+};
+unsigned alerts_take_news(struct alerts *alerts, const struct view *view, enum alert_way way,
+                          struct alert_news ret_news[static ALERTS_MAX]);
+/* The message has arrived; or it never will, and its news are due again. */
+void alerts_delivered(struct alerts *alerts, enum alert_way way, bool arrived);
+/* This way now leads to another receiver, so the start of each open alert is due again. */
+void alerts_repeat(struct alerts *alerts, enum alert_way way);
+
+/* Those that have started and not ended. */
+json_t *alerts_active_json(const struct alerts *alerts);

@@ -1,0 +1,73 @@
+"""Counts the messages of planned work and of incidents, with the real delays."""
+import json
+
+import pytest
+
+pytestmark = pytest.mark.limit(600)
+SLOW_MACHINE = {"response_warning": "50s", "response_critical": "60s"}
+
+
+@pytest.fixture(name="cluster")
+def cluster_with_alerts(make_cluster):
+    """With one standby, each of its absences also degrades the cluster."""
+    cluster = make_cluster(2, witness=True, lease="6s", probe={"timeout": "20s"})
+    command = cluster.directory / "page"
+    command.write_text(f"#!/bin/sh\npaste -s >>{cluster.directory}/messages\n", encoding="utf-8")
+    command.chmod(0o755)
+    for member in cluster.members:
+        member.write_config(alerts={"command": str(command)}, publish={"health": SLOW_MACHINE})
+    cluster.start()
+    cluster.wait_redundant(90)
+    return cluster
+
+
+def messages(cluster):
+    file = cluster.directory / "messages"
+    return [json.loads(line) for line in file.read_text(encoding="utf-8").split("\n")[:-1]] if file.exists() else []
+
+
+def wait_messages(cluster, count):
+    cluster.wait(lambda: len(messages(cluster)) >= count, 120, f"message {count}")
+    assert len(messages(cluster)) == count, messages(cluster)
+    return messages(cluster)[-1]
+
+
+def kinds(alerts):
+    return {alert["kind"] for alert in alerts}
+
+
+def test_planned_work_sends_none_and_a_crash_two(cluster):
+    witness = cluster.members[-1]
+    cluster.primary().ttorch("backup", "enable", "--yes", *cluster.repository(), timeout=180)
+    cluster.wait_redundant(90)
+    witness.ttorch("restart", "--yes", timeout=180)
+    for member in cluster.data_members:
+        cluster.wait_redundant(90)
+        witness.ttorch("maintenance", member.name, "--yes")
+        member.stop()
+        cluster.wait(lambda member=member: witness.has_missed(member, 12000), 60, f"{member} has been off for longer than an alert waits")
+        member.start()
+        cluster.wait(lambda member=member: cluster.row(member)["state"] == "streaming", 90, f"{member} is back")
+        witness.ttorch("maintenance", member.name, "--end")
+    cluster.wait_redundant(90)
+    assert not messages(cluster)
+
+    cluster.primary().kill_postgres()
+    (failover,) = wait_messages(cluster, 1)["started"]
+    assert "lost no acknowledged commit" in failover["text"] and "PostgreSQL crashed" in failover["text"]
+    end = wait_messages(cluster, 2)
+    assert (end["ended"], end["active"]) == ([failover], [])
+
+
+def test_a_lost_host_sends_two_and_stays_in_the_history(cluster):
+    lost, (standby,) = cluster.primary(), cluster.standbys()
+    lost.kill_everything()
+    assert kinds(wait_messages(cluster, 1)["started"]) == {"failover", "unreachable", "degraded"}
+    cluster.wait(lambda: standby.has_missed(lost, 45000), 90, "each delay has passed")
+    lost.start()
+    end = wait_messages(cluster, 2)
+    assert (kinds(end["ended"]), end["active"]) == ({"failover", "unreachable", "degraded"}, [])
+
+    for priority in range(101, 165):
+        standby.ttorch("member", "set", lost.name, "--priority", str(priority))
+    assert f"a failover from {lost} to {standby}" in lost.ttorch("history")
