@@ -26,7 +26,7 @@ cli_sources = files(
   'restore/backup_restore.c', 'restore/backup_whole.c', 'restore/dump_file.c', 'restore/keeper.c', 'restore/place.c',
   'restore/restore_job.c', 'restore/restore_kept.c', 'restore/restore_plan.c', 'restore/restore_rules.c', 'restore/restored.c', 'restore/restored_wal.c',
   'restore/cold_copy.c', 'restore/disks.c', 'restore/inherited.c', 'restore/restore_needs.c', 'restore/restore_settings.c', 'restore/sandbox.c',
-  'restore/table_name.c', 'restore/tables.c', 'restore/watcher.c',
+  'restore/dependents.c', 'restore/table_name.c', 'restore/tables.c', 'restore/watcher.c',
   'router_host/leave.c', 'router_host/local.c', 'router_host/ports.c', 'router_host/set_up.c', 'router_host/show.c', 'router_host/trial.c',
   'router_host/variables.c',
   'setup/former.c', 'setup/init.c', 'setup/invite.c', 'setup/join.c', 'setup/join_needs.c', 'setup/join_settings.c', 'setup/key.c', 'setup/member.c', 'setup/platform.c',

@@ -11,6 +11,7 @@
 #include "cli/common/cli.h"
 #include "cli/common/run.h"
 #include "cli/repository/backup_primary.h"
+#include "cli/restore/dependents.h"
 #include "cli/restore/disks.h"
 #include "cli/restore/dump_file.h"
 #include "cli/restore/restored.h"
@@ -186,46 +187,53 @@ static void warn_of_newer_version(const struct restored *restored) {
                 major, live, live, major >= 17 && live < 17 ? ", such as the line \"SET transaction_timeout\"" : "");
 }
 
+static void describe_dump(const struct restored *restored, const struct restore_words *words,
+                          const struct contents *contents, const struct dump_file *file, bool is_sql) {
+    const char *into = words->into;
+    if (!is_sql && contents->monetary[0] != '\0')
+        fprintf(stderr,
+                "ttorch: warning: values of type money are right only if you load the dump with lc_monetary = %s\n",
+                contents->monetary);
+    if (contents->has_own_rights)
+        fputs("ttorch: warning: the database had privileges or settings of its own, which the command below does not "
+              "load: a new database admits every role\nhint: To see them, restore with --serve, and type \\l and "
+              "\\drds.\n",
+              stderr);
+    if (is_sql && contents->commits_itself)
+        fputs("ttorch: warning: the dump commits after its large objects, so a load that fails later leaves a part\n"
+              "hint: To load it in one transaction, use a file name that does not end in .sql.\n",
+              stderr);
+    if (contents->has_unlogged)
+        fputs("ttorch: warning: the dump has unlogged tables without their rows, which are in no backup\n", stderr);
+    if (contents->tables.has_large_objects)
+        fputs("ttorch: warning: the dump has none of the large objects to which the table may refer\n"
+              "hint: To get them too, restore the whole database with --database instead of --table.\n",
+              stderr);
+    warn_of_newer_version(restored);
+    if (file->is_stream)
+        return;
+    printf("%s has %s", into, words->tables[0] == NULL ? "all" : words->tables[1] == NULL ? "table " : "the tables ");
+    for (unsigned i = 0; words->tables[i] != NULL; i++)
+        printf("%s%s", i > 0 ? ", " : "", words->tables[i]);
+    printf(" of database %s. ", contents->tables.database);
+    print_loading(restored, contents->tables.database, into, is_sql, is_sql ? "" : contents->monetary);
+}
+
 static status dump(const struct restored *restored, const struct restore_words *words, struct dump_file *file,
                    struct error *error) {
-    const char *into = words->into, *end = strrchr(into, '.');
+    const char *end = strrchr(words->into, '.');
     bool is_sql = end != NULL && strcmp(end, ".sql") == 0;
     struct contents contents = {.tables.names = NULL};
     bool is_written = tables_find(&contents.tables, restored, words, error) == OK &&
                       look_at_database(restored, &contents, error) == OK &&
                       find_monetary(restored, &contents, error) == OK &&
                       write_dump(restored, &contents, file, is_sql, error) == OK;
+    if (is_written) {
+        describe_dump(restored, words, &contents, file, is_sql);
+        dependents_print(restored, &contents.tables, file->is_stream ? stderr : stdout);
+    }
     PQclear(contents.tables.names);
-    if (!is_written)
-        return FAILED;
-    if (!is_sql && contents.monetary[0] != '\0')
-        fprintf(stderr,
-                "ttorch: warning: values of type money are right only if you load the dump with lc_monetary = %s\n",
-                contents.monetary);
-    if (contents.has_own_rights)
-        fputs("ttorch: warning: the database had privileges or settings of its own, which the command below does not "
-              "load: a new database admits every role\nhint: To see them, restore with --serve, and type \\l and "
-              "\\drds.\n",
-              stderr);
-    if (is_sql && contents.commits_itself)
-        fputs("ttorch: warning: the dump commits after its large objects, so a load that fails later leaves a part\n"
-              "hint: To load it in one transaction, use a file name that does not end in .sql.\n",
-              stderr);
-    if (contents.has_unlogged)
-        fputs("ttorch: warning: the dump has unlogged tables without their rows, which are in no backup\n", stderr);
-    if (contents.tables.has_large_objects)
-        fputs("ttorch: warning: the dump has none of the large objects to which the table may refer\n"
-              "hint: To get them too, restore the whole database with --database instead of --table.\n",
-              stderr);
-    warn_of_newer_version(restored);
-    if (file->is_stream)
-        return OK;
-    printf("%s has %s", into, words->tables[0] == NULL ? "all" : words->tables[1] == NULL ? "table " : "the tables ");
-    for (unsigned i = 0; words->tables[i] != NULL; i++)
-        printf("%s%s", i > 0 ? ", " : "", words->tables[i]);
-    printf(" of database %s. ", contents.tables.database);
-    print_loading(restored, contents.tables.database, into, is_sql, is_sql ? "" : contents.monetary);
-    return OK;
+    return is_written ? OK : FAILED;
 }
 
 static status serve(const struct restored *restored, struct error *error) {

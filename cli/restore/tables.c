@@ -39,11 +39,11 @@ static const char matches[] =
 static const char with_partitions[] =
     "WITH RECURSIVE tree(id) AS (SELECT unnest($1::oid[]) UNION SELECT inhrelid FROM pg_inherits JOIN tree ON "
     "inhparent = id) "
-    "SELECT format('%I.%I', nspname, relname) AS name, relpersistence = 'u' AND relkind <> 'p' AS unlogged, "
+    "SELECT id, format('%I.%I', nspname, relname) AS name, relpersistence = 'u' AND relkind <> 'p' AS unlogged, "
     "nspname = '_timescaledb_internal' AS is_chunk, EXISTS (SELECT FROM pg_largeobject_metadata) AND "
     "EXISTS (SELECT FROM pg_attribute JOIN pg_type t ON t.oid = atttypid "
     "WHERE attrelid = c.oid AND attnum > 0 AND 'oid'::regtype IN (t.oid, typbasetype, typelem)) AS has_large_objects "
-    "FROM tree JOIN pg_class c ON c.oid = id JOIN pg_namespace n ON n.oid = relnamespace ORDER BY 1";
+    "FROM tree JOIN pg_class c ON c.oid = id JOIN pg_namespace n ON n.oid = relnamespace ORDER BY name";
 
 struct search {
     const struct restored *restored; /* NULL: it is in this host's PostgreSQL */
@@ -51,6 +51,7 @@ struct search {
     const struct restore_words *words;
     struct tables *tables;
     bool is_incomplete;                /* a database did not answer */
+    bool is_missing;                   /* the search has failed because a table or the database does not exist */
     bool is_found[RESTORE_TABLES_MAX]; /* in any database */
     char nearest[RESTORE_TABLES_MAX][64];
 };
@@ -157,7 +158,7 @@ static status visit(struct search *search, const char *database, struct error *e
     return result;
 }
 
-static status tell_missing(const struct search *search, struct error *error) {
+static status tell_missing(struct search *search, struct error *error) {
     const char *const *names = search->words->tables;
     char missing[200] = "";
     int first = -1;
@@ -170,6 +171,7 @@ static status tell_missing(const struct search *search, struct error *error) {
     if (first < 0)
         return error_set_hint(error, "Restore the tables of each database into a file of their own.",
                               "the tables are in different databases");
+    search->is_missing = strchr(names[first], ',') == NULL; /* a list is a mistake, and needs its hint */
     if (search->restored != NULL && restored_check_databases(search->restored, search->words->database, error) != OK)
         return error_prefix(error, "found no table %s", missing);
     error_set(error, search->restored != NULL ? "no database had a table %s then" : "no database has a table %s now",
@@ -193,7 +195,8 @@ static status choose_database(struct search *search, PGconn *connection, struct 
     bool has_tables = search->words->tables[0] != NULL;
     status result = PQresultStatus(names) == PGRES_TUPLES_OK ? OK : error_set(error, "%s", PQerrorMessage(connection));
     search->is_incomplete = result != OK;
-    if (result == OK && PQntuples(names) == 0 &&
+    search->is_missing = result == OK && PQntuples(names) == 0;
+    if (search->is_missing &&
         (search->restored == NULL || (result = restored_check_databases(search->restored, only, error)) == OK))
         result = error_set_hint(
             error, "Name a time at which the database existed, or correct --database.",
@@ -302,6 +305,21 @@ static bool restores_present(PGconn *connection, const struct restore_plan *plan
     return is_archived;
 }
 
+/* A missing table is the usual reason for a restore, so it gets no warning. But its name may be mistyped. */
+static void tell_present_fault(const struct search *search, const struct error *fault) {
+    if (!search->is_missing) {
+        fprintf(stderr,
+                "ttorch: warning: in the present data, %s\nhint: Press Ctrl-C, unless that has changed since the "
+                "target. %s\n",
+                fault->text, fault->hint);
+        return;
+    }
+    fprintf(stderr, "ttorch: %s; looking for it in the backup\n", fault->text);
+    for (unsigned i = 0; search->words->tables[i] != NULL; i++)
+        if (!search->is_found[i] && search->nearest[i][0] != '\0')
+            fprintf(stderr, "hint: If you meant \"%s\", press Ctrl-C.\n", search->nearest[i]);
+}
+
 status tables_check_early(const struct backups *backups, const struct restore_plan *plan,
                           const struct restore_words *words, struct error *error) {
     struct tables tables = {.names = NULL};
@@ -322,9 +340,6 @@ status tables_check_early(const struct backups *backups, const struct restore_pl
         return FAILED;
     }
     if (has_fault && !search.is_incomplete)
-        fprintf(stderr,
-                "ttorch: warning: the restore fails if this was true at the target too: %s\n"
-                "hint: After a DROP, this is expected. Otherwise press Ctrl-C. %s\n",
-                found.text, found.hint);
+        tell_present_fault(&search, &found);
     return OK;
 }

@@ -6,7 +6,7 @@
 
 struct tables {
     char database[64];
-    PGresult *names;        /* a row for each table and partition, with "name" as pg_dump reads it; NULL = all tables */
+    PGresult *names;        /* a row for each table and partition, with "id", and "name" for pg_dump; NULL = all */
     bool has_large_objects; /* a column may refer to some, and pg_dump leaves them out with a table */
 };
 

@@ -94,7 +94,7 @@ def test_tables_are_found_by_their_names_in_sql(origin):
     done, tables = restore_tables(member, ["--to-xid", str(xid)], '"public"."orders"', 'postgres."Sales"."Order.Items"', "log*", "OLD_?",
                                   "basket")
     assert sorted(tables) == ['"Sales"."Order.Items"', 'public."log*"', "public.basket", "public.old_1", "public.old_2", "public.orders"]
-    assert "After a DROP, this is expected" in done.stderr and "public.basket was unlogged" in done.stderr
+    assert "now; looking for it in the backup" in done.stderr and "public.basket was unlogged" in done.stderr
     for name, words in ('"orders', "a double quote is not closed"), ("baskets", 'Did you mean "basket"?'), ("metr*", "hypertable"):
         done, tables = restore_tables(member, ["--latest"], "log_1", name)
         assert done.returncode == 1 and words in done.stderr and "Restoring" not in done.stdout, done
