@@ -14,6 +14,8 @@ cli_sources = files(
   'config/machine.c', 'config/tune.c',
   'connect/dsn.c', 'connect/haproxy_config.c', 'connect/site_option.c', 'connect/pgbouncer_config.c', 'connect/psql.c', 'connect/router.c',
   'follow/address.c', 'follow/copy_settings.c', 'follow/danger.c', 'follow/look.c',
+  'search/loss_names.c', 'search/loss_print.c', 'search/losses.c', 'search/old_names.c', 'search/search.c',
+  'search/wal_reader.c', 'search/wal_record.c', 'search/wal_source.c',
   'delay/replay.c', 'delay/rescue.c',
   'inspect/alert.c', 'inspect/alert_post.c', 'inspect/check.c', 'inspect/dashboard.c', 'inspect/history.c', 'inspect/history_trace.c',
   'inspect/status.c', 'inspect/verify.c', 'inspect/why.c',

@@ -22,6 +22,7 @@
 #include "cli/restore/backup_restore.h"
 #include "cli/restore/backup_whole.h"
 #include "cli/restore/restore_settings.h"
+#include "cli/search/search.h"
 
 #define NO_TIMELINE UINT32_MAX
 
@@ -29,20 +30,21 @@ static struct {
     const char *action, *kind;
     const char *repository, *keep, *every, *settings, *stanza, *backup;
     struct restore_words restore;
+    struct search_words search;
     bool latest, serve, full, yes, continues, claims, accepts_problems, accepts_restart;
     unsigned timeline;
     double timeout;
-} given = {.timeout = 86400, .timeline = NO_TIMELINE};
+} given = {.timeout = 86400, .timeline = NO_TIMELINE, .search.rows = SEARCH_ROWS_DEFAULT};
 
 #define ARCHIVING_ENDS_WITHIN msec(4000)
 #define OBSTACLE_LASTS        msec(5000)
 #define PENDING_WITHIN        msec(30000)
 
-static const char *const actions[] = {"enable", "now",      "list",    "restore", "drill", "repaired",
-                                      "claim",  "settings", "disable", "run",     NULL};
+static const char *const actions[] = {"enable",   "now",   "list",     "search",  "restore", "drill",
+                                      "repaired", "claim", "settings", "disable", "run",     NULL};
 
 static const struct option options[] = {
-    {"ACTION", OPTION_CHOICE, NULL, "enable, now, list, restore, drill, repaired, claim, settings or disable",
+    {"ACTION", OPTION_CHOICE, NULL, "enable, now, list, search, restore, drill, repaired, claim, settings or disable",
      &given.action, .choices = actions},
     {"KIND", OPTION_TEXT, NULL, "run: full, incremental, drill or clone; only ttorchd uses this", &given.kind},
     {"--repository", OPTION_TEXT, "PLACE",
@@ -60,6 +62,11 @@ static const struct option options[] = {
     {"--accept-restart", OPTION_FLAG, NULL,
      "enable: restart PostgreSQL without asking, but still ask before backups are lost", &given.accepts_restart},
     {"--full", OPTION_FLAG, NULL, "now: copy everything, not only changes since the last backup", &given.full},
+    {"--since", OPTION_TEXT, "TIME",
+     "search: from this time, such as \"5 hours ago\" (default: an hour before --until)", &given.search.since},
+    {"--until", OPTION_TEXT, "TIME", "search: up to this time (default: now)", &given.search.until},
+    {"--rows", OPTION_NUMBER, "N", "search: list a DELETE or UPDATE of at least N rows of a table", &given.search.rows,
+     .minimum = 1, .maximum = INT32_MAX},
     {"--to-time", OPTION_TEXT, "TIME", "restore: to this time, such as \"2026-12-20 09:12\"", &given.restore.to_time,
      .excludes = 1},
     {"--to-xid", OPTION_TEXT, "XID", "restore: up to and including this transaction", &given.restore.to_xid,
@@ -598,6 +605,7 @@ static const char *find_stray_option(const char *action) {
         {"--table", "restore", words->tables[0] != NULL},     {"--database", "restore", words->database != NULL},
         {"--into", "restore", words->into != NULL},           {"--latest", "restore", given.latest},
         {"--continue", "restore", given.continues},           {"--serve", "restore", given.serve},
+        {"--since", "search", given.search.since != NULL},    {"--until", "search", given.search.until != NULL},
         {"--backup", "restore", given.backup != NULL},        {"--timeline", "restore", given.timeline != NO_TIMELINE}};
     for (unsigned i = 0; i < sizeof rows / sizeof *rows; i++)
         if (rows[i].is_given && strcmp(rows[i].action, action) != 0)
@@ -631,6 +639,8 @@ static int run(void) {
         return program_complain(&verb_backup, "%s is not an option of \"%s\"", stray, action);
     if (strcmp(action, "list") == 0)
         return list();
+    if (strcmp(action, "search") == 0)
+        return search_run(&given.search);
     if (strcmp(action, "restore") == 0)
         return restore();
     if (strcmp(action, "repaired") == 0)
@@ -649,6 +659,7 @@ const struct program verb_backup = {
     .details = "ttorch backup enable --repository /srv/backup [--keep 14d]\n"
                "ttorch backup now [--full]\n"
                "ttorch backup list\n"
+               "ttorch backup search [--since TIME]       (the time of a DROP, TRUNCATE, DELETE or UPDATE)\n"
                "ttorch backup restore --to-time TIME --table orders --into orders.dump\n"
                "ttorch backup restore --to-time TIME      (the whole cluster)\n"
                "ttorch backup drill\n"

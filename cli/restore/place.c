@@ -70,7 +70,8 @@ status place_lock(const struct backups *backups, const char *name, nsec patience
     }
     if (errno != EWOULDBLOCK)
         return error_set(error, "%s: %s", path, strerror(errno));
-    error_set(error, "another \"ttorch backup restore\" is running on this host%s",
+    error_set(error, "another \"ttorch backup %s\" is running on this host%s",
+              strcmp(name, "search") == 0 ? "search" : "restore",
               strcmp(name, "restored") == 0 ? ", or the rehearsal of an upgrade" : "");
     if (strcmp(name, "restore") == 0)
         return error_hint(error, "Wait for its end. Once it is confirmed, %s/restore.log has its output.",

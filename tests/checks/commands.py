@@ -49,6 +49,7 @@ ELSEWHERE = {  # commands that those tests leave out, on any page: the test that
     r"^systemctl disable --now ttorch-router ttorchd@": "it stops the services as `systemctl stop` does, which hosts/test_hosts.py types",
     r"^git clone .*cowsql/raft|^\(cd raft ": "they need libraft's repository, which no test can reach",
     r"ansible": "hosts/test_ansible.py",
+    r"^ttorch backup search\b": "cluster/backup/test_wal_search.py",
     r"^ttorch backup\b|^ttorch config set archive_command": "cluster/backup/test_backup.py",
     r"^ttorch member add \w+ --site ": "releases/test_sites.py",
     r"^ttorch member replace ": "cluster/members/test_membership.py",

@@ -26,6 +26,7 @@ START_NO_CLIENT = {  # Every other file that starts a program must ask sql_progr
     "cli/demo/cluster.c": "ttorchd",
     "cli/follow/look.c": "pg_waldump",
     "cli/restore/keeper.c": "a restored server",
+    "cli/search/wal_reader.c": "pg_waldump",
     "cli/sites/recover_site.c": "ttorch, to list the archive",
     "cli/connect/pgbouncer_config.c": "pgbouncer --version",
     "cli/connect/psql.c": "the user's own psql",

@@ -124,6 +124,7 @@ unit_tests = {
   'cli/test_upgrade_checks': [verbs_dep],
   'cli/test_saved': [verbs_dep],
   'cli/test_table_name': [verbs_dep],
+  'cli/test_wal_search': [verbs_dep, declare_dependency(link_args: '-Wl,--wrap=wal_source_fetch,--wrap=subprocess_run,--wrap=watcher_check')],
   'cli/test_lineage': [verbs_dep],
   'cli/test_sandbox': [verbs_dep],
   'cli/test_backup_settings': [verbs_dep],
