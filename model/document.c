@@ -53,16 +53,17 @@ static char *newest_change(struct document *document) {
     return at;
 }
 
-/* A change that is larger than all room there is can be seen, and not undone. */
+/* A change that is larger than all room there is can be seen, and not undone: "!" replaces its lines. The
+ * sign "=" begins the next change. */
 static void note(struct document *document, char sign, const char *line, size_t length) {
     while (strlen(document->changes) + length + 8 > sizeof document->changes)
         if (!forget_change(document, newest_change(document))) {
             char *lines = strchr(document->changes, '\n');
             strcpy(lines != NULL ? lines : document->changes, "\n!\n");
-            return;
+            break;
         }
     char *end = document->changes + strlen(document->changes);
-    if (end > document->changes + 2 && strcmp(end - 3, "\n!\n") == 0)
+    if (sign != '=' && end > document->changes + 2 && strcmp(end - 3, "\n!\n") == 0)
         return;
     end[0] = sign;
     memcpy(end + 1, line, length);

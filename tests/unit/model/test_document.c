@@ -220,6 +220,19 @@ static void test_readers_get_no_values(void **state) {
     assert_string_equal(text, "anna changed settings: lease 2000 ms -> 3000 ms");
 }
 
+static void test_changes_are_kept_after_a_huge_one(void **state) {
+    char line[3000];
+    (void)state;
+    for (unsigned i = 0; i < 60; i++) {
+        snprintf(line, sizeof line, "+all pg_hba host all %02500u all reject\n", i);
+        step(1, DOCUMENT_ADD, line);
+    }
+    step(2, DOCUMENT_RECORD, "");
+    change(3, "+all work_mem 8MB\n");
+    assert_string_equal(document->changes,
+                        "=2 5000 anna changed settings\n!\n=5 5000 anna changed settings\n+all work_mem 8MB\n");
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_what_changes_do, begin, end),
@@ -229,6 +242,7 @@ int main(void) {
         cmocka_unit_test_setup_teardown(test_two_drafts_at_once, begin, end),
         cmocka_unit_test_setup_teardown(test_too_much, begin, end),
         cmocka_unit_test_setup_teardown(test_old_changes_give_way, begin, end),
+        cmocka_unit_test_setup_teardown(test_changes_are_kept_after_a_huge_one, begin, end),
         cmocka_unit_test_setup_teardown(test_readers_get_no_values, begin, end),
         cmocka_unit_test(test_what_is_no_setting),
         cmocka_unit_test_setup_teardown(test_it_travels_in_a_snapshot, begin, end),
