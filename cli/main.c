@@ -49,6 +49,7 @@ int main(int argc, char **argv) {
         hide_arguments(argv);
     signal(SIGPIPE, SIG_IGN);
     signal(SIGCHLD, SIG_DFL); /* if the caller ignores it, no exit status of a program could be read */
+    (void)container_stand_alone(argv);
     variables_take(find_settings_file);
     container_add_defaults();
     environment_clean();

@@ -14,6 +14,7 @@
 #include "config/variable_values.h"
 #include "daemon/check.h"
 #include "daemon/container/first_database.h"
+#include "daemon/container/log_copy.h"
 #include "daemon/container/official.h"
 #include "daemon/container/supervisor.h"
 #include "daemon/container/volume.h"
@@ -125,6 +126,7 @@ static int enter_container(struct config *config) {
     if (check_container(config, &error) != OK || volume_claim(config, &error) != OK)
         return fail(&error, EX_CONFIG);
     volume_warn_of_strays(config);
+    log_copy_begin(config->data_directory);
     setenv(VARIABLE_PREFIX "DATA_DIRECTORY", config->data_directory, 1);
     setenv(VARIABLE_PREFIX "POSTGRESQL_DATA_DIRECTORY", config->postgresql.data_directory, 1);
     return 0;
@@ -191,6 +193,8 @@ int main(int argc, char **argv) {
         return run_entrypoint(argv + 2);
     if (argc == 2 && strcmp(argv[1], TASK_OPTION) == 0)
         return tasks_run();
+    if (container_stand_alone(argv))
+        complain(NULL, "TTORCH_MEMBERS is not set, so this container is a single server without failover", "");
     variables_take(settings_file);
     container_add_defaults();
     if (variables_in_container())

@@ -3,7 +3,7 @@ daemon_sources = files('main.c', 'addresses.c', 'catch_up.c', 'check.c', 'daemon
                        'disk_check.c', 'inbox.c', 'invite.c', 'knocks.c', 'last_good.c', 'libraries.c', 'memory.c', 'names.c', 'own_reserve.c', 'repository_watch.c', 'routers.c', 'saved_settings.c', 'source.c', 'unreplicated.c',
                        'late_file.c', 'task_runner.c', 'data_age.c', 'source_watch.c',
                        'left_behind.c', 'histories.c', 'sites/survey.c', 'sites/wal_reader.c',
-                       'container/adoption.c', 'container/first_database.c',
+                       'container/adoption.c', 'container/first_database.c', 'container/log_copy.c',
                        'container/official.c', 'container/supervisor.c', 'container/volume.c')
 daemon_deps = [orchestrator_dep, ttorch_raft_dep, pgctl_dep, upgrade_dep, config_dep, api_dep, notify_dep]
 ttorchd = executable('ttorchd', daemon_sources, dependencies: daemon_deps, install: true, install_dir: get_option('sbindir'))

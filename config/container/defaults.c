@@ -1,11 +1,16 @@
 #include "config/container/defaults.h"
 
 #include <stdlib.h>
+#include <sys/random.h>
 #include <unistd.h>
 
+#include "base/file.h"
 #include "base/mounted.h"
 #include "base/secret.h"
 #include "base/str.h"
+#include "net/keys.h"
+
+#define SINGLE_MEMBER "single"
 
 status container_read_official(const char *name, char ret_value[static OFFICIAL_VALUE_MAX], struct error *error) {
     const char *value = getenv(name), *path = getenv(STR_FORMAT("%s_FILE", name));
@@ -19,6 +24,41 @@ status container_read_official(const char *name, char ret_value[static OFFICIAL_
         return error_set(error, "%s: must be one line of at most %d bytes", name, OFFICIAL_VALUE_MAX - 1);
     snprintf(ret_value, OFFICIAL_VALUE_MAX, "%s", has_value ? value : "");
     return OK;
+}
+
+static bool has_word_starting(char *const *words, const char *start) {
+    while (*words != NULL && !str_starts_with(*words, start))
+        words++;
+    return *words != NULL;
+}
+
+/* Three containers that only lack their list of members must not become three clusters. */
+static bool is_meant_alone(char *const *argv) {
+    static const char *const of_clusters[] = {"MEMBER",   "CLUSTER",        "KEY",       "PEER_", "JOIN",
+                                              "ROUTERS_", "ROUTER_MEMBERS", "ADOPT_DATA"};
+    const char *container = getenv(VARIABLE_PREFIX "CONTAINER");
+    if (container == NULL || container[0] == '\0' || file_exists(CONFIG_DEFAULT_FILE) ||
+        has_word_starting(argv, "--config"))
+        return false;
+    for (size_t i = 0; i < sizeof of_clusters / sizeof *of_clusters; i++)
+        if (has_word_starting(environ, STR_FORMAT(VARIABLE_PREFIX "%s", of_clusters[i])))
+            return false;
+    return has_word_starting(environ, "POSTGRES_PASSWORD") || getenv("POSTGRES_HOST_AUTH_METHOD") != NULL;
+}
+
+/* The name is fixed, because the next container has another host name. So the volume of a larger cluster's member is
+ * refused, too. The key only keeps other processes away from the peer port, so each start can have a new one. */
+bool container_stand_alone(char *const *argv) {
+    uint8_t bytes[KEY_BYTES];
+    char key[2 * KEY_BYTES + 1] = "";
+    if (!is_meant_alone(argv) || getrandom(bytes, sizeof bytes, 0) != sizeof bytes)
+        return false;
+    for (size_t i = 0; i < sizeof bytes; i++)
+        str_append(key, sizeof key, "%02x", bytes[i]);
+    setenv(VARIABLE_PREFIX "KEY", key, 1);
+    setenv(VARIABLE_PREFIX "MEMBER", SINGLE_MEMBER, 1);
+    setenv(VARIABLE_PREFIX "MEMBERS", SINGLE_MEMBER "=127.0.0.1", 1);
+    return true;
 }
 
 static void add_directories(const char *pgdata) {

@@ -14,6 +14,9 @@
     "--first-database" /* of ttorchd; the settings file, a directory and initdb's command follow */
 #define OFFICIAL_VALUE_MAX 1024
 
+/* Sets the variables of a cluster with one member, if a container has the official image's password and nothing that
+ * hints at other members. Returns whether it has. To be called before variables_take. */
+bool container_stand_alone(char *const *argv);
 /* Adds these defaults, after variables_take and before environment_clean. Does nothing outside of a container. */
 void container_add_defaults(void);
 /* Reads the variable `name`, or the file that NAME_FILE names. The value is "" if neither is set. */

@@ -102,6 +102,7 @@ static status run_initdb(const struct job *job, char *const *initdb, struct erro
     if (variable_store(password, sizeof password, job->official.password, error) != OK)
         return error_prefix(error, "POSTGRES_PASSWORD");
     add_words(&words, (const char *const *)initdb);
+    add_word(&words, STR_FORMAT("--auth-local=%s", job->official.socket_method));
     if (job->official.password[0] != '\0')
         add_word(&words, STR_FORMAT("--pwfile=%s", password));
     if (language != NULL && language[0] != '\0')

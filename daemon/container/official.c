@@ -75,6 +75,9 @@ static status read_access(struct official *official, bool needs_password, struct
     snprintf(official->hba_line, sizeof official->hba_line, HBA_OPEN_START "%s",
              method[0] != '\0' ? method : "scram-sha-256");
     official->trusts = strcmp(method, "trust") == 0;
+    /* The official image trusts every user of the socket, which other containers can share. */
+    bool takes_passwords = STR_IS_ONE_OF(method, "", "scram-sha-256", "md5", "password");
+    official->socket_method = official->trusts ? "trust" : takes_passwords ? "scram-sha-256" : "peer";
     if (hba_check(official->hba_line, error) != OK)
         return error_prefix(error, "POSTGRES_HOST_AUTH_METHOD");
     if (needs_password && official->password[0] == '\0' && !official->trusts)

@@ -9,7 +9,8 @@ struct official {
     char password[OFFICIAL_VALUE_MAX]; /* "" = none */
     char database[OFFICIAL_VALUE_MAX];
     char hba_line[OFFICIAL_VALUE_MAX + 32];
-    bool trusts; /* that line admits clients without a password */
+    bool trusts;               /* that line admits clients without a password */
+    const char *socket_method; /* for roles other than the superuser */
     wordexp_t initdb_words;
 };
 

@@ -17,6 +17,7 @@
 #include "base/log.h"
 #include "base/panic.h"
 #include "base/proc.h"
+#include "daemon/container/log_copy.h"
 #include "pgctl/host/unfinished.h"
 
 #define HUNG_SECONDS 5
@@ -89,6 +90,7 @@ static int wait_for_daemon(struct supervisor *supervisor) {
     int how = 0;
     while (!reap_children(supervisor, &how)) {
         pass_signals_on(supervisor);
+        log_copy_continue();
         struct timespec patience = {.tv_sec = *signs != 0, .tv_nsec = *signs != 0 ? 0 : STARTING_MS * 1000000L};
         int number = sigtimedwait(&supervisor->taken, NULL, &patience);
         if (number < 0 && errno == EAGAIN)
@@ -164,5 +166,6 @@ static void stop_guard(void) {
 int supervisor_run(int (*daemon)(void), const char *data_directory) {
     int exit_status = run_daemons(daemon, data_directory);
     stop_guard();
+    log_copy_continue();
     return exit_status;
 }
