@@ -1,10 +1,12 @@
 #include "daemon/backup_server.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "base/companion.h"
 #include "base/file.h"
@@ -14,8 +16,10 @@
 #include "base/str.h"
 #include "config/restore_lock.h"
 #include "daemon/internal.h"
+#include "daemon/tunnel.h"
 #include "model/backup_access.h"
 #include "net/sql.h"
+#include "net/tunnel.h"
 #include "orchestrator/backup.h"
 
 #define BACKLOG_MAX (1 << 20) /* bytes that the other host has not taken yet: then pgBackRest has to wait */
@@ -30,8 +34,11 @@ struct remote {
     uv_timer_t wait;
     unsigned handles; /* not yet closed */
     bool ended;
+    bool is_tunnel; /* the pipes are a socket of PostgreSQL, and there is no process */
     char chunk[16384];
 };
+
+static unsigned tunnels_count;
 
 /* ---- what pgBackRest says ---- */
 
@@ -76,7 +83,10 @@ struct writing {
 };
 
 static void on_written(uv_write_t *request, int result) {
+    const struct remote *remote = request->handle->data;
     (void)result; /* if it has ended, its end of the other pipe tells */
+    if (remote->is_tunnel && remote->connection != NULL)
+        connection_send(remote->connection, FRAME_PROGRAM, (const uint8_t *)"", 0);
     free(request);
 }
 
@@ -89,7 +99,7 @@ static status write_input(struct remote *remote, const uint8_t *text, size_t len
     if (uv_write(&writing->request, (uv_stream_t *)&remote->input, &buffer, 1, on_written) == 0)
         return OK;
     free(writing);
-    return error_set(error, "pgbackrest has ended");
+    return error_set(error, "%s has ended", remote->is_tunnel ? "the session" : "pgbackrest");
 }
 
 /* ---- its end ---- */
@@ -103,7 +113,10 @@ static void on_handle_closed(uv_handle_t *handle) {
 static void close_if_done(struct remote *remote) {
     if (!remote->ended || remote->connection != NULL)
         return;
-    uv_close((uv_handle_t *)&remote->process, on_handle_closed);
+    if (remote->is_tunnel)
+        tunnels_count--;
+    else
+        uv_close((uv_handle_t *)&remote->process, on_handle_closed);
     uv_close((uv_handle_t *)&remote->input, on_handle_closed);
     uv_close((uv_handle_t *)&remote->output, on_handle_closed);
     uv_close((uv_handle_t *)&remote->wait, on_handle_closed);
@@ -154,17 +167,25 @@ static status spawn(struct remote *remote, const struct daemon *daemon, const ch
     return code == 0 ? OK : error_set(error, "could not start a program: %s", uv_strerror(code));
 }
 
-static status start(const struct daemon *daemon, struct connection *connection, const char *const argv[],
-                    struct error *error) {
+static struct remote *new_remote(const struct daemon *daemon, struct connection *connection) {
     struct remote *remote = calloc(1, sizeof *remote);
     if (remote == NULL)
-        return error_set(error, "out of memory");
+        return NULL;
     remote->connection = connection;
-    remote->handles = 4;
+    remote->handles = 3;
     uv_pipe_init(daemon->loop, &remote->input, 0);
     uv_pipe_init(daemon->loop, &remote->output, 0);
     uv_timer_init(daemon->loop, &remote->wait);
     remote->input.data = remote->output.data = remote->wait.data = remote;
+    return remote;
+}
+
+static status start(const struct daemon *daemon, struct connection *connection, const char *const argv[],
+                    struct error *error) {
+    struct remote *remote = new_remote(daemon, connection);
+    if (remote == NULL)
+        return error_set(error, "out of memory");
+    remote->handles++;
     status result = spawn(remote, daemon, argv, error);
     remote->process.data = remote;
     if (result == OK) {
@@ -213,6 +234,31 @@ static status tell(struct connection *connection, const char *text) {
     return OK;
 }
 
+static status start_tunnel(const struct daemon *daemon, struct connection *connection, const char *names) {
+    struct error error;
+    int server;
+    if (tunnels_count == TUNNELS_MAX)
+        return tell(connection, STR_FORMAT("it has %d such sessions already", TUNNELS_MAX));
+    if (tunnel_connect(daemon, connection, names, &server, &error) != OK)
+        return tell(connection, error.text);
+    int copy = fcntl(server, F_DUPFD_CLOEXEC, 0);
+    struct remote *remote = copy >= 0 ? new_remote(daemon, connection) : NULL;
+    if (remote == NULL) {
+        close(server);
+        if (copy >= 0)
+            close(copy);
+        return tell(connection, "its ttorchd is out of memory or file descriptors");
+    }
+    tunnels_count++;
+    remote->is_tunnel = remote->ended = true;
+    connection->program = remote;
+    uv_pipe_open(&remote->input, server);
+    uv_pipe_open(&remote->output, copy);
+    uv_read_start((uv_stream_t *)&remote->output, on_chunk_wanted, on_chunk);
+    connection_send(connection, FRAME_PROGRAM, (const uint8_t *)"", 0);
+    return OK;
+}
+
 /* The options with which pgBackRest finds this host's PostgreSQL, as its second one. */
 static status tell_place(const struct config *config, struct connection *connection) {
     return tell(connection, STR_FORMAT("--pg2-path=%s\n--pg2-port=%u\n--pg2-socket-path=%s\n--pg2-user=%s\n",
@@ -240,6 +286,8 @@ static status tell_file(const struct config *config, struct connection *connecti
 static status begin(const struct daemon *daemon, struct connection *connection, const char *text, struct error *error) {
     char command[32], exec_id[64], process[32];
     bool is_for_rules = STR_IS_ONE_OF(text, "pg_hba.conf", "pg_ident.conf");
+    if (str_starts_with(text, TUNNEL_REQUEST))
+        return start_tunnel(daemon, connection, text + strlen(TUNNEL_REQUEST));
     if (connection->of_observer && !is_for_rules) /* it gets those two files with any clone */
         return error_set(error, "a program of an observer may not ask for that");
     if (daemon->pgctl != NULL && str_starts_with(text, HOST_CHECK))

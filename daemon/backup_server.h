@@ -1,6 +1,8 @@
 /* pgBackRest on a standby's host reads the data there. For the little that it needs of the primary (the functions that
  * begin and end a backup, and files that are not replicated) it talks to a pgBackRest here, which this starts for as
- * long as the connection lasts. Other programs cannot be started. */
+ * long as the connection lasts. Other programs cannot be started.
+ *
+ * The sessions of `ttorch psql` take the same way: see net/tunnel.h. */
 #pragma once
 #include "net/peers.h"
 
