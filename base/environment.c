@@ -14,23 +14,31 @@ static bool is_of_libpq(const char *name) {
     return strncmp(name, "PG", 2) == 0 && (strchr(name, '_') == NULL || strcmp(name, "PGCONNECT_TIMEOUT") == 0);
 }
 
-/* What tells who the caller is, and nothing about which server is meant. */
-static const char *const login_names[] = {"PGPASSFILE", "PGPASSWORD", "PGSSLROOTCERT",
-                                          "PGSSLCERT",  "PGSSLKEY",   "LANGUAGE"};
-#define LOGIN_NAMES (sizeof login_names / sizeof *login_names)
-static char *login_values[LOGIN_NAMES]; /* NULL = not set */
+/* These say nothing about which server is meant. */
+static struct kept_variable {
+    const char *name;
+    bool is_of_login; /* it tells who the caller is; the others set up a session */
+    char *value;      /* NULL = not set */
+} kept[] = {{"PGPASSFILE", true}, {"PGPASSWORD", true},   {"PGSSLROOTCERT", true},     {"PGSSLCERT", true},
+            {"PGSSLKEY", true},   {"LANGUAGE", true},     {"PGOPTIONS", false},        {"PGAPPNAME", false},
+            {"PGTZ", false},      {"PGDATESTYLE", false}, {"PGCLIENTENCODING", false}, {"PGCONNECT_TIMEOUT", false}};
+#define KEPT_COUNT (sizeof kept / sizeof *kept)
 
-void environment_give_login_back(void) {
-    for (unsigned i = 0; i < LOGIN_NAMES; i++)
-        if (login_values[i] != NULL)
-            setenv(login_names[i], login_values[i], 1);
+static void give_back(bool is_of_login) {
+    for (unsigned i = 0; i < KEPT_COUNT; i++)
+        if (kept[i].value != NULL && kept[i].is_of_login == is_of_login)
+            setenv(kept[i].name, kept[i].value, 1);
 }
+
+void environment_give_login_back(void) { give_back(true); }
+
+void environment_give_session_back(void) { give_back(false); }
 
 void environment_clean(void) {
     char name[64];
-    for (unsigned i = 0; i < LOGIN_NAMES; i++) {
-        const char *value = getenv(login_names[i]);
-        login_values[i] = value != NULL ? strdup(value) : NULL;
+    for (unsigned i = 0; i < KEPT_COUNT; i++) {
+        const char *value = getenv(kept[i].name);
+        kept[i].value = value != NULL ? strdup(value) : NULL;
     }
     unsetenv("LANGUAGE"); /* it overrules LC_ALL=C.UTF-8, and ttorch reads the English answers of other programs */
     for (char **at = environ; at != NULL && *at != NULL;) {

@@ -9,6 +9,8 @@
 void environment_clean(void);
 /* For a program that the caller uses himself, such as psql: his password and certificates count again. */
 void environment_give_login_back(void);
+/* The same for the settings of a session, such as PGOPTIONS and PGTZ. */
+void environment_give_session_back(void);
 
 /* Removes blanks, line ends and one pair of quotes from a variable's value; `docker run --env-file` passes them on. */
 char *environment_trim(char *value);

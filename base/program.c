@@ -386,26 +386,18 @@ static int run_verb(const struct program *program, char **argv, struct values *v
     return 0;
 }
 
-/* What follows is for another program. */
-static bool ends_own(const struct program *program, const char *word) {
-    return program->rest != NULL && strcmp(word, "--") == 0;
-}
-
 static int run_line(const struct program *program, char **argv, struct values *values) {
     struct line line = {.program = program, .values = values, .next = argv + 1};
+    if (program->take_foreign != NULL)
+        program->take_foreign(line.next);
     /* Help comes before anything is read: it shows the defaults, and forgives what is wrong with the other words. */
-    for (char **word = line.next;
-         *word != NULL && !ends_own(program, *word) && (program->verbs == NULL || **word == '-'); word++)
+    for (char **word = line.next; *word != NULL && (program->verbs == NULL || **word == '-'); word++)
         if (asks_for_help(*word)) {
             program_help(program);
             return 0;
         }
     while (*line.next != NULL) {
         bool is_option = **line.next == '-' && (*line.next)[1] != '\0'; /* "-" is standard input */
-        if (ends_own(program, *line.next)) {
-            *program->rest = (const char *const *)line.next + 1;
-            break;
-        }
         if (!is_option && program->verbs != NULL)
             return run_verb(program, line.next, values);
         int code = is_option ? parse_option(&line) : parse_word(&line);

@@ -46,7 +46,7 @@ struct program {
     const struct option *options;       /* ended by a row without a name, as `shared` */
     const struct option *shared;        /* options that other programs have, too; NULL = none */
     const char *shared_title;           /* of these in the help */
-    const char *const **rest;           /* takes the words behind "--", which are for another program; NULL = none */
+    void (*take_foreign)(char **words); /* first removes the words that are for another program; NULL = none */
     const struct program *const *verbs; /* ended by NULL; one of them follows the options. NULL = it has none */
     const struct verb_group *groups;    /* of the verbs in the help, ended by a row without a title; NULL = one group */
     int (*run)(void);                   /* returns the exit status. With verbs: runs when none was given */

@@ -3,6 +3,7 @@
 #include <grp.h>
 #include <libpq-fe.h>
 #include <pwd.h>
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -10,30 +11,46 @@
 #include <unistd.h>
 
 #include "base/environment.h"
+#include "base/panic.h"
 #include "base/platform/layout.h"
 #include "base/platform/packages.h"
 #include "base/str.h"
 #include "cli/common/cli.h"
 #include "cli/common/text.h"
+#include "cli/connect/psql_words.h"
+#include "cli/connect/relay.h"
 #include "cli/router_host/local.h"
 #include "config/client_tls.h"
 #include "config/config.h"
 #include "model/view.h"
 
 static struct {
-    const char *command, *database, *member, *user;
-    const char *const *more; /* for psql itself; NULL = none */
+    const char *database, *member, *user;
+    const char *names[3]; /* the words behind the first one */
+    struct psql_words psql;
     bool standby;
 } given;
 
-#define ARGUMENTS_MAX 64
-
 struct command_line {
-    const char *argv[ARGUMENTS_MAX];
     char host[PATH_MAX_LENGTH + 1], port[24], role[64], database[256];
     char programs[PATH_MAX_LENGTH + 1]; /* of this member, or "" */
-    char user[64];                      /* of the system, who runs psql */
 };
+
+static bool has_database(void) { return given.database != NULL || given.psql.names_database; }
+
+/* The first word can name a member. The others are the database and the role, as for psql. */
+static status assign_names(bool is_first_a_member, struct error *error) {
+    const char *const words[] = {given.member, given.names[0], given.names[1], NULL}, *const *word = words;
+    if (is_first_a_member || has_database())
+        word++;
+    else
+        given.member = NULL;
+    if (*word != NULL && !has_database())
+        given.database = *word++;
+    if (*word != NULL && given.user == NULL)
+        given.user = *word++;
+    return *word == NULL ? OK : error_set(error, "unexpected \"%s\": the database and the role are given", *word);
+}
 
 /* The member that was named; else the primary, or a standby that streams, this host's own if it will do. */
 static status find_server(const struct cluster_status *cluster, bool standby, const struct member_status **ret_server,
@@ -65,35 +82,34 @@ static status find_server(const struct cluster_status *cluster, bool standby, co
     return OK;
 }
 
-/* On this host over the unix socket, as the user who owns that: root needs no password there. */
-static bool fill_local(struct command_line *line, const char *member, const char *superuser) {
+/* Returns this host's settings, to be freed; NULL if it is no member of that cluster, or the caller cannot read them.
+ */
+static struct config *load_own_settings(void) {
     struct config *own = calloc(1, sizeof *own);
-    struct stat info;
-    bool is_own = own != NULL && cli_can_read_settings() && cli_check_same_cluster(NULL) == OK &&
-                  config_load_for_client(own, cli_settings_file(), cli_print_complaint, NULL) == OK &&
-                  strcmp(own->member, member) == 0;
-    if (is_own) {
-        const char *path = STR_FORMAT("%s/.s.PGSQL.%u", own->postgresql.socket_directory, own->postgresql.port);
-        const struct passwd *owner = stat(path, &info) == 0 ? getpwuid(info.st_uid) : NULL;
-        snprintf(line->user, sizeof line->user, "%s", owner != NULL ? owner->pw_name : "");
-        snprintf(line->host, sizeof line->host, "%s", own->postgresql.socket_directory);
-        snprintf(line->port, sizeof line->port, "%u", own->postgresql.port);
-        snprintf(line->role, sizeof line->role, "%s", superuser);
-    }
-    STR_SET(line->programs, "%s", own != NULL ? own->postgresql.bin_directory : "");
+    if (own != NULL && cli_can_read_settings() && cli_check_same_cluster(NULL) == OK &&
+        config_load_for_client(own, cli_settings_file(), cli_print_complaint, NULL) == OK)
+        return own;
     free(own);
-    return is_own;
+    return NULL;
 }
 
-/* Only on its own host can the superuser usually log in without a password. */
-static void fill_remote(struct command_line *line, const struct member_status *server, const char *superuser) {
-    const char *name = server->name, *user = given.user != NULL ? given.user : superuser;
-    snprintf(line->host, sizeof line->host, "%s", server->host);
-    snprintf(line->port, sizeof line->port, "%lld", (long long)server->port);
-    snprintf(line->role, sizeof line->role, "%s", user);
-    if (given.user == NULL)
-        fprintf(stderr, "Connecting to %s as %s. If this is rejected, run \"ttorch psql\" on %s, or use --user ROLE.\n",
-                name, user, name);
+/* Leads psql to the server's unix socket, where the user who runs the server needs no password. */
+static status fill_socket(struct command_line *line, const struct config *own, const struct member_status *server,
+                          struct error *error) {
+    struct stat info;
+    if (own == NULL)
+        return error_set(error, "this user can read no settings of a member of that cluster");
+    if (strcmp(own->member, server->name) != 0)
+        return relay_start(own, server->name, (unsigned)server->port, line->host, error);
+    const char *directory = own->postgresql.socket_directory;
+    bool exists = stat(STR_FORMAT("%s/.s.PGSQL.%u", directory, own->postgresql.port), &info) == 0;
+    if (exists && geteuid() == 0)
+        return relay_start(own, server->name, (unsigned)server->port, line->host, error);
+    if (given.user != NULL && !(exists && info.st_uid == geteuid()))
+        return error_set(error, "this user does not run PostgreSQL");
+    snprintf(line->host, sizeof line->host, "%s", directory);
+    snprintf(line->port, sizeof line->port, "%u", own->postgresql.port);
+    return OK;
 }
 
 /* Passes the TLS parameters in the environment: in a connection string, the user's own -d would remove them. The
@@ -123,47 +139,67 @@ static void fill_database(struct command_line *line, const char *usual) {
     snprintf(line->database + length, sizeof line->database - length, "'");
 }
 
-/* False: these are too many. */
-static bool add_arguments(struct command_line *line, const char *const more[]) {
-    unsigned count = 0;
-    while (line->argv[count] != NULL)
-        count++;
-    for (; *more != NULL && count + 1 < ARGUMENTS_MAX; more++)
-        line->argv[count++] = *more;
-    return *more == NULL;
+static bool is_psql_in_path(void) {
+    const char *path = getenv("PATH");
+    char *rest = STR_FORMAT("%s", path != NULL ? path : "/usr/bin");
+    for (const char *directory; (directory = strsep(&rest, ":")) != NULL;)
+        if (access(STR_FORMAT("%s/psql", directory), X_OK) == 0)
+            return true;
+    return false;
 }
 
-static status become_user(const char *name, struct error *error) {
-    const struct passwd *user = getpwnam(name);
-    if (user == NULL || initgroups(name, user->pw_gid) != 0 || setgid(user->pw_gid) != 0 || setuid(user->pw_uid) != 0)
-        return error_set(error, "could not become user %s: %s", name, strerror(errno));
+/* PostgreSQL's programs are often not in the PATH. If other users can replace them, psql runs as ttorchd's user instead
+ * of root. */
+static status choose_programs(struct command_line *line, const struct config *own, struct error *error) {
+    struct stat info;
+    if (own == NULL || own->postgresql.bin_directory[0] == '\0' || is_psql_in_path())
+        return OK;
+    STR_SET(line->programs, "%s", own->postgresql.bin_directory);
+    if (programs_check_owner(line->programs, error) == OK)
+        return OK;
+    const struct passwd *user = stat(own->data_directory, &info) == 0 ? getpwuid(info.st_uid) : NULL;
+    if (user == NULL || user->pw_uid == 0)
+        return FAILED;
+    if (initgroups(user->pw_name, user->pw_gid) != 0 || setgid(user->pw_gid) != 0 || setuid(user->pw_uid) != 0)
+        return error_set(error, "could not become user %s: %s", user->pw_name, strerror(errno));
     setenv("HOME", user->pw_dir, 1);
-    setenv("USER", name, 1);
-    setenv("LOGNAME", name, 1);
     if (access(".", X_OK) != 0)
         (void)!chdir("/"); /* that user cannot be in /root */
     return OK;
 }
 
-/* The server is named by options, so that the user's own -d or -U replaces only that one value. */
-static status make_command(struct command_line *line, bool standby, struct error *error) {
+static void fill_server(struct command_line *line, const struct config *own, const struct cluster_status *cluster,
+                        const struct member_status *server) {
+    struct error why;
+    snprintf(line->host, sizeof line->host, "%s", server->host);
+    snprintf(line->port, sizeof line->port, "%lld", (long long)server->port);
+    snprintf(line->role, sizeof line->role, "%s", given.user != NULL ? given.user : cluster->superuser);
+    bool wants_socket = strcmp(line->role, cluster->superuser) == 0 && !given.psql.names_server;
+    if (wants_socket && fill_socket(line, own, server, &why) == OK)
+        return;
+    if (wants_socket && given.user == NULL)
+        fprintf(stderr,
+                "ttorch: could not log in to %s without a password: %s\n"
+                "hint: If %s is rejected now, run \"ttorch psql\" as root on %s, or use --user ROLE.\n",
+                server->name, why.text, line->role, server->name);
+    export_tls_options(cluster->tls_options);
+}
+
+static status make_command(struct command_line *line, struct error *error) {
     auto_status *cluster = cli_status();
     if (cluster == NULL)
         return error_set(error, "no member answers");
     const struct member_status *server = NULL;
-    if (find_server(cluster, standby, &server, error) != OK)
-        return FAILED;
-    bool local = given.user == NULL && fill_local(line, server->name, cluster->superuser);
-    if (!local) {
-        fill_remote(line, server, cluster->superuser);
-        export_tls_options(cluster->tls_options);
-    }
-    if (local && geteuid() == 0 && line->user[0] != '\0' && become_user(line->user, error) == FAILED)
+    bool names_member = given.member != NULL && status_member(cluster, given.member) != cluster->members_end;
+    if (assign_names(names_member, error) != OK || find_server(cluster, given.standby, &server, error) != OK)
         return FAILED;
     fill_database(line, "postgres");
-    (void)add_arguments(line, (const char *const[]){"psql", "-h", line->host, "-p", line->port, "-U", line->role, "-d",
-                                                    line->database, NULL});
-    return OK;
+    struct config *own = load_own_settings();
+    status result = choose_programs(line, own, error);
+    if (result == OK)
+        fill_server(line, own, cluster, server);
+    free(own);
+    return result;
 }
 
 static status fill_from_router(struct command_line *line, const struct router_state *state, struct error *error) {
@@ -184,7 +220,7 @@ static status fill_from_router(struct command_line *line, const struct router_st
              : given.standby ? forms.read_port
                              : forms.port);
     snprintf(line->role, sizeof line->role, "%s", given.user != NULL ? given.user : forms.user);
-    if (named == NULL && strcmp(line->host, forms.address) != 0)
+    if (named == NULL && !given.psql.names_server && strcmp(line->host, forms.address) != 0)
         setenv("PGHOSTADDR", forms.address, 1);
     if (given.standby) /* the port for reads can fall back to the primary */
         setenv("PGTARGETSESSIONATTRS", "standby", 1);
@@ -199,42 +235,60 @@ static status make_command_for_router(struct command_line *line, struct error *e
     bool runs;
     if (local_router_read_routes(&state, &runs, error) == FAILED)
         return FAILED;
+    if (assign_names(given.member != NULL && local_router_server(&state.routes, given.member) != NULL, error) != OK)
+        return FAILED;
     if (!runs && given.member == NULL)
         return local_router_refuse_stopped(error);
-    if (fill_from_router(line, &state, error) == FAILED)
-        return FAILED;
-    (void)add_arguments(line, (const char *const[]){"psql", "-h", line->host, "-p", line->port, "-d", line->database,
-                                                    line->role[0] != '\0' ? "-U" : NULL, line->role, NULL});
-    return OK;
+    return fill_from_router(line, &state, error);
 }
 
 /* ---- psql ---- */
 
+static void take_psql_options(char **words) {
+    given.psql = psql_words_take(words);
+    given.user = given.psql.role;
+}
+
+/* psql gets --command, --file and --user, so their rows only serve the help. */
+static const char *passed_on;
+
 static const struct option psql_options[] = {
     {"MEMBER", OPTION_TEXT, NULL, "connect to this member", &given.member, .excludes = 1},
+    {"DATABASE", OPTION_WORDS, NULL, "database, and then a role, as for psql", given.names, .maximum = 2},
     {"--standby", OPTION_FLAG, NULL, "connect to a standby, which is read-only", &given.standby, .excludes = 1},
-    {"--command", OPTION_TEXT, "SQL", "run this command and exit", &given.command, .letter = 'c'},
-    {"--user", OPTION_TEXT, "ROLE", "role to log in as (default: the superuser)", &given.user, .letter = 'U'},
+    {"--command", OPTION_TEXT, "SQL", "run this command and exit; can be repeated", &passed_on, .letter = 'c'},
+    {"--file", OPTION_TEXT, "FILE", "run this file and exit; can be repeated", &passed_on, .letter = 'f'},
+    {"--user", OPTION_TEXT, "ROLE", "role to log in as (default: the superuser)", &passed_on, .letter = 'U'},
     {"--database", OPTION_TEXT, "DATABASE", "database to connect to (default: postgres)", &given.database,
      .letter = 'd'},
     {0}};
 
+/* The server is named by options, so that the user's own ones replace single values. The caller frees the result. */
+static const char **list_arguments(const struct command_line *line) {
+    const char *const first[] = {"psql", "-h", line->host, "-p", line->port, "-d", line->database, "-U", line->role};
+    size_t count = sizeof first / sizeof *first - (line->role[0] == '\0' ? 2 : 0);
+    const char **argv = calloc(count + given.psql.count + 1, sizeof *argv);
+    require(argv != NULL);
+    memcpy(argv, first, count * sizeof *argv);
+    memcpy(argv + count, given.psql.options, given.psql.count * sizeof *argv);
+    return argv;
+}
+
 static int run_psql(void) {
     struct command_line line = {0};
     struct error error;
-    if ((local_router_is_alone() ? make_command_for_router(&line, &error)
-                                 : make_command(&line, given.standby, &error)) != OK)
+    if ((local_router_is_alone() ? make_command_for_router(&line, &error) : make_command(&line, &error)) != OK)
         return cli_failed(&error);
-    if ((given.more != NULL && !add_arguments(&line, given.more)) ||
-        (given.command != NULL && !add_arguments(&line, (const char *const[]){"-c", given.command, NULL})))
-        return cli_failed(&(struct error){"these are too many options for psql"});
+    const char **argv = list_arguments(&line);
     environment_give_login_back();
-    execvp(line.argv[0], (char *const *)line.argv);
-    /* PostgreSQL's programs are often not in the PATH. */
+    environment_give_session_back();
+    signal(SIGPIPE, SIG_DFL);
+    execvp(argv[0], (char *const *)argv);
     if (line.programs[0] != '\0' || layout_find_programs(0, line.programs, sizeof line.programs) != 0) {
-        line.argv[0] = STR_FORMAT("%s/psql", line.programs);
-        execv(line.argv[0], (char *const *)line.argv);
+        argv[0] = STR_FORMAT("%s/psql", line.programs);
+        execv(argv[0], (char *const *)argv);
     }
+    free(argv);
     return cli_fail(STR_FORMAT("To get it: %s", packages_install_client().text), "psql is not installed here");
 }
 
@@ -242,13 +296,15 @@ const struct program verb_psql = {
     .name = "ttorch psql",
     .synonyms = "sql connect shell",
     .summary = "Open psql on the primary, or on a standby.",
-    .details = "What follows -- goes to psql:\n\n"
-               "ttorch psql -- -At -c 'SHOW work_mem'\n"
-               "ttorch psql --standby -- -f report.sql\n\n"
-               "On the server's own host, root needs no password. From other hosts, use --user, with the password in "
-               "PGPASSWORD or ~/.pgpass. On a router's host, it connects through the router, by default with "
+    .details = "It takes psql's options and standard input, and has psql's exit status:\n\n"
+               "ttorch psql -At -c 'SHOW work_mem' -c 'SHOW port'\n"
+               "ttorch psql --standby -d shop -f report.sql\n\n"
+               "Root needs no password, except on witnesses and between an observer and another member. For other "
+               "roles, use --user, with the password in "
+               "PGPASSWORD or ~/.pgpass. PGHOST, PGUSER and PGDATABASE have no effect. On a router's host, it connects "
+               "through the router, by default with "
                "publish.user and publish.database.",
-    .rest = &given.more,
+    .take_foreign = take_psql_options,
     .options = psql_options,
     ASKS_DAEMON,
     .run = run_psql,

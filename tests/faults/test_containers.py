@@ -45,6 +45,28 @@ def test_what_is_not_honoured_is_refused(site):
     assert [path.name for path in member.volume.iterdir()] == ["lost+found"]
 
 
+@pytest.mark.limit(180)
+def test_a_password_alone_starts_a_single_server(site):
+    first, second, _ = site.members
+    first.variables = second.variables = {name: first.variables[name] for name in (
+        "POSTGRES_PASSWORD", "POSTGRES_INITDB_ARGS", "TTORCH_POSTGRESQL_BIN_DIRECTORY")}
+    wait(first.start().is_healthy, "it is healthy", 90)
+    assert "without failover" in first.log()
+    done = first.run("ttorch", "psql", "-c", "CREATE ROLE web LOGIN PASSWORD 'web'", "-c", "TABLE missing")
+    assert done.returncode == 1 and done.stdout == "CREATE ROLE\n", done
+    wait(lambda: 'ERROR:  relation "missing" does not exist' in first.log(), "the output has PostgreSQL's error")
+    as_web = ("psql", "-U", "web", "-wAtc", "SELECT current_user", "postgres")
+    assert first.run("env", "PGPASSWORD=web", *as_web).stdout == "web\n"
+    assert "no password supplied" in first.run(*as_web).stderr
+    first.send(signal.SIGTERM)
+    assert first.wait_exit() == 0 and "database system is shut down" in first.log()
+
+    second.volume = first.volume
+    site.wait_healthy(second.start())
+    psycopg2.connect(host=f"{NETWORK}.2", user="web", password="web", dbname="postgres").close()
+    assert '"missing"' not in second.log()
+
+
 def make_data(site, volume):
     site.top.chmod(0o755)
     (volume / "lost+found").rmdir()
@@ -198,6 +220,8 @@ def check_secrets_and_commands(site):
     assert "TTORCH_MEMBERS" in member.run("ttorch", "config", "import").stderr
     with pytest.raises(psycopg2.OperationalError, match="pg_hba.conf rejects"):
         psycopg2.connect(host=f"{NETWORK}.{site.numbers[member.name]}", user="app", password="app", dbname="postgres", sslmode="disable")
+    standby = next(other for other in site.members if other is not member)
+    assert standby.run("ttorch", "psql", "-wAtc", "SELECT current_user, pg_is_in_recovery()").stdout == "owner|f\n"
     checked = member.run("ttorchd", "--check")
     assert checked.stdout.startswith("variables: valid"), checked.stderr
 

@@ -1,0 +1,214 @@
+#include "cli/connect/relay.h"
+
+#include <errno.h>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
+#include <poll.h>
+#include <signal.h>
+#include <stdlib.h>
+#include <sys/prctl.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "base/str.h"
+#include "base/unix_socket.h"
+#include "cli/common/cli.h"
+#include "cli/common/run.h"
+#include "config/peer_keys.h"
+#include "net/conversation.h"
+#include "net/tunnel.h"
+
+static struct {
+    const struct config *own;
+    const char *member;
+    bool is_local;
+    struct keys keys;
+    char directory[64];
+    struct sockaddr_un address; /* at which it listens */
+} relay;
+
+static bool send_all(int to, const uint8_t *bytes, size_t length) {
+    while (length > 0) {
+        ssize_t sent = send(to, bytes, length, MSG_NOSIGNAL);
+        if (sent <= 0)
+            return false;
+        bytes += sent;
+        length -= (size_t)sent;
+    }
+    return true;
+}
+
+/* ---- to this host's PostgreSQL ---- */
+
+static void copy_bytes(int from, int to) {
+    uint8_t bytes[TUNNEL_FRAME_BYTES];
+    for (ssize_t length; (length = read(from, bytes, sizeof bytes)) > 0 && send_all(to, bytes, (size_t)length);)
+        continue;
+    shutdown(to, SHUT_RDWR);
+}
+
+/* Each direction has a process, because both sides can write at once, as in a COPY whose trigger sends notices. */
+static status serve_locally(int client, struct error *error) {
+    struct sockaddr_un address;
+    struct stat info;
+    if (!unix_socket_address(relay.own->postgresql.socket_directory, relay.own->postgresql.port, &address))
+        return error_set(error, "the path of PostgreSQL's socket is too long");
+    int server = socket(AF_UNIX, SOCK_STREAM, 0);
+    if (server < 0 || lstat(address.sun_path, &info) != 0 || run_as(info.st_uid, info.st_gid, error) != OK ||
+        connect(server, (struct sockaddr *)&address, sizeof address) != 0)
+        return error_set(error, "could not connect to %s: %s", address.sun_path, strerror(errno));
+    pid_t child = fork();
+    if (child < 0)
+        return error_set(error, "could not start a process: %s", strerror(errno));
+    copy_bytes(child == 0 ? client : server, child == 0 ? server : client);
+    return OK;
+}
+
+/* ---- to another member's ---- */
+
+static status request_tunnel(struct conversation *tunnel, struct error *error) {
+    const char *self = relay.own->member;
+    const char *request = STR_FORMAT("%s %s " TUNNEL_REQUEST "%s %s", relay.own->cluster, self, self, relay.member);
+    struct frame answer;
+    bool found = false;
+    (void)setsockopt(conversation_socket(tunnel), IPPROTO_TCP, TCP_NODELAY, &(int){1}, sizeof(int));
+    if (conversation_send(tunnel, FRAME_PROGRAM, request, strlen(request), error) != OK)
+        return FAILED;
+    while (!found)
+        if (conversation_receive(tunnel, error) != OK || conversation_next(tunnel, &answer, &found, error) != OK)
+            return error_set(error, "its ttorchd gave no answer, and may be of an older release");
+    return answer.length == 0 ? OK : error_set(error, "%.*s", (int)answer.length, (const char *)answer.payload);
+}
+
+/* NULL with an error. */
+static struct conversation *open_tunnel(struct error *error) {
+    const struct config_member *target = config_find_member(relay.own, relay.member);
+    struct conversation *tunnel = NULL;
+    if (target == NULL || target->peer_port == 0 || target->observer)
+        (void)error_set(error, "this host's settings list no full member of that name");
+    else if (conversation_open(&tunnel, target->peer_host, target->peer_port, &relay.keys, error) == OK &&
+             request_tunnel(tunnel, error) == OK)
+        return tunnel;
+    conversation_close(tunnel);
+    return NULL;
+}
+
+/* False: the session has ended. */
+static bool deliver_frames(struct conversation *tunnel, int client, unsigned *unconfirmed) {
+    struct error error;
+    struct frame frame;
+    for (bool found; conversation_next(tunnel, &frame, &found, &error) == OK;) {
+        if (!found)
+            return true;
+        *unconfirmed -= frame.length == 0;
+        if (!send_all(client, frame.payload, frame.length))
+            break;
+    }
+    return false;
+}
+
+/* psql itself reports a session that breaks. */
+static status serve_through_tunnel(int client, struct error *error) {
+    uint8_t bytes[TUNNEL_FRAME_BYTES];
+    struct conversation *tunnel = open_tunnel(error);
+    if (tunnel == NULL)
+        return error_prefix(error, "%s", relay.member);
+    conversation_be_patient(tunnel);
+    for (unsigned unconfirmed = 0; deliver_frames(tunnel, client, &unconfirmed);) {
+        struct pollfd polled[] = {{.fd = unconfirmed < TUNNEL_UNCONFIRMED_MAX ? client : -1, .events = POLLIN},
+                                  {.fd = conversation_socket(tunnel), .events = POLLIN}};
+        if (poll(polled, 2, -1) < 0 || (polled[1].revents != 0 && conversation_receive(tunnel, error) != OK))
+            break;
+        if (polled[0].revents == 0)
+            continue;
+        ssize_t length = read(client, bytes, sizeof bytes);
+        if (length <= 0 || conversation_send(tunnel, FRAME_PROGRAM, bytes, (size_t)length, error) != OK)
+            break;
+        unconfirmed++;
+    }
+    conversation_close(tunnel);
+    return OK;
+}
+
+/* ---- the process that listens ---- */
+
+static void remove_socket(void) {
+    unlink(relay.address.sun_path);
+    rmdir(relay.directory);
+}
+
+static void end_relay(int number) {
+    (void)number;
+    remove_socket();
+    kill(0, SIGKILL); /* this process leads the group of its sessions */
+}
+
+static _Noreturn void serve_session(int client) {
+    struct error error;
+    status result = relay.is_local ? serve_locally(client, &error) : serve_through_tunnel(client, &error);
+    _exit(result == OK ? EXIT_DONE : cli_failed(&error));
+}
+
+/* It leaves the terminal's session, because Ctrl-C is meant for psql alone. */
+static _Noreturn void accept_sessions(int listener, pid_t psql) {
+    sigset_t none;
+    if (setsid() < 0)
+        _exit(EXIT_FAILED);
+    sigemptyset(&none);
+    sigprocmask(SIG_SETMASK, &none, NULL);
+    signal(SIGCHLD, SIG_IGN);
+    signal(SIGTERM, end_relay);
+    prctl(PR_SET_PDEATHSIG, SIGTERM);
+    for (int client; getppid() == psql && (client = accept(listener, NULL, NULL)) >= 0; close(client))
+        if (fork() == 0) {
+            close(listener);
+            serve_session(client);
+        }
+    remove_socket();
+    _exit(EXIT_DONE);
+}
+
+/* A container with a read-only root still has /dev/shm. */
+static status make_directory(struct error *error) {
+    static const char *const parents[] = {"/tmp", "/dev/shm"};
+    for (size_t i = 0; i < sizeof parents / sizeof *parents; i++) {
+        snprintf(relay.directory, sizeof relay.directory, "%s/ttorch-%.31s-XXXXXX", parents[i], relay.member);
+        if (mkdtemp(relay.directory) != NULL)
+            return OK;
+    }
+    return error_set(error, "could not create a directory in /tmp or /dev/shm: %s", strerror(errno));
+}
+
+static status fork_listener(unsigned port, struct error *error) {
+    int listener = socket(AF_UNIX, SOCK_STREAM, 0);
+    bool listens = listener >= 0 && unix_socket_address(relay.directory, port, &relay.address) &&
+                   bind(listener, (struct sockaddr *)&relay.address, sizeof relay.address) == 0 &&
+                   listen(listener, SOMAXCONN) == 0;
+    pid_t parent = getpid(), child = listens ? fork() : -1;
+    if (child == 0)
+        accept_sessions(listener, parent);
+    if (child < 0) {
+        (void)error_set(error, "could not listen in %s: %s", relay.directory, strerror(errno));
+        remove_socket();
+    }
+    if (listener >= 0)
+        close(listener);
+    return child > 0 ? OK : FAILED;
+}
+
+status relay_start(const struct config *own, const char *member, unsigned port,
+                   char ret_directory[static PATH_MAX_LENGTH + 1], struct error *error) {
+    relay.own = own;
+    relay.member = member;
+    relay.is_local = strcmp(own->member, member) == 0;
+    if (!relay.is_local) {
+        struct conversation *trial = config_load_keys(own, &relay.keys, error) == OK ? open_tunnel(error) : NULL;
+        if (trial == NULL)
+            return FAILED;
+        conversation_close(trial);
+    }
+    if (make_directory(error) != OK || fork_listener(port, error) != OK)
+        return FAILED;
+    snprintf(ret_directory, PATH_MAX_LENGTH + 1, "%s", relay.directory);
+    return OK;
+}
