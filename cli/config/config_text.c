@@ -75,6 +75,8 @@ static char *read_changes(const struct config_request *request, const char *path
 }
 
 static int compare(const struct config_request *request, const char *path, bool only_show, const char *reason) {
+    if (request->words[1] != NULL)
+        return program_complain(request->verb, "unexpected \"%s\": one command takes one file", request->words[1]);
     char *changes = read_changes(request, path, OMITTED_STAYS);
     int code = EXIT_DONE;
     if (changes == NULL)

@@ -176,7 +176,7 @@ static status haproxy_config_print(FILE *out, const struct cluster_status *clust
 }
 
 static const struct option options[] = {
-    {"--bind", OPTION_TEXT, "ADDRESS", "address to listen on; * means all", &given.bind},
+    {"--bind", OPTION_TEXT, "ADDRESS", "address to listen on; * means all", &given.bind, .once = true},
     {"--port", OPTION_NUMBER, "PORT", "port for the primary", &given.port, .minimum = 1, .maximum = 65535},
     {"--read-port", OPTION_NUMBER, "PORT", "port for the standbys", &given.read_port, .minimum = 1, .maximum = 65535},
     {"--check-port", OPTION_NUMBER, "PORT", "HTTP port of every member; 0 means that of the daemon asked",

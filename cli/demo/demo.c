@@ -45,7 +45,7 @@ static const struct option options[] = {
     {"--keep", OPTION_FLAG, NULL, "keep the cluster running, and print how to use it", &given.keep},
     {"--directory", OPTION_TEXT, "DIR", "new directory for the cluster (default: one in $TMPDIR)", &given.directory,
      .likely = true},
-    {"--stop", OPTION_TEXT, "DIR", "stop a cluster that --keep left running", &given.stop},
+    {"--stop", OPTION_TEXT, "DIR", "stop a cluster that --keep left running", &given.stop, .once = true},
     {0}};
 
 struct demo {

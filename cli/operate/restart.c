@@ -18,7 +18,7 @@ static const struct option options[] = {
     {"MEMBER", OPTION_TEXT, NULL, "restart this one only", &given.member, .excludes = 1},
     {"--pending", OPTION_FLAG, NULL, "only members with settings that wait for a restart", &given.pending,
      .excludes = 1},
-    {"--at", OPTION_TEXT, "TIME", "do it then: " MOMENT_FUTURE_WORDS, &given.at},
+    {"--at", OPTION_TEXT, "TIME", "do it then: " MOMENT_FUTURE_WORDS, &given.at, .once = true},
     {"--yes", OPTION_FLAG, NULL, "do not ask for confirmation", &given.yes, .letter = 'y'},
     {"--dry-run", OPTION_FLAG, NULL, "print the plan only", &given.dry_run},
     {"--timeout", OPTION_SECONDS, "SECONDS", "how long to wait for the end", &given.timeout},

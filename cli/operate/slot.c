@@ -18,7 +18,7 @@ static const struct option options[] = {
     {"NAME", OPTION_TEXT, NULL, "name of the slot", &given.name},
     {"--logical", OPTION_TEXT, "PLUGIN",
      "add: output plugin of a logical slot, such as pgoutput (default: a physical slot)", &given.plugin},
-    {"--database", OPTION_TEXT, "NAME", "add: database of a logical slot", &given.database},
+    {"--database", OPTION_TEXT, "NAME", "add: database of a logical slot", &given.database, .once = true},
     {"--yes", OPTION_FLAG, NULL, "drop, resolve: do not ask for confirmation", &given.yes, .letter = 'y'},
     {0}};
 

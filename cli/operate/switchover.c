@@ -267,7 +267,7 @@ static int switch_over_now(struct prospect *prospect, const struct client *clien
 static const struct option options[] = {
     {"--to", OPTION_TEXT, "MEMBER", "the new primary (default: the best standby)", &given.to, .likely = true},
     {"--site", OPTION_TEXT, "SITE", "move the primary and the votes to this site", &given.site},
-    {"--at", OPTION_TEXT, "TIME", "do it then: " MOMENT_FUTURE_WORDS, &given.at, .excludes = 1 | 2 | 4},
+    {"--at", OPTION_TEXT, "TIME", "do it then: " MOMENT_FUTURE_WORDS, &given.at, .excludes = 1 | 2 | 4, .once = true},
     {"--accept-slot-loss", OPTION_FLAG, NULL, "do not wait for slots: their subscribers can miss rows",
      &given.loses_slots, .excludes = 1},
     {"--accept-archive-gap", OPTION_FLAG, NULL, "do not wait for WAL that the new primary lacks to be archived",

@@ -99,7 +99,7 @@ static struct {
 static const struct option options[] = {
     {"--file", OPTION_TEXT, "PATH", "the key file", &given.file, .likely = true},
     {"--observer", OPTION_TEXT, "NAME", "print the key of this observer, for its key file", &given.observer,
-     .excludes = 1},
+     .excludes = 1, .once = true},
     {"--password", OPTION_FLAG, NULL, "print the replication password, for an observer's host", &given.password,
      .excludes = 1},
     {"--add", OPTION_FLAG, NULL, "first step of a key change: add a second key", &given.add, .excludes = 1},

@@ -26,7 +26,7 @@ static const struct option options[] = {
     {"--expires", OPTION_TEXT, "TIME", "add: expires after this time, such as 90d or 12h (default: never)",
      &given.expires},
     {"--certificate", OPTION_TEXT, "CN", "add: instead of a token, accept the client certificate with this common name",
-     &given.certificate},
+     &given.certificate, .once = true},
     {0}};
 
 /* ---- list ---- */

@@ -40,6 +40,15 @@ def test_a_file_is_applied_once(member, text, name, value):
 def test_a_pasted_line_means_what_it_means_to_postgresql(member):
     member.ttorch("config", "set", "log_line_prefix = '%m [%p] '   # special values:", "--yes")
     wait_for(member, "log_line_prefix", "%m [%p] ")
+    member.ttorch("config", "set", "log_filename = 'postgresql-%a.log';", "--yes")
+    wait_for(member, "log_filename", "postgresql-%a.log")
+    plan = member.ttorch("config", "set", "archive_command = 'cp %p /srv/wal/%f'  # command to use", "--dry-run")
+    assert " cp %p /srv/wal/%f\n" in plan, plan
+
+
+def test_a_second_file_is_not_dropped(member):
+    done = member.ttorch("config", "apply", "-", "second.yaml", "--yes", check=False)
+    assert done.returncode == 2 and "takes one file" in done.stderr, done
 
 
 def test_a_name_without_effect_is_refused(member):
