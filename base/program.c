@@ -29,6 +29,47 @@ int program_complain(const struct program *program, const char *format, ...) {
 
 static bool is_word(const struct option *option) { return option->name[0] != '-'; }
 
+/* ---- actions ---- */
+
+static bool has_word(const char *words, const char *word) {
+    size_t length = strlen(word);
+    for (const char *at = words; at != NULL && *at != '\0'; at += strcspn(at, ", "), at += strspn(at, ", "))
+        if (strcspn(at, ", ") == length && strncmp(at, word, length) == 0)
+            return true;
+    return false;
+}
+
+static bool is_action(const struct program *program, const char *word) {
+    const struct option *first = program->options;
+    return first->choices != NULL && is_word(first) && str_is_among(word, first->choices) &&
+           has_word(first->help, word);
+}
+
+/* Returns the length of "add, set: " at the start of a help, 0 if it has no such label. */
+static size_t measure_label(const char *help) {
+    const char *at = help + strcspn(help, " ,:");
+    while (str_starts_with(at, ", "))
+        at += 2 + strcspn(at + 2, " ,:");
+    return str_starts_with(at, ": ") ? (size_t)(at - help) + 2 : 0;
+}
+
+/* Returns the part of `help` that is about `action`, and cuts off the rest. NULL: it is only about other actions. */
+static const char *cut_help(char *help, const char *action) {
+    if (action == NULL || measure_label(help) == 0)
+        return help;
+    for (char *part = help, *end; part != NULL; part = end != NULL ? end + 2 : NULL) {
+        char *text = part + measure_label(part);
+        for (end = strstr(text, "; "); end != NULL && measure_label(end + 2) == 0;)
+            end = strstr(end + 2, "; ");
+        if (end != NULL)
+            *end = '\0';
+        text[-2] = '\0';
+        if (has_word(part, action))
+            return text;
+    }
+    return NULL;
+}
+
 /* ---- help ---- */
 
 static void print_default(const struct option *option) {
@@ -44,14 +85,15 @@ static void print_default(const struct option *option) {
         printf(" (%g)", *(double *)option->target);
 }
 
-static void print_options(const struct option *options) {
+static void print_options(const struct option *options, const char *action) {
     for (const struct option *option = options; option->name != NULL; option++) {
         char left[64];
-        if (option->help == NULL)
+        const char *help = option->help != NULL ? cut_help(STR_FORMAT("%s", option->help), action) : NULL;
+        if (help == NULL)
             continue;
         const char *argument = option->argument != NULL ? option->argument : "";
         snprintf(left, sizeof left, option->kind == OPTION_MAYBE_SECONDS ? "%s [%s]" : "%s %s", option->name, argument);
-        printf("  %-22s %s", left, option->help);
+        printf("  %-22s %s", left, help);
         if (option->letter != 0)
             printf(" (also -%c)", option->letter);
         print_default(option);
@@ -90,26 +132,46 @@ static void print_verbs(const struct program *program) {
     }
 }
 
-void program_help(const struct program *program) {
+/* Leaves out the examples of other actions. */
+static void print_details(const struct program *program, const char *action) {
+    const char *example = STR_FORMAT("%s ", program->name);
+    bool needs_gap = true;
+    for (const char *at = program->details; at != NULL && *at != '\0'; at = str_next_line(at)) {
+        const char *line = STR_FORMAT("%.*s", (int)strcspn(at, "\n"), at);
+        needs_gap |= *line == '\0';
+        if (*line == '\0' ||
+            (action != NULL && str_starts_with(line, example) && !str_starts_with(line + strlen(example), action)))
+            continue;
+        if (needs_gap)
+            putchar('\n');
+        needs_gap = false;
+        print_text(line);
+    }
+}
+
+/* `action` is NULL for the help of the whole program. */
+static void print_help(const struct program *program, const char *action) {
+    const struct option *options = program->options + (action != NULL);
     printf("Usage: %s", program->name);
-    for (const struct option *option = program->options; option->name != NULL; option++)
-        if (is_word(option))
+    if (action != NULL)
+        printf(" %s", action);
+    for (const struct option *option = options; option->name != NULL; option++)
+        if (is_word(option) && (option->help == NULL || cut_help(STR_FORMAT("%s", option->help), action) != NULL))
             printf(option->required ? " %s" : " [%s]", option->name);
     printf("%s\n\n%s\n", program->verbs != NULL ? " VERB [OPTIONS]" : " [OPTIONS]", program->summary);
-    if (program->details != NULL) {
-        putchar('\n');
-        print_text(program->details);
-    }
+    print_details(program, action);
     if (program->verbs != NULL)
         print_verbs(program);
     puts("\nOptions");
-    print_options(program->options);
-    print_options(help_option);
+    print_options(options, action);
+    print_options(help_option, NULL);
     if (program->shared == NULL)
         return;
     printf("\n%s\n", program->shared_title);
-    print_options(program->shared);
+    print_options(program->shared, NULL);
 }
+
+void program_help(const struct program *program) { print_help(program, NULL); }
 
 /* ---- what to type instead ---- */
 
@@ -343,12 +405,25 @@ static int parse_word(struct line *line) {
 
 static bool asks_for_help(const char *word) { return strcmp(word, "--help") == 0 || strcmp(word, "-h") == 0; }
 
-static bool has_word(const char *words, const char *word) {
-    size_t length = strlen(word);
-    for (const char *at = words; at != NULL && *at != '\0'; at += strcspn(at, " "), at += *at == ' ')
-        if (strcspn(at, " ") == length && strncmp(at, word, length) == 0)
-            return true;
-    return false;
+/* Returns the only verb that has this action, or NULL. */
+static const struct program *find_verb_of_action(const struct program *program, const char *action) {
+    const struct program *found = NULL;
+    unsigned count = 0;
+    for (const struct program *const *verb = program->verbs; *verb != NULL; verb++)
+        if ((*verb)->options->kind == OPTION_CHOICE && is_action(*verb, action)) {
+            found = *verb;
+            count++;
+        }
+    return count == 1 ? found : NULL;
+}
+
+/* Returns the action among these words, or NULL. */
+static const char *find_action(const struct program *program, char *const *words) {
+    for (; *words != NULL && **words == '-'; words++) {
+        const struct option *option = find_option(program, *words);
+        words += option != NULL && strchr(*words, '=') == NULL && takes_next(option, words[1]);
+    }
+    return *words != NULL && is_action(program, *words) ? *words : NULL;
 }
 
 /* NULL after a complaint. */
@@ -359,7 +434,9 @@ static const struct program *find_verb(const struct program *program, const char
         if (strcmp(names[i], name) == 0)
             return program->verbs[i];
     }
-    const char *nearest = nearest_name(name, names);
+    const struct program *of_action = find_verb_of_action(program, name);
+    const char *nearest =
+        of_action != NULL ? STR_FORMAT("%s %s", verb_name(of_action), name) : nearest_name(name, names);
     for (unsigned i = 0; names[i] != NULL; i++)
         if (has_word(program->verbs[i]->synonyms, name))
             nearest = names[i];
@@ -382,7 +459,7 @@ static int run_verb(const struct program *program, char **argv, struct values *v
         return EXIT_USAGE;
     if (!help)
         return run_line(verb, argv, values);
-    program_help(verb);
+    print_help(verb, itself ? NULL : find_action(verb, argv + 2));
     return 0;
 }
 
@@ -393,7 +470,7 @@ static int run_line(const struct program *program, char **argv, struct values *v
     /* Help comes before anything is read: it shows the defaults, and forgives what is wrong with the other words. */
     for (char **word = line.next; *word != NULL && (program->verbs == NULL || **word == '-'); word++)
         if (asks_for_help(*word)) {
-            program_help(program);
+            print_help(program, find_action(program, line.next));
             return 0;
         }
     while (*line.next != NULL) {

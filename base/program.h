@@ -1,5 +1,9 @@
 /* The command line of a program, described by rows: one for each option. Parsing, complaints and help come from them.
- * `ttorchd` is a program, and so is each verb of `ttorch`. */
+ * `ttorchd` is a program, and so is each verb of `ttorch`.
+ *
+ * If the first row is a word with choices, those that its help names are the program's actions. The help of another row
+ * can begin with the actions that it is for: "add, set: TEXT", or "add: TEXT; remove: TEXT". The help of one action
+ * omits the rows of the others. */
 #pragma once
 #include <stdbool.h>
 

@@ -4,25 +4,23 @@
 /* In the order of `ttorch help`. */
 /* clang-format off */
 static const struct program *const verbs[] = {
-    &verb_status, &verb_why, &verb_doctor, &verb_check, &verb_history, &verb_log, &verb_alert, &verb_dashboard,
-    &verb_switchover, &verb_restart, &verb_maintenance, &verb_pause, &verb_stop, &verb_start, &verb_resume,
-    &verb_cancel, &verb_verify, &verb_upgrade,
-    &verb_config, &verb_tune,
+    &verb_status, &verb_doctor, &verb_psql, &verb_switchover, &verb_config, &verb_backup,
+    &verb_why, &verb_check, &verb_history, &verb_log, &verb_alert, &verb_dashboard,
+    &verb_restart, &verb_maintenance, &verb_pause, &verb_stop, &verb_start, &verb_resume,
+    &verb_cancel, &verb_verify, &verb_tune, &verb_upgrade,
     &verb_init, &verb_follow, &verb_join, &verb_leave, &verb_member, &verb_reclone, &verb_release, &verb_platform,
-    &verb_dsn, &verb_router, &verb_psql, &verb_slot, &verb_haproxy_config, &verb_pgbouncer_config,
-    &verb_backup, &verb_replay,
-    &verb_failover, &verb_recover, &verb_rejoin,
+    &verb_dsn, &verb_router, &verb_slot, &verb_haproxy_config, &verb_pgbouncer_config,
+    &verb_failover, &verb_recover, &verb_rejoin, &verb_replay,
     &verb_key, &verb_token,
     &verb_demo, &verb_version,
     NULL};
 /* clang-format on */
 
-static const struct verb_group groups[] = {{"Look at the cluster", &verb_status},
-                                           {"Operate the cluster", &verb_switchover},
-                                           {"Change settings", &verb_config},
+static const struct verb_group groups[] = {{"Daily use", &verb_status},
+                                           {"Look closer", &verb_why},
+                                           {"Operate the cluster", &verb_restart},
                                            {"Set up and change members", &verb_init},
                                            {"Connect applications", &verb_dsn},
-                                           {"Back up and restore", &verb_backup},
                                            {"Repair after a disaster", &verb_failover},
                                            {"Secure the cluster", &verb_key},
                                            {"Learn more", &verb_demo},
@@ -43,7 +41,8 @@ static int run(void) {
 const struct program ttorch = {
     .name = "ttorch",
     .summary = "Manage a PostgreSQL cluster.",
-    .details = "For details, run \"ttorch help VERB\".\n\nExit codes: 0 success, 1 failure, 2 invalid command line",
+    .details =
+        "For details, run \"ttorch help VERB [ACTION]\".\n\nExit codes: 0 success, 1 failure, 2 invalid command line",
     .options = options,
     ASKS_DAEMON,
     .verbs = verbs,

@@ -21,11 +21,13 @@ static struct {
 static const char *const actions[] = {"show",   "set",   "unset",  "diff", "apply", "edit", "history", "undo",
                                       "import", "adopt", "revert", "tune", "get",   "list", NULL};
 
+#define OF_CHANGES "set, unset, apply, edit, undo, import, adopt, revert, tune: "
+
 static const struct option options[] = {
     {"ACTION", OPTION_CHOICE, NULL, "show, set, unset, diff, apply, edit, history, undo, import, adopt, revert or tune",
      &given.action, .choices = actions},
     {"SETTING", OPTION_WORDS, NULL,
-     "set: NAME=VALUE; unset, adopt and revert: NAME, also several; diff and apply: a file or -; undo: a number",
+     "set: NAME=VALUE; show, unset, adopt, revert: NAME, also several; diff, apply: a file or -; undo: a number",
      given.words, .maximum = CONFIG_WORDS_MAX,
      .too_many = "settings; put the others into a second command, or use \"ttorch config edit\""},
     {"--member", OPTION_TEXT, "MEMBER", "set, unset: for this member only; adopt, revert: what it has", &given.member,
@@ -36,8 +38,9 @@ static const struct option options[] = {
     {"--yaml", OPTION_FLAG, NULL, "show: as a file for ttorch config apply", &given.yaml, .excludes = 2},
     {"--json", OPTION_FLAG, NULL, "show, history: what the daemon answers", &given.json, .excludes = 2},
     {"--exit-code", OPTION_FLAG, NULL, "diff: exit with 1 if there are differences", &given.exit_code},
-    {"--dry-run", OPTION_FLAG, NULL, "try the change on every member, and print the plan only", &given.dry_run},
-    {"--yes", OPTION_FLAG, NULL, "do not ask for confirmation", &given.yes, .letter = 'y'},
+    {"--dry-run", OPTION_FLAG, NULL, OF_CHANGES "try the change on every member, and print the plan only",
+     &given.dry_run},
+    {"--yes", OPTION_FLAG, NULL, OF_CHANGES "do not ask for confirmation", &given.yes, .letter = 'y'},
     {0}};
 
 /* ---- show ---- */

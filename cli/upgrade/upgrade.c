@@ -15,9 +15,11 @@ enum action { BEGIN = 1, STATUS = 2, SWITCH = 4, BACK = 8, FINISH = 16 };
 
 static struct upgrade_order order;
 static const char *word, *at;
+static const char *const actions[] = {"status", "switch", "back", "finish", NULL};
 
 static const struct option options[] = {
-    {"WHAT", OPTION_TEXT, NULL, "a major version, such as 17; or status, switch, back or finish", &word},
+    {"WHAT", OPTION_TEXT, NULL, "a major version, such as 17; or status, switch, back or finish", &word,
+     .choices = actions},
     {"--check", OPTION_FLAG, NULL, "VERSION: run the checks, and print the plan only", &order.checks_only,
      .excludes = 1},
     {"--rehearse", OPTION_FLAG, NULL, "VERSION: try the upgrade on an isolated copy on this host", &order.rehearses,
@@ -27,9 +29,10 @@ static const struct option options[] = {
     {"--switch", OPTION_FLAG, NULL, "VERSION: switch as soon as the copy is ready", &order.switches, .excludes = 2},
     {"--port", OPTION_NUMBER, "PORT", "VERSION: TCP port of the copy (default: the primary's port plus 100)",
      &order.port, .minimum = 1, .maximum = UINT16_MAX},
-    {"--at", OPTION_TEXT, "TIME", "switch then: " MOMENT_FUTURE_WORDS, &at, .excludes = 4 | 16},
-    {"--within", OPTION_SECONDS, "TIME", "call the switch off if clients have waited this long (default: 5s)",
-     &order.within, .excludes = 32 | 64},
+    {"--at", OPTION_TEXT, "TIME", "VERSION, switch, back: do it then: " MOMENT_FUTURE_WORDS, &at, .excludes = 4 | 16},
+    {"--within", OPTION_SECONDS, "TIME",
+     "VERSION, switch, back: call it off if clients have waited this long (default: 5s)", &order.within,
+     .excludes = 32 | 64},
     {"--cancel", OPTION_FLAG, NULL, "switch, back: withdraw the request", &order.cancels, .excludes = 16 | 32 | 128},
     {"--accept-loss", OPTION_FLAG, NULL,
      "back: use the old version's data as it is, and lose the commits that it lacks", &order.accepts_loss,
@@ -43,11 +46,10 @@ static const struct option options[] = {
 
 /* Returns 0 if `word` is no action and no version. */
 static enum action read_action(void) {
-    static const char *const names[] = {"status", "switch", "back", "finish"};
     if (word == NULL)
         return STATUS;
-    for (unsigned i = 0; i < sizeof names / sizeof *names; i++)
-        if (strcmp(word, names[i]) == 0)
+    for (unsigned i = 0; actions[i] != NULL; i++)
+        if (strcmp(word, actions[i]) == 0)
             return STATUS << i;
     if (strlen(word) != 2 || strspn(word, "0123456789") != 2 || *word == '0')
         return 0;

@@ -25,6 +25,7 @@
 #include "cli/common/status_table.h"
 #include "cli/common/text.h"
 #include "cli/connect/dsn.h"
+#include "cli/connect/psql_words.h"
 #include "cli/inspect/history.h"
 #include "cli/operate/switchover.h"
 #include "cli/repository/backup_damage.h"
@@ -605,6 +606,16 @@ static void test_command_lines(void **state) {
         {"log -f --socket /nowhere/x.sock --jsn", EXIT_USAGE, "", "unknown option --jsn"},
         {"help log", EXIT_DONE, "wait for more (also -f)", ""},
         {"psql m1 --standby", EXIT_USAGE, "", "MEMBER and --standby cannot be combined"},
+        {"psql -At --standy", EXIT_USAGE, "", "did you mean --standby?"},
+        {"psql -c --help -h db --socket /nowhere/x.sock", EXIT_FAILED, "", "could not connect to ttorchd"},
+        {"psql -h", EXIT_DONE, "Usage: ttorch psql", ""},
+        {"--help", EXIT_DONE, "command line\n\nDaily use\n  status ", ""},
+        {"restore", EXIT_USAGE, "", "did you mean \"backup restore\"?"},
+        {"backup restore --help", EXIT_DONE, "Usage: ttorch backup restore [OPTIONS]", ""},
+        {"help backup now", EXIT_DONE, "Options\n  --full                 copy everything", ""},
+        {"config --member set undo -h", EXIT_DONE, "Options\n  SETTING                a number\n  --dry-run", ""},
+        {"upgrade status --help", EXIT_DONE, "Options\n  --wait", ""},
+        {"backup restore --into a --into b", EXIT_USAGE, "", "--into is given twice"},
         {"status --json=yes", EXIT_USAGE, "", "--json takes no value: leave out \"=yes\""},
         {"status --json --watch", EXIT_USAGE, "", "--json and --watch cannot be combined"},
         {"status --watch=0", EXIT_USAGE, "",
@@ -1235,23 +1246,17 @@ static void test_only_a_conflict_is_a_refusal(void **state) {
     assert_true(is_refused[0] && !is_refused[1]);
 }
 
-/* With 53 options there is room for "-c" alone, and with 54 for neither word. */
 static void test_psql_never_drops_its_command(void **state) {
-    static const struct script script[] = {
-        {STATUS, "200 OK", CLUSTER("{'name':'m1','host':'/nonexistent','port':5432,'duty':'primary'}")}, {0}};
+    enum { OPTION_WORDS_COUNT = 200 };
+    char option[] = "-qc", command[] = "--standby", member[] = "m2", *words[OPTION_WORDS_COUNT + 2] = {member};
     (void)state;
-    for (unsigned options = 53; options <= 54; options++) {
-        struct daemon daemon = {.script = script};
-        char line[400], out[8192], err[8192];
-        daemon_start(&daemon);
-        snprintf(line, sizeof line, "psql --socket %s --user app --command CHECKPOINT -- -q", daemon.path);
-        for (unsigned i = 1; i < options; i++)
-            str_append(line, sizeof line, " -q");
-        int code = run_line(line, out, err, sizeof out);
-        assert_int_equal(daemon_stop(&daemon), 0);
-        assert_string_equal(err, "ttorch: these are too many options for psql\n");
-        assert_int_equal(code, EXIT_FAILED);
-    }
+    for (unsigned i = 0; i < OPTION_WORDS_COUNT; i++)
+        words[1 + i] = i % 2 == 0 ? option : command;
+    struct psql_words taken = psql_words_take(words);
+    assert_int_equal(taken.count, OPTION_WORDS_COUNT);
+    assert_string_equal(taken.options[OPTION_WORDS_COUNT - 1], command);
+    assert_true(words[0] == member && words[1] == NULL);
+    free(taken.options);
 }
 
 /* Neither pgBackRest nor the restored PostgreSQL knows the time zone of the host. */
