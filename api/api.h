@@ -84,6 +84,9 @@ struct api_callbacks {
     void (*notice)(void *user, const char *text);
     /* Learns what the other members know by now, and calls api_caught_up later. No second call comes before that. */
     void (*catch_up)(void *user);
+    /* Returns whether the view has what that member has found in a check of its host that began after `since_ms` of
+     * time_now. If not, asks the member for one. */
+    bool (*checkup)(void *user, const Member *member, uint64_t since_ms);
 };
 
 struct api;

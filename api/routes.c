@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "api/checkup.h"
 #include "api/document.h"
 #include "api/follow.h"
 #include "api/health.h"
@@ -316,6 +317,15 @@ static void serve_status(struct routes *routes, struct http_exchange *exchange) 
     answer_json(exchange, 200, json_print(json));
 }
 
+static void serve_checkup(struct routes *routes, struct http_exchange *exchange) {
+    const char *since = http_argument(exchange, "since");
+    uint64_t since_ms = 0;
+    if (since != NULL && !read_number(since, &since_ms))
+        answer_error(exchange, 400, NULL, "since: expected the number of an earlier answer");
+    else
+        answer_json(exchange, 200, checkup_json(new_view(routes), since_ms, &routes->callbacks, routes->user));
+}
+
 static void serve_plan(struct routes *routes, struct http_exchange *exchange) {
     struct error error;
     char *text;
@@ -400,6 +410,7 @@ static const struct route table[] = {
     {"GET", "/v1/history", RIGHT_READ, .json = history_json},   /* what was decided, and why */
     {"GET", "/v1/why", RIGHT_READ, .json = why_json},           /* what is waited for now */
     {"GET", "/v1/health", RIGHT_READ, .serve = serve_health},   /* what needs attention; 503 unless fresh */
+    {"GET", "/v1/checkup", RIGHT_READ, .serve = serve_checkup}, /* has all members check their hosts now */
     /* {"to": "m2"} or {}: 202 with the number of the intent */
     {"POST", "/v1/switchover", RIGHT_OPERATE, REQUEST_SWITCHOVER, read_switchover},
     /* {"to": "m2", "accept_loss_bytes": N}: a failover that may lose so much */

@@ -157,6 +157,7 @@ static void drain(struct daemon *daemon) {
     source_settle(daemon);
     publish_changed(daemon->publish);
     catch_up_settle(daemon);
+    checkup_settle(daemon);
 }
 
 static void rejoin_if_asked(struct daemon *daemon) {
@@ -553,6 +554,7 @@ static void start_handles(struct daemon *daemon) {
     names_open(daemon);
     knocks_open(daemon);
     catch_up_open(daemon);
+    memset(&daemon->checkup, 0, sizeof daemon->checkup);
     routers_open(daemon, view_fill);
     daemon->before_poll.data = daemon->after_poll.data = daemon->wake.data = daemon;
     daemon->watchdog.data = daemon->bootstrap_timer.data = daemon;

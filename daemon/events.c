@@ -300,7 +300,7 @@ static void on_message(void *user, const char *from, const uint8_t *bytes, size_
     if (message_decode(&item->message, bytes, length, &error) != OK) {
         log_warning("from %s: %s", from, error.text);
         item->event.kind = EVENT_TICK;
-    } else if (catch_up_hear(daemon, from, &item->message)) {
+    } else if (catch_up_hear(daemon, from, &item->message) || checkup_hear(daemon, from, &item->message)) {
         item->event.kind = EVENT_TICK;
     } else if (item->message.which_body == Message_survivor_tag) {
         survey_hear(daemon, from, &item->message.body.survivor);
@@ -374,6 +374,7 @@ static void on_facts(void *user, const struct facts *facts) {
         last_good_problem(&item->facts.problems, daemon->config->file);
     source_watch_problem(daemon, &item->facts.problems);
     repository_watch_add_facts(daemon, &item->facts);
+    checkup_take_facts(daemon, facts);
     if (daemon->api != NULL && !daemon->ending)
         api_problems(daemon->api, &item->facts.problems);
     item->event.facts = &item->facts;
@@ -675,4 +676,4 @@ void events_watch_restore(struct daemon *daemon) {
 }
 
 const struct api_callbacks daemon_api_callbacks = {
-    .view = view_fill, .request = on_request, .notice = on_notice, .catch_up = catch_up_begin};
+    .view = view_fill, .request = on_request, .notice = on_notice, .catch_up = catch_up_begin, .checkup = checkup_ask};

@@ -5,6 +5,7 @@
 #include "api/api.h"
 #include "config/config.h"
 #include "daemon/catch_up.h"
+#include "daemon/checkup.h"
 #include "daemon/inbox.h"
 #include "daemon/knocks.h"
 #include "model/document.h"
@@ -44,6 +45,7 @@ struct daemon {
     struct peers *peers;
     struct knocking knocking;
     struct catch_up catch_up;
+    struct checkup checkup;
     uint64_t members_index; /* of the members that they know */
     bool follows_present;   /* and this was no older state of the cluster */
     struct consensus *consensus;
@@ -123,6 +125,8 @@ struct daemon {
         struct repository_watch {
             struct child *child;
             nsec again_at;
+            nsec asked_at;        /* by a checkup, which waits for the child; 0 = none does */
+            bool is_late;         /* that checkup has stopped waiting */
             uint64_t backup_ms;   /* when the backup ended that it has looked for last */
             struct error failure; /* "" = none */
         } watch;

@@ -13,9 +13,11 @@
 #include "model/sites.h"
 
 #define EVERY       msec(300000)
-#define AGAIN       msec(5000) /* after a failure, which keeps a switchover from this member */
-#define DEADLINE_MS 60000      /* a share of a site that is cut off can hang */
-#define LIST_AGAIN  msec(1000) /* a share can be mounted after the start of ttorchd */
+#define AGAIN       msec(5000)  /* after a failure, which keeps a switchover from this member */
+#define AGAIN_LOCAL msec(30000) /* at the primary's site, where a failure is only a warning */
+#define AWAITED_S   10          /* by a checkup */
+#define DEADLINE_MS 60000       /* a share of a site that is cut off can hang */
+#define LIST_AGAIN  msec(1000)  /* a share can be mounted after the start of ttorchd */
 #define LIST_UNTIL  msec(60000)
 #define LISTING_MS  5000 /* a cluster that starts waits for the listing */
 
@@ -23,22 +25,32 @@
 static bool is_wanted(const struct core *core) {
     const Member *self = topology_full_member(&core->topology, core->self);
     const Backup *backup = &core->history.backup;
-    return self != NULL && member_is_remote(&core->topology, self) && backup->settings.size > 0 &&
-           backup->last.ended_ms != 0 && !backup_is_read_only(backup);
+    return self != NULL && !core_is_primary(core) && backup->settings.size > 0 && backup->last.ended_ms != 0 &&
+           !backup_is_read_only(backup);
+}
+
+static bool is_remote(const struct core *core) {
+    const Member *self = topology_member(&core->topology, core->self);
+    return self != NULL && member_is_remote(&core->topology, self);
 }
 
 static void on_ended(void *user, const struct child_result *result) {
-    struct repository_watch *watch = user;
+    struct daemon *daemon = user;
+    struct repository_watch *watch = &daemon->backup.watch;
+    watch->asked_at = 0;
+    watch->is_late = false;
     if (child_succeeded(result, &watch->failure) == OK)
         watch->failure = (struct error){""};
-    watch->again_at = time_now() + (watch->failure.text[0] != '\0' ? AGAIN : EVERY);
+    watch->again_at = time_now() + (watch->failure.text[0] == '\0' ? EVERY
+                                    : is_remote(&daemon->core)     ? AGAIN
+                                                                   : AGAIN_LOCAL);
 }
 
 static void start(struct daemon *daemon, struct repository_watch *watch) {
     char program[PATH_MAX];
     struct error error;
     const char *const argv[] = {program, "--config", daemon->config->file, "backup", "run", REACH_CHECK, NULL};
-    const struct child_config child = {.argv = argv, .deadline_ms = DEADLINE_MS, .ended = on_ended, .user = watch};
+    const struct child_config child = {.argv = argv, .deadline_ms = DEADLINE_MS, .ended = on_ended, .user = daemon};
     watch->again_at = time_now() + EVERY;
     watch->backup_ms = daemon->core.history.backup.last.ended_ms;
     if (companion_find_ttorch(program, sizeof program, &error) != OK ||
@@ -53,9 +65,27 @@ void repository_watch_tick(struct daemon *daemon, bool has_changed) {
         *watch = (struct repository_watch){0};
         return;
     }
+    if (watch->again_at == 0) /* a member that starts has more urgent work */
+        watch->again_at = time_now() + EVERY;
+    watch->is_late = watch->asked_at != 0 && time_now() >= watch->asked_at + AWAITED_S * NSEC_PER_SEC;
+    bool lacks_trial = is_remote(&daemon->core) && watch->backup_ms != daemon->core.history.backup.last.ended_ms;
     if (watch->child == NULL && daemon->core.facts.server == SERVER_STANDBY &&
-        (time_now() >= watch->again_at || watch->backup_ms != daemon->core.history.backup.last.ended_ms))
+        (time_now() >= watch->again_at || lacks_trial))
         start(daemon, watch);
+}
+
+void repository_watch_try_now(struct daemon *daemon) {
+    struct repository_watch *watch = &daemon->backup.watch;
+    if (!is_wanted(&daemon->core) || daemon->core.facts.server != SERVER_STANDBY || watch->is_late)
+        return;
+    child_cancel(&watch->child); /* it has begun before the question */
+    start(daemon, watch);
+    watch->asked_at = watch->child != NULL ? time_now() : 0;
+}
+
+bool repository_watch_is_awaited(const struct daemon *daemon) {
+    const struct repository_watch *watch = &daemon->backup.watch;
+    return watch->child != NULL && watch->asked_at != 0 && !watch->is_late;
 }
 
 static void on_listing_line(void *user, const char *line) {
@@ -88,17 +118,32 @@ static void start_listing(struct daemon *daemon, struct first_listing *listing) 
         log_error("could not list the timelines of the archive: %s", error.text);
 }
 
+/* A repository that is down for the whole site is one incident, which the primary reports. It must hinder no change of
+ * primary there. */
+static void add_trial_problem(const struct core *core, const struct repository_watch *watch,
+                              struct problems *problems) {
+    const char *remedy = "give this host the repository that \"ttorch backup list\" shows on the primary";
+    if (!is_remote(core) && core->topology.primary.member != 0) {
+        const Observation *primary = core_observation(core, core->topology.primary.member);
+        if (problem_of_kind(primary->problems, primary->problems_count, "archive") != NULL)
+            return;
+    }
+    if (watch->failure.text[0] != '\0')
+        problem_add(problems, "repository", is_remote(core) ? PROBLEM_UNFIT : PROBLEM_WARNING, remedy,
+                    "as primary it could not archive WAL or make backups: %.130s", watch->failure.text);
+    else if (watch->is_late)
+        problem_add(problems, "repository", PROBLEM_WARNING, remedy,
+                    "the repository of the backups has not answered this host within %d s", AWAITED_S);
+}
+
 static void add_problems(const struct daemon *daemon, struct problems *problems) {
     if (daemon->backup.is_mixed && core_is_primary(&daemon->core))
         problem_add(problems, "archive_mixed", PROBLEM_CRITICAL,
                     "run \"ttorch backup enable\" with a new --stanza, and your --repository and --settings",
                     "the archive has other WAL under this cluster's names, as after a revert to snapshots, so "
                     "archiving and restores can fail");
-    const char *failure = daemon->backup.watch.failure.text;
-    if (*failure != '\0' && is_wanted(&daemon->core))
-        problem_add(problems, "repository", PROBLEM_UNFIT,
-                    "give this host the repository that \"ttorch backup list\" shows on the primary",
-                    "as primary it could not archive WAL or make backups: %.130s", failure);
+    if (is_wanted(&daemon->core))
+        add_trial_problem(&daemon->core, &daemon->backup.watch, problems);
 }
 
 void repository_watch_add_facts(struct daemon *daemon, struct facts *facts) {
@@ -115,5 +160,6 @@ void repository_watch_add_facts(struct daemon *daemon, struct facts *facts) {
 
 void repository_watch_close(struct daemon *daemon) {
     child_cancel(&daemon->backup.watch.child);
+    daemon->backup.watch.asked_at = 0;
     child_cancel(&daemon->backup.listing.child);
 }

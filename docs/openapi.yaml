@@ -91,6 +91,30 @@ paths:
         "409": {$ref: "#/components/responses/Error"}
         "429": {$ref: "#/components/responses/Error"}
         "503": {$ref: "#/components/responses/Error"}
+  /v1/checkup:
+    get:
+      summary: "Have all members check their hosts now. Repeat it until none is checking; then /v1/status has the findings"
+      parameters:
+        - {name: since, in: query, schema: {type: integer}, description: "from the first answer of the same member; without it, a new checkup begins"}
+      responses:
+        "200":
+          description: "how far each member is"
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [since, members]
+                properties:
+                  since: {type: integer}
+                  members:
+                    type: array
+                    items:
+                      type: object
+                      required: [name, state]
+                      properties:
+                        name: {type: string}
+                        state: {type: string, enum: [checking, checked, silent, older], description: "older: a release before 0.5.0 cannot be asked"}
+        "400": {$ref: "#/components/responses/Error"}
   /v1/jobs/plan:
     get:
       summary: "Get what a job would do now, or why it would be refused; this changes nothing"

@@ -58,6 +58,7 @@ static const struct part {
     {rehearse_open, rehearse_server_changed, rehearse_close},
     {reserve_open, reserve_server_changed, reserve_close},
     {certificate_open, certificate_server_changed, certificate_close},
+    {server_checkup_open, NULL, server_checkup_close},
 };
 #define PARTS_END (parts + sizeof parts / sizeof *parts)
 

@@ -27,6 +27,7 @@ enum item_kind {
     ITEM_REPAIR,
     ITEM_TRY,
     ITEM_CHECK_SETTINGS,
+    ITEM_CHECKUP,
     ITEM_FORGET_ALTERED,
     ITEM_SAVE_SETTINGS,
     ITEM_CLOSE,
@@ -192,6 +193,9 @@ static void obey(struct pgctl_thread *thread, struct item *item) {
         break;
     case ITEM_CHECK_SETTINGS:
         pgctl_check_settings(thread->pgctl, item->index);
+        break;
+    case ITEM_CHECKUP:
+        server_checkup_begin(thread->pgctl, item->index);
         break;
     case ITEM_FORGET_ALTERED:
         altered_forget(thread->pgctl, item->draft);
@@ -419,6 +423,10 @@ void pgctl_thread_try(struct pgctl_thread *thread, uint64_t index, const char *d
 
 void pgctl_thread_check_settings(struct pgctl_thread *thread, uint64_t index) {
     order_draft(thread, ITEM_CHECK_SETTINGS, index, "");
+}
+
+void pgctl_thread_begin_checkup(struct pgctl_thread *thread, uint64_t serial) {
+    order_draft(thread, ITEM_CHECKUP, serial, "");
 }
 
 void pgctl_thread_forget_altered(struct pgctl_thread *thread, const char *draft) {

@@ -33,6 +33,8 @@ struct rehearsal {
     nsec awaited_until;           /* not 0: a change has asked for a round, which has not ended */
     nsec start_due;               /* see rehearse_start.h */
     nsec not_before;              /* no round begins earlier */
+    unsigned thorough_left;       /* a checkup waits for a thorough round that has not begun, for so many at most */
+    unsigned thorough;            /* that number, taken by the round under way; 0 = an ordinary round */
     /* ---- of the check under way, see rehearse_checks.c ---- */
     uv_timer_t pause;
     unsigned tries;
@@ -51,6 +53,7 @@ struct rehearsal {
     uint64_t programs;                 /* fingerprint of the programs whose version is known */
     struct problems outdated;          /* of these programs */
     unsigned peer;                     /* whose server is tried next: a place in the list of slots */
+    unsigned peers_tried;              /* with success, in this round */
     unsigned rounds;                   /* since something has changed */
     bool sender_refused, peer_refused; /* at the last try */
     char peer_host[HOST_MAX_LENGTH + 1];
@@ -61,6 +64,10 @@ status rehearse_open(struct pgctl *pgctl, struct error *error) must_check;
 void rehearse_close(struct pgctl *pgctl);
 /* The server has gone, or is another one. */
 void rehearse_server_changed(struct pgctl *pgctl);
+/* Asks for a round that begins as soon as possible, and leaves out none of the costly checks. */
+void rehearse_thoroughly(struct pgctl *pgctl);
+/* That round has not ended yet. */
+bool rehearse_owes_round(const struct pgctl *pgctl);
 
 /* A check calls this when it has failed to reach a member. Returns true if the check may try that member once more.
  * Each member gets its own second try, because a rolling restart stops one member after the other. */

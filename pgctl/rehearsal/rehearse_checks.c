@@ -470,6 +470,13 @@ static void refuse_peer(struct pgctl *pgctl, const struct slot *peer, const char
                 pgctl->config->replication.user, words != NULL ? words + 8 : why);
 }
 
+static unsigned count_running_peers(const struct slots *slots) {
+    unsigned count = 0;
+    for (unsigned i = 0; i < slots->count; i++)
+        count += slots->list[i].answers;
+    return count;
+}
+
 static void on_peer(void *user, const PGresult *result, const struct error *error) {
     struct pgctl *pgctl = user;
     struct rehearsal *rehearsal = &pgctl->rehearsal;
@@ -488,7 +495,10 @@ static void on_peer(void *user, const PGresult *result, const struct error *erro
     else
         rehearsal->peer++; /* one that refuses is tried again, until it does not */
     end_session(pgctl);
-    next(pgctl);
+    if (rehearsal->thorough > 0 && !rehearsal->peer_refused && ++rehearsal->peers_tried < count_running_peers(slots))
+        again_in(pgctl, 0);
+    else
+        next(pgctl);
 }
 
 static void log_in_there(struct pgctl *pgctl, const struct slot *peer, const char *address) {

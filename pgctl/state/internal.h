@@ -23,6 +23,7 @@
 #include "pgctl/op/diverged.h"
 #include "pgctl/op/op.h"
 #include "pgctl/pgctl.h"
+#include "pgctl/rehearsal/checkup.h"
 #include "pgctl/rehearsal/rehearse.h"
 #include "pgctl/rehearsal/trial.h"
 #include "pgctl/repair/fallback.h"
@@ -106,6 +107,7 @@ struct pgctl {
     struct archive_watch archive;
     struct reserve reserve;
     struct rehearsal rehearsal;
+    struct server_checkup checkup;
     struct fallback fallback;
     struct editions editions;
 

@@ -378,6 +378,20 @@ static void tick(uv_timer_t *timer) {
         look_at_files(pgctl);
 }
 
+void certificate_look_now(struct pgctl *pgctl) {
+    struct certificate_watch *watch = &pgctl->certificate;
+    if (watch->served != NULL && watch->judge_at == 0)
+        return;
+    watch->judge_at = 0;
+    uv_timer_start(&watch->tick, tick, 0, LOOK_MS);
+}
+
+bool certificate_is_judged(const struct pgctl *pgctl) {
+    const struct certificate_watch *watch = &pgctl->certificate;
+    return watch->session == NULL && watch->asking == NULL && watch->load_us == pgctl->probe.load_us &&
+           (watch->served == NULL || watch->judge_at != 0);
+}
+
 /* ---- opening ---- */
 
 status certificate_open(struct pgctl *pgctl, struct error *error) {

@@ -287,8 +287,10 @@ static void append_silent(const struct pgctl *pgctl, char *sql, size_t size) {
 const char *clients_sql(struct pgctl *pgctl) {
     struct clients *clients = &pgctl->clients;
     uint64_t too_old_ms = too_old_for_ms(pgctl);
-    if (clients->asked_at != 0 && time_now() < clients->asked_at + msec(too_old_ms != 0 ? TOO_OLD_MS : EVERY_MS))
+    if (!clients->is_due && clients->asked_at != 0 &&
+        time_now() < clients->asked_at + msec(too_old_ms != 0 ? TOO_OLD_MS : EVERY_MS))
         return NULL;
+    clients->is_due = false;
     clients->asked_at = time_now();
     size_t length = (size_t)snprintf(clients->sql, sizeof clients->sql, "%s", question);
     if (too_old_ms != 0)

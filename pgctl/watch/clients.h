@@ -18,6 +18,7 @@ struct pgctl;
 
 struct clients {
     nsec asked_at;
+    bool is_due;      /* a checkup waits for the next look */
     nsec promoted_at; /* 0 = not by this daemon */
     struct clients_log {
         struct log_tail tail;

@@ -325,6 +325,7 @@ static void restart_wanted(void *user, const PGresult *result, const struct erro
     if (result != NULL) {
         pgctl->facts.restart_unchecked = pgctl->slots.has_new_files;
         pgctl->facts.restart_checked_for = pgctl->slots.asked_for;
+        pgctl->slots.restart_known_at = pgctl->slots.restart_asked_at;
         pgctl->facts.pending_restart = wanted;
         pgctl->facts.restart_lowers = lowers;
     } else {
@@ -361,6 +362,7 @@ static void ask_restart(struct pgctl *pgctl) {
     pgctl->slots.check_restart = pgctl->slots.recheck_restart; /* a reload before the answer sets it, too */
     pgctl->slots.recheck_restart = false;
     pgctl->slots.has_new_files = pgctl->files_due;
+    pgctl->slots.restart_asked_at = time_now();
     pgctl->slots.asked_for = pgctl->slots.written_for;
     session_ask(pgctl->slots.session, sql, STATEMENT_MS, restart_wanted, pgctl);
 }

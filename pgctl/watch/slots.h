@@ -29,9 +29,11 @@ struct slots_keeper {
     char restart_for[128]; /* parameters that take effect only at the next start */
     bool check_restart;    /* settings were loaded: tell which of them need a restart */
     uint64_t written_for,
-        asked_for;        /* indexes of the cluster's settings: in the files, and at the last such question */
-    bool has_new_files;   /* which that question has not seen */
-    bool recheck_restart; /* the next round asks that once more */
+        asked_for;         /* indexes of the cluster's settings: in the files, and at the last such question */
+    bool has_new_files;    /* which that question has not seen */
+    bool recheck_restart;  /* the next round asks that once more */
+    nsec restart_asked_at; /* when that was last asked, */
+    nsec restart_known_at; /* and when the question was asked whose answer the facts have */
     char *statements[SLOTS_STATEMENTS_MAX]; /* of this round */
     unsigned statements_count;
     unsigned statement;   /* the one that runs */

@@ -99,6 +99,11 @@ static void on_notice(void *user, const char *text) {
 
 static void on_catch_up(void *user) { ((struct world *)user)->catch_ups++; }
 
+static bool on_checkup(void *user, const Member *member, uint64_t since_ms) {
+    (void)user, (void)member, (void)since_ms;
+    return true;
+}
+
 static void on_request(void *user, const struct api_request *request, api_answer_callback *answer, void *context) {
     struct world *w = user;
     w->request = *request;
@@ -135,7 +140,7 @@ static void on_changed(void *user) { api_changed(((struct world *)user)->api); }
 status world_open(struct world *w, struct error *error) {
     static const struct publish_callbacks published = {.view = on_view, .notice = on_notice, .changed = on_changed};
     static const struct api_callbacks asked = {
-        .view = on_view, .request = on_request, .notice = on_notice, .catch_up = on_catch_up};
+        .view = on_view, .request = on_request, .notice = on_notice, .catch_up = on_catch_up, .checkup = on_checkup};
     if (w->config.http_listen[0] == '\0')
         SET(w->config.http_listen, "127.0.0.1");
     w->config.http_port = w->port;
