@@ -1,6 +1,5 @@
 #include "api/redundancy.h"
 
-#include "model/jobs.h"
 #include "model/takeover.h"
 
 /* Votes that may go before no majority is left. */
@@ -34,8 +33,7 @@ static unsigned spare_data(const struct view *view) {
 
 unsigned redundancy_bearable_failures(const struct view *view) {
     struct takeover takeover;
-    if (!view->fresh || topology_is_paused(view->topology) || !takeover_forecast(view, &takeover) ||
-        takeover.by == NULL)
+    if (!view->fresh || !takeover_promise(view, &takeover) || takeover.by == NULL)
         return 0;
     unsigned votes = spare_votes(view), data = spare_data(view);
     return votes < data ? votes : data;

@@ -108,7 +108,7 @@ static json_t *paused(const struct view *view) {
 
 static json_t *takeover(const struct view *view) {
     struct takeover forecast;
-    if (!takeover_forecast(view, &forecast))
+    if (!takeover_promise(view, &forecast))
         return json_null();
     bool possible = forecast.by != NULL;
     return json_pack("{s:o, s:o, s:I, s:I, s:o}", "by", possible ? json_text(forecast.by->name) : json_null(),
@@ -416,7 +416,7 @@ static json_t *member_status(const struct view *view, const struct takeover *tak
 
 static json_t *members_status(const struct view *view) {
     struct takeover takeover;
-    (void)takeover_forecast(view, &takeover);
+    (void)takeover_promise(view, &takeover);
     json_t *members = json_array();
     for (unsigned i = 0; i < view->topology->members_count; i++)
         json_array_append_new(members, member_status(view, &takeover, &view->topology->members[i]));

@@ -3,6 +3,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 
+#include "model/jobs.h"
 #include "model/quick.h"
 #include "model/sites.h"
 #include "model/successor.h"
@@ -291,6 +292,12 @@ bool takeover_forecast(const struct view *view, struct takeover *ret_takeover) {
     ret_takeover->time_ms +=
         ret_takeover->may_be_quick && quick_is_enabled(topology) ? QUICK_MS : lease_ms + TAKEOVER_MS;
     return async ? forecast_async(view, ret_takeover) : true;
+}
+
+bool takeover_promise(const struct view *view, struct takeover *ret_takeover) {
+    if (!takeover_forecast(view, ret_takeover))
+        return false;
+    return topology_is_paused(view->topology) ? nobody(ret_takeover, "the cluster is paused") : true;
 }
 
 bool takeover_keeps_commits(const struct view *view) {

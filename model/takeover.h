@@ -15,6 +15,8 @@ struct takeover {
 };
 /* False while there is no open primary. */
 bool takeover_forecast(const struct view *view, struct takeover *ret_takeover);
+/* The same for users. During a pause it names no member, whereas the forecast is that for the end of the pause. */
+bool takeover_promise(const struct view *view, struct takeover *ret_takeover);
 /* The standbys that are heard have every commit that waited for a standby. Never with `async`. */
 bool takeover_keeps_commits(const struct view *view);
 /* Who would take over if the primary handed over now, which needs no majority without it. NULL = nobody is ready. */

@@ -395,6 +395,7 @@ static void has_a_problem(struct world *w, unsigned member, bool no_takeover) {
 static void m2_has_a_small_problem(struct world *w) { has_a_problem(w, 2, false); }
 static void m2_cannot_answer(struct world *w) { has_a_problem(w, 2, true); }
 static void m2_is_full(struct world *w) { w->seen[1].room = ROOM_NONE; }
+static void in_a_pause(struct world *w) { w->topology.pause.number = 7; }
 static void released(struct world *w) { w->topology.intent.kind = INTENT_RELEASE; }
 static void none_may_be_primary(struct world *w) {
     w->topology.members[1].priority = w->topology.members[2].priority = 0;
@@ -432,6 +433,7 @@ static void test_takeover(void **state) {
         {m2_has_a_small_problem, "m2", 2300, ""},
         {m2_cannot_answer, NULL, -1, "m2 could not report its WAL position: no way in"},
         {m2_is_full, "m3", 2300, ""},
+        {in_a_pause, NULL, -1, "the cluster is paused"},
         {released, NULL, -1, "the cluster is released"},
         {m3_silent, NULL, -1, "no majority would remain"},
         {m3_down, NULL, -1, "another standby could have more WAL"},
