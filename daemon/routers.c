@@ -13,6 +13,7 @@
 #include "net/router_service.h"
 #include "net/router_token.h"
 #include "orchestrator/sites/isolation.h"
+#include "pgctl/watch/certificate.h"
 #include "publish/routing.h"
 
 #define PROPOSE_DEADLINE_MS 4000 /* `ttorch` waits 5 s for the answer */
@@ -24,6 +25,7 @@ struct routers {
     struct router_service *service; /* NULL until a router connects */
     nsec start_at;                  /* after the thread could not be started */
     struct router_census census;
+    char addresses[ROUTER_ADDRESSES_MAX]; /* that pgctl got last */
 
     /* What the service got last. */
     RouterVerdict_Kind verdict;
@@ -117,10 +119,27 @@ void routers_follow(struct daemon *daemon) {
         tell_routes(daemon);
 }
 
+/* An older router does not tell its address, and is taken to have the default. */
+static void name_addresses(struct daemon *daemon) {
+    struct routers *routers = daemon->routers;
+    char addresses[ROUTER_ADDRESSES_MAX] = " ";
+    for (unsigned i = 0; i < routers->census.count; i++) {
+        const char *told = routers->census.list[i].report.url_address;
+        const char *word = STR_FORMAT(" %s ", *told != '\0' ? told : "127.0.0.1");
+        if (strstr(addresses, word) == NULL && strlen(addresses) + strlen(word) <= sizeof addresses)
+            str_append(addresses, sizeof addresses, "%s", word + 1);
+    }
+    if (daemon->pgctl == NULL || daemon->ending || strcmp(addresses, routers->addresses) == 0)
+        return;
+    memcpy(routers->addresses, addresses, sizeof addresses);
+    pgctl_thread_name_routers(daemon->pgctl, addresses);
+}
+
 static void on_census(void *user, struct router_census census) {
     struct daemon *daemon = user;
     free(daemon->routers->census.list);
     daemon->routers->census = census;
+    name_addresses(daemon);
     if (daemon->core.config.serves_routers != (census.count > 0))
         inbox_add(&daemon->inbox, EVENT_TICK);
     daemon->core.config.serves_routers = census.count > 0;

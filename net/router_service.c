@@ -204,6 +204,7 @@ static status take_report(struct guest *guest, const struct frame *frame, struct
     make_printable(report.host);
     make_printable(report.version);
     make_printable(report.site);
+    make_printable(report.url_address);
     if (!guest->has_reported || memcmp(&report, &guest->process.report, sizeof report) != 0)
         plan_census(guest->service);
     memcpy(&guest->process.report, &report, sizeof report);

@@ -7,7 +7,7 @@ pgctl_sources = files(
   'op/op_programs.c', 'op/op_promote.c', 'op/op_recover.c', 'op/op_rewind.c', 'op/op_run.c', 'op/op_start.c', 'op/op_take_back.c', 'op/op_unarchive.c', 'op/op_verify.c',
   'op/op_delay.c', 'op/op_exchange.c', 'op/transactions.c', 'op/unblock.c', 'op/wal_digest.c',
   'rehearsal/differences.c', 'rehearsal/layout.c', 'rehearsal/readable.c', 'rehearsal/rehearse.c', 'rehearsal/rehearse_checks.c',
-  'rehearsal/checkup.c', 'rehearsal/needs_search.c', 'rehearsal/needs_try.c', 'rehearsal/serving.c',
+  'rehearsal/checkup.c', 'rehearsal/needs_search.c', 'rehearsal/needs_try.c', 'rehearsal/published.c', 'rehearsal/serving.c',
   'rehearsal/replaced.c', 'rehearsal/trial.c', 'rehearsal/trial_server.c', 'rehearsal/trial_words.c',
   'repair/exclusive.c', 'repair/fallback.c', 'repair/fetched_wal.c', 'repair/forked_wal.c', 'repair/leftovers.c',
   'repair/mend.c', 'repair/reserve.c', 'repair/running_copy.c', 'repair/seek.c', 'repair/server_log.c', 'repair/unlogged.c',

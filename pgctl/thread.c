@@ -28,6 +28,7 @@ enum item_kind {
     ITEM_TRY,
     ITEM_CHECK_SETTINGS,
     ITEM_CHECKUP,
+    ITEM_ROUTERS,
     ITEM_FORGET_ALTERED,
     ITEM_SAVE_SETTINGS,
     ITEM_CLOSE,
@@ -196,6 +197,9 @@ static void obey(struct pgctl_thread *thread, struct item *item) {
         break;
     case ITEM_CHECKUP:
         server_checkup_begin(thread->pgctl, item->index);
+        break;
+    case ITEM_ROUTERS:
+        certificate_take_routers(thread->pgctl, item->draft);
         break;
     case ITEM_FORGET_ALTERED:
         altered_forget(thread->pgctl, item->draft);
@@ -427,6 +431,10 @@ void pgctl_thread_check_settings(struct pgctl_thread *thread, uint64_t index) {
 
 void pgctl_thread_begin_checkup(struct pgctl_thread *thread, uint64_t serial) {
     order_draft(thread, ITEM_CHECKUP, serial, "");
+}
+
+void pgctl_thread_name_routers(struct pgctl_thread *thread, const char *addresses) {
+    order_draft(thread, ITEM_ROUTERS, 0, addresses);
 }
 
 void pgctl_thread_forget_altered(struct pgctl_thread *thread, const char *draft) {

@@ -31,7 +31,8 @@ void pgctl_thread_close(struct pgctl_thread *thread, bool keep, void (*closed)(v
  */
 void pgctl_thread_arm(struct pgctl_thread *thread, uint32_t epoch, nsec deadline);
 void pgctl_thread_check_settings(struct pgctl_thread *thread, uint64_t index);
-void pgctl_thread_begin_checkup(struct pgctl_thread *thread, uint64_t serial); /* see rehearsal/checkup.h */
+void pgctl_thread_begin_checkup(struct pgctl_thread *thread, uint64_t serial);      /* see rehearsal/checkup.h */
+void pgctl_thread_name_routers(struct pgctl_thread *thread, const char *addresses); /* see certificate_take_routers */
 /* See trial_begin and altered_forget. */
 void pgctl_thread_try(struct pgctl_thread *thread, uint64_t index, const char *draft);
 void pgctl_thread_forget_altered(struct pgctl_thread *thread, const char *draft);

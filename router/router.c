@@ -9,6 +9,7 @@
 #include "base/log.h"
 #include "base/str.h"
 #include "base/version.h"
+#include "config/router/files.h"
 #include "net/routes.h"
 #include "router/admit.h"
 #include "router/follow.h"
@@ -48,6 +49,8 @@ static void fill_report(void *user, RouterReport *ret_report) {
     (void)gethostname(ret_report->host, sizeof ret_report->host - 1);
     snprintf(ret_report->version, sizeof ret_report->version, "%s", ttorch_version);
     snprintf(ret_report->site, sizeof ret_report->site, "%s", router->settings->site);
+    snprintf(ret_report->url_address, sizeof ret_report->url_address, "%.45s",
+             router_files_address(&router->settings->listen));
     ret_report->run_id = router->run_id;
     ret_report->limit = sessions->limit;
     ret_report->refused = sessions->refused_at_limit + sessions->refused_without_server;

@@ -15,7 +15,7 @@ static const char *choose_harmless(const char *text, const char *allowed, const 
 }
 
 /* Prefers the loopback interface. Otherwise clients use the first address. */
-static const char *choose_address(const struct router_listen *listen) {
+const char *router_files_address(const struct router_listen *listen) {
     const char *chosen = listen->count > 0 ? listen->addresses[0] : "127.0.0.1";
     for (unsigned i = 0; i < listen->count; i++) {
         if (STR_IS_ONE_OF(listen->addresses[i], "127.0.0.1", "0.0.0.0"))
@@ -28,7 +28,7 @@ static const char *choose_address(const struct router_listen *listen) {
 
 struct router_forms router_files_forms(const struct router_state *state) {
     const Routes *routes = &state->routes;
-    return (struct router_forms){.address = choose_address(&state->listen),
+    return (struct router_forms){.address = router_files_address(&state->listen),
                                  .port = state->port,
                                  .read_port = state->read_port,
                                  .read_primary = routes->read_primary,

@@ -10,3 +10,5 @@
 struct router_forms router_files_forms(const struct router_state *state);
 /* Writes those files whose text has changed, and waits for the disk. Without routes it leaves them as they are. */
 status router_files_write(const char *directory, const struct router_state *state, struct error *error) must_check;
+/* The one of these addresses that the URLs are made of. */
+const char *router_files_address(const struct router_listen *listen);

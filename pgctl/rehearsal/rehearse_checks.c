@@ -19,6 +19,7 @@
 #include "pgctl/op/unblock.h"
 #include "pgctl/rehearsal/differences.h"
 #include "pgctl/rehearsal/layout.h"
+#include "pgctl/rehearsal/published.h"
 #include "pgctl/rehearsal/readable.h"
 #include "pgctl/rehearsal/replaced.h"
 #include "pgctl/repair/server_log.h"
@@ -589,6 +590,7 @@ const struct check rehearse_checks[] = {
     {"the WAL summarizer", check_summarizer},
     {"PostgreSQL's programs", check_programs},
     {"disks", check_disks},
+    {"the login of the published URLs", published_check},
     {"what the applications need", serving_check},
     {"the way to the other members", check_reach},
     {"the standbys' login at another member", check_peer},

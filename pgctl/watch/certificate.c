@@ -9,6 +9,7 @@
 #include "base/file.h"
 #include "base/str.h"
 #include "config/client_tls.h"
+#include "config/router/forms.h"
 #include "net/certificate.h"
 #include "net/pem.h"
 #include "net/row.h"
@@ -105,14 +106,27 @@ static enum problem_weight weight_of(enum verdict verdict) {
     return verdict == REFUSED ? PROBLEM_UNFIT : PROBLEM_WARNING;
 }
 
+/* A router passes TLS through, so its clients expect the host of its URLs in each member's certificate. */
+static status check_router_names(const struct pgctl *pgctl, const char *chain, struct error *error) {
+    const struct config *config = pgctl->config;
+    struct router_forms forms = {.router_host = config->publish.router_host, .options = config->publish.options};
+    char addresses[ROUTER_ADDRESSES_MAX + 16], *rest = addresses;
+    if (forms.router_host[0] != '\0' && !pem_covers(chain, forms.router_host))
+        return error_set(error, "is not valid for the DNS name %.70s (publish.router_host)", forms.router_host);
+    snprintf(addresses, sizeof addresses, "%s %s", config->publish.router_port != 0 ? "127.0.0.1" : "",
+             pgctl->certificate.router_addresses);
+    while ((forms.address = strsep(&rest, " ")) != NULL)
+        if (forms.address[0] != '\0' && !pem_covers(chain, router_forms_host(&forms)))
+            return error_set(error, "is not valid for %.50s, the host in the URLs of a router",
+                             router_forms_host(&forms));
+    return OK;
+}
+
 /* Any member can come to stand behind each of these names. */
 static status check_dns_names(const struct config *config, const char *chain, struct error *error) {
     const char *const labels[] = {"primary", "standbys", "read", "any", config->member};
     const char *zone = config->dns.zone;
     int length = (int)strlen(zone);
-    const char *of_routers = config->publish.router_host;
-    if (of_routers[0] != '\0' && !pem_covers(chain, of_routers))
-        return error_set(error, "is not valid for the DNS name %.70s (publish.router_host)", of_routers);
     length -= length > 0 && zone[length - 1] == '.';
     for (unsigned i = 0; i < sizeof labels / sizeof *labels && length > 0; i++)
         if (!pem_covers(chain, STR_FORMAT("%s.%.*s", labels[i], length, zone)))
@@ -134,6 +148,8 @@ static enum verdict judge_chain(const struct judgement *j, const char *chain, st
         return REFUSED;
     else if (j->tls.checks_name && !pem_covers(chain, host))
         (void)error_set(error, "is not valid for %s", host);
+    else if (j->tls.checks_name && check_router_names(j->pgctl, chain, error) == FAILED)
+        return REFUSED_BY_DNS_NAME;
     else
         return j->tls.checks_name && check_dns_names(config, chain, error) == FAILED ? REFUSED_BY_DNS_NAME : ACCEPTED;
     return REFUSED;
@@ -376,6 +392,11 @@ static void tick(uv_timer_t *timer) {
         ask_server(pgctl);
     else if (watch->served != NULL || watch->failures >= TRIES_MAX)
         look_at_files(pgctl);
+}
+
+void certificate_take_routers(struct pgctl *pgctl, const char *addresses) {
+    STR_SET(pgctl->certificate.router_addresses, "%s", addresses);
+    pgctl->certificate.judge_at = 0;
 }
 
 void certificate_look_now(struct pgctl *pgctl) {

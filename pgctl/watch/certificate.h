@@ -13,6 +13,8 @@
 
 struct pgctl;
 
+#define ROUTER_ADDRESSES_MAX 512 /* bytes; more addresses than that need a common name, publish.router_host */
+
 struct certificate_watch {
     uv_timer_t tick;
     struct session *session; /* asks for the paths */
@@ -26,10 +28,13 @@ struct certificate_watch {
     char *served;           /* as served_answered gets it; NULL = unknown, or of no interest */
     uint64_t seen;          /* fingerprint of these files and of the clients' CA, at the last look */
     uint64_t loaded;        /* fingerprint of the files that PostgreSQL was last told to load; 0 = unknown */
+    char router_addresses[ROUTER_ADDRESSES_MAX];
     nsec judge_at;
     struct problems problems;
 };
 
+/* Takes the addresses that the URLs of routers are made of, separated by spaces. */
+void certificate_take_routers(struct pgctl *pgctl, const char *addresses);
 /* Judges the certificate again. Files that have just changed still get their time to become complete. */
 void certificate_look_now(struct pgctl *pgctl);
 /* Whether the problems are those of the present files and settings. */

@@ -163,6 +163,7 @@ def test_clients_verify_through_a_router(pair):
         variables = f"set -a; . {host.directory}/database.env; NODE_PATH=/usr/share/nodejs:{SOURCE}/build/node/node_modules; "
         node = f"{variables} node -e '{NODE_CLIENT}' \"$TTORCH_PLAIN_WRITE_URL\""
         assert shell(pair, node) == "ERR_TLS_CERT_ALTNAME_INVALID\n"
+        wait_reports(pair, "is not valid for localhost, the host in the URLs of a router")
         type_chapter(pair, "Verify through a router")
         try:
             wait_reports(pair, "is not valid for the DNS name localhost (publish.router_host)")

@@ -1,0 +1,6 @@
+/* A check of the rehearsal: the database and the role in the published URLs exist, and accept logins. */
+#pragma once
+
+struct pgctl;
+
+void published_check(struct pgctl *pgctl);
