@@ -206,7 +206,7 @@ const struct setting settings[] = {
     {"publish.health.response_critical", &value_duration, FIELD(publish.health.response_critical_ms), 0, 1, 60000, "500ms",
      .of_cluster = true,
      .help = "A response time above this is critical."},
-    {"publish.health.logins_warning", &value_integer, FIELD(publish.health.logins_warning), 0, 1, 1000000, "1", .at_run_time = true,
+    {"publish.health.logins_warning", &value_integer, FIELD(publish.health.logins_warning), 0, 1, 1000000, "10", .at_run_time = true,
      .of_cluster = true,
      .help = "This many rejected logins in a minute are a warning. ttorchd counts them in PostgreSQL's log."},
     {"publish.health.logins_critical", &value_integer, FIELD(publish.health.logins_critical), 0, 1, 1000000, "60", .at_run_time = true,

@@ -37,6 +37,7 @@ static void count_refusal(struct clients_counts *counts, const char *message, co
     log_language_to_english(language, message, english, sizeof english);
     if (strstr(english, STR_FORMAT("user \"%s\"", replication_role)) != NULL ||
         strstr(english, "\"" ROUTER_TRIAL_ROLE "\"") != NULL ||
+        refusal_is_retry(&counts->retries, english, counts->refusal, sizeof counts->refusal) ||
         !refusal_read(english, counts->remedy, sizeof counts->remedy))
         return;
     counts->refused++;
@@ -348,10 +349,13 @@ static void judge_logins(struct pgctl *pgctl) {
     const struct clients_counts *last = newest_with(&pgctl->clients, offsetof(struct clients_counts, refusal));
     unsigned warning = pgctl->config->publish.health.logins_warning;
     unsigned critical = pgctl->config->publish.health.logins_critical;
+    const struct clients_log *log = &pgctl->clients.log;
+    const char *remedy = last->remedy[0] != '\0' ? STR_FORMAT("%s%s", login_place_of_writes(pgctl), last->remedy)
+                         : log->language.error_word == NULL ? STR_FORMAT("grep -A1 FATAL %.120s | tail", log->tail.path)
+                                                            : STR_FORMAT("tail -n 40 %.120s", log->tail.path);
     if (found->refused > 0 && found->refused >= warning)
         problem_add(&pgctl->clients.problems, "logins", found->refused >= critical ? PROBLEM_CRITICAL : PROBLEM_WARNING,
-                    STR_FORMAT("%s%s", login_place_of_writes(pgctl), last->remedy),
-                    "PostgreSQL rejected %u login%s in the last minute%s as %.110s", found->refused,
+                    remedy, "PostgreSQL rejected %u login%s in the last minute%s as %.110s", found->refused,
                     plural(found->refused), found->refused == 1 ? "," : ", the last one", last->refusal);
 }
 
@@ -444,7 +448,11 @@ static void add_up(struct pgctl *pgctl, const PGresult *result) {
     struct client_facts *found = &pgctl->facts.clients;
     if (time_now() >= clients->slice_at + msec(EVERY_MS)) {
         clients->slice_at = time_now();
-        clients->counts[clients->slice++ % CLIENTS_SLICES] = (struct clients_counts){0};
+        const struct clients_counts *last = &clients->counts[(clients->slice - 1) % CLIENTS_SLICES];
+        struct clients_counts *next = &clients->counts[clients->slice++ % CLIENTS_SLICES];
+        *next = (struct clients_counts){0};
+        if (last->refused > 0) /* the last look may have come between a client's two tries */
+            next->retries = last->retries;
     }
     struct clients_counts *slice = &clients->counts[(clients->slice - 1) % CLIENTS_SLICES];
     if (clients->transactions != 0 && transactions > clients->transactions)

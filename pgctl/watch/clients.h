@@ -10,6 +10,7 @@
 #include "model/problem.h"
 #include "pgctl/watch/log_records.h"
 #include "pgctl/watch/log_tail.h"
+#include "pgctl/watch/refusals.h"
 
 struct pgctl;
 
@@ -32,6 +33,7 @@ struct clients {
         unsigned refused, errors;
         uint64_t transactions;
         char refusal[120], remedy[120], error[120]; /* the last of each, and what lets the next login in */
+        struct retries retries;
     } counts[CLIENTS_SLICES];
     uint64_t transactions; /* that its databases had counted at the last look; 0 = not known */
     int delaying_pid;      /* of the query that the replay waited for at the last look; 0 = none */

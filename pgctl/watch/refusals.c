@@ -9,7 +9,7 @@
 static const struct {
     const char *says, *before, *after;
 } refusals[] = {
-    {"password authentication failed for user", "ALTER ROLE ", " PASSWORD '...'"},
+    {"password authentication failed for user", "", NULL},
     {"authentication failed for user", "ttorch config edit", NULL},
     {"no pg_hba.conf entry for host", "ttorch config edit", NULL},
     {"pg_hba.conf rejects connection for host", "ttorch config edit", NULL},
@@ -46,5 +46,40 @@ bool refusal_read(const char *message, char *ret_remedy, size_t size) {
         snprintf(ret_remedy, size, "CREATE DATABASE %.*s", length, name);
     else
         return false;
+    return true;
+}
+
+/* Moves the entry of that role to the front. A new one replaces the oldest. */
+static struct retry *find_retry(struct retries *retries, const char *name, int length) {
+    struct retry found = {.count = 0};
+    unsigned at = 0;
+    snprintf(found.role, sizeof found.role, "%.*s", length, name);
+    while (at + 1 < RETRY_ROLES && strcmp(retries->list[at].role, found.role) != 0)
+        at++;
+    if (strcmp(retries->list[at].role, found.role) == 0)
+        found = retries->list[at];
+    memmove(&retries->list[1], &retries->list[0], at * sizeof found);
+    retries->list[0] = found;
+    return &retries->list[0];
+}
+
+bool refusal_is_retry(struct retries *retries, const char *message, char *ret_reason, size_t size) {
+    const char *user = strstr(message, " user \""), *role, *host;
+    int length = user != NULL ? quoted_name(user, &role) : 0;
+    if (length == 0)
+        return false;
+    struct retry *retry = find_retry(retries, role, length);
+    if (strstr(message, "authentication failed for user") != NULL) {
+        snprintf(retry->reason, sizeof retry->reason, "%.119s", message);
+        retry->count++;
+        return false;
+    }
+    /* The message ends with "SSL encryption" or "no encryption", in the server's language. */
+    if (retry->count == 0 || strstr(message, "pg_hba.conf") == NULL || strstr(strrchr(message, '"'), "SSL") != NULL)
+        return false;
+    retry->count--;
+    length = quoted_name(message, &host);
+    ret_reason[0] = '\0';
+    str_append(ret_reason, size, "%s from host %.*s", retry->reason, length, host);
     return true;
 }

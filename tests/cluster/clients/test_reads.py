@@ -270,8 +270,9 @@ def test_what_clients_meet_is_told(served):
     try:
         report.cursor().execute("SELECT count(*) AS long_report, 'password' FROM note")
         primary.query("ALTER TABLE note ADD COLUMN IF NOT EXISTS more text")
-        with pytest.raises(psycopg2.OperationalError):
-            psycopg2.connect(primary.conninfo().replace("dbname=postgres", "dbname=nowhere"))
+        for _ in range(10):
+            with pytest.raises(psycopg2.OperationalError):
+                psycopg2.connect(primary.conninfo().replace("dbname=postgres", "dbname=nowhere"))
 
         def problems():
             return {problem["kind"]: problem["text"] for row in served.status()["members"] for problem in row["problems"]}

@@ -58,7 +58,7 @@ def test_alerts_reach_each_service(member):
     """Each new service gets the open alert, whether the former one has taken it or not."""
     wait = member.cluster.wait
     with Services() as services:
-        configure(member, f"alerts.webhook={services.url('pagerduty')}", "alerts.format=pagerduty")
+        configure(member, f"alerts.webhook={services.url('pagerduty')}", "alerts.format=pagerduty", "publish.health.logins_warning=1")
         wait(lambda: "alerts.key" in problem(member, "publishing"), 30, "the missing key is reported")
         assert "config set alerts.key=" in member.ttorch("alert", "--test", check=False).stderr
         wait_counted(member, MARKUP)

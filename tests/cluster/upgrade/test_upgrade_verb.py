@@ -101,6 +101,7 @@ def finish_beside_reader(member):
 def test_the_commands_of_one_upgrade(clusters, make_cluster):
     clusters.own.append(cluster := Upgrading(1))
     member, = cluster.found().members  # the start from a copy would count as a failover
+    member.ttorch("config", "set", "--yes", "publish.health.logins_warning=1")
     check_before(member)
     ledger = cluster.ledger(pause=0.1)
     begin_and_interrupt(member)

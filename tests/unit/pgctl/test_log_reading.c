@@ -50,6 +50,34 @@ static void test_each_format_is_counted(void **state) {
     }
 }
 
+#define WRONG(role) "FATAL:  password authentication failed for user \"" role "\"\n"
+#define NO_LINE(role, encryption) \
+    "FATAL:  no pg_hba.conf entry for host \"::1\", user \"" role "\", database \"shop\", " encryption " encryption\n"
+
+static void test_a_second_try_without_tls_is_not_counted(void **state) {
+    static const struct {
+        const char *text;
+        unsigned refused;
+        bool blames_hba;
+    } rows[] = {
+        {WRONG("app") NO_LINE("app", "no"), .refused = 1},
+        {WRONG("app") WRONG("app") WRONG("web") NO_LINE("app", "no") NO_LINE("web", "no") NO_LINE("app", "no"),
+         .refused = 3},
+        {WRONG("app") NO_LINE("web", "no"), .refused = 2, .blames_hba = true},
+        {WRONG("app") NO_LINE("app", "SSL"), .refused = 2, .blames_hba = true},
+        {WRONG("app") NO_LINE("app", "no") NO_LINE("app", "no"), .refused = 2, .blames_hba = true},
+    };
+    (void)state;
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+        struct clients_counts counts = {0};
+        clients_read_log(&counts, rows[i].text, LOG_FORMAT_TEXT, &(struct log_language){0}, "ttorch");
+        assert_int_equal(counts.refused, rows[i].refused);
+        assert_string_equal(counts.remedy, rows[i].blames_hba ? "ttorch config edit" : "");
+        if (!rows[i].blames_hba)
+            assert_string_equal(counts.refusal, "password authentication failed for user \"app\" from host \"::1\"");
+    }
+}
+
 /* Phrase 25 is "no pg_hba.conf entry". */
 static void test_a_translation_can_change_the_order(void **state) {
     struct log_language language = {.phrases[1] = {"错误", "致命错误", [25] = "%3$s/%2$s@%1$s (%4$s)"},
@@ -110,8 +138,8 @@ static void test_each_line_is_read_once(void **state) {
 }
 
 int main(void) {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_each_format_is_counted),
-                                       cmocka_unit_test(test_a_translation_can_change_the_order),
-                                       cmocka_unit_test(test_each_line_is_read_once)};
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_each_format_is_counted), cmocka_unit_test(test_a_second_try_without_tls_is_not_counted),
+        cmocka_unit_test(test_a_translation_can_change_the_order), cmocka_unit_test(test_each_line_is_read_once)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -957,7 +957,6 @@ static void each_refusal_has_its_remedy(void **state) {
     static const struct {
         const char *message, *remedy;
     } rows[] = {
-        {"password authentication failed for user \"app\"", "ALTER ROLE \"app\" PASSWORD '...'"},
         {"no pg_hba.conf entry for host \"10.0.0.9\", user \"app\", database \"shop\", no encryption",
          "ttorch config edit"},
         {"role \"app\" is not permitted to log in", "ALTER ROLE \"app\" LOGIN"},
