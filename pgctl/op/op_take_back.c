@@ -1,11 +1,15 @@
 /* TAKE_BACK: stops a PostgreSQL that an operator has started in the data directory during a pause.
  *
  * A fast stop ends all sessions at once. If the rest takes too long, an immediate stop follows, and then SIGKILL.
- * PostgreSQL recovers from both at its next start. */
+ * PostgreSQL recovers from both at its next start.
+ *
+ * The postmaster removes its lock file before it exits, and the log collector ends after it. No start is possible until
+ * they are gone. */
 #include <errno.h>
 #include <signal.h>
 #include <string.h>
 
+#include "guard/process.h"
 #include "pgctl/state/internal.h"
 
 #define LOOK_MS         50
@@ -19,7 +23,9 @@ static int signal_at(unsigned look) {
 static void stop_stranger(struct pgctl *pgctl) {
     const struct stranger *stranger = &pgctl->stranger;
     pgctl_look_at_data(pgctl);
-    if (stranger->hand != HAND_SERVER) {
+    if (stranger->hand == HAND_PROGRAM && process_is_postgres(stranger->pid)) {
+        op_again(pgctl, LOOK_MS);
+    } else if (stranger->hand != HAND_SERVER) {
         pgctl_look_soon(pgctl);
         op_done(pgctl);
     } else if (kill(stranger->pid, signal_at(pgctl->op.looks++)) != 0 && errno != ESRCH) {

@@ -1,4 +1,5 @@
 """An operator works on PostgreSQL during a pause, and the pause ends."""
+import concurrent.futures
 import shutil
 import subprocess
 import time
@@ -103,6 +104,22 @@ def test_servers_that_were_started_by_hand_are_taken_back(trio, ledger):
     second.start()
     trio.wait_redundant(60)
     trio.check_ledger(ledger)
+
+
+@pytest.mark.limit(200)
+def test_a_start_waits_for_the_last_process_of_a_server(solo):
+    """The log collector outlives its postmaster, here for as long as the test holds its pipe."""
+    member = solo.members[0]
+    member.ttorch("pause", "1h")
+    member.query("ALTER SYSTEM SET logging_collector = on")
+    pg_ctl(member, "restart")
+    wait_state(solo, member, "started by hand")
+    postmaster = (member.pgdata / "postmaster.pid").read_text(encoding="utf-8").split()[0]
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        with open(f"/proc/{postmaster}/fd/2", "wb"):
+            start = pool.submit(member.ttorch, "start", member.name)
+            solo.wait(lambda: "kill -INT" in solo.row(member)["trouble"], 30, "only the collector is left")
+        assert "accepts writes" in start.result()
 
 
 @pytest.mark.limit(300)
