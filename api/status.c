@@ -275,6 +275,7 @@ static void add_seen(json_t *json, const struct view_member *known, const Observ
     json_object_set_new(json, "activity", json_text(seen->activity));
     json_object_set_new(json, "trouble", json_text(trouble(seen)));
     json_object_set_new(json, "age_ms", known->heard ? json_integer((json_int_t)known->age_ms) : json_null());
+    json_object_set_new(json, "server_version", json_integer(seen->server_version));
     json_object_set_new(json, "sessions", json_integer(seen->sessions));
     json_object_set_new(json, "sessions_max", json_integer(seen->sessions_max));
     json_object_set_new(json, "long_work", json_text(seen->long_work));

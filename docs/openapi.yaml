@@ -1064,6 +1064,7 @@ components:
         maintenance: {type: boolean, description: "it is in maintenance, and does not become primary"}
         pending_restart: {type: boolean, description: a changed parameter waits for the next start of PostgreSQL}
         restart_lowers: {type: boolean, description: "the restart lowers a limit such as max_connections, so the primary restarts first"}
+        server_version: {type: integer, description: "of its PostgreSQL, such as 170004; 0 if unknown"}
         archive_off: {type: boolean, description: "PostgreSQL runs with archive_mode off, so it can archive only after a restart"}
         votes: {type: boolean}
         hidden: {type: boolean, description: "its PostgreSQL admits no clients yet; a new primary can be hidden for a moment after the epoch has opened"}

@@ -64,7 +64,7 @@ struct facts {
     uint64_t ticket;            /* also in the label: of the daemon that wrote it, */
     uint64_t former_ticket;     /* and the one that the cluster knew then; see orchestrator/claim.h */
     uint64_t system_identifier; /* from pg_control; 0 if unknown */
-    uint32_t server_version;    /* of the programs in the bin directory, as 150020 */
+    uint32_t server_version;    /* as 150020; the minor part is that of the server that answered last */
     bool standby_signal;
     bool doubted;            /* it may have written WAL outside of ttorch's control; see orchestrator/proof.h */
     bool only_fetched;       /* it is doubted only for WAL from the archive */

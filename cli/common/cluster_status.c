@@ -55,6 +55,7 @@ static struct member_status decode_member(const json_t *json) {
         .timeline = number_of(json, "timeline"),
         .lag_bytes = number_of(json, "lag_bytes"),
         .lag_ms = number_of(json, "lag_ms"),
+        .server_version = number_of(json, "server_version"),
         .age_ms = number_of(json, "age_ms"),
         .votes = flag_of(json, "votes"),
         .leaves = flag_of(json, "leaves"),

@@ -3,6 +3,7 @@
 #include <string.h>
 #include <time.h>
 
+#include "base/names.h"
 #include "base/str.h"
 #include "cli/common/status_routers.h"
 #include "cli/common/text.h"
@@ -318,7 +319,7 @@ static void print_quick(FILE *out, const struct cluster_status *cluster, bool co
     long long caused = number_of(quick, "has_replaced"), avoided = number_of(quick, "would_have_replaced");
     long long now = is_quick(cluster) ? caused : avoided, before = is_quick(cluster) ? avoided : caused;
     char line[LINE_MAX_LENGTH], text[TEXT_MAX];
-    if (quick == NULL || (!is_quick(cluster) && count_voters(cluster) < 3))
+    if (quick == NULL || (!is_quick(cluster) && (count_voters(cluster) < 3 || now + before == 0)))
         return;
     snprintf(line, sizeof line, "failover: %s replaced a living primary %lld time%s since %s",
              is_quick(cluster) ? "quick; it has" : "after_lease; quick would have", now, now == 1 ? "" : "s",
@@ -574,7 +575,17 @@ static void note_cell(struct table *table, const struct member_status *member) {
     table_cell(table, *trouble != '\0' ? RED : PLAIN, text);
 }
 
-static void member_row(struct table *table, const struct member_status *member) {
+/* The table leaves empty columns out. */
+static void server_cells(struct table *table, const struct member_status *member, bool is_wide) {
+    char address[HOST_PLACE_MAX] = "";
+    long long version = is_wide ? member->server_version : 0;
+    if (is_wide && holds_data(member))
+        host_place(address, sizeof address, member->host, (uint16_t)member->port);
+    table_cell(table, PLAIN, version > 0 ? STR_FORMAT("%lld.%lld", version / 10000, version % 10000) : "");
+    table_cell(table, PLAIN, address);
+}
+
+static void member_row(struct table *table, const struct member_status *member, bool is_wide) {
     const char *duty = member->duty, *state = member->state;
     table_cell(table, BOLD, member->name);
     table_cell(table, PLAIN, member->site);
@@ -584,13 +595,15 @@ static void member_row(struct table *table, const struct member_status *member) 
     lag_cell(table, member);
     table_cell(table, PLAIN, or_dash(member->sync));
     table_cell(table, PLAIN, or_dash(member->upstream));
+    server_cells(table, member, is_wide);
     note_cell(table, member);
 }
 
-void status_table_print(FILE *out, const struct cluster_status *cluster, bool colours) {
-    static const struct table_column columns[] = {
-        {"Member", false}, {"Site", false}, {"Duty", false},     {"State", false}, {"Timeline", true},
-        {"Lag", true},     {"Sync", false}, {"Upstream", false}, {"Note", false},  {NULL, false}};
+static void print_status(FILE *out, const struct cluster_status *cluster, bool colours, bool is_wide) {
+    static const struct table_column columns[] = {{"Member", false},  {"Site", false},     {"Duty", false},
+                                                  {"State", false},   {"Timeline", true},  {"Lag", true},
+                                                  {"Sync", false},    {"Upstream", false}, {"Version", false},
+                                                  {"Address", false}, {"Note", false},     {NULL, false}};
     print_headline(out, cluster, colours);
     print_pause(out, cluster, colours);
     if (!cluster->released)
@@ -614,9 +627,17 @@ void status_table_print(FILE *out, const struct cluster_status *cluster, bool co
         return;
     struct table *table = table_new(columns);
     for (const struct member_status *member = cluster->members; member < cluster->members_end; member++)
-        member_row(table, member);
+        member_row(table, member, is_wide);
     fputc('\n', out);
     table_print(table, out, colours);
     table_free(table);
     status_routers_print(out, cluster, colours);
+}
+
+void status_table_print(FILE *out, const struct cluster_status *cluster, bool colours) {
+    print_status(out, cluster, colours, false);
+}
+
+void status_table_print_wide(FILE *out, const struct cluster_status *cluster, bool colours) {
+    print_status(out, cluster, colours, true);
 }

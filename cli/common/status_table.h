@@ -8,3 +8,5 @@
 void status_table_print(FILE *out, const struct cluster_status *cluster, bool colours);
 /* While there is no primary: who answers, and what would be lost with each. */
 void failover_table_print(FILE *out, const struct cluster_status *cluster, bool colours);
+/* The same with the version and the address of each PostgreSQL. */
+void status_table_print_wide(FILE *out, const struct cluster_status *cluster, bool colours);

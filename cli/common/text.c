@@ -10,7 +10,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#define COLUMNS_MAX 10
+#define COLUMNS_MAX 12
 #define GAP         2
 
 /* ---- amounts ---- */

@@ -24,7 +24,7 @@ static int print_once(const struct client *client, bool as_json) {
     if (as_json)
         cli_print_json(cluster->json);
     else
-        status_table_print(stdout, cluster, text_colours(stdout));
+        status_table_print_wide(stdout, cluster, text_colours(stdout));
     return EXIT_DONE;
 }
 
@@ -106,7 +106,7 @@ static void draw(const struct client *client, bool terminal, bool colours) {
     if ((client != NULL ? status_get(client, &cluster, &error) : router_show(frame, false, colours, &error)) != OK)
         fprintf(frame, "%s\n", error.text);
     else if (client != NULL)
-        status_table_print(frame, cluster, colours);
+        status_table_print_wide(frame, cluster, colours);
     fclose(frame);
     fputs(terminal ? "\033[H\033[2J" : "", stdout);
     fputs(text, stdout);

@@ -298,7 +298,8 @@ void pgctl_tell_facts(struct pgctl *pgctl) {
     facts->delay.seek = pgctl->pgconf.replay.seek;
     facts->delay.is_loaded = inside && pgctl->probe.delay_ms == replay_conf_delay_ms(&pgctl->pgconf.replay);
     facts->delay.slot_keep_bytes = pgctl->config->postgresql.slot_keep_bytes;
-    facts->server_version = pgctl->server_version;
+    bool is_same_major = pgctl->probe.version / 10000 == pgctl->server_version / 10000;
+    facts->server_version = is_same_major ? pgctl->probe.version : pgctl->server_version;
     facts->has_side = side_exists(pgctl->config);
     facts->side_mark = facts->has_side ? side_read_mark(pgctl->config) : 0;
     facts->pledged_epoch = pgctl->pledged;

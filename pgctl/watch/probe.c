@@ -350,6 +350,7 @@ static void take(struct pgctl *pgctl, const PGresult *result) {
     probe->replays_the_rest =
         row_bool(result, 0, "recovery") && !facts->receiver && row_number(result, 0, "lsn") != probe->lsn;
     probe->lsn = row_number(result, 0, "lsn");
+    probe->version = (unsigned)PQserverVersion(session_connection(probe->session));
     probe->load_us = row_number(result, 0, "load_time");
     facts->settings_read = (uint32_t)(probe->load_us / 1000);
     facts->started_ms = row_number(result, 0, "start_time");

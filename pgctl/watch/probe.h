@@ -38,6 +38,7 @@ struct probe {
     bool replays_the_rest;         /* without a receiver; somebody may wait for the end of it */
     uint64_t load_us;              /* when PostgreSQL last read its files, by the wall clock */
     uint64_t compared_us;          /* `load_us` when the settings in force were last compared with ttorch's */
+    unsigned version;              /* of the server that answered last; an update may have replaced its programs */
     bool is_writing;               /* somebody, in a transaction that is under way; or ttorch may at any time */
     uint64_t durable_transactions; /* of a primary: the number of the next transaction, after the last durable write */
     uint64_t commit_us;            /* when the oldest commit that waits began; 0 = none waits */

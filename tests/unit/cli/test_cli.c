@@ -888,6 +888,11 @@ static const struct {
     const char *out, *err;
 } plays[] = {
     {"status", {{STATUS, "200 OK", NOW}}, EXIT_DONE, "m2      standby  streaming", ""},
+    {"status",
+     {{STATUS, "200 OK", ALONE("", "'host':'fd00::1','port':5432,'server_version':170004")}},
+     EXIT_DONE,
+     "17.4     [fd00::1]:5432\n",
+     ""},
     {"status --json", {{STATUS, "200 OK", NOW}}, EXIT_DONE, "\"cluster\": \"shop\"", ""},
     {"status", {{STATUS, "500 Oops", "{'error':'out of memory'}"}}, EXIT_FAILED, "", "ttorch: out of memory"},
     {"status", {{STATUS, "502 Oops", "<html>"}}, EXIT_FAILED, "", "ttorchd answered with HTTP status 502"},
