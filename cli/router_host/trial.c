@@ -16,9 +16,19 @@
 #define ANSWER_WITHIN_MS 5000
 #define NO_FILE          "/nonexistent"
 
-static void warn(const char *text, const char *hint) {
+static unsigned faults; /* of the last trial */
+
+unsigned trial_count_faults(void) { return faults; }
+
+/* For what may be right, as far as the trial can tell. */
+static void doubt(const char *text, const char *hint) {
     fflush(stdout);
     fprintf(stderr, "warning: %s\nhint: %s\n", text, hint);
+}
+
+static void warn(const char *text, const char *hint) {
+    faults++;
+    doubt(text, hint);
 }
 
 /* ---- all servers ---- */
@@ -159,14 +169,15 @@ static void warn_of_hba(const struct visit *primary, const struct router_forms *
     char own[INET6_ADDRSTRLEN + 8] = "ADDRESS/32";
     bool knows_role = forms->user[0] != '\0';
     describe_own_address(primary, own, sizeof own);
-    warn(knows_role ? STR_FORMAT("PostgreSQL on %s rejects this host: %s", primary->server->name, answer)
-                    : STR_FORMAT("pg_hba.conf on %s does not admit every role from this host (%s) to the database %s",
-                                 primary->server->name, own, forms->database),
-         STR_FORMAT("%s on a member: ttorch config set hba='%s %s %s %s scram-sha-256'",
-                    knows_role ? "Run" : "Unless the application's role has a line of its own, run",
-                    primary->chain[0] != '\0' ? "hostssl" : "host",
-                    knows_role ? choose_plain(forms->database, "DATABASE") : "DATABASE",
-                    choose_plain(forms->user, "ROLE"), own));
+    faults += knows_role;
+    doubt(knows_role ? STR_FORMAT("PostgreSQL on %s rejects this host: %s", primary->server->name, answer)
+                     : STR_FORMAT("pg_hba.conf on %s does not admit every role from this host (%s) to the database %s",
+                                  primary->server->name, own, forms->database),
+          STR_FORMAT("%s on a member: ttorch config set hba='%s %s %s %s scram-sha-256'",
+                     knows_role ? "Run" : "Unless the application's role has a line of its own, run",
+                     primary->chain[0] != '\0' ? "hostssl" : "host",
+                     knows_role ? choose_plain(forms->database, "DATABASE") : "DATABASE",
+                     choose_plain(forms->user, "ROLE"), own));
 }
 
 /* PostgreSQL consults pg_hba.conf before it asks for a password, and logs nothing if the client leaves then. libpq
@@ -190,8 +201,9 @@ static void try_login(const struct visit *primary, const struct router_forms *fo
     if (!is_admitted && strstr(answer, "pg_hba.conf") != NULL)
         warn_of_hba(primary, forms, answer);
     else if (!is_admitted && strstr(answer, ROUTER_TRIAL_ROLE) == NULL) /* "trust" lets it get as far as that */
-        warn(STR_FORMAT("could not check whether PostgreSQL on %s admits this host: %s", primary->server->name, answer),
-             "Connect with the application's role and its credentials to be sure.");
+        doubt(
+            STR_FORMAT("could not check whether PostgreSQL on %s admits this host: %s", primary->server->name, answer),
+            "Connect with the application's role and its credentials to be sure.");
     PQfinish(connection);
 }
 
@@ -200,6 +212,7 @@ status trial_run(const struct router_state *state, bool runs, struct error *erro
     const Routes *routes = &state->routes;
     const RouteServer *primary = local_router_primary(routes);
     const struct router_forms forms = router_files_forms(state);
+    faults = 0;
     if (visit_servers(routes, visits, error) == FAILED)
         return FAILED;
     char *authorities = read_authorities(&forms);
