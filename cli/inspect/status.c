@@ -7,11 +7,21 @@
 
 #include "base/str.h"
 #include "base/time.h"
+#include "cli/common/checkup.h"
 #include "cli/common/cli.h"
 #include "cli/common/status_table.h"
 #include "cli/common/text.h"
 #include "cli/router_host/local.h"
 #include "cli/router_host/show.h"
+
+#define CHECKUP_LEAST msec(5000) /* a cluster that is ready passes the shortest --wait too */
+
+static void print_cluster(const struct cluster_status *cluster, bool as_json) {
+    if (as_json)
+        cli_print_json(cluster->json);
+    else
+        status_table_print_wide(stdout, cluster, text_colours(stdout));
+}
 
 /* In this file, a `client` that is NULL stands for this host's router. */
 static int print_once(const struct client *client, bool as_json) {
@@ -21,14 +31,32 @@ static int print_once(const struct client *client, bool as_json) {
         return router_show(stdout, as_json, text_colours(stdout), &error) == OK ? EXIT_DONE : cli_failed(&error);
     if (status_get(client, &cluster, &error) != OK)
         return cli_failed(&error);
-    if (as_json)
-        cli_print_json(cluster->json);
-    else
-        status_table_print_wide(stdout, cluster, text_colours(stdout));
+    print_cluster(cluster, as_json);
     return EXIT_DONE;
 }
 
 /* ---- waiting ---- */
+
+/* A failover needs three votes, and a standby that the operator has not excluded. New members get their votes late. */
+static bool is_made_for_failover(const struct cluster_status *cluster) {
+    unsigned voters = 0;
+    bool has_successor = false;
+    for (const struct member_status *member = cluster->members; member < cluster->members_end; member++) {
+        bool stays_here = !member->leaves && !status_is_remote(cluster, member);
+        voters += member->votes || (stays_here && strcmp(member->duty, "observer") != 0);
+        has_successor |=
+            stays_here && strcmp(member->duty, "standby") == 0 && member->priority != 0 && !member->maintenance;
+    }
+    return voters >= 3 && has_successor && !cluster->released;
+}
+
+static status check_failover(const struct cluster_status *cluster, struct error *error) {
+    if (cluster->paused != NULL) /* an older ttorchd names a successor even then */
+        return error_set(error, "no failover is possible, because the cluster is paused");
+    if (cluster->takeover != NULL && *text_of(cluster->takeover, "by") == '\0')
+        return error_set(error, "no failover is possible, because %s", text_of(cluster->takeover, "why_nobody"));
+    return OK;
+}
 
 /* Fails with the first member that is not yet what it should be. */
 static status check_ready(const struct cluster_status *cluster, struct error *error) {
@@ -53,6 +81,26 @@ static status check_ready(const struct cluster_status *cluster, struct error *er
         return error_set(error, "%s", text_of(lag, "text"));
     if (cluster->degraded && has_standby)
         return error_set(error, "no standby confirms commits yet");
+    if (cluster->weakened && has_standby)
+        return error_set(error, "the latest commits may be only on %s", cluster->primary);
+    return is_made_for_failover(cluster) ? check_failover(cluster, error) : OK;
+}
+
+/* The members check their hosts only once the cluster seems ready. Prints the very status that has passed. */
+static status print_if_ready(const struct client *client, bool as_json, nsec deadline, struct error *error) {
+    auto_status *before = NULL;
+    auto_status *after = NULL;
+    json_auto_t *checkup = NULL;
+    if (status_get(client, &before, error) != OK || check_ready(before, error) != OK)
+        return FAILED;
+    nsec least = time_now() + CHECKUP_LEAST;
+    if (checkup_run(client, deadline > least ? deadline : least, &checkup, error) != OK ||
+        checkup_check_complete(checkup, error) != OK)
+        return FAILED;
+    if (status_get(client, &after, error) != OK || check_ready(after, error) != OK)
+        return FAILED;
+    print_cluster(after, as_json);
+    checkup_print_notes(checkup);
     return OK;
 }
 
@@ -61,10 +109,10 @@ static int wait_ready(const struct client *client, bool as_json, double seconds)
     nsec deadline = time_now() + (nsec)(seconds * (double)NSEC_PER_SEC);
     for (;;) {
         struct error error;
-        auto_status *cluster = NULL;
-        if (client == NULL ? router_check_ready(&error) == OK
-                           : status_get(client, &cluster, &error) == OK && check_ready(cluster, &error) == OK)
+        if (client == NULL && router_check_ready(&error) == OK)
             return print_once(client, as_json);
+        if (client != NULL && print_if_ready(client, as_json, deadline, &error) == OK)
+            return EXIT_DONE;
         if (time_now() >= deadline) {
             fprintf(stderr, "ttorch: after %.0f s: %s\n", seconds, error.text);
             (void)print_once(client, as_json);
@@ -137,9 +185,8 @@ static const struct option options[] = {
     {"--json", OPTION_FLAG, NULL, "print JSON, for programs", &given.json, .excludes = 1},
     {"--watch", OPTION_MAYBE_SECONDS, "SECONDS", "refresh the output every second, or every SECONDS", &given.watch,
      .minimum = 1, .excludes = 1 | 2},
-    {"--wait", OPTION_MAYBE_SECONDS, "SECONDS",
-     "first wait until all standbys have caught up, for at most 120 s, or SECONDS", &given.wait, .minimum = 120,
-     .excludes = 2},
+    {"--wait", OPTION_MAYBE_SECONDS, "SECONDS", "first wait until the cluster is ready, for at most 120 s, or SECONDS",
+     &given.wait, .minimum = 120, .excludes = 2},
     {"--router", OPTION_FLAG, NULL, "show this host's router (default: if this host is no member)", &given.router},
     {0}};
 
@@ -159,7 +206,10 @@ const struct program verb_status = {
     .details = "The first line shows the cluster, its epoch, its primary, and which standbys confirm commits: with ANY "
                "1 (m2, m3), a commit returns when m2 or m3 has it on disk too. Lag is the WAL that a member has not "
                "received yet. Sync shows whether a member confirms commits. The exit code is 0 even without a primary: "
-               "in scripts, use --wait or \"ttorch check\".\n\nOn a router's host, it shows where the router sends "
+               "in scripts, use --wait or \"ttorch check\".\n\n--wait succeeds when all standbys have caught up, all "
+               "members have checked their hosts, and a failover is possible. It expects no failover with fewer than "
+               "three members, or if each standby has priority 0 or is in maintenance.\n\nOn a router's host, it shows "
+               "where the router sends "
                "connections, and fails if the router does not run. There, --wait waits for a primary.",
     .options = options,
     ASKS_DAEMON,

@@ -1,10 +1,9 @@
-/* `ttorch why`, `ttorch doctor` and `ttorch log`: answers from what the members say of themselves. */
+/* `ttorch why` and `ttorch log`: answers from what the members say of themselves. */
 #include <stdio.h>
 #include <string.h>
 
 #include "base/str.h"
 #include "cli/common/ask.h"
-#include "cli/common/host_findings.h"
 #include "cli/common/text.h"
 #include "cli/inspect/history.h"
 
@@ -80,87 +79,6 @@ const struct program verb_why = {
     .options = why_options,
     ASKS_DAEMON,
     .run = run_why,
-};
-
-/* ---- doctor ---- */
-
-static void add_finding(struct table *table, const char *member, const char *text, const char *severity,
-                        const char *remedy) {
-    table_cell(table, BOLD, *member != '\0' ? member : "all");
-    table_cell(table, PLAIN, text);
-    table_cell(table, strcmp(severity, "critical") == 0 ? RED : YELLOW, severity);
-    table_cell(table, PLAIN, remedy);
-}
-
-/* The daemon has one row for all problems of one kind at a member. Its `reason` can be cut short. */
-static void add_others_of_kind(struct table *table, const struct member_status *member, const char *kind,
-                               const char *reason) {
-    size_t i, count = 0;
-    const json_t *problem;
-    json_array_foreach(member->problems, i, problem) { count += strcmp(text_of(problem, "kind"), kind) == 0; }
-    json_array_foreach(member->problems, i, problem) {
-        const char *text = text_of(problem, "text");
-        if (count > 1 && strcmp(text_of(problem, "kind"), kind) == 0 && !str_starts_with(text, reason))
-            add_finding(table, member->name, text, flag_of(problem, "critical") ? "critical" : "warning",
-                        text_of(problem, "remedy"));
-    }
-}
-
-/* Prints the daemon's rows. Release 0.3 sends no "reason". */
-static int print_findings(const struct cluster_status *cluster, const json_t *conditions,
-                          const struct host_findings *own) {
-    static const struct table_column columns[] = {
-        {"Member", false}, {"Finding", false}, {"Weight", false}, {"Remedy", false}, {NULL, false}};
-    const char *by = text_of(cluster->takeover, "by");
-    size_t i;
-    const json_t *row;
-    if (json_array_size(conditions) == 0 && own->count == 0) {
-        printf(*by != '\0' ? "No problems: %s would take over.\n" : "No problems.\n%s", by);
-        return EXIT_DONE;
-    }
-    struct table *table = table_new(columns);
-    json_array_foreach(conditions, i, row) {
-        const char *member = text_of(row, "member");
-        const char *reason = text_of(row, json_object_get(row, "reason") != NULL ? "reason" : "text");
-        add_finding(table, member, reason, text_of(row, "severity"), text_of(row, "remedy"));
-        if (json_object_get(row, "reason") != NULL)
-            add_others_of_kind(table, status_member(cluster, member), text_of(row, "kind"), reason);
-    }
-    for (unsigned k = 0; k < own->count; k++)
-        add_finding(table, own->member, own->list[k].text, "warning", own->list[k].remedy);
-    table_print(table, stdout, text_colours(stdout));
-    table_free(table);
-    return EXIT_FAILED;
-}
-
-/* A closed port can be the reason why no daemon answers, so this host's findings do not depend on one. */
-static int run_doctor(void) {
-    struct client client;
-    struct host_findings own = {.count = 0};
-    auto_status *cluster = ask_status(&client);
-    if (cluster == NULL && !cli_names_daemon())
-        host_findings_warn(cli_settings_file());
-    json_auto_t *answer = cluster != NULL ? ask_json(&client, "/v1/alerts") : NULL;
-    if (answer == NULL)
-        return EXIT_FAILED;
-    if (cli_check_same_cluster(NULL) == OK)
-        host_findings_collect(&own, cli_settings_file());
-    int code = print_findings(cluster, json_object_get(answer, "conditions"), &own);
-    fputs(own.notes, stdout);
-    return code;
-}
-
-static const struct option no_options[] = {{0}};
-
-const struct program verb_doctor = {
-    .name = "ttorch doctor",
-    .synonyms = "check diagnose",
-    .summary = "List what is wrong on any member, with the command that solves it.",
-    .details = "On a member, it also checks this host's firewalld and SELinux; that needs root.\n\nExit codes: 0 no "
-               "problems, 1 problems found.",
-    .options = no_options,
-    ASKS_DAEMON,
-    .run = run_doctor,
 };
 
 /* ---- log ---- */

@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "cli/common/ask.h"
+#include "cli/common/checkup.h"
 #include "cli/common/job.h"
 #include "cli/common/moment.h"
 #include "cli/common/plan.h"
@@ -16,7 +17,7 @@ static struct {
 
 static const struct option options[] = {
     {"MEMBER", OPTION_TEXT, NULL, "restart this one only", &given.member, .excludes = 1},
-    {"--pending", OPTION_FLAG, NULL, "only members with settings that wait for a restart", &given.pending,
+    {"--pending", OPTION_FLAG, NULL, "only members whose settings or updated programs need it", &given.pending,
      .excludes = 1},
     {"--at", OPTION_TEXT, "TIME", "do it then: " MOMENT_FUTURE_WORDS, &given.at, .once = true},
     {"--yes", OPTION_FLAG, NULL, "do not ask for confirmation", &given.yes, .letter = 'y'},
@@ -53,6 +54,17 @@ static int follow_plan(const struct client *client, const struct restart *restar
     return given.dry_run ? EXIT_DONE : restart_run(client, restart);
 }
 
+/* A member notices updated programs only when it checks them. The plan includes members that do not answer. */
+static status find_pending(const struct client *client, struct error *error) {
+    json_auto_t *checkup = NULL;
+    if (checkup_run(client, time_now() + CHECKUP_WAIT_S * NSEC_PER_SEC, &checkup, error) != OK)
+        return FAILED;
+    checkup_print_notes(checkup);
+    if (checkup_check_complete(checkup, error) != OK)
+        return error_hint(error, "Nothing was restarted. Try again, or leave out --pending to restart all members.");
+    return OK;
+}
+
 static int run(void) {
     struct client client;
     struct error error;
@@ -67,6 +79,8 @@ static int run(void) {
     if (given.member != NULL && cli_find_member(cluster, given.member, &member, &error) != OK)
         return cli_failed(&error);
     if (given.at != NULL && job_read_time(given.at, &at_ms, &error) != OK)
+        return cli_failed(&error);
+    if (given.pending && find_pending(&client, &error) != OK)
         return cli_failed(&error);
     const struct restart restart = {
         .member = given.member, .pending = given.pending, .at_ms = at_ms, .timeout = given.timeout};

@@ -217,5 +217,5 @@ def test_firewalld(boot):
     assert "firewalld" not in first.ask("ttorch", "doctor", timeout=60)
     first.type("firewall-cmd --remove-port=5432/tcp && firewall-cmd --add-service=postgresql && "
                "firewall-cmd --permanent --remove-port=7432/tcp")
-    assert re.findall(r"firewalld .*?  ", first.ask("ttorch", "doctor", timeout=60)) == [
-        "firewalld will close TCP port 7432 for m2 in zone public at its next reload or boot  "]
+    assert re.findall(r"firewalld .*?(?= remedy)", " ".join(first.ask("ttorch", "doctor", timeout=60).split())) == [
+        "firewalld will close TCP port 7432 for m2 in zone public at its next reload or boot"]

@@ -862,6 +862,12 @@ static int run_daemon(const struct daemon *daemon) {
 /* A command that waits for 0.05 s looks once or twice, and then prints the status. */
 #define STAYS(json) \
     {STATUS, "200 OK", json}, {STATUS, "200 OK", json}, { STATUS, "200 OK", json }
+#define CHECKUP(query, state) \
+    { "GET /v1/checkup" query " ", "200 OK", "{'since':5,'members':[{'name':'m3','state':'" state "'}]}" }
+#define THREE(more, second)                                                  \
+    "{'fresh':true,'open':true,'primary':'m1'," more ",'members':[" M1 "," W \
+    ",{'duty':'standby','state':'streaming'" second "}]}"
+#define NOBODY "'takeover':{'why_nobody':'m2 is barred'}"
 #define LOOK \
     {STATUS, "200 OK", NOW}, { PLAN, "200 OK", "{}" }
 #define NOT_READY                                                                             \
@@ -939,24 +945,47 @@ static const struct {
      "critical: m3 is down\n    on m3: systemctl start ttorchd@shop\n",
      ""},
     {"doctor",
-     {{STATUS, "200 OK",
+     {CHECKUP("", "checking"),
+      CHECKUP("?since=5", "checked"),
+      {STATUS, "200 OK",
        "{'members':[{'name':'m3','problems':[{'kind':'certificate','text':'no CA','remedy':'cp'},"
        "{'kind':'certificate','text':'expired','remedy':'renew','critical':true}]}]}"},
       {"GET /v1/alerts ", "200 OK",
        "{'conditions':[{'kind':'certificate','member':'m3','severity':'critical','reason':'expired','remedy':'renew'}]"
        "}"}},
      EXIT_FAILED,
-     "m3      expired  critical  renew\nm3      no CA    warning   cp\n",
+     "m3  critical  expired\n  remedy:\n    renew\n\nm3  warning  no CA\n  remedy, on m3:\n    cp\n",
      ""},
     {"doctor",
-     {{STATUS, "200 OK", NOW},
+     {{"GET /v1/checkup ", "404 Not Found", "{'error':'no such path'}"},
+      {STATUS, "200 OK", NOW},
       {"GET /v1/alerts ", "200 OK",
        "{'alerts':[],'conditions':[{'member':'m3','severity':'critical','text':'m3: its disk is full','reason':'its "
        "disk is full','remedy':'df "
        "-h'}]}"}},
      EXIT_FAILED,
-     "m3      its disk is full  critical  df -h",
-     ""},
+     "m3  critical  its disk is full\n  remedy:\n    df -h\n",
+     "the findings can be a minute old"},
+    {"doctor",
+     {CHECKUP("", "silent"),
+      {STATUS, "200 OK", "{'self':'m1','routers':{'shown':[{'name':'app','processes':0}]}}"},
+      {"GET /v1/alerts ", "200 OK", "{'conditions':[{'text':'it is lost','remedy':'on m3: ttorch rejoin'}]}"}},
+     EXIT_FAILED,
+     "  remedy, on m3:\n    ttorch rejoin\n\napp  warning  this router is not connected to m1; if it is gone for "
+     "good,\n              run",
+     "no answer from m3"},
+    {"status --wait=0.05", {STAYS(THREE("'weakened':true", ""))}, EXIT_FAILED, "weakened", "may be only on m1"},
+    {"status --wait=0.05", {STAYS(THREE("'paused':{}", ""))}, EXIT_FAILED, "PAUSED", "the cluster is paused"},
+    {"status --wait=0.05",
+     {{STATUS, "200 OK", NOW}, CHECKUP("", "checked"), STAYS(THREE(NOBODY, ""))},
+     EXIT_FAILED,
+     "m1",
+     "no failover is possible, because m2 is barred"},
+    {"status --wait",
+     {{STATUS, "200 OK", NOW}, CHECKUP("", "older"), {STATUS, "200 OK", THREE(NOBODY, ",'priority':0")}},
+     EXIT_DONE,
+     "m1",
+     "the findings of m3 can be a minute old"},
     {"verify",
      {{STATUS, "200 OK", WAL("0/100", "0/100")},
       {STATUS, "200 OK", WAL("0/180", "0/100")},
@@ -1036,7 +1065,10 @@ static const struct {
      "m2 is the primary, and accepts writes",
      ""},
     {"status --wait",
-     {{STATUS, "200 OK", ALONE("", HIDDEN)}, {STATUS, "200 OK", ALONE("", RUNS)}, {STATUS, "200 OK", NOW}},
+     {{STATUS, "200 OK", ALONE("", HIDDEN)},
+      {STATUS, "200 OK", ALONE("", RUNS)},
+      CHECKUP("", "checked"),
+      {STATUS, "200 OK", NOW}},
      EXIT_DONE,
      "m2      standby  streaming",
      ""},
