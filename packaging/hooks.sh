@@ -39,10 +39,7 @@ restart_daemon() {
     control_units try-restart "$1" || echo "ttorch: $1 did not start. See: journalctl -u $1" >&2
     [ -n "$paused" ] || return 0
     # The new ttorchd must first learn of the pause.
-    deadline=$(($(date +%s) + 10))
-    until "$ttorch" --config "$config" check --local >/dev/null 2>&1 || [ "$(date +%s)" -ge "$deadline" ]; do
-        sleep 0.2
-    done
+    "$ttorch" --config "$config" status --wait 10 >/dev/null 2>&1 || true
     "$ttorch" --config "$config" resume --yes --timeout 10 >/dev/null 2>&1 ||
         echo "ttorch: could not confirm the end of the pause. See: ttorch --config $config status" >&2
 }

@@ -47,12 +47,10 @@ static bool is_made_for_failover(const struct cluster_status *cluster) {
         has_successor |=
             stays_here && strcmp(member->duty, "standby") == 0 && member->priority != 0 && !member->maintenance;
     }
-    return voters >= 3 && has_successor && !cluster->released;
+    return voters >= 3 && has_successor && !cluster->released && cluster->paused == NULL;
 }
 
 static status check_failover(const struct cluster_status *cluster, struct error *error) {
-    if (cluster->paused != NULL) /* an older ttorchd names a successor even then */
-        return error_set(error, "no failover is possible, because the cluster is paused");
     if (cluster->takeover != NULL && *text_of(cluster->takeover, "by") == '\0')
         return error_set(error, "no failover is possible, because %s", text_of(cluster->takeover, "why_nobody"));
     return OK;
@@ -208,7 +206,8 @@ const struct program verb_status = {
                "received yet. Sync shows whether a member confirms commits. The exit code is 0 even without a primary: "
                "in scripts, use --wait or \"ttorch check\".\n\n--wait succeeds when all standbys have caught up, all "
                "members have checked their hosts, and a failover is possible. It expects no failover with fewer than "
-               "three members, or if each standby has priority 0 or is in maintenance.\n\nOn a router's host, it shows "
+               "three members, in a pause, or if each standby has priority 0 or is in maintenance.\n\nOn a router's "
+               "host, it shows "
                "where the router sends "
                "connections, and fails if the router does not run. There, --wait waits for a primary.",
     .options = options,

@@ -208,7 +208,7 @@ def restart_as_the_package_does(cluster, host, needs_pause):
     host.start()
     if needs_pause:
         cluster.wait(host.status, 20, f"{host} answers, as when systemctl returns")
-        cluster.wait(lambda: host.ttorch("check", "--local", check=False).returncode == 0, 40, f"{host} is ready")
+        host.ttorch("status", "--wait", "40")
         assert "The pause has ended" in host.ttorch("resume", "--yes")
 
 
