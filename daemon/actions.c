@@ -5,8 +5,8 @@
 #include "base/log.h"
 #include "daemon/events.h"
 #include "daemon/stop.h"
+#include "daemon/stored/unreplicated.h"
 #include "daemon/task_runner.h"
-#include "daemon/unreplicated.h"
 
 #define PROPOSE_DEADLINE_MS 2000
 

@@ -26,7 +26,7 @@
 #include "model/backup_access.h"
 #include "model/backup_options.h"
 #include "orchestrator/backup.h"
-#include "orchestrator/checksums.h"
+#include "orchestrator/data/checksums.h"
 
 #define SETTINGS_FILE   "%s/pgbackrest.conf"
 #define FIRST_LINE      "# Written by ttorchd for the backups of "

@@ -10,7 +10,7 @@
 #include "base/log.h"
 #include "config/common.h"
 #include "daemon/propose.h"
-#include "daemon/saved_settings.h"
+#include "daemon/stored/saved_settings.h"
 #include "model/jobs.h"
 #include "orchestrator/suspicion.h"
 

@@ -9,8 +9,8 @@
 #include "base/path.h"
 #include "base/str.h"
 #include "config/marks.h"
-#include "daemon/late_file.h"
 #include "daemon/stop.h"
+#include "daemon/stored/late_file.h"
 #include "model/backup_access.h"
 #include "model/sites/followers.h"
 

@@ -20,9 +20,9 @@
 #include "daemon/container/volume.h"
 #include "daemon/daemon.h"
 #include "daemon/former.h"
-#include "daemon/last_good.h"
 #include "daemon/libraries.h"
 #include "daemon/memory.h"
+#include "daemon/stored/last_good.h"
 #include "model/topology.h"
 #include "upgrade/tasks/process.h"
 

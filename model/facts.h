@@ -62,7 +62,7 @@ struct facts {
     DataState data;
     uint32_t data_id;           /* its number, from our label in it; 0 = it has no label */
     uint64_t ticket;            /* also in the label: of the daemon that wrote it, */
-    uint64_t former_ticket;     /* and the one that the cluster knew then; see orchestrator/claim.h */
+    uint64_t former_ticket;     /* and the one that the cluster knew then; see orchestrator/data/claim.h */
     uint64_t system_identifier; /* from pg_control; 0 if unknown */
     uint32_t server_version;    /* as 150020; the minor part is that of the server that answered last */
     bool standby_signal;

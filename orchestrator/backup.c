@@ -7,7 +7,7 @@
 #include "model/jobs.h"
 #include "model/sites.h"
 #include "model/upgrade/upgrade.h"
-#include "orchestrator/checksums.h"
+#include "orchestrator/data/checksums.h"
 #include "orchestrator/proof.h"
 
 #define CLOCKS_DIFFER_MS 600000         /* hosts whose clocks are so close do not repeat each other's backups */

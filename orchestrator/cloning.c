@@ -2,8 +2,8 @@
 
 #include "base/str.h"
 #include "model/clone_fit.h"
-#include "orchestrator/checksums.h"
-#include "orchestrator/discard.h"
+#include "orchestrator/data/checksums.h"
+#include "orchestrator/data/discard.h"
 #include "orchestrator/jobs.h"
 #include "orchestrator/proof.h"
 #include "orchestrator/state/rule.h"

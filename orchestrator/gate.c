@@ -7,10 +7,10 @@
 #include "model/restore.h"
 #include "model/successor.h"
 #include "model/upgrade/upgrade.h"
+#include "orchestrator/data/unreplicated.h"
 #include "orchestrator/pause.h"
 #include "orchestrator/state/rule.h"
 #include "orchestrator/state/votes.h"
-#include "orchestrator/unreplicated.h"
 
 static const Member *members_end(const struct core *core) {
     return core->topology.members + core->topology.members_count;

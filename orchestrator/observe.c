@@ -8,9 +8,11 @@
 #include "model/planted.h"
 #include "orchestrator/backup.h"
 #include "orchestrator/candidate.h"
-#include "orchestrator/checksums.h"
-#include "orchestrator/claim.h"
 #include "orchestrator/cloning.h"
+#include "orchestrator/data/checksums.h"
+#include "orchestrator/data/claim.h"
+#include "orchestrator/data/room.h"
+#include "orchestrator/data/unarchive.h"
 #include "orchestrator/delay/replica.h"
 #include "orchestrator/follow/follower.h"
 #include "orchestrator/hand.h"
@@ -20,14 +22,12 @@
 #include "orchestrator/primary.h"
 #include "orchestrator/proof.h"
 #include "orchestrator/quick/silence.h"
-#include "orchestrator/room.h"
 #include "orchestrator/sites/clones.h"
 #include "orchestrator/sites/isolation.h"
 #include "orchestrator/sites/relay.h"
 #include "orchestrator/state/drain.h"
 #include "orchestrator/state/lease.h"
 #include "orchestrator/state/voter.h"
-#include "orchestrator/unarchive.h"
 
 #define FACTS_AGE        msec(1500)   /* after a second without an answer pgctl calls a server hung */
 #define DISK_BUSY_AGE    msec(1000)   /* it was busy so lately that it still counts as busy */

@@ -1,9 +1,9 @@
 #include "orchestrator/setback.h"
 
 #include "model/planted.h"
-#include "orchestrator/claim.h"
+#include "orchestrator/data/claim.h"
+#include "orchestrator/data/unreplicated.h"
 #include "orchestrator/gate.h"
-#include "orchestrator/unreplicated.h"
 
 /* ---- after the seal ---- */
 

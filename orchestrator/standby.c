@@ -9,8 +9,9 @@
 #include "orchestrator/alone.h"
 #include "orchestrator/candidate.h"
 #include "orchestrator/cloning.h"
+#include "orchestrator/data/discard.h"
+#include "orchestrator/data/unarchive.h"
 #include "orchestrator/delay/replica.h"
-#include "orchestrator/discard.h"
 #include "orchestrator/jobs.h"
 #include "orchestrator/proof.h"
 #include "orchestrator/setback.h"
@@ -19,7 +20,6 @@
 #include "orchestrator/state/drain.h"
 #include "orchestrator/state/rule.h"
 #include "orchestrator/state/votes.h"
-#include "orchestrator/unarchive.h"
 
 #define NOT_STREAMING      msec(300000) /* a standby that is to stream and does not is cloned after this */
 #define IN_PLACE_WAIT      msec(5000)   /* for the seal, when a primary restarts in its place */

@@ -44,7 +44,7 @@ static void follow(struct alerts *alerts, const struct alert *alert, unsigned de
     tracked->over = false;
 }
 
-/* Failovers from before this daemon's start were the business of another daemon. */
+/* Failovers from before this daemon's start are not reported again. */
 static void follow_new_failovers(struct alerts *alerts, const struct view *view, uint64_t now_ms) {
     const History *history = view->history;
     for (const Failover *failover = history->failovers; failover < history->failovers + history->failovers_count;
@@ -99,8 +99,8 @@ static void update_state(const struct alerts *alerts, struct tracked_alert *trac
 }
 
 /* The teller keeps the start of a short alert until it can send it. The other members forget it. */
-static void update_debts(const struct alerts *alerts, struct tracked_alert *tracked, const struct view *view,
-                         uint64_t now_ms) {
+static void update_due_messages(const struct alerts *alerts, struct tracked_alert *tracked, const struct view *view,
+                                uint64_t now_ms) {
     /* A member does not know the alert about its own absence, which stands for the effects of its return. */
     bool is_of_own_absence = tracked->alert.role == ROLE_EFFECT &&
                              now_ms < alerts->returned_ms + period_ms(PERIOD_ALERT_REBOOT) &&
@@ -155,7 +155,7 @@ void alerts_look(struct alerts *alerts, const struct view *view, const struct co
         update_state(alerts, &alerts->tracked[i], view, found, now_ms);
     grouping_start(alerts, now_ms);
     for (unsigned i = 0; i < alerts->tracked_count; i++)
-        update_debts(alerts, &alerts->tracked[i], view, now_ms);
+        update_due_messages(alerts, &alerts->tracked[i], view, now_ms);
     forget_those_that_are_over(alerts, now_ms);
 }
 

@@ -14,9 +14,9 @@
 #include "model/follow/source.h"
 #include "model/sites.h"
 #include "model/sites/followers.h"
+#include "orchestrator/data/unreplicated.h"
 #include "orchestrator/reconcile.h"
 #include "orchestrator/state/votes.h"
-#include "orchestrator/unreplicated.h"
 
 #define SITE_FILE    "%s/site"
 #define SILENT_AFTER msec(2000) /* without a majority */

@@ -21,7 +21,7 @@ ALLOWED = {
     "daemon/document.c": "the history",
     "daemon/events.c": "the history",
     "daemon/routers.c": "the history",
-    "daemon/data_age.c": "how long this host was off, which no other clock tells",
+    "daemon/stored/data_age.c": "how long this host was off, which no other clock tells",
     "daemon/former.c": "a name that no other file has",
     "daemon/inbox.c": "the history",
     "pgctl/op/diverged.c": "names and lists of diverged WAL",

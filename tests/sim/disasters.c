@@ -4,7 +4,7 @@
 
 #include "model/sites/followers.h"
 #include "model/sites/recovery.h"
-#include "orchestrator/unreplicated.h"
+#include "orchestrator/data/unreplicated.h"
 #include "tests/sim/sites.h"
 
 #define FOLLOWS_WITHIN msec(1000)

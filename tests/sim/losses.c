@@ -1,7 +1,7 @@
 /* I24: the known loss of a failover includes WAL of which a majority of the voters had heard for some seconds, also if
  * their daemons have restarted since. After `ttorch recover` it includes what the survivors had heard, and the rest is
  * unknown. */
-#include "orchestrator/unreplicated.h"
+#include "orchestrator/data/unreplicated.h"
 #include "tests/sim/sites.h"
 #include "tests/sim/world.h"
 

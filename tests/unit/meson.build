@@ -66,10 +66,10 @@ unit_tests = {
   'orchestrator/test_failover': [core_world_dep],
   'orchestrator/test_gate': [core_world_dep],
   'orchestrator/test_coordinator': [core_world_dep],
-  'orchestrator/test_isolation': [orchestrator_dep],
+  'orchestrator/sites/test_isolation': [orchestrator_dep],
   'orchestrator/test_reach': [core_world_dep],
-  'orchestrator/test_sites': [core_world_dep],
-  'orchestrator/test_relay': [core_world_dep],
+  'orchestrator/sites/test_sites': [core_world_dep],
+  'orchestrator/sites/test_relay': [core_world_dep],
   'orchestrator/test_quick': [core_world_dep],
   'orchestrator/test_lease': [core_world_dep],
   'orchestrator/test_observe': [core_world_dep],
@@ -98,7 +98,7 @@ unit_tests = {
   'orchestrator/test_handover': [core_world_dep],
   'orchestrator/test_flows': [world_dep],
   'orchestrator/test_waits': [world_dep],
-  'orchestrator/test_site_flows': [world_dep],
+  'orchestrator/sites/test_site_flows': [world_dep],
   'orchestrator/test_restart': [core_world_dep],
   'api/test_publish': [publish_world_dep],
   'api/test_measurements': [api_dep],
@@ -106,7 +106,7 @@ unit_tests = {
   'api/test_messages': [api_dep],
   'api/test_site_views': [api_dep],
   'api/test_upgrade_views': [api_dep],
-  'orchestrator/test_outages': [world_dep],
+  'orchestrator/sites/test_outages': [world_dep],
   'api/test_webhook': [api_dep],
   'publish/test_publish_files': [publish_world_dep, declare_dependency(link_args: '-Wl,--wrap=uv_async_init')],
   'api/test_api_http': [publish_world_dep],
@@ -162,7 +162,7 @@ unit_tests = {
   'daemon/test_durable': [pgctl_dep, ttorch_raft_dep, publish_dep, durable_dep],
   'daemon/test_settings_again': [orchestrator_dep, ttorch_raft_dep, pgctl_dep, config_dep, api_dep, scripted_session_dep,
                           declare_dependency(sources: files('../../daemon/document.c', '../../daemon/propose.c',
-                                                            '../../daemon/saved_settings.c'))],
+                                                            '../../daemon/stored/saved_settings.c'))],
   'daemon/test_clients_again': [api_dep, scripted_session_dep, declare_dependency(link_args: '-Wl,--wrap=getaddrinfo')],
   'net/test_certificate': [net_dep],
   'net/test_router_links': [routes_dep, declare_dependency(sources: files('../../router/follow.c'), include_directories: root)],
@@ -209,7 +209,7 @@ unit_tests = {
 }
 slow_tests = ['test_pgctl_failures', 'test_pgctl', 'test_operations'] # they begin first
 foreach path, dependencies : unit_tests
-  name = path.split('/')[1]
+  name = path.split('/')[-1]
   test(name, executable('unit_' + name, path + '.c', dependencies: [cmocka_dep] + dependencies), suite: 'unit',
        protocol: 'tap', env: ['CMOCKA_MESSAGE_OUTPUT=TAP'], timeout: 600, priority: name in slow_tests ? 1 : 0)
 endforeach

@@ -10,7 +10,7 @@
 void episode_plan(struct plan *plan, enum episode episode);
 enum episode episode_of_bug(int bug);
 enum episode episode_named(const char *name); /* "any" = EPISODES; EPISODE_NONE = there is none */
-/* Plays it in a new world, and ends all faults. */
+/* Runs the episode in a new world, and then ends all faults. */
 void episode_play(struct world *world);
 
 /* ---- for the episodes ---- */

@@ -26,7 +26,7 @@ struct side {
     uint32_t line;
 };
 
-/* Leaves out the unused hosts and messages, which are most of its bytes. */
+/* Copies a world without its unused hosts and messages, which are most of its bytes. */
 static void copy_world(struct world *to, const struct world *from) {
     const size_t parts[][2] = {
         {0, offsetof(struct world, members) + from->members_count * sizeof *from->members},
@@ -146,7 +146,7 @@ static void obey(struct side *side, unsigned host, enum history_verdict verdict)
     switch_off(side->world, 1u << host);
 }
 
-/* The first side shows that the host `b` of the second one is a copy: raft/twins.h. */
+/* Whether host `a` of the first side can tell that host `b` of the second side is a copy (raft/twins.h). */
 static bool is_found_out(const struct side sides[2], unsigned a, unsigned b) {
     const struct world *world = sides[0].world;
     bool is_followed = describe(&sides[1], b).serves && find_voters(sides[1].world) == 1u << b &&

@@ -1,4 +1,4 @@
-/* When a member may rewind its data directory, or replace it by a clone (orchestrator/discard.h). */
+/* When a member may rewind its data directory, or replace it by a clone (orchestrator/data/discard.h). */
 #include "tests/unit/core_world.h"
 
 static void rule_names_m3_only(void) {

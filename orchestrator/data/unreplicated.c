@@ -1,4 +1,4 @@
-#include "orchestrator/unreplicated.h"
+#include "orchestrator/data/unreplicated.h"
 
 #include "model/planted.h"
 

@@ -1,5 +1,5 @@
 /* The file in which a voter keeps how far the primary has written while a standby lacks its WAL. See
- * orchestrator/unreplicated.h. */
+ * orchestrator/data/unreplicated.h. */
 #pragma once
 #include "config/config.h"
 #include "orchestrator/state/action.h"

@@ -1,4 +1,4 @@
-#include "daemon/addresses.h"
+#include "daemon/stored/addresses.h"
 
 #include <arpa/inet.h>
 #include <inttypes.h>

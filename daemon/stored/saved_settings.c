@@ -1,4 +1,4 @@
-#include "daemon/saved_settings.h"
+#include "daemon/stored/saved_settings.h"
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -1,5 +1,5 @@
-/* Decides when the survivor of `ttorch recover` takes WAL from the archive: see orchestrator/unarchive.h. */
-#include "orchestrator/unarchive.h"
+/* Decides when the survivor of `ttorch recover` takes WAL from the archive: see orchestrator/data/unarchive.h. */
+#include "orchestrator/data/unarchive.h"
 
 #include <stdio.h>
 

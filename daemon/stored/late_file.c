@@ -1,4 +1,4 @@
-#include "daemon/late_file.h"
+#include "daemon/stored/late_file.h"
 
 #include <stdio.h>
 

@@ -1,4 +1,4 @@
-#include "daemon/own_reserve.h"
+#include "daemon/stored/own_reserve.h"
 
 #include "base/disk_reserve.h"
 #include "base/spare_files.h"

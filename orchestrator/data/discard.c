@@ -1,4 +1,4 @@
-#include "orchestrator/discard.h"
+#include "orchestrator/data/discard.h"
 
 #include "model/planted.h"
 #include "model/sites.h"

@@ -1,4 +1,4 @@
-#include "orchestrator/checksums.h"
+#include "orchestrator/data/checksums.h"
 
 #include <stdio.h>
 

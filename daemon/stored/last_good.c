@@ -1,4 +1,4 @@
-#include "daemon/last_good.h"
+#include "daemon/stored/last_good.h"
 
 #include <pthread.h>
 #include <stdio.h>

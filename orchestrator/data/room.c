@@ -1,4 +1,4 @@
-#include "orchestrator/room.h"
+#include "orchestrator/data/room.h"
 
 #include <stdio.h>
 

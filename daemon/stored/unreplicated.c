@@ -1,4 +1,4 @@
-#include "daemon/unreplicated.h"
+#include "daemon/stored/unreplicated.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -6,7 +6,7 @@
 #include "base/file.h"
 #include "base/log.h"
 #include "base/str.h"
-#include "daemon/late_file.h"
+#include "daemon/stored/late_file.h"
 
 #define MARK_FILE "%s/unreplicated"
 

@@ -1,4 +1,4 @@
-#include "orchestrator/claim.h"
+#include "orchestrator/data/claim.h"
 
 #include "model/planted.h"
 #include "model/sites/ticket.h"

@@ -1,11 +1,11 @@
-#include "daemon/data_age.h"
+#include "daemon/stored/data_age.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
 
 #include "base/log.h"
 #include "base/str.h"
-#include "daemon/late_file.h"
+#include "daemon/stored/late_file.h"
 #include "orchestrator/sites/isolation.h"
 
 #define AGE_FILE     "%s/data_age"
