@@ -7,6 +7,7 @@
 #include "api/follow.h"
 #include "api/upgrade/progress.h"
 #include "base/period.h"
+#include "base/platform/platform.h"
 #include "base/str.h"
 #include "model/delay/delay.h"
 #include "model/jobs.h"
@@ -88,20 +89,7 @@ static const struct {
     [INDEPENDENT] = {"independent", SEVERITY_WARNING, PERIOD_NONE},
 };
 
-const char *severity_name(enum severity severity) {
-    static const char *const names[] = {"ok", "warning", "critical"};
-    return names[severity];
-}
-
 const char *condition_reason(const struct alert *alert) { return alert->text + alert->reason_at; }
-
-const char *condition_host(const struct alert *alert) {
-    char program[16] = "";
-    (void)sscanf(alert->remedy, "%15s", program);
-    if (strcmp(program, "ttorch") == 0 || strcmp(program, "on") == 0)
-        return "";
-    return alert->cause[0] != '\0' ? alert->cause : alert->member;
-}
 
 /* Of several with the same kind and member the first of the most serious ones is told. A full list loses its
  * mildest row. The result is never NULL. */
@@ -586,9 +574,22 @@ static void find_problems(struct conditions *found, const Member *member, const 
         snprintf(row.remedy, sizeof row.remedy, "%s", problem->remedy);
         snprintf(row.text, sizeof row.text, "%s: %.*s", member->name, (int)(sizeof row.text - 1 - row.reason_at),
                  problem->text);
+        if (STR_IS_ONE_OF(problem->kind, "errors", "logins", "sessions")) /* they come and go around their thresholds */
+            row.hold_ms = period_ms(PERIOD_ALERT_REBOOT);
         if (strcmp(problem->kind, "slow_query") != 0)
             add_row(found, &row);
     }
+}
+
+static struct words explain_silence(const struct view *view, const Member *member) {
+    const struct view_member *shown = &view->members[member_place(member->id)];
+    if (member_is_left_behind(member) || shown->is_damaged || shown->has_diverged || shown->is_independent)
+        return (struct words){""};
+    if (topology_is_paused(view->topology) && member == view_primary(view))
+        return words_format(": if its host is down, clients cannot write until you run \"ttorch resume\"");
+    return words_format(": its host, its ttorchd or the network is down (if the host is lost for good, run \"ttorch "
+                        "member replace %s\")",
+                        member->name);
 }
 
 /* No commit waits for an observer, and other observers never hear it. */
@@ -596,7 +597,6 @@ static void find_silent(struct conditions *found, const struct view *view, const
                         const struct config *config) {
     char remedy[REMEDY_MAX];
     struct cure cure;
-    const struct view_member *shown = &view->members[member_place(member->id)];
     if (member_is_invited(member)) {
         snprintf(remedy, sizeof remedy, "ttorch member add %s", member->name);
         if (view->wall_ms > member->invited_until_ms)
@@ -604,11 +604,7 @@ static void find_silent(struct conditions *found, const struct view *view, const
     } else if ((!member->observer || topology_full_member(view->topology, view->self) != NULL) &&
                cure_member(view, member, config, &cure))
         find(found, member->observer ? OBSERVER_SILENT : UNREACHABLE, member->name, cure.remedy, "%s%s", cure.why,
-             member_is_left_behind(member) || shown->is_damaged || shown->has_diverged || shown->is_independent
-                 ? ""
-                 : STR_FORMAT(": its host, its ttorchd or the network is down (if the host is lost for good, run "
-                              "\"ttorch member replace %s\")",
-                              member->name));
+             explain_silence(view, member).text);
 }
 
 /* A host in maintenance may be switched off, and its PostgreSQL may do what it likes. A host that was invited may take
@@ -664,13 +660,6 @@ const struct conditions *conditions_find(const struct view *view, const struct c
 }
 
 /* ---- as JSON ---- */
-
-json_t *alert_json(const struct alert *alert) {
-    return json_pack("{s:o, s:o, s:s, s:o, s:o, s:o}", "kind", json_text(alert->kind), "member",
-                     alert->member[0] != '\0' ? json_text(alert->member) : json_null(), "severity",
-                     severity_name(alert->severity), "text", json_text(alert->text), "remedy", json_text(alert->remedy),
-                     "remedy_host", json_text(condition_host(alert)));
-}
 
 json_t *conditions_json(const struct conditions *found) {
     json_t *list = json_array();

@@ -4,9 +4,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/amount.h"
-#include "base/str.h"
-
 Cause failover_cause(const HistoryEntry *sealed) {
     static const struct {
         const char *words;
@@ -76,21 +73,4 @@ unsigned failover_steps(const Topology *topology, const HistoryEntry *opened, St
 
 const Failover *failover_find_last(const History *history) {
     return history->failovers_count > 0 ? &history->failovers[history->failovers_count - 1] : NULL;
-}
-
-const char *failover_describe(const Failover *failover, char ret_text[static REASON_MAX_LENGTH + 1]) {
-    const size_t size = REASON_MAX_LENGTH + 1;
-    if (strcmp(failover->from, failover->to) == 0)
-        snprintf(ret_text, size, "a failover back to %s", failover->to);
-    else
-        snprintf(ret_text, size, "a failover from %s to %s", failover->from, failover->to);
-    str_append(ret_text, size, " took %.1f s, and ", (double)failover->duration_ms / 1000);
-    if (failover->lost_bytes > 0)
-        str_append(ret_text, size, "lost at least %s of WAL",
-                   size_text(failover->lost_bytes, (char[SIZE_TEXT_MAX]){0}));
-    else
-        str_append(ret_text, size, "%s",
-                   failover->has_every_commit ? "lost no acknowledged commit" : "may have lost commits");
-    str_append(ret_text, size, " (%s)", failover->why);
-    return ret_text;
 }

@@ -17,5 +17,3 @@ unsigned failover_steps(const Topology *topology, const HistoryEntry *opened, St
 
 /* Returns the newest unplanned change of primary, or NULL. */
 const Failover *failover_find_last(const History *history);
-/* Writes one sentence with the members, the duration, the loss and the cause. Returns `ret_text`. */
-const char *failover_describe(const Failover *failover, char ret_text[static REASON_MAX_LENGTH + 1]);

@@ -1,5 +1,6 @@
 #include "api/history.h"
 
+#include "api/alerts/alert.h"
 #include "api/failover_record.h"
 #include "model/document.h"
 #include "model/job_ends.h"

@@ -7,7 +7,6 @@
 #include "api/alerts/delays.h"
 #include "api/alerts/grouping.h"
 #include "api/alerts/sharing.h"
-#include "api/failover_record.h"
 
 /* ---- the conditions ---- */
 
@@ -58,6 +57,8 @@ static void follow_new_failovers(struct alerts *alerts, const struct view *view,
                               .epoch = failover->epoch};
         snprintf(alert.member, sizeof alert.member, "%s", failover->from);
         failover_describe(failover, alert.text);
+        if (failover->lost_bytes > 0 || failover->loss_unknown) /* a pager must have the time to wake somebody */
+            alert.hold_ms = period_ms(PERIOD_ALERT_MAINTENANCE);
         if (alerts->has_caught_up || failover->wall_ms >= alerts->began_wall_ms)
             follow(alerts, &alert, period_ms(PERIOD_ALERT_START), now_ms);
     }
@@ -87,6 +88,13 @@ static bool is_out_of_sight(const struct view *view, const struct alert *alert) 
     return view_observation(view, member->id) == NULL;
 }
 
+/* Maintenance ends the alerts of a member, although their causes may last. */
+static void note_maintenance(const struct view *view, struct alert *alert) {
+    const Member *member = topology_member_named(view->topology, alert->member);
+    if (member != NULL && alert->role != ROLE_FAILOVER && topology_maintained(view->topology, member->id) != NULL)
+        snprintf(alert->text, sizeof alert->text, "%s is in maintenance, so ttorch does not watch it", member->name);
+}
+
 static void update_state(const struct alerts *alerts, struct tracked_alert *tracked, const struct view *view,
                          const struct conditions *found, uint64_t now_ms) {
     bool is_new_failover = tracked->alert.role == ROLE_FAILOVER && !tracked->started;
@@ -94,23 +102,29 @@ static void update_state(const struct alerts *alerts, struct tracked_alert *trac
         complete_failover(&tracked->alert, found);
     if (is_new_failover || (tracked->started && !tracked->over && is_out_of_sight(view, &tracked->alert)))
         tracked->seen_ms = now_ms;
+    if (tracked->seen_ms != now_ms)
+        note_maintenance(view, &tracked->alert);
     sharing_learn(alerts, tracked, view, now_ms);
     tracked->over |= tracked->started && now_ms - tracked->seen_ms >= ALERT_END_MS;
 }
 
-/* The teller keeps the start of a short alert until it can send it. The other members forget it. */
+/* The teller keeps the start of a short alert until it can send it. The others keep it until its first try has ended.
+ */
 static void update_due_messages(const struct alerts *alerts, struct tracked_alert *tracked, const struct view *view,
                                 uint64_t now_ms) {
     /* A member does not know the alert about its own absence, which stands for the effects of its return. */
     bool is_of_own_absence = tracked->alert.role == ROLE_EFFECT &&
                              now_ms < alerts->returned_ms + period_ms(PERIOD_ALERT_REBOOT) &&
                              sharing_knows_less(alerts, view);
-    tracked->is_held = tracked->over && grouping_is_held(alerts, tracked, now_ms);
+    tracked->is_held = tracked->over && (now_ms < tracked->seen_ms + tracked->alert.hold_ms ||
+                                         grouping_is_held(alerts, tracked, now_ms));
+    bool is_stale =
+        alerts->teller != view->self && now_ms > tracked->seen_ms + ALERT_END_MS + period_ms(PERIOD_ALERT_HEALING);
     for (unsigned way = 0; way < ALERT_WAYS && tracked->started; way++) {
         struct alert_told *told = &tracked->told[way];
         told->is_covered = told->as == SEVERITY_OK && !told->sending &&
                            (is_of_own_absence || grouping_is_covered(alerts, tracked, way, now_ms));
-        if (told->is_covered || (tracked->over && alerts->teller != view->self))
+        if (told->is_covered || is_stale)
             told->owed = false;
         else if (told->as == SEVERITY_OK && tracked->seen_ms == now_ms && !tracked->over)
             told->owed = true;
@@ -138,10 +152,9 @@ static void forget_those_that_are_over(struct alerts *alerts, uint64_t now_ms) {
     alerts->tracked_count = kept;
 }
 
-void alerts_look(struct alerts *alerts, const struct view *view, const struct config *config, uint64_t now_ms) {
+void alerts_look(struct alerts *alerts, const struct view *view, const struct conditions *found, uint64_t now_ms) {
     if (view->side.is_independent)
         return;
-    const struct conditions *found = conditions_find(view, config);
     alerts->teller = sharing_find_teller(view);
     if (alerts->began_wall_ms == 0)
         alerts->began_wall_ms = view->wall_ms;
@@ -174,8 +187,10 @@ bool alerts_inherit(struct alerts *alerts, const struct view *view, const struct
 
 static bool is_ours_to_tell(const struct alerts *alerts, const struct view *view, const struct tracked_alert *tracked,
                             enum alert_way way) {
-    uint32_t sender = tracked->over ? sharing_find_closer(alerts, view, &tracked->told[way]) : alerts->teller;
-    return tracked->started && view->self != 0 && sender == view->self;
+    const struct alert_told *told = &tracked->told[way];
+    uint32_t sender =
+        tracked->over && told->as != SEVERITY_OK ? sharing_find_closer(alerts, view, told) : alerts->teller;
+    return tracked->started && view->self != 0 && (sender == view->self || sharing_is_deputy(view, sender, way));
 }
 
 /* If messages have a limit, the end of an alert waits until its start has arrived. */

@@ -4,7 +4,7 @@
 #include "api/alerts/tracked.h"
 
 /* Looks at the cluster; to be called every second. `now_ms` is of a clock that is never set. */
-void alerts_look(struct alerts *alerts, const struct view *view, const struct config *config, uint64_t now_ms);
+void alerts_look(struct alerts *alerts, const struct view *view, const struct conditions *found, uint64_t now_ms);
 
 /* The webhook was told of this alert before this daemon started. With `may_end`, its end becomes due unless its
  * condition is there, or another member follows it. True: `alerts` has it now, and will tell its end. */

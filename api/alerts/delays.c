@@ -5,6 +5,8 @@
 #include "base/period.h"
 #include "base/str.h"
 #include "model/jobs.h"
+#include "model/pause.h"
+#include "model/sites.h"
 
 static bool has_job(const Topology *topology, JobKind kind, uint32_t at_member) {
     for (const Job *job = topology->jobs; job < topology->jobs + topology->jobs_count; job++)
@@ -26,10 +28,32 @@ static bool awaits_primary(const struct view *view) {
     return view->fresh && !view->topology->open && (view->failover == NULL || !view->failover->is_stuck);
 }
 
-static bool is_stopped_on_purpose(const struct view *view, const Member *member) {
-    bool is_in_job =
-        has_job(view->topology, JOB_RESTART, member->id) || has_job(view->topology, JOB_RECLONE, member->id);
-    return view_last_observation(view, member)->leaving || (is_in_job && view_observation(view, member->id) != NULL);
+static bool is_stopped_in_pause(const struct view *view, uint32_t member) {
+    const PauseOrder *order = pause_order(&view->topology->pause, member);
+    return order != NULL && !order->starts;
+}
+
+/* Returns how long this member may be away because of planned work; 0 = there is none. */
+static unsigned allow_absence_ms(const struct view *view, const Member *member) {
+    const Topology *topology = view->topology;
+    if (topology_maintained(topology, member->id) != NULL || is_stopped_in_pause(view, member->id))
+        return period_ms(PERIOD_ALERT_MAINTENANCE);
+    if (topology_is_paused(topology) && member->id == topology->primary.member)
+        return 0; /* no member takes over while it reboots */
+    bool is_in_job = has_job(topology, JOB_RESTART, member->id) || has_job(topology, JOB_RECLONE, member->id);
+    bool returns =
+        view_last_observation(view, member)->leaving || (is_in_job && view_observation(view, member->id) != NULL);
+    return returns ? period_ms(PERIOD_ALERT_REBOOT) : 0;
+}
+
+static unsigned allow_site_absence_ms(const struct view *view, const Member *site) {
+    unsigned least_ms = UINT_MAX;
+    for (unsigned i = 0; i < view->topology->members_count; i++) {
+        const Member *member = &view->topology->members[i];
+        if (members_share_site(member, site) && allow_absence_ms(view, member) < least_ms)
+            least_ms = allow_absence_ms(view, member);
+    }
+    return least_ms;
 }
 
 unsigned delays_choose_ms(const struct view *view, const struct alert *row) {
@@ -39,14 +63,16 @@ unsigned delays_choose_ms(const struct view *view, const struct alert *row) {
         return delay_problem(view, row);
     if (view->fresh && topology->restoring != 0 && row->role != ROLE_SILENCE)
         return period_ms(PERIOD_ALERT_REBOOT);
+    if (view->fresh && row->role != ROLE_SILENCE && is_stopped_in_pause(view, topology->primary.member))
+        return period_ms(PERIOD_ALERT_MAINTENANCE);
     if (row->role == ROLE_OUTAGE)
         return awaits_primary(view) ? period_ms(PERIOD_ALERT_FAILOVER) : row->delay_ms;
     if (member == NULL)
         return row->delay_ms;
-    if (topology_maintained(topology, member->id) != NULL)
-        return period_ms(PERIOD_ALERT_MAINTENANCE);
-    if (is_stopped_on_purpose(view, member))
-        return period_ms(PERIOD_ALERT_REBOOT);
+    bool is_of_site = row->role == ROLE_SILENCE && row->member[0] == '\0';
+    unsigned allowed_ms = is_of_site ? allow_site_absence_ms(view, member) : allow_absence_ms(view, member);
+    if (allowed_ms != 0)
+        return allowed_ms;
     if (view_observation(view, member->id) != NULL)
         return row->delay_ms;
     /* The message about a silent member also has its effects, and the failover. */

@@ -21,6 +21,7 @@ struct way {
     bool wants_test, test; /* somebody asked for a test message; the hook has it */
     bool is_outdated;      /* the hook's message was made for other settings */
     bool has_new_receiver; /* it does not know the open alerts */
+    uint64_t settled_ms;   /* by the loop's clock, when it last had no message under way */
     uint64_t test_ends_ms; /* by the loop's clock, when the test's incident is resolved; 0 = none is open */
 };
 
@@ -117,10 +118,20 @@ static void step(struct notify *notify, enum alert_way number, struct alerts *al
     }
 }
 
+/* The first retries get their time, so that a short failure causes no second message from another member. */
+static bool keeps_failing(struct way *way, uint64_t now_ms) {
+    if (way->hook == NULL || way->test || hook_is_settled(way->hook)) {
+        way->settled_ms = now_ms;
+        return false;
+    }
+    return hook_output(way->hook).trouble[0] != '\0' && now_ms >= way->settled_ms + period_ms(PERIOD_ALERT_START);
+}
+
 void notify_step(struct notify *notify, struct alerts *alerts, const struct view *view) {
     for (unsigned way = 0; way < ALERT_WAYS; way++) {
         alerts->has_way[way] = is_used(notify, way);
         alerts->most_news[way] = webhook_most_news(format_of(notify, way));
+        alerts->fails[way] = keeps_failing(&notify->ways[way], uv_now(notify->loop));
         step(notify, way, alerts, view);
     }
     if (is_used(notify, ALERT_BY_WEBHOOK) && format_of(notify, ALERT_BY_WEBHOOK) == CONFIG_ALERTS_PAGERDUTY)

@@ -13,7 +13,8 @@ uint32_t sharing_find_teller(const struct view *view) {
     return 0;
 }
 
-#define KEY_SHIFT 4 /* below it: two bits for each way */
+#define KEY_SHIFT      4 /* below it: two bits for each way */
+#define KEY_OF_FAILURE 0 /* no alert: with this entry, a member says which of its ways fail */
 
 static uint32_t key_of(const struct alert *alert) {
     uint32_t hash = 2166136261 ^ alert->epoch; /* FNV-1a */
@@ -25,14 +26,22 @@ static uint32_t key_of(const struct alert *alert) {
     return (hash ^ hash >> 28) << KEY_SHIFT;
 }
 
-unsigned sharing_list_told(const struct alerts *alerts, uint32_t ret_told[static ALERT_TOLD_MAX]) {
+static unsigned list_held(const struct alerts *alerts, uint32_t ret_told[static ALERT_TOLD_MAX]) {
     unsigned count = 0;
-    for (unsigned i = 0; i < alerts->tracked_count && count < ALERT_TOLD_MAX; i++) {
+    for (unsigned i = 0; i < alerts->tracked_count && count < ALERT_TOLD_MAX - 1; i++) {
         const struct tracked_alert *tracked = &alerts->tracked[i];
         uint32_t told = tracked->told[ALERT_BY_COMMAND].as | (uint32_t)tracked->told[ALERT_BY_WEBHOOK].as << 2;
         if (told != 0)
             ret_told[count++] = key_of(&tracked->alert) | told;
     }
+    return count;
+}
+
+unsigned sharing_list_told(const struct alerts *alerts, uint32_t ret_told[static ALERT_TOLD_MAX]) {
+    unsigned count = list_held(alerts, ret_told);
+    uint32_t failing = (uint32_t)alerts->fails[ALERT_BY_COMMAND] | (uint32_t)alerts->fails[ALERT_BY_WEBHOOK] << 2;
+    if (failing != 0)
+        ret_told[count++] = KEY_OF_FAILURE | failing;
     return count;
 }
 
@@ -49,6 +58,25 @@ static bool can_hold(const struct view *view, const Member *member) {
     return member->id != view->self && !member->observer && view_observation(view, member->id) != NULL;
 }
 
+static unsigned count_held(const struct view *view, uint32_t member) {
+    return view_observation(view, member)->alerts_told_count - (told_by(view, member, KEY_OF_FAILURE) != 0 ? 1u : 0u);
+}
+
+static bool is_failing(const struct view *view, uint32_t member, enum alert_way way) {
+    return (told_by(view, member, KEY_OF_FAILURE) >> 2 * way & 1) != 0;
+}
+
+bool sharing_is_deputy(const struct view *view, uint32_t sender, enum alert_way way) {
+    for (unsigned i = 0; i < view->topology->members_count && is_failing(view, sender, way); i++) {
+        const Member *member = &view->topology->members[i];
+        if (member->id == view->self)
+            return !member->observer;
+        if (can_hold(view, member) && !is_failing(view, member->id, way))
+            return false;
+    }
+    return false;
+}
+
 bool sharing_has_holder(const struct view *view, const struct alert *alert) {
     for (unsigned i = 0; i < view->topology->members_count; i++)
         if (can_hold(view, &view->topology->members[i]) &&
@@ -58,10 +86,10 @@ bool sharing_has_holder(const struct view *view, const struct alert *alert) {
 }
 
 bool sharing_knows_less(const struct alerts *alerts, const struct view *view) {
-    unsigned own = sharing_list_told(alerts, (uint32_t[ALERT_TOLD_MAX]){0});
+    unsigned own = list_held(alerts, (uint32_t[ALERT_TOLD_MAX]){0});
     for (unsigned i = 0; i < view->topology->members_count; i++) {
         const Member *member = &view->topology->members[i];
-        if (can_hold(view, member) && view_observation(view, member->id)->alerts_told_count > own)
+        if (can_hold(view, member) && count_held(view, member->id) > own)
             return true;
     }
     return false;
@@ -76,8 +104,7 @@ uint32_t sharing_find_closer(const struct alerts *alerts, const struct view *vie
         bool is_self = member->id == view->self && !member->observer;
         if (!is_self && (!can_hold(view, member) || told->holders[member_place(member->id)] == 0))
             continue;
-        unsigned count =
-            is_self ? sharing_list_told(alerts, own) : view_observation(view, member->id)->alerts_told_count;
+        unsigned count = is_self ? list_held(alerts, own) : count_held(view, member->id);
         if (best == 0 || count > most || (count == most && member->id == alerts->teller)) {
             best = member->id;
             most = count;

@@ -10,6 +10,8 @@
 uint32_t sharing_find_teller(const struct view *view);
 /* Returns the id of the member that sends the end; 0 = none. */
 uint32_t sharing_find_closer(const struct alerts *alerts, const struct view *view, const struct alert_told *told);
+/* Whether this member tries too, because `sender` and the members before this one cannot deliver their messages. */
+bool sharing_is_deputy(const struct view *view, uint32_t sender, enum alert_way way);
 /* Takes over what the other members have sent. */
 void sharing_learn(const struct alerts *alerts, struct tracked_alert *tracked, const struct view *view,
                    uint64_t now_ms);

@@ -34,6 +34,7 @@ struct alerts {
     struct tracked_alert tracked[ALERTS_MAX];
     unsigned tracked_count;
     bool has_way[ALERT_WAYS];       /* this member's settings name it */
+    bool fails[ALERT_WAYS];         /* its present message has failed for some seconds */
     unsigned most_news[ALERT_WAYS]; /* that one message can have, each a start or an end; 0 = no limit */
     uint32_t teller;                /* id of the member that sends the starts; 0 = none */
     uint64_t began_wall_ms;         /* of the first look */

@@ -97,7 +97,7 @@ static void deliver(void) {
 
 static void look(void) {
     clock_ms += 1000;
-    alerts_look(&alerts, &view, config, clock_ms);
+    alerts_look(&alerts, &view, conditions_find(&view, config), clock_ms);
 }
 
 static void passes(unsigned seconds) {

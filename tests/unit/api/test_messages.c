@@ -67,12 +67,13 @@ static void look(unsigned host) {
         view.members[i] = (struct view_member){.heard = true, .age_ms = is_off[i] ? 60000 : 0};
     alerts[host].has_way[ALERT_BY_WEBHOOK] = true;
     alerts[host].most_news[ALERT_BY_WEBHOOK] = most_news;
-    alerts_look(&alerts[host], &view, &config, clock_ms);
+    alerts_look(&alerts[host], &view, conditions_find(&view, &config), clock_ms);
     unsigned count = alerts_take_news(&alerts[host], &view, ALERT_BY_WEBHOOK, news);
-    for (unsigned i = 0; i < count; i++)
+    bool arrives = !alerts[host].fails[ALERT_BY_WEBHOOK];
+    for (unsigned i = 0; i < count && arrives; i++)
         str_append(messages, sizeof messages, "%s%c%s/%s %s", i == 0 ? "[ " : "", news[i].ended ? '-' : '+',
                    news[i].alert->kind, news[i].alert->member, i == count - 1 ? "]" : "");
-    alerts_delivered(&alerts[host], ALERT_BY_WEBHOOK, true);
+    alerts_delivered(&alerts[host], ALERT_BY_WEBHOOK, arrives);
     seen[host].alerts_told_count = (pb_size_t)sharing_list_told(&alerts[host], seen[host].alerts_told);
 }
 
@@ -259,6 +260,42 @@ static void test_planned_work_is_reported_only_if_it_fails(void **state) {
     assert_string_equal(pass(20), "[ +unreachable/m3 ]");
 }
 
+static void test_another_member_sends_if_the_teller_cannot(void **state) {
+    (void)state;
+    alerts[M1].fails[ALERT_BY_WEBHOOK] = alerts[M2].fails[ALERT_BY_WEBHOOK] = true;
+    fail_safely(M2, CAUSE_SERVER);
+    assert_string_equal(pass(100), "[ +failover/m1 ][ -failover/m1 ]");
+    alerts[M2].fails[ALERT_BY_WEBHOOK] = false;
+    assert_string_equal(pass(100), "");
+}
+
+static void test_a_count_around_its_threshold_is_one_incident(void **state) {
+    (void)state;
+    for (unsigned round = 0; round < 3; round++) {
+        set_problem(M1, "errors");
+        assert_string_equal(pass(60), round == 0 ? "[ +errors/m1 ]" : "");
+        set_problem(M1, "");
+        assert_string_equal(pass(60), "");
+    }
+    assert_string_equal(pass(130), "[ -errors/m1 ]");
+}
+
+static void test_a_failover_with_a_loss_stays_open(void **state) {
+    (void)state;
+    fail_over(M2, (Seal){.cause = CAUSE_SERVER}, (Assign){.lost_bytes = 512});
+    assert_string_equal(pass(1700), "[ +failover/m1 ]");
+    assert_string_equal(pass(200), "[ -failover/m1 ]");
+}
+
+static void test_in_a_pause_only_a_silent_primary_is_reported(void **state) {
+    (void)state;
+    topology.pause = (Pause){.number = 1, .orders_count = 1, .orders = {{.member = M3 + 1}}};
+    seen[M3].server = SERVER_DOWN;
+    assert_string_equal(pass(300), "");
+    is_off[M1] = seen[M1].leaving = true;
+    assert_string_equal(pass(20), "[ +unreachable/m1 ]");
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup(test_a_failover_says_only_what_was_proved, begin),
@@ -270,6 +307,10 @@ int main(void) {
         cmocka_unit_test_setup(test_a_frozen_sender_repeats_nothing, begin),
         cmocka_unit_test_setup(test_nothing_is_solved_while_it_cannot_be_seen, begin),
         cmocka_unit_test_setup(test_planned_work_is_reported_only_if_it_fails, begin),
+        cmocka_unit_test_setup(test_another_member_sends_if_the_teller_cannot, begin),
+        cmocka_unit_test_setup(test_a_count_around_its_threshold_is_one_incident, begin),
+        cmocka_unit_test_setup(test_a_failover_with_a_loss_stays_open, begin),
+        cmocka_unit_test_setup(test_in_a_pause_only_a_silent_primary_is_reported, begin),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,0 +1,45 @@
+#include "api/alerts/alert.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "base/amount.h"
+#include "base/str.h"
+#include "publish/json.h"
+
+const char *severity_name(enum severity severity) {
+    static const char *const names[] = {"ok", "warning", "critical"};
+    return names[severity];
+}
+
+const char *condition_host(const struct alert *alert) {
+    char program[16] = "";
+    (void)sscanf(alert->remedy, "%15s", program);
+    if (strcmp(program, "ttorch") == 0 || strcmp(program, "on") == 0)
+        return "";
+    return alert->cause[0] != '\0' ? alert->cause : alert->member;
+}
+
+json_t *alert_json(const struct alert *alert) {
+    return json_pack("{s:o, s:o, s:s, s:o, s:o, s:o}", "kind", json_text(alert->kind), "member",
+                     alert->member[0] != '\0' ? json_text(alert->member) : json_null(), "severity",
+                     severity_name(alert->severity), "text", json_text(alert->text), "remedy", json_text(alert->remedy),
+                     "remedy_host", json_text(condition_host(alert)));
+}
+
+const char *failover_describe(const Failover *failover, char ret_text[static REASON_MAX_LENGTH + 1]) {
+    const size_t size = REASON_MAX_LENGTH + 1;
+    if (strcmp(failover->from, failover->to) == 0)
+        snprintf(ret_text, size, "a failover back to %s", failover->to);
+    else
+        snprintf(ret_text, size, "a failover from %s to %s", failover->from, failover->to);
+    str_append(ret_text, size, " took %.1f s, and ", (double)failover->duration_ms / 1000);
+    if (failover->lost_bytes > 0)
+        str_append(ret_text, size, "lost at least %s of WAL",
+                   size_text(failover->lost_bytes, (char[SIZE_TEXT_MAX]){0}));
+    else
+        str_append(ret_text, size, "%s",
+                   failover->has_every_commit ? "lost no acknowledged commit" : "may have lost commits");
+    str_append(ret_text, size, " (%s)", failover->why);
+    return ret_text;
+}

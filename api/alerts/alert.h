@@ -1,0 +1,46 @@
+/* One thing that is wrong. api/conditions.h finds them, and api/alerts/alerts.h follows them over time. */
+#pragma once
+#include <jansson.h>
+
+#include "api/cure.h"
+
+enum severity { SEVERITY_OK, SEVERITY_WARNING, SEVERITY_CRITICAL };
+const char *severity_name(enum severity severity);
+
+#define ALERTS_MAX 64
+
+/* The part that an alert can have in an incident: see api/alerts/grouping.h. */
+enum alert_role {
+    ROLE_PROBLEM,  /* it says nothing about whether members are up */
+    ROLE_SILENCE,  /* a member or a site does not answer */
+    ROLE_EFFECT,   /* it often follows from another alert, as the lag of a member that was off */
+    ROLE_OUTAGE,   /* clients cannot write */
+    ROLE_FAILOVER, /* an event, and no condition */
+};
+
+struct alert {
+    char kind[24];                    /* one word, which does not change */
+    char member[NAME_MAX_LENGTH + 1]; /* "" = the whole cluster */
+    enum severity severity;
+    char text[REASON_MAX_LENGTH + 1];
+    unsigned reason_at;              /* see condition_reason */
+    char remedy[REMEDY_MAX];         /* the command that ends it */
+    char cause[NAME_MAX_LENGTH + 1]; /* of a condition of the cluster: the member that needs the remedy; or "" */
+    bool is_quiet; /* it starts no alert: an operator has caused it, it ends by itself, or another row has the cause */
+    enum alert_role role;
+    unsigned delay_ms; /* how long the condition must last before its alert starts */
+    unsigned hold_ms;  /* how long it must be gone before its end is sent; 0 = as usual */
+    uint32_t epoch;    /* of a failover, which tells it from the next one; otherwise 0 */
+};
+
+/* No two have the same kind and member. */
+struct conditions {
+    unsigned count;
+    struct alert list[ALERTS_MAX];
+};
+
+/* The member on whose host the remedy must be typed; "" if any host will do, or if the remedy names one. */
+const char *condition_host(const struct alert *alert);
+json_t *alert_json(const struct alert *alert);
+/* Writes one sentence with the members, the duration, the loss and the cause. Returns `ret_text`. */
+const char *failover_describe(const Failover *failover, char ret_text[static REASON_MAX_LENGTH + 1]);
