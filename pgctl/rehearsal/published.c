@@ -9,11 +9,13 @@
 #define HEX_MAX 128 /* for a name of PostgreSQL */
 
 /* A login compares the bytes of a name, whatever the encoding. */
-#define IS_NAMED(column) "encode(convert_to(" column "::text, getdatabaseencoding()), 'hex') = '%s'"
-#define NAMES_SQL                                                   \
-    "SELECT (SELECT datallowconn FROM pg_database WHERE " IS_NAMED( \
-        "datname") ") AS database, "                                \
-                   "(SELECT rolcanlogin FROM pg_roles WHERE " IS_NAMED("rolname") ") AS role"
+#define NAMES_SQL                                                                                                   \
+    "WITH d AS (SELECT * FROM pg_database WHERE encode(convert_to(datname::text, getdatabaseencoding()), 'hex') = " \
+    "'%s') "                                                                                                        \
+    "SELECT (SELECT datallowconn AND datconnlimit <> 0 FROM d) AS database, "                                       \
+    "(SELECT rolcanlogin AND (rolsuper OR rolconnlimit <> 0) AND coalesce(rolvaliduntil > now(), true) "            \
+    "AND coalesce((SELECT has_database_privilege(r.oid, d.oid, 'CONNECT') FROM d), true) "                          \
+    "FROM pg_roles r WHERE encode(convert_to(rolname::text, getdatabaseencoding()), 'hex') = '%s') AS role"
 
 static const char *encode_name(const char *name, char ret_hex[static HEX_MAX]) {
     ret_hex[0] = '\0';
@@ -34,8 +36,9 @@ static void judge_name(struct pgctl *pgctl, const PGresult *result, const char *
         problem_add(
             &pgctl->rehearsal.found, "published_login", PROBLEM_WARNING,
             STR_FORMAT("%s that %s, or correct %s", is_missing ? "create" : "allow logins for", column, setting),
-            "the published URLs name the %s \"%.63s\", which %s", column, name,
-            is_missing ? "does not exist" : "accepts no logins");
+            "the published URLs name the %s \"%.63s\", which %s%s", column, name,
+            is_missing ? "does not exist" : "accepts no logins",
+            is_missing || strcmp(column, "role") != 0 ? "" : " (see LOGIN, VALID UNTIL, CONNECTION LIMIT and CONNECT)");
 }
 
 static void on_names(void *user, const PGresult *result, const struct error *error) {

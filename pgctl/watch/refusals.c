@@ -19,7 +19,7 @@ static const struct {
     {"too many connections for database", "ALTER DATABASE ", " CONNECTION LIMIT -1"},
     {"is not permitted to log in", "ALTER ROLE ", " LOGIN"},
     {"is not currently accepting connections", "ALTER DATABASE ", " ALLOW_CONNECTIONS true"},
-    {"permission denied for database", "GRANT CONNECT ON DATABASE ", " TO PUBLIC"},
+    {"permission denied for database", "", NULL},
 };
 
 /* With its quotes, which SQL wants, too. */
@@ -40,12 +40,9 @@ bool refusal_read(const char *message, char *ret_remedy, size_t size) {
                  refusals[i].after != NULL ? refusals[i].after : "");
         return true;
     }
-    if (is_missing && str_starts_with(message, "role \""))
-        snprintf(ret_remedy, size, "CREATE ROLE %.*s LOGIN", length, name);
-    else if (is_missing && str_starts_with(message, "database \""))
-        snprintf(ret_remedy, size, "CREATE DATABASE %.*s", length, name);
-    else
+    if (!is_missing || !(str_starts_with(message, "role \"") || str_starts_with(message, "database \"")))
         return false;
+    ret_remedy[0] = '\0'; /* any client can choose that name */
     return true;
 }
 

@@ -45,7 +45,9 @@ def test_the_published_role_must_exist(cluster):
     assert 'the role "o\'brien", which does not exist' in doctor(cluster)
     primary.query('CREATE ROLE "o\'brien"')
     assert "which accepts no logins" in doctor(cluster)
-    primary.query('ALTER ROLE "o\'brien" LOGIN')
+    primary.query('ALTER ROLE "o\'brien" LOGIN VALID UNTIL \'2020-01-01\'')
+    assert "which accepts no logins" in doctor(cluster)
+    primary.query('ALTER ROLE "o\'brien" VALID UNTIL \'infinity\'')
     assert "published URLs" not in doctor(cluster)
 
 
