@@ -30,6 +30,9 @@ static const char statements[] =
     "FROM pg_options_to_table(reloptions)), "
     "rtrim(pg_get_viewdef(id), ';'), CASE relkind WHEN 'm' THEN ' WITH NO DATA' END) "
     "UNION ALL SELECT 1, format('ALTER %s %s OWNER TO %s', kind, name, relowner::regrole) "
+    "UNION ALL SELECT DISTINCT 1.5, format('REVOKE ALL ON %s FROM %s', name, " /* default privileges may be newer */
+    "CASE grantee WHEN 0 THEN 'PUBLIC' ELSE grantee::regrole::text END) "
+    "FROM pg_default_acl, aclexplode(defaclacl) WHERE defaclobjtype = 'r' AND grantee <> relowner "
     "UNION ALL SELECT 2, format('GRANT %s ON %s TO %s%s', string_agg(privilege_type || part, ', '), name, "
     "CASE grantee WHEN 0 THEN 'PUBLIC' ELSE grantee::regrole::text END, "
     "CASE WHEN is_grantable THEN ' WITH GRANT OPTION' END) "

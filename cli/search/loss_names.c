@@ -53,8 +53,8 @@ static void name_table(const struct naming *naming, const struct loss *loss, str
         uint32_t schema = exists ? (uint32_t)row_number(found, 0, "relnamespace") : old->schema;
         named->is_harmless = !(exists ? row_bool(found, 0, "is_table") : old->is_table);
         snprintf(named->table, sizeof named->table, "%s", exists ? row_text(found, 0, "relname") : old->name);
-        find_name(naming->connection, "SELECT nspname FROM pg_namespace WHERE oid = $1", schema,
-                  old_names_find(names, SCHEMA_BY_OID, loss->database, schema), named->schema);
+        named->lacks_schema = !find_name(naming->connection, "SELECT nspname FROM pg_namespace WHERE oid = $1", schema,
+                                         old_names_find(names, SCHEMA_BY_OID, loss->database, schema), named->schema);
     }
     if (loss->kind == LOSS_LOCK) {
         bool is_current = PQresultStatus(found) == PGRES_TUPLES_OK && loss->commit_lsn < naming->replayed_lsn;

@@ -6,7 +6,8 @@
 struct named_loss {
     struct loss loss;
     char database[OLD_NAME_BYTES], schema[OLD_NAME_BYTES], table[OLD_NAME_BYTES]; /* "" = unknown */
-    bool is_harmless; /* it is known to be no table, or to have been only locked */
+    bool lacks_schema; /* a dump of the table could not be loaded */
+    bool is_harmless;  /* it is known to be no table, or to have been only locked */
 };
 
 /* Returns one for each loss, in the same order; the caller frees them. A LOSS_LOCK becomes a LOSS_DROP if its table is

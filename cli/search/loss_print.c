@@ -13,6 +13,7 @@ struct entry {
     const struct named_loss *first; /* NULL: all its losses are harmless */
     char tables[TABLES_MAX][QUALIFIED_MAX];
     unsigned named, unnamed;
+    bool lacks_schema;
 };
 
 const char *loss_print_time(int64_t time_us, bool is_exact, char ret_text[static MOMENT_MAX]) {
@@ -37,6 +38,7 @@ static void add_to_entry(struct entry *entry, const struct named_loss *loss) {
     if (loss->is_harmless)
         return;
     entry->first = entry->first != NULL ? entry->first : loss;
+    entry->lacks_schema |= loss->lacks_schema;
     if (loss->table[0] == '\0') {
         entry->unnamed += loss->loss.kind != LOSS_DATABASE;
         return;
@@ -88,8 +90,8 @@ static void print_command(const struct entry *entry) {
     const struct named_loss *first = entry->first;
     char time[MOMENT_MAX];
     printf("    ttorch backup restore --to-time '%s'", loss_print_time(first->loss.commit_us - 1, true, time));
-    if (first->loss.kind > LOSS_LOCK || first->database[0] == '\0' || entry->unnamed > 0) {
-        puts(" --serve");
+    if (first->loss.kind > LOSS_LOCK || first->database[0] == '\0' || entry->unnamed > 0 || entry->lacks_schema) {
+        puts(entry->lacks_schema ? " --serve  # then copy the whole schema with pg_dump --schema" : " --serve");
         return;
     }
     print_option("--database", first->database);

@@ -28,6 +28,7 @@ GRANT SELECT, UPDATE (id) ON recent TO guest;
 CREATE RULE keep AS ON DELETE TO recent DO INSTEAD NOTHING;
 CREATE MATERIALIZED VIEW total AS SELECT count(*) FROM recent; CREATE UNIQUE INDEX ON total (count);
 CREATE VIEW unrelated AS TABLE items;
+CREATE ROLE intern; ALTER DEFAULT PRIVILEGES GRANT SELECT ON TABLES TO intern; GRANT SELECT ON orders TO intern;
 """
 
 
@@ -147,3 +148,5 @@ def test_a_table_that_an_earlier_primary_has_dropped_comes_back_with_its_depende
     next((pair.directory / "repository").rglob(f"{segment}-*")).unlink()
     said = paste(new, "ttorch backup search")
     assert entries(said) == later and re.search(r"Could not read the WAL between 2.* and 2.*: the segment at \S+ is missing", said)
+    sql_in(new, "postgres", "CREATE SCHEMA app CREATE TABLE users ()", "DROP SCHEMA app CASCADE")
+    assert re.search(r"DROP app.users\n.* --serve .*pg_dump --schema", paste(new, "ttorch backup search"))
