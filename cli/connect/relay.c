@@ -72,6 +72,8 @@ static status request_tunnel(struct conversation *tunnel, struct error *error) {
     struct frame answer;
     bool found = false;
     (void)setsockopt(conversation_socket(tunnel), IPPROTO_TCP, TCP_NODELAY, &(int){1}, sizeof(int));
+    /* Keepalives do not run while a query is unacknowledged. */
+    (void)setsockopt(conversation_socket(tunnel), IPPROTO_TCP, TCP_USER_TIMEOUT, &(int){30000}, sizeof(int));
     if (conversation_send(tunnel, FRAME_PROGRAM, request, strlen(request), error) != OK)
         return FAILED;
     while (!found)
