@@ -148,24 +148,35 @@ static bool is_psql_in_path(void) {
     return false;
 }
 
-/* PostgreSQL's programs are often not in the PATH. If other users can replace them, psql runs as ttorchd's user instead
- * of root. */
-static status choose_programs(struct command_line *line, const struct config *own, struct error *error) {
+static status become_service_user(const struct config *own, struct error *error) {
     struct stat info;
-    if (own == NULL || own->postgresql.bin_directory[0] == '\0' || is_psql_in_path())
-        return OK;
-    STR_SET(line->programs, "%s", own->postgresql.bin_directory);
-    if (programs_check_owner(line->programs, error) == OK)
-        return OK;
     const struct passwd *user = stat(own->data_directory, &info) == 0 ? getpwuid(info.st_uid) : NULL;
     if (user == NULL || user->pw_uid == 0)
-        return FAILED;
+        return error_set(error, "psql must not run as root here, and no other user owns %s", own->data_directory);
     if (initgroups(user->pw_name, user->pw_gid) != 0 || setgid(user->pw_gid) != 0 || setuid(user->pw_uid) != 0)
         return error_set(error, "could not become user %s: %s", user->pw_name, strerror(errno));
     setenv("HOME", user->pw_dir, 1);
     if (access(".", X_OK) != 0)
         (void)!chdir("/"); /* that user cannot be in /root */
     return OK;
+}
+
+/* psql can start a shell, so a rule of sudo for this command must not run it as root. A shell of root is no such rule.
+ */
+static bool is_run_by_sudo(void) {
+    const char *command = getenv("SUDO_COMMAND");
+    return geteuid() == 0 && command != NULL &&
+           str_starts_with(basename(STR_FORMAT("%.*s", (int)strcspn(command, " "), command)), "ttorch");
+}
+
+/* PostgreSQL's programs are often not in the PATH. If other users can replace them, psql does not run as root. */
+static status choose_programs_and_user(struct command_line *line, const struct config *own, struct error *error) {
+    if (own == NULL)
+        return OK;
+    if (!is_psql_in_path())
+        STR_SET(line->programs, "%s", own->postgresql.bin_directory);
+    bool are_safe = line->programs[0] == '\0' || programs_check_owner(line->programs, error) == OK;
+    return are_safe && !(is_run_by_sudo() && given.user == NULL) ? OK : become_service_user(own, error);
 }
 
 static void fill_server(struct command_line *line, const struct config *own, const struct cluster_status *cluster,
@@ -195,7 +206,7 @@ static status make_command(struct command_line *line, struct error *error) {
         return FAILED;
     fill_database(line, "postgres");
     struct config *own = load_own_settings();
-    status result = choose_programs(line, own, error);
+    status result = choose_programs_and_user(line, own, error);
     if (result == OK)
         fill_server(line, own, cluster, server);
     free(own);

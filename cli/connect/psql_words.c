@@ -84,6 +84,13 @@ static void note_connection_string(struct psql_words *taken, const char *text) {
     PQconninfoFree(parts);
 }
 
+static bool is_connection_string(const char *text) {
+    PQconninfoOption *parts = strchr(text, '=') != NULL ? PQconninfoParse(text, NULL) : NULL;
+    bool is_valid = parts != NULL;
+    PQconninfoFree(parts);
+    return is_valid || str_starts_with(text, "postgresql://") || str_starts_with(text, "postgres://");
+}
+
 /* Returns how many words the option has. */
 static unsigned take_option(struct psql_words *taken, char *const *words) {
     struct found_option option = read_option(words[0]);
@@ -103,7 +110,7 @@ static unsigned take_option(struct psql_words *taken, char *const *words) {
 /* Returns how many words ttorch reads itself, 0 if psql gets this option. An unknown one gets a suggestion. */
 static unsigned count_own_words(char *const *words) {
     if (STR_IS_ONE_OF(words[0], "-d", "--database") && words[1] != NULL)
-        return 2;
+        return words[0][1] == 'd' && is_connection_string(words[1]) ? 0 : 2;
     bool is_help = strcmp(words[0], "--help") == 0 || (strcmp(words[0], "-h") == 0 && words[1] == NULL);
     return is_help || strcmp(words[0], "-y") == 0 || !read_option(words[0]).is_known;
 }
@@ -112,7 +119,7 @@ struct psql_words psql_words_take(char **words) {
     size_t count = 0;
     while (words[count] != NULL)
         count++;
-    struct psql_words taken = {.options = calloc(count + 1, sizeof *taken.options)};
+    struct psql_words taken = {.options = calloc(2 * count + 1, sizeof *taken.options)};
     require(taken.options != NULL);
     char **kept = words;
     for (bool is_all_for_psql = false; *words != NULL;) {
@@ -122,6 +129,10 @@ struct psql_words psql_words_take(char **words) {
             continue;
         }
         bool is_option = words[0][0] == '-' && words[0][1] != '\0';
+        if (!is_option && is_connection_string(*words)) {
+            take_option(&taken, (char *[]){(char *)"-d", *words++, NULL});
+            continue;
+        }
         unsigned own = !is_option ? 1 : is_all_for_psql ? 0 : count_own_words(words);
         if (own == 0)
             words += take_option(&taken, words);

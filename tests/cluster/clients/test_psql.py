@@ -47,12 +47,18 @@ def test_the_exit_status_is_that_of_psql(member):
     assert psql(member, "-v", "ON_ERROR_STOP=1", text="TABLE missing").returncode == 3
 
 
+def test_a_rule_of_sudo_gives_no_shell_of_root(member):
+    done = psql(member, "-c", BY_SOCKET, "-c", r"\! id -u", env={**os.environ, "SUDO_COMMAND": "/usr/bin/ttorch psql"})
+    assert done.stdout.split() == ["t", str(member.pgdata.stat().st_uid)], done
+
+
 def test_words_name_the_member_the_database_and_the_role(cluster):
     primary, standby = cluster.primary(), cluster.standbys()[0]
     primary.query("CREATE ROLE web LOGIN")
     ask = "SELECT pg_is_in_recovery(), current_database(), current_user, inet_client_addr() IS NULL"
     for words, answer in [(f"{standby.name} template1", "t|template1|postgres|t"), ("--standby -U postgres", "t|postgres|postgres|t"),
                           ("template1 web", "f|template1|web|f"), ("--user web -d template1", "f|template1|web|f"),
+                          ("postgresql://web@/template1", "f|template1|web|f"), ("-d dbname=template1", "f|template1|postgres|t"),
                           ("-- -d postgresql://web@/template1", "f|template1|web|f")]:
         assert psql(primary, "-c", ask, *words.split()).stdout == answer + "\n", words
 
