@@ -6,6 +6,8 @@
 #include "cli/common/cli.h"
 #include "cli/common/text.h"
 
+#define IDLE_AFTER msec(1500)
+
 static double timeout = 30;
 
 static const struct option options[] = {
@@ -57,13 +59,26 @@ static status look(struct trial *trial, struct error *error) {
                            : error_set_hint(error, "To see the reason, run \"ttorch why\".", "there is no primary now");
 }
 
+/* An idle primary that archives commits only for a checkup. A ttorchd before 0.5.0 has none. */
+static void ask_for_commit(void) {
+    struct client client;
+    json_auto_t *answer = NULL;
+    if (cli_connect(&client) == OK)
+        (void)!client_get(&client, "/v1/checkup", &answer, NULL);
+}
+
 static int run(void) {
+    nsec ask_at = time_now() + IDLE_AFTER;
     struct trial trial = {0};
     struct error error;
     char duration[TEXT_MAX];
     for (nsec deadline = time_now() + (nsec)(timeout * (double)NSEC_PER_SEC); time_now() < deadline; cli_wait()) {
         if (look(&trial, &error) != OK)
             return cli_failed(&error);
+        if (trial.commit == 0 && time_now() >= ask_at) {
+            ask_for_commit();
+            ask_at = NSEC_NEVER;
+        }
         if (trial.commit == 0 || trial.late[0] != '\0')
             continue;
         printf("The primary wrote a commit, and every standby shows it after %s.\n",
@@ -72,7 +87,7 @@ static int run(void) {
     }
     return cli_fail("To see the reason, run \"ttorch why\".",
                     trial.commit == 0 ? "the primary has not written a commit for %g s%s"
-                                      : "a commit from %g s ago is not visible on %s",
+                                      : "the primary writes, but a commit from %g s ago is not visible on %s",
                     timeout, trial.late);
 }
 

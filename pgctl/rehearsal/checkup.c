@@ -44,6 +44,7 @@ void server_checkup_begin(struct pgctl *pgctl, uint64_t serial) {
     checkup->has_asked_certificate = false;
     uv_timer_start(&checkup->tick, on_tick, LOOK_MS, LOOK_MS);
     pgctl->clients.is_due = true;
+    pgctl->probe.durable_transactions = 0; /* an idle primary then commits too */
     uv_async_send(&pgctl->probe.look_now);
     slots_check_restart(pgctl);
     rehearse_thoroughly(pgctl);

@@ -51,6 +51,13 @@ def test_the_published_role_must_exist(cluster):
     assert "published URLs" not in doctor(cluster)
 
 
+def test_verify_gets_a_commit_from_an_idle_primary_that_archives(make_cluster):
+    parameters = {"archive_mode": "on", "archive_command": "true", "archive_timeout": 60}
+    member = make_cluster(1, postgresql={"parameters": parameters}).bootstrap().primary()
+    for _ in range(3):
+        assert "wrote a commit" in member.ttorch("verify", "--timeout", "10")
+
+
 def test_doctor_knows_of_routers(cluster):
     with RouterHost(cluster, "app1") as host:
         assert "app1 warning this router is not connected" in doctor(cluster)
