@@ -156,8 +156,8 @@ static void print_loading(const struct restored *restored, const char *database,
                           const char *locale) {
     char conninfo[160];
     const struct config *config = restored->backups->config;
-    printf("To load it, run this on the primary, with its own -p and -h if they differ from those of %s: runuser -u "
-           "postgres -- ",
+    printf("To load it, run this on the primary.\nIf that is not %s, first copy the file there, and check -p and -h:\n"
+           "  runuser -u postgres -- ",
            config->member);
     if (!is_sql) /* an SQL file has these settings itself */
         printf("env PGOPTIONS='-carray_nulls=on%s%s' ", *locale != '\0' ? " -clc_monetary=" : "", locale);

@@ -4,14 +4,15 @@
 #include <time.h>
 
 #include "base/names.h"
+#include "cli/restore/backup_restore.h"
 
-#define TABLES_MAX    10 /* in one entry; for more, its command restores the database */
+#define TABLES_MAX    10 /* in the heading of an entry */
 #define QUALIFIED_MAX (4 * OLD_NAME_BYTES + 8)
 #define PLAIN_LETTERS "abcdefghijklmnopqrstuvwxyz0123456789_"
 
 struct entry {
     const struct named_loss *first; /* NULL: all its losses are harmless */
-    char tables[TABLES_MAX][QUALIFIED_MAX];
+    char tables[RESTORE_TABLES_MAX][QUALIFIED_MAX];
     unsigned named, unnamed;
     bool lacks_schema;
 };
@@ -43,7 +44,7 @@ static void add_to_entry(struct entry *entry, const struct named_loss *loss) {
         entry->unnamed += loss->loss.kind != LOSS_DATABASE;
         return;
     }
-    if (entry->named < TABLES_MAX) {
+    if (entry->named < RESTORE_TABLES_MAX) {
         append_identifier(entry->tables[entry->named], loss->schema);
         append_identifier(entry->tables[entry->named], loss->table);
     }
@@ -90,12 +91,13 @@ static void print_command(const struct entry *entry) {
     const struct named_loss *first = entry->first;
     char time[MOMENT_MAX];
     printf("    ttorch backup restore --to-time '%s'", loss_print_time(first->loss.commit_us - 1, true, time));
-    if (first->loss.kind > LOSS_LOCK || first->database[0] == '\0' || entry->unnamed > 0 || entry->lacks_schema) {
+    if (first->loss.kind > LOSS_LOCK || first->database[0] == '\0' || entry->unnamed > 0 ||
+        entry->named > RESTORE_TABLES_MAX || entry->lacks_schema) {
         puts(entry->lacks_schema ? " --serve  # then copy the whole schema with pg_dump --schema" : " --serve");
         return;
     }
     print_option("--database", first->database);
-    for (unsigned i = 0; i < entry->named && entry->named <= TABLES_MAX; i++)
+    for (unsigned i = 0; i < entry->named; i++)
         print_option("--table", entry->tables[i]);
     const char *name = entry->named == 1 ? first->table : first->database;
     printf(" --into=%s.dump\n", name[strspn(name, PLAIN_LETTERS)] == '\0' ? name : "dropped");

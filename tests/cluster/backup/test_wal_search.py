@@ -150,3 +150,6 @@ def test_a_table_that_an_earlier_primary_has_dropped_comes_back_with_its_depende
     assert entries(said) == later and re.search(r"Could not read the WAL between 2.* and 2.*: the segment at \S+ is missing", said)
     sql_in(new, "postgres", "CREATE SCHEMA app CREATE TABLE users ()", "DROP SCHEMA app CASCADE")
     assert re.search(r"DROP app.users\n.* --serve .*pg_dump --schema", paste(new, "ttorch backup search"))
+    names = [f"part{number}" for number in range(12)]
+    sql_in(new, "postgres", *(f"CREATE TABLE {name} ()" for name in names), f"DROP TABLE {', '.join(names)}")
+    assert paste(new, "ttorch backup search").count("--table=public.part") == 12
