@@ -583,13 +583,17 @@ static void find_problems(struct conditions *found, const Member *member, const 
 
 static struct words explain_silence(const struct view *view, const Member *member) {
     const struct view_member *shown = &view->members[member_place(member->id)];
-    if (member_is_left_behind(member) || shown->is_damaged || shown->has_diverged || shown->is_independent)
+    const char *if_lost =
+        view->fresh ? STR_FORMAT("if the host is lost for good, run \"ttorch member replace %s\"", member->name)
+                    : "if most hosts are lost for good, run \"ttorch recover\"";
+    if (shown->is_damaged || shown->has_diverged || shown->is_independent)
         return (struct words){""};
+    if (member_is_left_behind(member))
+        return words_format(" (%s)", if_lost);
     if (topology_is_paused(view->topology) && member == view_primary(view))
-        return words_format(": if its host is down, clients cannot write until you run \"ttorch resume\"");
-    return words_format(": its host, its ttorchd or the network is down (if the host is lost for good, run \"ttorch "
-                        "member replace %s\")",
-                        member->name);
+        return words_format(
+            ": if its host is down, clients cannot write until you run \"ttorch resume --primary-is-off\"");
+    return words_format(": its host, its ttorchd or the network is down (%s)", if_lost);
 }
 
 /* No commit waits for an observer, and other observers never hear it. */

@@ -2,6 +2,7 @@
 
 #include "api/alerts/alert.h"
 #include "api/failover_record.h"
+#include "model/apply/failover_list.h"
 #include "model/document.h"
 #include "model/job_ends.h"
 #include "model/jobs.h"
@@ -51,11 +52,12 @@ static json_t *history_entry(const struct view *view, const HistoryEntry *entry)
 
 static json_t *describe_failover(const Failover *failover) {
     Cause cause = (unsigned)failover->cause < CAUSE_OTHER ? failover->cause : CAUSE_OTHER;
-    return json_pack("{s:I, s:I, s:I, s:o, s:o, s:s, s:I, s:I, s:b, s:o}", "index", (json_int_t)failover->index,
+    return json_pack("{s:I, s:I, s:I, s:o, s:o, s:s, s:o, s:I, s:b, s:o}", "index", (json_int_t)failover->index,
                      "time_ms", (json_int_t)failover->wall_ms, "epoch", (json_int_t)failover->epoch, "from",
                      json_text(failover->from), "member", json_text(failover->to), "cause", failover_cause_name(cause),
-                     "duration_ms", (json_int_t)failover->duration_ms, "lost_bytes", (json_int_t)failover->lost_bytes,
-                     "loss_unknown", failover->loss_unknown, "reason",
+                     "duration_ms",
+                     failover->duration_ms != DURATION_UNKNOWN ? json_integer(failover->duration_ms) : json_null(),
+                     "lost_bytes", (json_int_t)failover->lost_bytes, "loss_unknown", failover->loss_unknown, "reason",
                      json_text(failover_describe(failover, (char[REASON_MAX_LENGTH + 1]){0})));
 }
 

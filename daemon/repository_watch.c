@@ -122,7 +122,8 @@ static void start_listing(struct daemon *daemon, struct first_listing *listing) 
  * primary there. */
 static void add_trial_problem(const struct core *core, const struct repository_watch *watch,
                               struct problems *problems) {
-    const char *remedy = "give this host the repository that \"ttorch backup list\" shows on the primary";
+    const char *remedy =
+        "repair the repository, or give this host the repository that \"ttorch backup list\" shows on the primary";
     if (!is_remote(core) && core->topology.primary.member != 0) {
         const Observation *primary = core_observation(core, core->topology.primary.member);
         if (problem_of_kind(primary->problems, primary->problems_count, "archive") != NULL)

@@ -1527,7 +1527,7 @@ components:
               from: {type: string, description: "the former primary"}
               member: {type: string, description: "the new primary"}
               cause: {type: string, enum: [server, host, other]}
-              duration_ms: {type: integer, minimum: 0, description: "since a majority noticed the failure, plus the lease if it waited for that"}
+              duration_ms: {type: integer, minimum: 0, nullable: true, description: "since a majority noticed the failure, plus the lease if it waited for that"}
               lost_bytes: {type: integer, minimum: 0, description: "known loss"}
               loss_unknown: {type: boolean, description: "an operator accepted an unknown loss"}
               reason: {type: string}

@@ -5,6 +5,7 @@
 
 #include "base/amount.h"
 #include "base/str.h"
+#include "model/apply/failover_list.h"
 #include "publish/json.h"
 
 const char *severity_name(enum severity severity) {
@@ -33,7 +34,9 @@ const char *failover_describe(const Failover *failover, char ret_text[static REA
         snprintf(ret_text, size, "a failover back to %s", failover->to);
     else
         snprintf(ret_text, size, "a failover from %s to %s", failover->from, failover->to);
-    str_append(ret_text, size, " took %.1f s, and ", (double)failover->duration_ms / 1000);
+    bool has_duration = failover->duration_ms != DURATION_UNKNOWN;
+    str_append(ret_text, size, "%s ",
+               has_duration ? STR_FORMAT(" took %.1f s, and", (double)failover->duration_ms / 1000) : "");
     if (failover->lost_bytes > 0)
         str_append(ret_text, size, "lost at least %s of WAL",
                    size_text(failover->lost_bytes, (char[SIZE_TEXT_MAX]){0}));

@@ -88,6 +88,14 @@ static bool is_out_of_sight(const struct view *view, const struct alert *alert) 
     return view_observation(view, member->id) == NULL;
 }
 
+/* All members keep a failover while the receiver is down, because the teller can change meanwhile. */
+static bool awaits_delivery(const struct alerts *alerts, const struct tracked_alert *tracked, const struct view *view) {
+    for (unsigned way = 0; way < ALERT_WAYS && tracked->alert.role == ROLE_FAILOVER; way++)
+        if (tracked->told[way].owed && (alerts->fails[way] || sharing_is_failing(view, alerts->teller, way)))
+            return true;
+    return false;
+}
+
 /* Maintenance ends the alerts of a member, although their causes may last. */
 static void note_maintenance(const struct view *view, struct alert *alert) {
     const Member *member = topology_member_named(view->topology, alert->member);
@@ -100,7 +108,8 @@ static void update_state(const struct alerts *alerts, struct tracked_alert *trac
     bool is_new_failover = tracked->alert.role == ROLE_FAILOVER && !tracked->started;
     if (is_new_failover)
         complete_failover(&tracked->alert, found);
-    if (is_new_failover || (tracked->started && !tracked->over && is_out_of_sight(view, &tracked->alert)))
+    if (is_new_failover || awaits_delivery(alerts, tracked, view) ||
+        (tracked->started && !tracked->over && is_out_of_sight(view, &tracked->alert)))
         tracked->seen_ms = now_ms;
     if (tracked->seen_ms != now_ms)
         note_maintenance(view, &tracked->alert);

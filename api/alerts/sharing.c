@@ -62,16 +62,16 @@ static unsigned count_held(const struct view *view, uint32_t member) {
     return view_observation(view, member)->alerts_told_count - (told_by(view, member, KEY_OF_FAILURE) != 0 ? 1u : 0u);
 }
 
-static bool is_failing(const struct view *view, uint32_t member, enum alert_way way) {
+bool sharing_is_failing(const struct view *view, uint32_t member, enum alert_way way) {
     return (told_by(view, member, KEY_OF_FAILURE) >> 2 * way & 1) != 0;
 }
 
 bool sharing_is_deputy(const struct view *view, uint32_t sender, enum alert_way way) {
-    for (unsigned i = 0; i < view->topology->members_count && is_failing(view, sender, way); i++) {
+    for (unsigned i = 0; i < view->topology->members_count && sharing_is_failing(view, sender, way); i++) {
         const Member *member = &view->topology->members[i];
         if (member->id == view->self)
             return !member->observer;
-        if (can_hold(view, member) && !is_failing(view, member->id, way))
+        if (can_hold(view, member) && !sharing_is_failing(view, member->id, way))
             return false;
     }
     return false;

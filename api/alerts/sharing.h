@@ -10,6 +10,8 @@
 uint32_t sharing_find_teller(const struct view *view);
 /* Returns the id of the member that sends the end; 0 = none. */
 uint32_t sharing_find_closer(const struct alerts *alerts, const struct view *view, const struct alert_told *told);
+/* Whether that member reports that it cannot deliver its message. */
+bool sharing_is_failing(const struct view *view, uint32_t member, enum alert_way way);
 /* Whether this member tries too, because `sender` and the members before this one cannot deliver their messages. */
 bool sharing_is_deputy(const struct view *view, uint32_t sender, enum alert_way way);
 /* Takes over what the other members have sent. */

@@ -100,7 +100,8 @@ static void print_others_of_kind(const struct member_status *member, const char 
 }
 
 /* Release 0.3 sends no "reason". */
-static void print_conditions(const struct cluster_status *cluster, const json_t *conditions, unsigned *count) {
+static void print_conditions(const struct cluster_status *cluster, const json_t *conditions, bool are_critical,
+                             unsigned *count) {
     size_t i;
     const json_t *row;
     json_array_foreach(conditions, i, row) {
@@ -110,6 +111,8 @@ static void print_conditions(const struct cluster_status *cluster, const json_t 
                                         .remedy = text_of(row, "remedy"),
                                         .host = text_of(row, "remedy_host"),
                                         .is_critical = strcmp(text_of(row, "severity"), "critical") == 0};
+        if (finding.is_critical != are_critical)
+            continue;
         print_finding(finding, count);
         if (has_reason)
             print_others_of_kind(status_member(cluster, finding.member), text_of(row, "kind"), finding.text, count);
@@ -135,7 +138,8 @@ static int print_findings(const struct cluster_status *cluster, const json_t *co
     struct host_findings own = {.count = 0};
     struct error error;
     unsigned count = 0;
-    print_conditions(cluster, conditions, &count);
+    print_conditions(cluster, conditions, true, &count);
+    print_conditions(cluster, conditions, false, &count);
     print_absent_routers(cluster, &count);
     if (checkup_check_complete(checkup, &error) != OK)
         print_finding((struct finding){"", error.text, "ttorch why", "", false}, &count);

@@ -18,6 +18,9 @@ void failover_list_begin(const Topology *topology, const struct applying *applyi
         return;
     pending->wall_ms = applying->command->wall_ms;
     pending->duration_ms = seal->cause == CAUSE_HOST && !seal->quick ? topology->settings.lease_ms : 0;
+    /* After a restart of the primary's host, in a pause and in a recovery, the outage has begun at an unknown time. */
+    if (seal->unwritten || applying->command->which_body != Command_seal_tag)
+        pending->duration_ms = DURATION_UNKNOWN;
     pending->cause = seal->cause;
     pending->has_every_commit = true;
     pending->stopped_cleanly = seal->stopped_cleanly;
@@ -48,7 +51,7 @@ void failover_list_open(const Topology *topology, const struct applying *applyin
     History *history = applying->history;
     Failover *pending = &history->pending_failover;
     uint64_t duration_ms = pending->duration_ms + measure_since_seal_ms(pending, applying->command);
-    pending->duration_ms = duration_ms < UINT32_MAX ? (uint32_t)duration_ms : UINT32_MAX;
+    pending->duration_ms = duration_ms < DURATION_UNKNOWN ? (uint32_t)duration_ms : DURATION_UNKNOWN;
     pending->index = applying->index;
     pending->wall_ms = applying->command->wall_ms;
     pending->epoch = topology->epoch;

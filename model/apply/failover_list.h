@@ -2,6 +2,8 @@
 #pragma once
 #include "model/applying.h"
 
+#define DURATION_UNKNOWN UINT32_MAX /* in Failover.duration_ms */
+
 /* Begins a record for the present primary, unless one is pending or the seal is planned. */
 void failover_list_begin(const Topology *topology, const struct applying *applying, const Seal *seal);
 /* Adds the loss of an assignment. A failover can need several. */

@@ -108,7 +108,7 @@ static int begin(void **state) {
 static void fail_over(unsigned to, Seal seal, Assign assign) {
     static Command command;
     const struct applying applying = {.history = &history, .command = &command};
-    command = (Command){.wall_ms = clock_ms, .reason = "the cause"};
+    command = (Command){.wall_ms = clock_ms, .reason = "the cause", .which_body = Command_seal_tag};
     failover_list_begin(&topology, &applying, &seal);
     command.body.assign = assign;
     failover_list_assign(&applying);
@@ -142,6 +142,7 @@ static void test_a_failover_says_only_what_was_proved(void **state) {
         {M2, {.cause = CAUSE_HOST}, {.lost_bytes = 512}, "lost at least 512"},
         {M1, {.cause = CAUSE_SERVER}, {.has_every_commit = true}, "a failover back to m1"},
         {M1, {.cause = CAUSE_SERVER, .stopped_cleanly = true}, {.has_every_commit = true}, "none"},
+        {M2, {.cause = CAUSE_SERVER, .unwritten = true}, {.loss_unknown = true}, "from m1 to m2 may have lost commits"},
         {M2, {.cause = CAUSE_SWITCHOVER}, {.has_every_commit = true}, "none"},
     };
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
@@ -296,6 +297,19 @@ static void test_in_a_pause_only_a_silent_primary_is_reported(void **state) {
     assert_string_equal(pass(20), "[ +unreachable/m1 ]");
 }
 
+static void test_a_failover_outlasts_an_outage_of_the_receiver(void **state) {
+    (void)state;
+    for (unsigned host = 0; host < HOSTS; host++)
+        alerts[host].fails[ALERT_BY_WEBHOOK] = true;
+    fail_safely(M3, CAUSE_SERVER);
+    assert_string_equal(pass(300), "");
+    boot(M2);
+    leader = M1;
+    for (unsigned host = 0; host < HOSTS; host++)
+        alerts[host].fails[ALERT_BY_WEBHOOK] = false;
+    assert_string_equal(pass(100), "[ +failover/m1 ][ -failover/m1 ]");
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup(test_a_failover_says_only_what_was_proved, begin),
@@ -311,6 +325,7 @@ int main(void) {
         cmocka_unit_test_setup(test_a_count_around_its_threshold_is_one_incident, begin),
         cmocka_unit_test_setup(test_a_failover_with_a_loss_stays_open, begin),
         cmocka_unit_test_setup(test_in_a_pause_only_a_silent_primary_is_reported, begin),
+        cmocka_unit_test_setup(test_a_failover_outlasts_an_outage_of_the_receiver, begin),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
