@@ -46,7 +46,8 @@ struct meeting {
     nsec at;
     struct consensus_mark mark; /* only of a member of this cluster */
     nsec mark_since, majority_since;
-    uint64_t own_index; /* of our mark at that time */
+    uint32_t recovered_line; /* of its cluster, if `ttorch recover` has made that from ours; otherwise 0 */
+    uint64_t own_index;      /* of our mark at that time */
     bool has_majority, is_independent, has_stopped_apart;
     bool is_original;              /* it has a majority in the cluster of which ours is an independent copy */
     bool has_our_twin;             /* it is connected with another host of our name */

@@ -135,6 +135,8 @@ static void note_answer(const struct consensus *consensus, struct meeting *met, 
     if (mark.index != met->mark.index)
         met->mark_since = met->at;
     met->mark = mark;
+    bool is_recovered = meeting_is_related(consensus, theirs) && theirs->cluster_id != consensus->identity.cluster_id;
+    met->recovered_line = is_recovered ? theirs->line : 0;
     met->own_index = consensus->committed.newest.index;
     if (!met->has_majority)
         met->majority_since = met->at;
@@ -239,6 +241,8 @@ const char *consensus_later_history(const struct consensus *consensus) {
     EACH_OTHER(consensus) {
         if (at->met.has_diverged ? !at->met.must_yield : is_ahead(consensus, &at->met))
             return at->name;
+        if (at->met.recovered_line > consensus->identity.line && is_recent(at->met.at, ANSWER_AGE))
+            return at->name; /* it has yet to say whether this member stops or follows */
     }
     return NULL;
 }

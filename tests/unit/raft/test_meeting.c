@@ -147,6 +147,25 @@ static void assert_both_sides_hold(unsigned later) {
     run_until(is_free, leader);
 }
 
+/* A recovered member tells the others to stop only after it has read its log. */
+static void test_a_reverted_majority_holds_while_the_later_member_recovers(void **state) {
+    (void)state;
+    part_from(2, 1);
+    run_until(is_role_elsewhere, &(int){2});
+    struct node *leader = &nodes[leader_of()];
+    const struct identity *own = &leader->consensus->identity;
+    const PeerIdentity recovered = {.compares = true,
+                                    .cluster_id = own->cluster_id + 1,
+                                    .origin = identity_origin(own),
+                                    .line = own->line + 1,
+                                    .verdict = CONSENSUS_UNDECIDED};
+    assert_true(is_free(leader));
+    assert_int_equal(
+        meeting_compare(leader->consensus, &leader->consensus->members[2], &recovered, false, &(struct refusal){0}),
+        OK);
+    assert_false(is_free(leader));
+}
+
 static void test_a_reverted_majority_holds_beside_a_longer_log(void **state) {
     (void)state;
     part_from(2, 1);
@@ -331,6 +350,7 @@ int main(void) {
         consensus_test(test_a_follower_that_has_forgotten_does_not_abort_the_leader),
         consensus_test(test_a_reverted_follower_is_told_to_rejoin),
         consensus_test(test_a_reverted_majority_holds_beside_a_longer_log),
+        consensus_test(test_a_reverted_majority_holds_while_the_later_member_recovers),
         consensus_test(test_a_reverted_majority_holds_beside_a_shorter_log),
         consensus_test(test_a_reverted_majority_holds_beside_an_observer),
         consensus_test(test_the_side_with_a_primary_continues_until_an_operator_keeps_the_other),
