@@ -48,10 +48,13 @@ static void entry_row(struct table *table, const json_t *entry, const char *even
 
 /* Adds the failovers whose first steps are no longer among the entries. */
 static void add_older_failovers(struct table *table, const json_t *history) {
-    const json_t *oldest_seal = row_where(json_object_get(history, "history"), "kind", "sealed"), *failover;
+    const json_t *entries = json_object_get(history, "history"), *failover;
+    const json_t *oldest_seal = row_where(entries, "kind", "sealed");
     size_t i;
     json_array_foreach(json_object_get(history, "failovers"), i, failover) {
-        if (oldest_seal == NULL || number_of(failover, "epoch") <= number_of(oldest_seal, "epoch"))
+        int64_t epoch = number_of(failover, "epoch");
+        bool has_seal = oldest_seal != NULL && number_of(oldest_seal, "epoch") < epoch;
+        if (!has_seal && epoch <= number_of(json_array_get(entries, 0), "epoch") + 1)
             entry_row(table, failover, "failover", false);
     }
 }
