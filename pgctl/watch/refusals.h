@@ -4,7 +4,7 @@
 #include <stddef.h>
 
 /* `message` is what stands behind "FATAL:  " in PostgreSQL's log. False: it is about something else. The remedy is
- * "" for a wrong password: a change of the role would lock out the clients that have the right one. */
+ * "" if the client is more likely wrong than the server, as with a wrong password or name. */
 bool refusal_read(const char *message, char *ret_remedy, size_t size);
 
 #define RETRY_ROLES 4

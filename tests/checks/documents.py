@@ -71,7 +71,7 @@ def alerts_without_entry(root):
     entries = (root / "docs/MONITORING.md").read_text(encoding="utf-8").replace("`", "")
     source = (root / "api/conditions.c").read_text(encoding="utf-8")
     texts = [text for text in re.findall(r'"((?:[^"\\\n]|\\.)+)"', source) if re.match(r"%s |there is|no |if |commits |PostgreSQL ", text)]
-    parts = {text: [part.strip() for part in VALUE.split(text) if len(part.strip()) > 9] for text in texts}
+    parts = {text: [part.strip() for part in VALUE.split(text.replace('\\"', "")) if len(part.strip()) > 9] for text in texts}
     return [text for text in texts if parts[text] and not any(part in entries for part in parts[text])] if len(texts) > 8 else ["no alerts"]
 
 

@@ -54,7 +54,7 @@ def test_planned_work_sends_none_and_a_crash_two(cluster):
 
     cluster.primary().kill_postgres()
     (failover,) = wait_messages(cluster, 1)["started"]
-    assert "lost no acknowledged commit" in failover["text"] and "PostgreSQL crashed" in failover["text"]
+    assert " s, and lost no acknowledged commit" in failover["text"] and "PostgreSQL crashed" in failover["text"]
     end = wait_messages(cluster, 2)
     assert (end["ended"], end["active"]) == ([failover], [])
 

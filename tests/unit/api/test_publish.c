@@ -345,7 +345,7 @@ static void test_history_json(void **state) {
     struct world *w = *state;
     json_t *is = parsed(history_json(&w->view));
     json_t *should = expected_json(
-        "{'cluster':'shop','fresh':true,'history':["
+        "{'cluster':'shop','fresh':true,'failovers':[],'history':["
         "{'index':60,'time_ms':1000,'epoch':3,'kind':'assigned','member':'m1','timeline':0,'lsn':'0/00000000',"
         "'lost_bytes':0,'loss_unknown':false,'reason':'m2 failed','quick':false},"
         "{'index':61,'time_ms':2000,'epoch':3,'kind':'opened','member':null,'timeline':0,'lsn':'0/00000000',"

@@ -964,13 +964,14 @@ static void each_refusal_has_its_remedy(void **state) {
         {"database \"shpo\" does not exist", ""},
         {"database \"shop\" is not currently accepting connections", "ALTER DATABASE \"shop\" ALLOW_CONNECTIONS true"},
         {"too many connections for role \"app\"", "ALTER ROLE \"app\" CONNECTION LIMIT -1"},
-        {"terminating connection due to administrator command", ""},
+        {"terminating connection due to administrator command", NULL},
+        {"permission denied for database \"shop\"", ""},
     };
     (void)state;
     for (unsigned i = 0; i < sizeof rows / sizeof *rows; i++) {
         char remedy[120] = "";
-        assert_int_equal(refusal_read(rows[i].message, remedy, sizeof remedy), rows[i].remedy[0] != '\0');
-        assert_string_equal(remedy, rows[i].remedy);
+        assert_int_equal(refusal_read(rows[i].message, remedy, sizeof remedy), rows[i].remedy != NULL);
+        assert_string_equal(remedy, rows[i].remedy != NULL ? rows[i].remedy : "");
     }
 }
 
