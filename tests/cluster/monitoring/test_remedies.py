@@ -169,7 +169,8 @@ def check_remedy(cluster, kind, cause):
     def read_lasting_condition():
         """While a member fails, the condition can change from one moment to the next."""
         row, severities, status = find_condition(primary, kind), read_severities(primary), primary.ttorch("status")
-        is_stable = row is not None and row == find_condition(primary, kind)
+        later = find_condition(primary, kind)  # its text can count seconds
+        is_stable = row and later and all(row[key] == later[key] for key in ("member", "severity", "remedy", "remedy_host"))
         return is_stable and len(severities) == 1 and severities != {"ok"} and row["remedy"] in status and row
 
     type_remedy(primary, cluster.wait(read_lasting_condition, 60, f"all outputs agree on {kind}"))
