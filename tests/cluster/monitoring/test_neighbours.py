@@ -53,7 +53,7 @@ def wait_counted(member, role):
     member.cluster.wait(is_counted, 30, f"the login of {role} is reported")
 
 
-@pytest.mark.limit(300)
+@pytest.mark.limit(500)
 def test_alerts_reach_each_service(member):
     """Each new service gets the open alert, whether the former one has taken it or not."""
     wait = member.cluster.wait
@@ -75,7 +75,7 @@ def test_alerts_reach_each_service(member):
         triggers = [wait(lambda: services.find("pagerduty", 202, words), 30, words) for words in ("this is a test", "PostgreSQL rejected")]
         configure(member, "publish.health.logins_warning=1000000", "publish.health.logins_critical=1000000")
         for key in (trigger.split()[1] for trigger in triggers):
-            wait(lambda: services.find("pagerduty", 202, f"resolve {key}"), 45, f"{key} is resolved")
+            wait(lambda: services.find("pagerduty", 202, f"resolve {key}"), 225, f"{key} is resolved")  # logins wait 3 minutes
         assert problem(member, "publishing") == ""
         member.ttorch("config", "unset", "--yes", "alerts.webhook", "publish.health.logins_warning", "publish.health.logins_critical")
     assert KEY not in f"{member.log()}{member.status()}{member.ttorch('history')}"
