@@ -1561,6 +1561,7 @@ components:
         text: {type: string, description: "the steps and their effects, as lines for people"}
         warnings: {type: string, description: "the lines of the text that must be shown even if nobody is asked"}
         continues_alone: {type: boolean, description: "no majority answers, so the member of a restore gives up the others first"}
+        target_connects: {type: boolean, description: "the target of a refused switchover may stream in a moment"}
         asks: {type: boolean, description: "the command line asks for confirmation"}
         restarts: {type: integer, description: "members that a restart covers"}
         next: {type: string, nullable: true, description: "member that would become primary"}

@@ -215,6 +215,10 @@ static const char *wished_site(const struct planning *planning) {
     return planning->wish->site != NULL ? planning->wish->site : "";
 }
 
+static const char *target_site(const struct planning *planning) {
+    return *wished_site(planning) != '\0' ? wished_site(planning) : site_name(planning->view->topology->site);
+}
+
 static bool is_better_target(const struct view *view, const Member *a, const Member *b) {
     struct successor first = successor_of(a, view_last_observation(view, a));
     struct successor second = successor_of(b, view_last_observation(view, b));
@@ -231,8 +235,7 @@ static void add_reason(struct error *reasons, const struct error *reason) {
  * another standby, and prefer one on which the slots are ready. */
 static status find_next(const struct planning *planning, const Member **ret_next, struct error *error) {
     const Member *next = NULL;
-    const char *site =
-        *wished_site(planning) != '\0' ? wished_site(planning) : site_name(planning->view->topology->site);
+    const char *site = target_site(planning);
     struct error reasons = {"no standby can take over"}, reason;
     if (topology_has_sites(planning->view->topology))
         (void)error_set(&reasons, "no standby at the site %s can take over", site);
@@ -253,6 +256,17 @@ static status find_next(const struct planning *planning, const Member **ret_next
     return next != NULL ? OK : error_set_hint(error, reasons.hint, "%s", reasons.text);
 }
 
+static bool is_target_connecting(const struct planning *planning) {
+    const Topology *topology = planning->view->topology;
+    for (const Member *member = topology->members; member < topology->members + topology->members_count; member++) {
+        bool is_target =
+            planning->member != NULL ? member == planning->member : member_is_at(member, target_site(planning));
+        if (is_target && STR_IS_ONE_OF(view_state(planning->view, member), "starting", "not streaming", "catching up"))
+            return view_open_primary(planning->view) != NULL && !topology_is_paused(topology);
+    }
+    return false;
+}
+
 static status plan_switchover(const struct planning *planning, struct error *error) {
     const Member *next = planning->member, *primary = planning->primary;
     char size[SIZE_TEXT_MAX];
@@ -265,6 +279,7 @@ static status plan_switchover(const struct planning *planning, struct error *err
     bool moves = result == OK && next != NULL && member_is_remote(planning->view->topology, next);
     if (moves)
         result = move_plan(planning->view, next, &move, error);
+    planning->plan->target_connects = result != OK && is_target_connecting(planning);
     if (primary != NULL) /* a switchover for later needs these warnings, whatever forbids one now */
         say_left_behind(planning, next, false, "");
     say(planning, "%s", move.warnings);

@@ -21,6 +21,7 @@ struct job_plan {
     struct error refusal;         /* its text is "" if the job can begin */
     char text[PLAN_TEXT_MAX];     /* whole lines */
     char warnings[PLAN_TEXT_MAX]; /* the lines of `text` that must be shown even if nobody is asked */
+    bool target_connects;         /* the target of a refused switchover may stream in a moment */
     bool asks;                    /* an operator must confirm it */
     bool continues_alone;         /* the member gives up the others first, as with `ttorch recover` */
     unsigned restarts;            /* members */

@@ -190,24 +190,12 @@ static bool prospect_is_confirmed(const struct prospect *prospect) {
     return given.yes || plan_is_confirmed(prospect->plan, false);
 }
 
-/* A member that the options allow may stream in a moment. */
-static bool target_attaches(const struct cluster_status *cluster) {
-    const char *site = given.site != NULL ? given.site : cluster->site;
-    for (const struct member_status *member = cluster->members; member < cluster->members_end; member++)
-        if ((*given.to != '\0' ? strcmp(member->name, given.to) : strcmp(member->site, site)) == 0 &&
-            STR_IS_ONE_OF(member->state, "starting", "not streaming", "catching up"))
-            return cluster->fresh && cluster->open && cluster->paused == NULL;
-    return false;
-}
-
 /* As prospect_read, but it gives the target some seconds to connect, as long as the epoch is the same. */
 static status prospect_await(struct prospect *prospect, const struct client *client, struct error *error) {
     nsec deadline = time_now() + ATTACH_WAIT;
     int64_t epoch = prospect->cluster->epoch;
-    struct error why;
     for (; prospect_read(prospect, client, error) == OK; cli_wait())
-        if (plan_check(prospect->plan, &why) == OK || !target_attaches(prospect->cluster) ||
-            prospect->cluster->epoch != epoch || time_now() > deadline)
+        if (!flag_of(prospect->plan, "target_connects") || prospect->cluster->epoch != epoch || time_now() > deadline)
             return OK;
     return FAILED;
 }

@@ -10,6 +10,7 @@ static void stale(struct world *w) { w->view.fresh = false; }
 static void not_open(struct world *w) { w->topology.open = false; }
 static void paused(struct world *w) { w->topology.pause.number = 9; }
 static void with_routers(struct world *w) { w->view.drain_ms = 2500; }
+static void m3_reconnects(struct world *w) { w->seen[2].streaming = false; }
 static void m3_waits(struct world *w) { w->seen[2].pending_restart = true; }
 static void m3_is_unchecked(struct world *w) { w->seen[2].restart_unchecked = true; }
 static void m1_works_long(struct world *w) { SET(w->seen[0].long_work, "VACUUM FULL"); }
@@ -86,6 +87,9 @@ static const struct {
     {healthy, "switchover", "next", "m2"},
     {m3_down, "switchover", "next", "m2"},
     {m3_down, "switchover&member=m3", "refusal", "m3 is down, not streaming"},
+    {m3_down, "switchover&member=m3", "target_connects", "false"},
+    {m3_reconnects, "switchover&member=m3", "target_connects", "true"},
+    {m3_reconnects, "switchover", "target_connects", "false"},
     {standbys_behind, "switchover&member=m2", "refusal", "m2 is 94 MB behind"},
     {standbys_down, "switchover", "refusal", "no standby can take over; m2 is down, not streaming; m3 is down"},
     {m3_replays, "switchover&member=m3", "refusal", "m3 still has to replay 500 MB"},
