@@ -160,6 +160,7 @@ status api_open(struct api **ret_api, uv_loop_t *loop, const struct config *conf
         api_close(api, NULL, NULL);
         return FAILED;
     }
+    measurements_load(&api->routes.measurements, config->data_directory, time_wall_ms());
     uv_timer_start(&api->second, on_second, 1000, 1000);
     *ret_api = api;
     return OK;
@@ -176,6 +177,7 @@ static void on_part_closed(void *user) {
 static void on_second_closed(uv_handle_t *handle) { on_part_closed(handle->data); }
 
 void api_close(struct api *api, void (*closed)(void *user), void *user) {
+    measurements_save(&api->routes.measurements, api->routes.config->data_directory);
     closer_set(&api->closer, closed, user);
     api->closer.parts_open = 3u + (api->local != NULL) + (api->routes.tcp != NULL);
     uv_close((uv_handle_t *)&api->second, on_second_closed);

@@ -1,5 +1,9 @@
 #include "api/measurements.h"
 
+#include <stdio.h>
+
+#include "base/str.h"
+
 #define UNKNOWN_LAG  UINT32_MAX
 #define UNKNOWN_DISK 255
 #define RATE_MIN_MS  500 /* a rate over less time says little */
@@ -97,6 +101,35 @@ void measurements_take(struct measurements *measurements, const struct view *vie
     take_rates(measurements, point, view, begins);
     for (unsigned i = 0; i < view->topology->members_count; i++)
         take_member(point, view, &view->topology->members[i]);
+}
+
+/* ---- across a restart ---- */
+
+#define POINTS_FILE "%s/last-hour.1"
+_Static_assert(sizeof(struct measurement) == 408, "another layout needs another name of the file");
+
+void measurements_save(const struct measurements *measurements, const char *directory) {
+    FILE *file = measurements->count > 1 ? fopen(STR_FORMAT(POINTS_FILE, directory), "wxe") : NULL;
+    if (file == NULL)
+        return;
+    for (unsigned i = 0; i < measurements->count; i++)
+        (void)fwrite(point_at(measurements, i), sizeof(struct measurement), 1, file);
+    (void)fclose(file);
+}
+
+void measurements_load(struct measurements *measurements, const char *directory, uint64_t wall_ms) {
+    const char *path = STR_FORMAT(POINTS_FILE, directory);
+    FILE *file = fopen(path, "re");
+    if (file == NULL)
+        return;
+    for (struct measurement point; fread(&point, sizeof point, 1, file) == 1;) {
+        bool is_recent = point.wall_ms <= wall_ms &&
+                         wall_ms - point.wall_ms < UINT64_C(1000) * MEASUREMENTS_MAX * MEASUREMENT_SECONDS;
+        if (is_recent && point.severity <= SEVERITY_CRITICAL)
+            *begin_point(measurements, point.wall_ms) = point;
+    }
+    (void)fclose(file);
+    (void)remove(path);
 }
 
 /* ---- telling ---- */

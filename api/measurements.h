@@ -36,5 +36,10 @@ struct measurements {
 /* Adds what the view says to the newest point, or begins the next one. To be called every second, and whenever the
  * topology has changed, so that no outage is missed. */
 void measurements_take(struct measurements *measurements, const struct view *view, enum severity severity);
+/* Leaves the points in `directory` for the next daemon. Only graphs need them, so this ignores errors, and does not
+ * wait for the disk. */
+void measurements_save(const struct measurements *measurements, const char *directory);
+/* Adds the saved points of the hour before `wall_ms`, and removes their file. */
+void measurements_load(struct measurements *measurements, const char *directory, uint64_t wall_ms);
 /* All points, or only the newest one, as columns: {"interval_s": 10, "times": [...], "members": {"m1": {...}}, ...}. */
 json_t *measurements_json(const struct measurements *measurements, const struct view *view, bool newest_only);

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include <cmocka.h>
+#include <stdio.h>
 
 #include "api/measurements.h"
 
@@ -108,6 +109,20 @@ static void test_a_clock_set_back(void **state) {
     assert_int_equal(newest()->wall_ms, view.wall_ms);
 }
 
+static void test_the_last_hour_outlasts_a_restart(void **state) {
+    static const struct measurements before = {
+        .first = 1, .count = 2, .points = {[1] = {.wall_ms = 1000}, {.wall_ms = 900000, .transactions_per_s = 7}}};
+    static struct measurements after;
+    char directory[] = "/tmp/ttorch-measurements-XXXXXX";
+    (void)state;
+    assert_non_null(mkdtemp(directory));
+    measurements_save(&before, directory);
+    measurements_load(&after, directory, 4000000);
+    assert_int_equal(remove(directory), 0);
+    assert_int_equal(after.count, 1);
+    assert_int_equal(after.points[0].transactions_per_s, 7);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup(test_rates_are_per_second, begin),
@@ -115,6 +130,7 @@ int main(void) {
         cmocka_unit_test_setup(test_the_worst_is_kept, begin),
         cmocka_unit_test_setup(test_an_hour_is_kept, begin),
         cmocka_unit_test_setup(test_a_clock_set_back, begin),
+        cmocka_unit_test(test_the_last_hour_outlasts_a_restart),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
