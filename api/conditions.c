@@ -274,8 +274,8 @@ static void find_no_takeover(struct conditions *found, const struct view *view, 
     struct cure cure = {.remedy = "ttorch member add NAME"};
     const Member *primary = view_open_primary(view);
     bool is_known = false, has_sites = topology_has_sites(view->topology);
-    bool is_alone = has_sites ? site_count_full_members(view->topology, site_name(primary->site)) == 1
-                              : view->topology->members_count == 1;
+    bool is_too_small =
+        site_count_full_members(view->topology, site_name(primary->site)) < 3; /* by the user's choice */
     if (has_sites)
         str_append(cure.remedy, sizeof cure.remedy, " --site %s", site_name(primary->site));
     for (unsigned i = 0; i < view->topology->members_count && !is_known; i++) {
@@ -285,7 +285,7 @@ static void find_no_takeover(struct conditions *found, const struct view *view, 
     }
     find(found, NO_TAKEOVER, "", cure.remedy, "if %s fails, no member takes over: %.140s", primary->name,
          is_known ? cure.why : takeover->why)
-        ->is_quiet = is_alone || is_expected(view);
+        ->is_quiet = is_too_small || is_expected(view);
 }
 
 static void find_missing_successor(struct conditions *found, const struct view *view, const struct config *config) {

@@ -100,6 +100,7 @@ void view_fill(void *user, struct view *ret_view) {
     ret_view->wall_ms = time_wall_ms();
     ret_view->version = ttorch_version;
     ret_view->libraries = libraries_text();
+    ret_view->start_index = core->synced_index;
     ret_view->fresh_until = lease_fresh_until(core, consensus.quorum_heard_at);
     ret_view->fresh = now < ret_view->fresh_until;
     ret_view->lease_ended = !ret_view->fresh && now < lease_contact_until(core, consensus.quorum_heard_at);

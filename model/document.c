@@ -53,8 +53,8 @@ static char *newest_change(struct document *document) {
     return at;
 }
 
-/* A change that is larger than all room there is can be seen, and not undone: "!" replaces its lines. The
- * sign "=" begins the next change. */
+/* Appends a line to the history; the sign "=" begins a change. If one change is larger than the whole history, "!"
+ * replaces its lines, so that it is listed but cannot be undone. */
 static void note(struct document *document, char sign, const char *line, size_t length) {
     while (strlen(document->changes) + length + 8 > sizeof document->changes)
         if (!forget_change(document, newest_change(document))) {

@@ -69,6 +69,7 @@ struct view {
     const char *libraries;           /* that it runs with: "libraft 0.22.1, libuv 1.44.2" */
     const char *leader;              /* name of the Raft leader; "" if it is unknown */
     uint64_t term;                   /* of Raft */
+    uint64_t start_index;            /* of the decision that has recorded the start of this daemon; 0 = none yet */
     bool fresh;                      /* this member has heard a majority so lately that no other primary can be open */
     bool lease_ended;                /* this member hears a majority, but is a primary without a lease */
     bool voter;                      /* this member has a vote in Raft's newest configuration */

@@ -69,6 +69,7 @@ static void absorb_started(struct core *core, struct actions *actions, const Com
             core_log(actions, false, "caught up with the cluster's decisions, up to index %llu",
                      (unsigned long long)core->topology.index);
         core->synced = true;
+        core->synced_index = core->topology.index;
         core->config.was_released = false; /* from now on the topology says so */
         return;
     }

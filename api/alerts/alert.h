@@ -9,7 +9,7 @@ const char *severity_name(enum severity severity);
 
 #define ALERTS_MAX 64
 
-/* The part that an alert can have in an incident: see api/alerts/grouping.h. */
+/* The part that an alert can have in an incident: see api/alerts/grouping.h. The values are stored. */
 enum alert_role {
     ROLE_PROBLEM,  /* it says nothing about whether members are up */
     ROLE_SILENCE,  /* a member or a site does not answer */

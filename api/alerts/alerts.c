@@ -59,7 +59,7 @@ static void follow_new_failovers(struct alerts *alerts, const struct view *view,
         failover_describe(failover, alert.text);
         if (failover->lost_bytes > 0 || failover->loss_unknown) /* a pager must have the time to wake somebody */
             alert.hold_ms = period_ms(PERIOD_ALERT_MAINTENANCE);
-        if (alerts->has_caught_up || failover->wall_ms >= alerts->began_wall_ms)
+        if (view->start_index != 0 && failover->index > view->start_index)
             follow(alerts, &alert, period_ms(PERIOD_ALERT_START), now_ms);
     }
 }
@@ -108,12 +108,12 @@ static void update_state(const struct alerts *alerts, struct tracked_alert *trac
     bool is_new_failover = tracked->alert.role == ROLE_FAILOVER && !tracked->started;
     if (is_new_failover)
         complete_failover(&tracked->alert, found);
+    sharing_learn(alerts, tracked, view, now_ms);
     if (is_new_failover || awaits_delivery(alerts, tracked, view) ||
         (tracked->started && !tracked->over && is_out_of_sight(view, &tracked->alert)))
         tracked->seen_ms = now_ms;
     if (tracked->seen_ms != now_ms)
         note_maintenance(view, &tracked->alert);
-    sharing_learn(alerts, tracked, view, now_ms);
     tracked->over |= tracked->started && now_ms - tracked->seen_ms >= ALERT_END_MS;
 }
 
@@ -125,7 +125,8 @@ static void update_due_messages(const struct alerts *alerts, struct tracked_aler
     bool is_of_own_absence = tracked->alert.role == ROLE_EFFECT &&
                              now_ms < alerts->returned_ms + period_ms(PERIOD_ALERT_REBOOT) &&
                              sharing_knows_less(alerts, view);
-    tracked->is_held = tracked->over && (now_ms < tracked->seen_ms + tracked->alert.hold_ms ||
+    bool may_show_again = tracked->is_inherited && now_ms < alerts->returned_ms + period_ms(PERIOD_ALERT_HEALING);
+    tracked->is_held = tracked->over && (may_show_again || now_ms < tracked->seen_ms + tracked->alert.hold_ms ||
                                          grouping_is_held(alerts, tracked, now_ms));
     bool is_stale =
         alerts->teller != view->self && now_ms > tracked->seen_ms + ALERT_END_MS + period_ms(PERIOD_ALERT_HEALING);
@@ -165,12 +166,9 @@ void alerts_look(struct alerts *alerts, const struct view *view, const struct co
     if (view->side.is_independent)
         return;
     alerts->teller = sharing_find_teller(view);
-    if (alerts->began_wall_ms == 0)
-        alerts->began_wall_ms = view->wall_ms;
     follow_new_failovers(alerts, view, now_ms);
-    if (!alerts->has_caught_up || !view->fresh)
+    if (alerts->returned_ms == 0 || !view->fresh)
         alerts->returned_ms = now_ms;
-    alerts->has_caught_up |= view->fresh;
     for (unsigned i = 0; i < found->count; i++)
         follow(alerts, &found->list[i], delays_choose_ms(view, &found->list[i]), now_ms);
     for (unsigned i = 0; i < alerts->tracked_count; i++)
@@ -181,15 +179,15 @@ void alerts_look(struct alerts *alerts, const struct view *view, const struct co
     forget_those_that_are_over(alerts, now_ms);
 }
 
-bool alerts_inherit(struct alerts *alerts, const struct view *view, const struct alert *alert, bool may_end) {
-    const struct tracked_alert *tracked = find_tracked(alerts, alert);
-    if (tracked != NULL)
-        return tracked->told[ALERT_BY_WEBHOOK].as != SEVERITY_OK;
-    if (!may_end || sharing_has_holder(view, alert) || alerts->tracked_count == ALERTS_MAX)
-        return false;
-    alerts->tracked[alerts->tracked_count++] = (struct tracked_alert){
-        .alert = *alert, .started = true, .over = true, .told[ALERT_BY_WEBHOOK].as = alert->severity};
-    return true;
+void alerts_inherit(struct alerts *alerts, const struct alert *alert, const struct alert_told told[static ALERT_WAYS],
+                    uint64_t now_ms) {
+    struct tracked_alert *tracked = place_of(alerts, alert, now_ms);
+    if (tracked == NULL)
+        return;
+    tracked->alert = *alert;
+    tracked->seen_ms = now_ms - 1; /* this daemon has not seen the condition yet */
+    tracked->started = tracked->is_inherited = true;
+    memcpy(tracked->told, told, sizeof tracked->told);
 }
 
 /* ---- messages ---- */

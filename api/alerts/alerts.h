@@ -6,9 +6,9 @@
 /* Looks at the cluster; to be called every second. `now_ms` is of a clock that is never set. */
 void alerts_look(struct alerts *alerts, const struct view *view, const struct conditions *found, uint64_t now_ms);
 
-/* The webhook was told of this alert before this daemon started. With `may_end`, its end becomes due unless its
- * condition is there, or another member follows it. True: `alerts` has it now, and will tell its end. */
-bool alerts_inherit(struct alerts *alerts, const struct view *view, const struct alert *alert, bool may_end);
+/* Continues an alert that was open when the previous daemon ended. Its condition gets some time to show again. */
+void alerts_inherit(struct alerts *alerts, const struct alert *alert, const struct alert_told told[static ALERT_WAYS],
+                    uint64_t now_ms);
 
 /* Whether this member has anything to tell this way, be it under way or not. */
 bool alerts_have_news(const struct alerts *alerts, const struct view *view, enum alert_way way);

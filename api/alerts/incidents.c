@@ -6,40 +6,130 @@
 
 #include "base/file.h"
 #include "base/str.h"
-
-#define TEXT_SIZE (2 * ALERTS_MAX * (sizeof((struct alert *)0)->kind + NAME_MAX_LENGTH + sizeof " 4294967295") + 1)
+#include "publish/json.h"
 
 struct incidents {
     uv_loop_t *loop;
-    struct alert earlier[ALERTS_MAX]; /* open before this daemon started, and not tracked yet */
-    unsigned earlier_count;
-    uint64_t fresh_since_ms; /* 0 = this member hears no majority */
+    json_t *written; /* what the file has, without the texts; NULL before the first step */
     uv_work_t work;
     bool is_writing, is_closed;
     /* While `is_writing`, only the other thread uses these: */
     char path[PATH_MAX_LENGTH + sizeof "/" INCIDENTS_FILE];
-    char text[TEXT_SIZE];
+    char *text;
     bool has_failed;
 };
 
-static void add_line(char text[static TEXT_SIZE], const struct alert *alert) {
-    str_append(text, TEXT_SIZE, "%s/%s%s\n", alert->kind, alert->member,
-               alert->epoch != 0 ? STR_FORMAT(" %u", alert->epoch) : "");
-}
+/* ---- reading ---- */
 
-static void read_line(struct incidents *incidents, const char *line) {
+static void read_former_line(struct alerts *alerts, const char *line, uint64_t now_ms) {
+    static const struct alert_told told[ALERT_WAYS] = {[ALERT_BY_WEBHOOK].as = SEVERITY_WARNING};
     struct alert alert = {.severity = SEVERITY_WARNING};
-    size_t length = strcspn(line, "/\n");
-    if (line[length] != '/' || incidents->earlier_count == ALERTS_MAX)
+    size_t length = strspn(line, "abcdefghijklmnopqrstuvwxyz_");
+    if (line[length] != '/')
         return;
     const char *member = line + length + 1;
     snprintf(alert.kind, sizeof alert.kind, "%.*s", (int)length, line);
-    length = strcspn(member, " \n");
-    snprintf(alert.member, sizeof alert.member, "%.*s", (int)length, member);
-    alert.epoch = member[length] == ' ' ? (uint32_t)strtoul(member + length, NULL, 10) : 0;
+    snprintf(alert.member, sizeof alert.member, "%.*s", (int)strcspn(member, "\n"), member);
     snprintf(alert.text, sizeof alert.text, "the alert %s from before ttorchd's start", alert.kind);
-    incidents->earlier[incidents->earlier_count++] = alert;
-    add_line(incidents->text, &alert);
+    alerts_inherit(alerts, &alert, told, now_ms);
+}
+
+static uint32_t read_number(const json_t *object, const char *key, uint32_t most) {
+    json_int_t value = json_integer_value(json_object_get(object, key));
+    return value >= 0 && value <= most ? (uint32_t)value : 0;
+}
+
+static void read_told(const json_t *object, struct alert_told *ret_told) {
+    ret_told->as = (enum severity)read_number(object, "as", SEVERITY_CRITICAL);
+    ret_told->owed = json_is_true(json_object_get(object, "owed"));
+    for (unsigned place = 0; place < MEMBERS_MAX; place++)
+        ret_told->holders[place] = read_number(json_object_get(object, "holders"), STR_FORMAT("%u", place), UINT32_MAX);
+}
+
+static void read_row(struct alerts *alerts, json_t *row, uint64_t now_ms) {
+    struct alert_told told[ALERT_WAYS] = {0};
+    struct alert alert = {.severity = (enum severity)read_number(row, "severity", SEVERITY_CRITICAL),
+                          .role = (enum alert_role)read_number(row, "role", ROLE_FAILOVER),
+                          .hold_ms = read_number(row, "hold_ms", UINT32_MAX),
+                          .epoch = read_number(row, "epoch", UINT32_MAX)};
+    const char *kind, *member, *text, *remedy;
+    if (json_unpack(row, "{s:s, s:s, s:s, s:s}", "kind", &kind, "member", &member, "text", &text, "remedy", &remedy) !=
+        0)
+        return;
+    snprintf(alert.kind, sizeof alert.kind, "%s", kind);
+    snprintf(alert.member, sizeof alert.member, "%s", member);
+    snprintf(alert.text, sizeof alert.text, "%s", text);
+    snprintf(alert.remedy, sizeof alert.remedy, "%s", remedy);
+    for (unsigned way = 0; way < ALERT_WAYS; way++)
+        read_told(json_array_get(json_object_get(row, "told"), way), &told[way]);
+    alerts_inherit(alerts, &alert, told, now_ms);
+}
+
+static void read_alerts(struct alerts *alerts, const char *text, uint64_t now_ms) {
+    json_auto_t *rows = json_loads(text, 0, NULL);
+    for (size_t i = 0; i < json_array_size(rows); i++)
+        read_row(alerts, json_array_get(rows, i), now_ms);
+    for (const char *line = text; rows == NULL && *line != '\0'; line = str_next_line(line))
+        read_former_line(alerts, line, now_ms);
+}
+
+/* ---- writing ---- */
+
+/* With the holders, the next daemon sees whether another member has sent the end meanwhile. */
+static json_t *describe_told(const struct alert_told *told) {
+    json_t *holders = json_object();
+    for (unsigned place = 0; place < MEMBERS_MAX; place++)
+        if (told->holders[place] != 0)
+            json_object_set_new(holders, STR_FORMAT("%u", place), json_integer(told->holders[place]));
+    return json_pack("{s:i, s:b, s:o}", "as", (int)told->as, "owed", told->owed && told->sending, "holders", holders);
+}
+
+static bool is_open(const struct alert_told *told) { return told->as != SEVERITY_OK || told->sending; }
+
+static json_t *describe_open(const struct alerts *alerts, bool with_texts) {
+    json_t *rows = json_array();
+    for (unsigned i = 0; i < alerts->tracked_count; i++) {
+        const struct alert *alert = &alerts->tracked[i].alert;
+        const struct alert_told *told = alerts->tracked[i].told;
+        if (!is_open(&told[ALERT_BY_COMMAND]) && !is_open(&told[ALERT_BY_WEBHOOK]))
+            continue;
+        json_array_append_new(
+            rows,
+            json_pack("{s:o, s:o, s:I, s:i, s:i, s:I, s:o, s:o, s:[o, o]}", "kind", json_text(alert->kind), "member",
+                      json_text(alert->member), "epoch", (json_int_t)alert->epoch, "severity", (int)alert->severity,
+                      "role", (int)alert->role, "hold_ms", (json_int_t)alert->hold_ms, "text",
+                      json_text(with_texts ? alert->text : ""), "remedy", json_text(with_texts ? alert->remedy : ""),
+                      "told", describe_told(&told[ALERT_BY_COMMAND]), describe_told(&told[ALERT_BY_WEBHOOK])));
+    }
+    return rows;
+}
+
+/* A full disk is reported elsewhere. The next step tries again. */
+static void write_file(uv_work_t *work) {
+    struct incidents *incidents = work->data;
+    struct error unused;
+    incidents->has_failed =
+        incidents->text == NULL || file_write(incidents->path, 0600, incidents->text, &unused) != OK;
+}
+
+static void on_written(uv_work_t *work, int result) {
+    struct incidents *incidents = work->data;
+    (void)result;
+    incidents->is_writing = false;
+    if (incidents->is_closed)
+        incidents_close(incidents);
+}
+
+/* A text can change every second, so that alone causes no write. */
+static void store(struct incidents *incidents, const struct alerts *alerts) {
+    json_auto_t *open = describe_open(alerts, false);
+    if (open == NULL || incidents->is_writing || (!incidents->has_failed && json_equal(open, incidents->written)))
+        return;
+    json_decref(incidents->written);
+    incidents->written = json_incref(open);
+    free(incidents->text);
+    incidents->text = json_print(describe_open(alerts, true));
+    incidents->is_writing = uv_queue_work(incidents->loop, &incidents->work, write_file, on_written) == 0;
 }
 
 struct incidents *incidents_open(uv_loop_t *loop, const char *directory) {
@@ -49,58 +139,25 @@ struct incidents *incidents_open(uv_loop_t *loop, const char *directory) {
     incidents->loop = loop;
     incidents->work.data = incidents;
     snprintf(incidents->path, sizeof incidents->path, "%s/" INCIDENTS_FILE, directory);
-    char *text = file_read(incidents->path);
-    for (const char *line = text; line != NULL && *line != '\0'; line = str_next_line(line))
-        read_line(incidents, line);
-    free(text);
+    incidents->text = file_read(incidents->path);
     return incidents;
 }
 
-/* A full disk is reported elsewhere. The next step tries again. */
-static void write_file(uv_work_t *work) {
-    struct incidents *incidents = work->data;
-    struct error unused;
-    incidents->has_failed = file_write(incidents->path, 0600, incidents->text, &unused) != OK;
-}
-
-static void on_written(uv_work_t *work, int result) {
-    struct incidents *incidents = work->data;
-    (void)result;
-    incidents->is_writing = false;
-    if (incidents->is_closed)
-        free(incidents);
-}
-
-static void store(struct incidents *incidents, const struct alerts *alerts) {
-    char text[TEXT_SIZE] = "";
-    for (unsigned i = 0; i < incidents->earlier_count; i++)
-        add_line(text, &incidents->earlier[i]);
-    for (unsigned i = 0; i < alerts->tracked_count; i++) {
-        const struct alert_told *told = &alerts->tracked[i].told[ALERT_BY_WEBHOOK];
-        if (told->as != SEVERITY_OK || told->sending)
-            add_line(text, &alerts->tracked[i].alert);
+void incidents_step(struct incidents *incidents, struct alerts *alerts, uint64_t now_ms) {
+    if (incidents->written == NULL) {
+        read_alerts(alerts, incidents->text != NULL ? incidents->text : "", now_ms);
+        incidents->written = json_array();
     }
-    if (incidents->is_writing || (!incidents->has_failed && strcmp(text, incidents->text) == 0))
-        return;
-    memcpy(incidents->text, text, sizeof text);
-    incidents->is_writing = uv_queue_work(incidents->loop, &incidents->work, write_file, on_written) == 0;
-}
-
-void incidents_step(struct incidents *incidents, struct alerts *alerts, const struct view *view, uint64_t now_ms) {
-    if (!view->fresh || incidents->fresh_since_ms == 0)
-        incidents->fresh_since_ms = view->fresh ? now_ms : 0;
-    bool may_end = view->fresh && now_ms - incidents->fresh_since_ms >= INCIDENTS_WAIT_MS;
-    unsigned kept = 0;
-    for (unsigned i = 0; i < incidents->earlier_count; i++)
-        if (!alerts_inherit(alerts, view, &incidents->earlier[i], may_end))
-            incidents->earlier[kept++] = incidents->earlier[i];
-    incidents->earlier_count = kept;
     store(incidents, alerts);
 }
 
 void incidents_close(struct incidents *incidents) {
-    if (incidents != NULL && incidents->is_writing)
-        incidents->is_closed = true;
-    else
-        free(incidents);
+    if (incidents == NULL)
+        return;
+    incidents->is_closed = true;
+    if (incidents->is_writing)
+        return;
+    json_decref(incidents->written);
+    free(incidents->text);
+    free(incidents);
 }

@@ -134,8 +134,8 @@ void notify_step(struct notify *notify, struct alerts *alerts, const struct view
         alerts->fails[way] = keeps_failing(&notify->ways[way], uv_now(notify->loop));
         step(notify, way, alerts, view);
     }
-    if (is_used(notify, ALERT_BY_WEBHOOK) && format_of(notify, ALERT_BY_WEBHOOK) == CONFIG_ALERTS_PAGERDUTY)
-        incidents_step(notify->incidents, alerts, view, view->now / NSEC_PER_MSEC);
+    if (!view->side.is_independent) /* the file of a copy has the original's alerts */
+        incidents_step(notify->incidents, alerts, view->now / NSEC_PER_MSEC);
 }
 
 status notify_test(struct notify *notify, const struct view *view, struct error *error) {

@@ -77,14 +77,6 @@ bool sharing_is_deputy(const struct view *view, uint32_t sender, enum alert_way 
     return false;
 }
 
-bool sharing_has_holder(const struct view *view, const struct alert *alert) {
-    for (unsigned i = 0; i < view->topology->members_count; i++)
-        if (can_hold(view, &view->topology->members[i]) &&
-            told_by(view, view->topology->members[i].id, key_of(alert)) != 0)
-            return true;
-    return false;
-}
-
 bool sharing_knows_less(const struct alerts *alerts, const struct view *view) {
     unsigned own = list_held(alerts, (uint32_t[ALERT_TOLD_MAX]){0});
     for (unsigned i = 0; i < view->topology->members_count; i++) {
@@ -120,12 +112,13 @@ static void learn_from(struct tracked_alert *tracked, enum alert_way way, const 
     uint32_t *holder = &told->holders[member_place(member)], start = view_observation(view, member)->start_count + 1;
     enum severity theirs = told_by(view, member, key_of(&tracked->alert)) >> 2 * way & 3;
     bool was_holder = *holder == start;
+    bool has_ended = tracked->over && told->as == SEVERITY_OK && !told->owed;
     *holder = theirs != SEVERITY_OK ? start : 0;
     if (theirs == SEVERITY_OK && was_holder && told->as != SEVERITY_OK) {
         told->as = SEVERITY_OK;
         told->owed = false;
         tracked->over |= tracked->seen_ms != now_ms || tracked->alert.role == ROLE_FAILOVER;
-    } else if (theirs > told->as && (!was_holder || told->as != SEVERITY_OK)) {
+    } else if (theirs > told->as && !has_ended && (!was_holder || told->as != SEVERITY_OK)) {
         told->as = theirs;
         told->owed = false;
         tracked->started = true;

@@ -17,7 +17,6 @@ bool sharing_is_deputy(const struct view *view, uint32_t sender, enum alert_way 
 /* Takes over what the other members have sent. */
 void sharing_learn(const struct alerts *alerts, struct tracked_alert *tracked, const struct view *view,
                    uint64_t now_ms);
-bool sharing_has_holder(const struct view *view, const struct alert *alert);
 /* Whether another member holds more alerts than this one. */
 bool sharing_knows_less(const struct alerts *alerts, const struct view *view);
 /* Fills the list for this member's observation, and returns its length. */

@@ -26,6 +26,7 @@ struct tracked_alert {
     uint64_t due_ms;            /* when it starts */
     bool started;               /* it has lasted long enough */
     bool over;                  /* and it has been over for long enough */
+    bool is_inherited;          /* it started before this daemon */
     bool is_held;               /* its end waits for the rest of its incident */
     struct alert_told told[ALERT_WAYS];
 };
@@ -37,8 +38,6 @@ struct alerts {
     bool fails[ALERT_WAYS];         /* its present message has failed for some seconds */
     unsigned most_news[ALERT_WAYS]; /* that one message can have, each a start or an end; 0 = no limit */
     uint32_t teller;                /* id of the member that sends the starts; 0 = none */
-    uint64_t began_wall_ms;         /* of the first look */
-    bool has_caught_up;             /* this member has heard a majority since then */
-    uint64_t returned_ms;           /* since when it hears one without a break */
+    uint64_t returned_ms;           /* since when this member hears a majority without a break */
     uint32_t failover_epoch;        /* of the newest failover that was looked at */
 };

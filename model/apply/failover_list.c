@@ -40,17 +40,14 @@ void failover_list_assign(const struct applying *applying) {
 }
 
 /* The steps come from one monotonic clock. They are missing if the coordinator has changed meanwhile. */
-static uint64_t measure_since_seal_ms(const Failover *pending, const Command *command) {
-    const Open *open = &command->body.open;
-    if (open->steps_count > 0)
-        return open->steps[open->steps_count - 1].after_ms;
-    return command->wall_ms > pending->wall_ms ? command->wall_ms - pending->wall_ms : 0;
+static uint64_t measure_since_seal_ms(const Open *open) {
+    return open->steps_count > 0 ? open->steps[open->steps_count - 1].after_ms : DURATION_UNKNOWN;
 }
 
 void failover_list_open(const Topology *topology, const struct applying *applying) {
     History *history = applying->history;
     Failover *pending = &history->pending_failover;
-    uint64_t duration_ms = pending->duration_ms + measure_since_seal_ms(pending, applying->command);
+    uint64_t duration_ms = pending->duration_ms + measure_since_seal_ms(&applying->command->body.open);
     pending->duration_ms = duration_ms < DURATION_UNKNOWN ? (uint32_t)duration_ms : DURATION_UNKNOWN;
     pending->index = applying->index;
     pending->wall_ms = applying->command->wall_ms;

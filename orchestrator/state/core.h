@@ -479,6 +479,7 @@ struct core {
     uint32_t self;                           /* our member id; 0 = the cluster does not know us yet */
     bool removed;                            /* and will not: it goes on without this member */
     char later_history[NAME_MAX_LENGTH + 1]; /* see struct event; "" = there is none */
+    uint64_t synced_index;                   /* of the topology when `synced` was set */
     bool synced;                             /* we have applied all that was committed when this daemon started */
     bool leader;                             /* we are the coordinator */
     uint64_t term;                           /* of Raft */

@@ -71,3 +71,14 @@ def test_a_lost_host_sends_two_and_stays_in_the_history(cluster):
     for priority in range(101, 165):
         standby.ttorch("member", "set", lost.name, "--priority", str(priority))
     assert f"a failover from {lost} to {standby}" in lost.ttorch("history")
+
+
+def test_an_outage_is_solved_after_recover(cluster):
+    (survivor,) = cluster.standbys()
+    for member in cluster.members:
+        if member is not survivor:
+            member.kill_everything()
+    assert kinds(wait_messages(cluster, 1)["started"]) == {"no_majority"}
+    cluster.wait(lambda: survivor.ttorch("recover", "--yes", check=False).returncode == 0, 120, "recover is accepted")
+    cluster.wait(lambda: any("no_majority" in kinds(message["ended"]) for message in messages(cluster)), 120, "the outage is solved")
+    assert sum("failover" in kinds(message["started"]) for message in messages(cluster)) == 1, messages(cluster)

@@ -16,6 +16,7 @@
 #include "api/disk_trend.h"
 #include "api/failovers.h"
 #include "api/reports.h"
+#include "base/file.h"
 #include "base/platform/platform.h"
 #include "base/str.h"
 #include "tests/unit/twice.h"
@@ -495,7 +496,7 @@ static void daemon_runs(const char *directory, unsigned seconds) {
             snprintf(told + strlen(told), 100, "%c%.23s/%.9s ", sent->ended ? '-' : '+', sent->alert->kind,
                      sent->alert->member);
         alerts_delivered(&alerts, ALERT_BY_WEBHOOK, true);
-        incidents_step(incidents, &alerts, &view, clock_ms);
+        incidents_step(incidents, &alerts, clock_ms);
         uv_run(&loop, UV_RUN_DEFAULT);
     }
     incidents_close(incidents);
@@ -510,7 +511,7 @@ static void test_an_incident_is_resolved_after_a_restart(void **state) {
     daemon_runs(directory, 10);
     assert_string_equal(news(), "+locale/m2 ");
     daemon_runs(directory, 60); /* the cause lasts */
-    assert_string_equal(news(), "+locale/m2 ");
+    assert_string_equal(news(), "");
     seen[1].problems_count = 0;
     daemon_runs(directory, 10); /* too short to know that it has ended */
     assert_string_equal(news(), "");
@@ -519,6 +520,10 @@ static void test_an_incident_is_resolved_after_a_restart(void **state) {
     assert_string_equal(news(), "-locale/m2 ");
     daemon_runs(directory, 60);
     assert_string_equal(news(), "");
+    struct error error; /* the next file is that of 0.4.0 */
+    assert_int_equal(file_write(STR_FORMAT("%s/" INCIDENTS_FILE, directory), 0600, "disk/m2\ndegraded/\n", &error), OK);
+    daemon_runs(directory, 60);
+    assert_string_equal(news(), "-disk/m2 -degraded/ ");
     assert_int_equal(remove(STR_FORMAT("%s/" INCIDENTS_FILE, directory)), 0);
     assert_int_equal(remove(directory), 0);
 }

@@ -6,12 +6,16 @@
 #include <string.h>
 
 #include <cmocka.h>
+#include <stdlib.h>
 
 #include "api/alerts/alerts.h"
+#include "api/alerts/incidents.h"
 #include "api/alerts/sharing.h"
 #include "api/failover_record.h"
 #include "base/str.h"
 #include "model/apply/failover_list.h"
+
+#define DIRECTORY_PATTERN "/tmp/ttorch-messages-XXXXXX"
 
 enum { M1, M2, M3, HOSTS };
 
@@ -20,6 +24,9 @@ static History history;
 static Observation seen[MEMBERS_MAX];
 static struct config config;
 static struct alerts alerts[HOSTS];
+static struct incidents *incidents[HOSTS];
+static char directories[HOSTS][sizeof DIRECTORY_PATTERN];
+static uint64_t start_indexes[HOSTS];
 static bool is_off[HOSTS];
 static unsigned leader, most_news;
 static uint64_t clock_ms;
@@ -48,6 +55,9 @@ static void boot(unsigned host) {
     is_off[host] = seen[host].leaving = false;
     seen[host].alerts_told_count = 0;
     seen[host].start_count++;
+    start_indexes[host] = ++topology.index;
+    incidents_close(incidents[host]);
+    incidents[host] = incidents_open(uv_default_loop(), directories[host]);
 }
 
 static void look(unsigned host) {
@@ -58,7 +68,7 @@ static void look(unsigned host) {
                          .history = &history,
                          .seen = seen,
                          .facts = &facts,
-                         .wall_ms = clock_ms,
+                         .start_index = start_indexes[host],
                          .fresh = is_off[M1] + is_off[M2] + is_off[M3] < 2,
                          .name = topology.members[host].name,
                          .self = host + 1,
@@ -74,6 +84,8 @@ static void look(unsigned host) {
         str_append(messages, sizeof messages, "%s%c%s/%s %s", i == 0 ? "[ " : "", news[i].ended ? '-' : '+',
                    news[i].alert->kind, news[i].alert->member, i == count - 1 ? "]" : "");
     alerts_delivered(&alerts[host], ALERT_BY_WEBHOOK, arrives);
+    incidents_step(incidents[host], &alerts[host], clock_ms);
+    uv_run(uv_default_loop(), UV_RUN_DEFAULT);
     seen[host].alerts_told_count = (pb_size_t)sharing_list_told(&alerts[host], seen[host].alerts_told);
 }
 
@@ -89,14 +101,24 @@ static const char *pass(unsigned seconds) {
     return messages;
 }
 
-static int begin(void **state) {
+static int remove_directories(void **state) {
     (void)state;
+    for (unsigned host = 0; host < HOSTS && directories[host][0] != '\0'; host++) {
+        (void)remove(STR_FORMAT("%s/" INCIDENTS_FILE, directories[host]));
+        assert_int_equal(remove(directories[host]), 0);
+    }
+    return 0;
+}
+
+static int begin(void **state) {
+    remove_directories(state);
     topology =
         (Topology){.cluster_id = 1, .open = true, .members_count = HOSTS, .rules_count = 1, .settings.lease_ms = 2000};
     memset(&history, 0, sizeof history);
     for (unsigned i = 0; i < HOSTS; i++) {
         topology.members[i] = (Member){.id = i + 1, .name = {'m', (char)('1' + i)}, .raft_id = i + 1, .priority = 100};
         seen[i] = (Observation){.member = i + 1, .data = DATA_COMPLETE, .data_id = 1};
+        assert_non_null(mkdtemp(memcpy(directories[i], DIRECTORY_PATTERN, sizeof DIRECTORY_PATTERN)));
         boot(i);
     }
     leader = M2;
@@ -107,7 +129,7 @@ static int begin(void **state) {
 
 static void fail_over(unsigned to, Seal seal, Assign assign) {
     static Command command;
-    const struct applying applying = {.history = &history, .command = &command};
+    const struct applying applying = {.history = &history, .command = &command, .index = ++topology.index};
     command = (Command){.wall_ms = clock_ms, .reason = "the cause", .which_body = Command_seal_tag};
     failover_list_begin(&topology, &applying, &seal);
     command.body.assign = assign;
@@ -310,6 +332,48 @@ static void test_a_failover_outlasts_an_outage_of_the_receiver(void **state) {
     assert_string_equal(pass(100), "[ +failover/m1 ][ -failover/m1 ]");
 }
 
+static void test_an_incident_outlasts_restarts(void **state) {
+    for (unsigned apart_s = 0; apart_s <= 60; apart_s += 20) {
+        begin(state);
+        is_off[M1] = true;
+        fail_safely(M3, CAUSE_HOST);
+        assert_string_equal(pass(60), "[ +failover/m1 +unreachable/m1 ]");
+        boot(M2);
+        assert_string_equal(pass(apart_s), "");
+        boot(M3);
+        assert_string_equal(pass(60), "");
+        boot(M1);
+        assert_string_equal(pass(60), "[ -unreachable/m1 -failover/m1 ]");
+    }
+}
+
+static void test_the_only_survivor_sends_the_end_after_its_restart(void **state) {
+    (void)state;
+    is_off[M1] = is_off[M2] = true;
+    assert_string_equal(pass(60), "[ +no_majority/ ]");
+    for (unsigned host = 0; host < HOSTS; host++)
+        boot(host);
+    assert_string_equal(pass(60), "[ -no_majority/ ]");
+}
+
+static void test_a_returning_host_does_not_repeat_an_end(void **state) {
+    (void)state;
+    set_problem(M1, "locale");
+    assert_string_equal(pass(40), "[ +locale/m1 ]");
+    is_off[M3] = seen[M3].leaving = true;
+    set_problem(M1, "");
+    assert_string_equal(pass(40), "[ -locale/m1 ]");
+    boot(leader = M3);
+    assert_string_equal(pass(100), "");
+}
+
+static void test_a_pair_has_no_permanent_alert(void **state) {
+    (void)state;
+    topology.members_count = topology.rules[0].voters_count = 2;
+    is_off[M3] = true;
+    assert_string_equal(pass(100), "");
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup(test_a_failover_says_only_what_was_proved, begin),
@@ -326,6 +390,10 @@ int main(void) {
         cmocka_unit_test_setup(test_a_failover_with_a_loss_stays_open, begin),
         cmocka_unit_test_setup(test_in_a_pause_only_a_silent_primary_is_reported, begin),
         cmocka_unit_test_setup(test_a_failover_outlasts_an_outage_of_the_receiver, begin),
+        cmocka_unit_test_setup(test_an_incident_outlasts_restarts, begin),
+        cmocka_unit_test_setup(test_the_only_survivor_sends_the_end_after_its_restart, begin),
+        cmocka_unit_test_setup(test_a_returning_host_does_not_repeat_an_end, begin),
+        cmocka_unit_test_setup(test_a_pair_has_no_permanent_alert, begin),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, NULL, remove_directories);
 }
