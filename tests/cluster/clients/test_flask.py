@@ -1,4 +1,5 @@
 """The Flask example as its README starts it: it writes through failover and switchover, and its users read their writes."""
+import contextlib
 import http.client
 import http.cookiejar
 import json
@@ -18,8 +19,17 @@ import pytest
 from cluster import SOURCE, Cluster, free_ports
 from routers import Router
 
+QUICK_START = (SOURCE / "README.md").read_text(encoding="utf-8")
 EXAMPLE = SOURCE / "docs/examples/flask"
 SETUP, USE = re.findall(r"^```sh\n(.*?)^```$", (EXAMPLE / "README.md").read_text(encoding="utf-8"), re.MULTILINE | re.DOTALL)
+HBA = ["host postgres postgres 127.0.0.1/32 trust", "host all all 127.0.0.1/32 scram-sha-256"]  # the first line is for the fixtures
+
+
+def query_app(member, sql, *values):
+    """Returns one value from the application's database."""
+    with contextlib.closing(member.connect(user="app", password="secret", dbname="app")) as connection, connection.cursor() as cursor:
+        cursor.execute(sql, values)
+        return cursor.fetchone()[0]
 
 
 class User:
@@ -83,7 +93,7 @@ class Warehouse:
 
     def answers(self):
         assert self.process.poll() is None, self.log.read_text(encoding="utf-8")
-        if not all(member.query("SELECT to_regclass('bag')") for member in self.cluster.members):
+        if not all(query_app(member, "SELECT to_regclass('bag')") for member in self.cluster.members):
             return False  # a read on a standby that has not replayed `create-tables` would fail
         try:
             return self.user.send("GET", f"/bags/{uuid.uuid4()}")[0] == 404
@@ -102,6 +112,9 @@ class Served(Cluster):
 
     def begin(self):
         self.bootstrap()
+        for statement in re.findall(r'^# ttorch psql -c "(CREATE .*)"$', QUICK_START, re.MULTILINE):
+            self.primary().query(statement)
+        self.settle()
         self.router = Router(self).start()
         self.router.wait_routes()
         self.warehouse = Warehouse(self)
@@ -117,7 +130,7 @@ class Served(Cluster):
 
 @pytest.fixture
 def cluster(of_file):
-    return of_file(lambda: Served(3), Served.begin)
+    return of_file(lambda: Served(3, postgresql={"hba": HBA}), Served.begin)
 
 
 @pytest.fixture
@@ -191,7 +204,8 @@ def test_standbys_that_replay_nothing(cluster, user):
     """They serve nobody who has written what they lack, and everybody else."""
     bag, standbys = user.bag(), cluster.standbys()
     for standby in standbys:
-        cluster.wait(lambda s=standby: s.query("SELECT count(*) FROM bag WHERE id = %s", bag.removeprefix("/bags/")), 20, "it has the bag")
+        cluster.wait(lambda s=standby: query_app(s, "SELECT count(*) FROM bag WHERE id = %s", bag.removeprefix("/bags/")),
+                     20, "it has the bag")
     try:
         for standby in standbys:
             standby.query("SELECT pg_wal_replay_pause()")
@@ -240,7 +254,7 @@ def test_a_refused_login_is_told(cluster, user, monkeypatch, caplog):
     monkeypatch.syspath_prepend(EXAMPLE)
     monkeypatch.setattr(sys, "dont_write_bytecode", True)
     databases = pytest.importorskip("databases")
-    wrong, right = (f"postgresql://{role}@127.0.0.1:{cluster.router.port}/postgres" for role in ("nobody", "postgres"))
+    wrong, right = (f"postgresql://{role}:secret@127.0.0.1:{cluster.router.port}/app" for role in ("nobody", "app"))
 
     def ask(session):
         return session.scalar(databases.text("SELECT 1"))
