@@ -17,11 +17,14 @@ static bool is_of_libpq(const char *name) {
 /* These say nothing about which server is meant. */
 static struct kept_variable {
     const char *name;
-    bool is_of_login; /* it tells who the caller is; the others set up a session */
+    bool is_of_login; /* it proves who the caller is; the others set up a session */
     char *value;      /* NULL = not set */
-} kept[] = {{"PGPASSFILE", true}, {"PGPASSWORD", true},   {"PGSSLROOTCERT", true},     {"PGSSLCERT", true},
-            {"PGSSLKEY", true},   {"LANGUAGE", true},     {"PGOPTIONS", false},        {"PGAPPNAME", false},
-            {"PGTZ", false},      {"PGDATESTYLE", false}, {"PGCLIENTENCODING", false}, {"PGCONNECT_TIMEOUT", false}};
+} kept[] = {
+    {"PGPASSFILE", true},   {"PGPASSWORD", true},        {"PGSSLROOTCERT", true},     {"PGSSLCERT", true},
+    {"PGSSLKEY", true},     {"LANGUAGE", true},          {"PGOPTIONS", false},        {"PGAPPNAME", false},
+    {"PGTZ", false},        {"PGDATESTYLE", false},      {"PGCLIENTENCODING", false}, {"PGCONNECT_TIMEOUT", false},
+    {"PGUSER", false},      {"PGDATABASE", false},       {"PGSSLMODE", false},        {"PGSSLCRL", false},
+    {"PGSSLCRLDIR", false}, {"PGCHANNELBINDING", false}, {"PGREQUIREAUTH", false},    {"PGGSSENCMODE", false}};
 #define KEPT_COUNT (sizeof kept / sizeof *kept)
 
 static void give_back(bool is_of_login) {
@@ -33,6 +36,13 @@ static void give_back(bool is_of_login) {
 void environment_give_login_back(void) { give_back(true); }
 
 void environment_give_session_back(void) { give_back(false); }
+
+const char *environment_find_kept(const char *name, const char *fallback) {
+    for (unsigned i = 0; i < KEPT_COUNT; i++)
+        if (strcmp(kept[i].name, name) == 0 && kept[i].value != NULL && kept[i].value[0] != '\0')
+            return kept[i].value;
+    return fallback;
+}
 
 void environment_clean(void) {
     char name[64];

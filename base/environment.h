@@ -9,8 +9,10 @@
 void environment_clean(void);
 /* For a program that the caller uses himself, such as psql: his password and certificates count again. */
 void environment_give_login_back(void);
-/* The same for the settings of a session, such as PGOPTIONS and PGTZ. */
+/* The same for the settings of a session, such as PGDATABASE, PGSSLMODE and PGOPTIONS. */
 void environment_give_session_back(void);
+/* Returns the caller's value of one of those variables, or `fallback` if it was empty or not set. */
+const char *environment_find_kept(const char *name, const char *fallback);
 
 /* Removes blanks, line ends and one pair of quotes from a variable's value; `docker run --env-file` passes them on. */
 char *environment_trim(char *value);

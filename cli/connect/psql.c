@@ -26,6 +26,7 @@
 
 static struct {
     const char *database, *member, *user;
+    bool is_user_typed;   /* and not from PGUSER */
     const char *names[3]; /* the words behind the first one */
     struct psql_words psql;
     bool standby;
@@ -49,6 +50,9 @@ static status assign_names(bool is_first_a_member, struct error *error) {
         given.database = *word++;
     if (*word != NULL && given.user == NULL)
         given.user = *word++;
+    given.is_user_typed = given.user != NULL;
+    if (!given.is_user_typed)
+        given.user = environment_find_kept("PGUSER", NULL);
     return *word == NULL ? OK : error_set(error, "unexpected \"%s\": the database and the role are given", *word);
 }
 
@@ -113,7 +117,7 @@ static status fill_socket(struct command_line *line, const struct config *own, c
 }
 
 /* Passes the TLS parameters in the environment: in a connection string, the user's own -d would remove them. The
- * caller's own PGSSLROOTCERT, PGSSLCERT and PGSSLKEY replace them later. */
+ * caller's own PGSSLMODE, PGSSLROOTCERT, PGSSLCERT and PGSSLKEY replace them later. */
 static void export_tls_options(const char *options) {
     struct client_tls tls = client_tls_read(options);
     PQconninfoOption *known = PQconndefaults();
@@ -130,7 +134,7 @@ static void export_tls_options(const char *options) {
 /* psql would read a name with "=" as a connection string, so it gets one that has only the name. */
 static void fill_database(struct command_line *line, const char *usual) {
     size_t length = (size_t)snprintf(line->database, sizeof line->database, "dbname='");
-    for (const char *at = given.database != NULL ? given.database : usual;
+    for (const char *at = given.database != NULL ? given.database : environment_find_kept("PGDATABASE", usual);
          *at != '\0' && length + 4 < sizeof line->database; at++) {
         if (*at == '\'' || *at == '\\')
             line->database[length++] = '\\';
@@ -176,7 +180,7 @@ static status choose_programs_and_user(struct command_line *line, const struct c
     if (!is_psql_in_path())
         STR_SET(line->programs, "%s", own->postgresql.bin_directory);
     bool are_safe = line->programs[0] == '\0' || programs_check_owner(line->programs, error) == OK;
-    return are_safe && !(is_run_by_sudo() && given.user == NULL) ? OK : become_service_user(own, error);
+    return are_safe && !(is_run_by_sudo() && !given.is_user_typed) ? OK : become_service_user(own, error);
 }
 
 static void fill_server(struct command_line *line, const struct config *own, const struct cluster_status *cluster,
@@ -312,8 +316,8 @@ const struct program verb_psql = {
                "ttorch psql --standby -d shop -f report.sql\n\n"
                "Root needs no password, except on witnesses and between an observer and another member. For other "
                "roles, use --user, with the password in "
-               "PGPASSWORD or ~/.pgpass. PGHOST, PGUSER and PGDATABASE have no effect. On a router's host, it connects "
-               "through the router, by default with "
+               "PGPASSWORD or ~/.pgpass. PGUSER, PGDATABASE and PGSSLMODE work as in psql; PGHOST, PGPORT and "
+               "PGSERVICE have no effect. On a router's host, it connects through the router, by default with "
                "publish.user and publish.database.",
     .take_foreign = take_psql_options,
     .options = psql_options,

@@ -63,6 +63,23 @@ def test_words_name_the_member_the_database_and_the_role(cluster):
         assert psql(primary, "-c", ask, *words.split()).stdout == answer + "\n", words
 
 
+def test_variables_name_the_database_the_role_and_the_tls_mode(cluster):
+    primary = cluster.primary()
+    primary.query("CREATE ROLE clerk LOGIN")
+    ask = "SELECT current_database(), current_user, inet_client_addr() IS NULL"
+    both = {"PGDATABASE": "template1", "PGUSER": "clerk"}
+    for variables, words, answer in [(both, "", "template1|clerk|f"), (both, "postgres postgres", "postgres|postgres|t"),
+                                     (both, "postgresql://postgres@", "template1|postgres|t"),
+                                     ({"PGDATABASE": "", "PGUSER": "", "PGSSLMODE": "require"}, "", "postgres|postgres|t")]:
+        assert psql(primary, "-c", ask, *words.split(), env={**os.environ, **variables}).stdout == answer + "\n", (variables, words)
+    done = psql(primary, "-U", "clerk", "-c", ask, env={**os.environ, "PGSSLMODE": "verify-full"})
+    assert done.returncode == 2 and ("SSL" in done.stderr or "certificate" in done.stderr), done
+    done = psql(primary, "-c", ask, env={**os.environ, "PGDATABASE": "dbname=template1"})
+    assert '"dbname=template1" does not exist' in done.stderr, done
+    done = psql(primary, "-c", r"\! id -u", env={**os.environ, **both, "SUDO_COMMAND": "/usr/bin/ttorch psql"})
+    assert done.stdout == f"{primary.pgdata.stat().st_uid}\n", done
+
+
 def test_both_sides_can_write_much_at_once(member):
     rows = "".join(f"{number:01000}\n" for number in range(4000))
     done = psql(member, "-c", "CREATE FUNCTION pg_temp.loud(t text) RETURNS bool LANGUAGE plpgsql "
