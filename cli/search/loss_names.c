@@ -11,6 +11,9 @@
 static const char by_oid[] = RELATION "oid = $1";
 static const char by_file[] =
     RELATION "oid = ANY (ARRAY(SELECT pg_filenode_relation(t.oid, $1)::oid FROM pg_tablespace t))";
+static const char moved_catalogs[] =
+    "SELECT oid, relisshared, pg_relation_filenode(oid) AS file FROM pg_class WHERE pg_relation_filenode(oid) <> oid "
+    "AND oid IN ('pg_class'::regclass, 'pg_namespace'::regclass, 'pg_database'::regclass)";
 
 struct naming {
     const struct losses *losses;
@@ -42,11 +45,19 @@ static bool is_locked_later(const struct losses *losses, const struct loss *loss
     return false;
 }
 
+/* A restore stops before the commit, so it needs the name that the table had before that transaction. The subtraction
+ * keeps the comparison correct when transaction IDs wrap around. */
+static const struct old_name *undo_renames(const struct old_name *name, const struct loss *loss) {
+    while (name != NULL && name->previous != NULL && name->xid - loss->first_xid <= loss->last_xid - loss->first_xid)
+        name = name->previous;
+    return name;
+}
+
 static void name_table(const struct naming *naming, const struct loss *loss, struct named_loss *named) {
     const struct old_names *names = &naming->losses->names;
     bool has_oid = loss->kind == LOSS_DROP || loss->kind == LOSS_LOCK;
-    const struct old_name *old =
-        old_names_find(names, has_oid ? RELATION_BY_OID : RELATION_BY_FILE, loss->database, loss->number);
+    const struct old_name *old = undo_renames(
+        old_names_find(names, has_oid ? RELATION_BY_OID : RELATION_BY_FILE, loss->database, loss->number), loss);
     PGresult *found = ask_about(naming->connection, has_oid ? by_oid : by_file, loss->number);
     bool exists = PQntuples(found) == 1;
     if (exists || old != NULL) {
@@ -65,15 +76,41 @@ static void name_table(const struct naming *naming, const struct loss *loss, str
 }
 
 /* A standby whose replay is stopped can hold a lock on a catalog for ever. */
+static PGconn *connect_with_timeout(const struct restored *live, const char *database, struct error *error) {
+    PGconn *connection = restored_connect(live, database, error);
+    if (connection != NULL)
+        PQclear(PQexec(connection, "SET lock_timeout = '2s'"));
+    return connection;
+}
+
 static PGconn *connect_or_warn(const struct restored *live, const char *database) {
     struct error error;
-    PGconn *connection = restored_connect(live, database, &error);
+    PGconn *connection = connect_with_timeout(live, database, &error);
     if (connection == NULL)
         fprintf(stderr, "ttorch: warning: could not ask PostgreSQL for names: %.*s\n", (int)strcspn(error.text, "\n"),
                 error.text);
-    else
-        PQclear(PQexec(connection, "SET lock_timeout = '2s'"));
     return connection;
+}
+
+static PGresult *ask_database(const struct restored *live, const char *database, const char *sql) {
+    PGconn *connection = connect_with_timeout(live, database, NULL);
+    PGresult *found = connection != NULL ? PQexec(connection, sql) : NULL;
+    PQfinish(connection);
+    return found;
+}
+
+void loss_names_locate_catalogs(struct old_names *names, const struct restored *live) {
+    PGresult *databases = ask_database(
+        live, "postgres", "SELECT oid, datname FROM pg_database WHERE datallowconn AND datconnlimit <> -2");
+    for (int i = 0; i < PQntuples(databases) && !restored_is_interrupted(); i++) {
+        uint32_t database = (uint32_t)row_number(databases, i, "oid");
+        PGresult *moved = ask_database(live, row_text(databases, i, "datname"), moved_catalogs);
+        for (int row = 0; row < PQntuples(moved); row++)
+            old_names_add_catalog(names, row_bool(moved, row, "relisshared") ? 0 : database,
+                                  (uint32_t)row_number(moved, row, "oid"), (uint32_t)row_number(moved, row, "file"));
+        PQclear(moved);
+    }
+    PQclear(databases);
 }
 
 static uint64_t find_replayed(PGconn *connection) {

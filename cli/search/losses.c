@@ -190,6 +190,13 @@ static void add_commit(struct losses *losses, const struct transaction *whole, c
     for (const struct step *step = whole->steps; step != NULL; step = step->next)
         if (step->loss.kind == LOSS_DATABASE || step->loss.rows >= losses->rows_min)
             add_loss(losses, step->loss, commit);
+    uint32_t last_xid = commit->xid, xid;
+    for (const char *list = find_list(commit, "; subxacts:"); read_listed(&list, &xid);)
+        last_xid = xid;
+    for (unsigned i = before; i < losses->count; i++) {
+        losses->found[i].first_xid = commit->xid;
+        losses->found[i].last_xid = last_xid;
+    }
     if (losses->count > before)
         qsort(losses->found + before, losses->count - before, sizeof *losses->found, compare_losses);
 }

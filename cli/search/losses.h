@@ -18,6 +18,7 @@ struct loss {
     uint64_t rows;
     uint64_t commit_lsn;
     int64_t commit_us;
+    uint32_t first_xid, last_xid; /* of the transaction and its subtransactions */
 };
 
 struct losses {

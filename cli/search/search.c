@@ -15,7 +15,7 @@
 #define DEFAULT_RANGE_US (3600 * USEC_PER_S)
 /* The reading begins earlier, for the first records of a transaction, and for the names since the last checkpoint. */
 #define LEAD_US          (600 * USEC_PER_S)
-#define RECORD_BYTES_MAX 32768 /* a change of a catalog has at most a few pages */
+#define RECORD_BYTES_MAX (33 * 8192) /* since PostgreSQL 17, VACUUM FULL logs up to 32 pages in one record */
 #define GAPS_MAX         10
 
 struct gap {
@@ -47,8 +47,8 @@ static bool take_record(void *user, const struct wal_record *record) {
         note_commit(search, record->commit_us);
     if (record->commit_us > search->until_us)
         return false;
-    if (old_names_are_in(record)) {
-        char bytes[RECORD_BYTES_MAX];
+    if (old_names_are_in(&search->losses.names, record)) {
+        static char bytes[RECORD_BYTES_MAX];
         size_t length = wal_reader_copy(&search->reader, record, bytes, sizeof bytes);
         old_names_learn(&search->losses.names, record, bytes, length);
     }
@@ -124,6 +124,7 @@ static status search_wal(struct search search, const struct backups *backups, bo
         return FAILED;
     search.reader = (struct wal_reader){&source, &place, take_record, note_gap, &search};
     search.losses.names.major = layout_read_major(backups->config->postgresql.data_directory);
+    loss_names_locate_catalogs(&search.losses.names, &place);
     uint64_t first = wal_reader_seek(&search.reader, search.losses.since_us - LEAD_US);
     fprintf(stderr, "Reading up to %s of WAL. Ctrl-C shows what was found so far.\n",
             text_bytes((source.last + 1 - first) * source.segment_size, size));

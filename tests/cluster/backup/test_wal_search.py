@@ -98,6 +98,22 @@ def test_each_kind_of_mistake_is_named_and_routine_work_is_not(alone):
     assert entries(paste(alone, "ttorch backup search")) == ["postgres: TRUNCATE public.t", "postgres: DROP 1 relation of unknown name"]
 
 
+@pytest.mark.limit(200)
+def test_a_dropped_table_has_the_name_that_a_restore_finds(alone):
+    sql_in(alone, "postgres", "CREATE DATABASE shop", "ALTER DATABASE shop SET wal_compression = off")
+    sql_in(alone, "shop", "CREATE SCHEMA app CREATE TABLE users ()", "CREATE SCHEMA trash", "VACUUM FULL pg_class, pg_namespace",
+           *(f"CREATE TABLE {name} ()" for name in "abcde"),
+           "CHECKPOINT", "DROP TABLE a", "DROP SCHEMA app CASCADE",
+           "CHECKPOINT", "ALTER TABLE b RENAME TO b_old; CREATE TABLE b (); DROP TABLE b_old",
+           "CHECKPOINT", "BEGIN; SAVEPOINT s; ALTER TABLE c RENAME TO c_old; RELEASE s", "CHECKPOINT",
+           "ALTER TABLE c_old SET SCHEMA trash; DROP TABLE trash.c_old; COMMIT",
+           "ALTER TABLE d RENAME TO d_new", "CHECKPOINT", "DROP TABLE d_new",
+           # The new tables fill the catalog's page, so that the renamed row moves to another one.
+           "BEGIN", *(f"CREATE TABLE filler{number} ()" for number in range(50)), "ALTER TABLE e RENAME TO e_old; DROP TABLE e_old; COMMIT")
+    found = [entry for entry in entries(paste(alone, "ttorch backup search")) if entry.startswith("shop")]
+    assert found == [f"shop: DROP {name}" for name in ("public.a", "app.users", "public.b", "public.c", "public.d_new", "public.e")]
+
+
 def test_a_wrong_range_is_refused(alone):
     for words, error in ((["--since", "soon"], "--since: "), (["--until", "+1h"], "in the future"),
                          (["--since", "1 hour ago", "--until", "2 hours ago"], "--since is later than --until")):
