@@ -305,7 +305,7 @@ static bool restores_present(PGconn *connection, const struct restore_plan *plan
     return is_archived;
 }
 
-/* A missing table is the usual reason for a restore, so it gets no warning. But its name may be mistyped. */
+/* A missing table is the usual reason for a restore, so it gets no warning. */
 static void tell_present_fault(const struct search *search, const struct error *fault) {
     if (!search->is_missing) {
         fprintf(stderr,
@@ -315,9 +315,6 @@ static void tell_present_fault(const struct search *search, const struct error *
         return;
     }
     fprintf(stderr, "ttorch: %s; looking for it in the backup\n", fault->text);
-    for (unsigned i = 0; search->words->tables[i] != NULL; i++)
-        if (!search->is_found[i] && search->nearest[i][0] != '\0')
-            fprintf(stderr, "hint: If you meant \"%s\", press Ctrl-C.\n", search->nearest[i]);
 }
 
 status tables_check_early(const struct backups *backups, const struct restore_plan *plan,

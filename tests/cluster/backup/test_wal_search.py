@@ -27,7 +27,7 @@ ALTER VIEW recent OWNER TO clerk; ALTER VIEW recent ALTER id SET DEFAULT 10;
 GRANT SELECT, UPDATE (id) ON recent TO guest;
 CREATE RULE keep AS ON DELETE TO recent DO INSTEAD NOTHING;
 CREATE MATERIALIZED VIEW total AS SELECT count(*) FROM recent; CREATE UNIQUE INDEX ON total (count);
-CREATE VIEW unrelated AS TABLE items;
+CREATE VIEW unrelated AS TABLE items; CREATE TABLE orders2 ();
 CREATE ROLE intern; ALTER DEFAULT PRIVILEGES GRANT SELECT ON TABLES TO intern; GRANT SELECT ON orders TO intern;
 """
 
@@ -152,7 +152,7 @@ def test_a_table_that_an_earlier_primary_has_dropped_comes_back_with_its_depende
     assert restores[0].endswith("+05:30' --serve") and f"<--table=public.{odd}>" in paste(old, f"printf '<%s>' {restores[3]}")
 
     said = paste(new, restores[1])
-    assert "warning" not in said and "restore fails" not in said
+    assert "warning" not in said and "restore fails" not in said and "orders2" not in said
     assert re.findall(r"^    (\w.*)", said.split("BEGIN;")[0], re.M) == [
         "foreign key items_order_id_fkey of public.items", "view public.recent", 'view public."Older view"',
         "materialized view public.total"]
