@@ -1,4 +1,5 @@
 """`ttorch backup search` names the mistakes in the WAL, and its commands bring a table back with what depended on it."""
+import itertools
 import os
 import re
 import subprocess
@@ -47,8 +48,11 @@ def entries(said):
 
 
 def dump_schema(member):
+    """Sorts adjacent GRANT lines: a table that pg_restore creates gets the default privileges before its own."""
     text = subprocess.check_output([postgres_programs() / "pg_dump", "--schema-only", member.conninfo()], text=True)
-    return [line for line in text.splitlines() if not line.startswith("\\")]
+    lines = [line for line in text.splitlines() if not line.startswith("\\")]
+    groups = itertools.groupby(lines, lambda line: line.startswith("GRANT "))
+    return [line for are_grants, group in groups for line in (sorted(group) if are_grants else group)]
 
 
 def switch_wal(member):
