@@ -45,28 +45,13 @@ static bool is_action(const struct program *program, const char *word) {
            has_word(first->help, word);
 }
 
-/* Returns the length of "add, set: " at the start of a help, 0 if it has no such label. */
-static size_t measure_label(const char *help) {
-    const char *at = help + strcspn(help, " ,:");
-    while (str_starts_with(at, ", "))
-        at += 2 + strcspn(at + 2, " ,:");
-    return str_starts_with(at, ": ") ? (size_t)(at - help) + 2 : 0;
-}
-
-/* Returns the part of `help` that is about `action`, and cuts off the rest. NULL: it is only about other actions. */
-static const char *cut_help(char *help, const char *action) {
-    if (action == NULL || measure_label(help) == 0)
-        return help;
-    for (char *part = help, *end; part != NULL; part = end != NULL ? end + 2 : NULL) {
-        char *text = part + measure_label(part);
-        for (end = strstr(text, "; "); end != NULL && measure_label(end + 2) == 0;)
-            end = strstr(end + 2, "; ");
-        if (end != NULL)
-            *end = '\0';
-        text[-2] = '\0';
-        if (has_word(part, action))
-            return text;
-    }
+/* Returns NULL if the help of `action` omits this option. */
+static const char *find_help(const struct option *option, const char *action) {
+    if (action == NULL || option->actions == NULL || has_word(option->actions, action))
+        return option->help;
+    for (const struct option_use *use = option->other_uses; use != NULL && use->actions != NULL; use++)
+        if (has_word(use->actions, action))
+            return use->help;
     return NULL;
 }
 
@@ -85,15 +70,25 @@ static void print_default(const struct option *option) {
         printf(" (%g)", *(double *)option->target);
 }
 
+static void print_all_uses(const struct option *option) {
+    printf("%s: %s", option->actions, option->help);
+    for (const struct option_use *use = option->other_uses; use != NULL && use->actions != NULL; use++)
+        printf("; %s: %s", use->actions, use->help);
+}
+
 static void print_options(const struct option *options, const char *action) {
     for (const struct option *option = options; option->name != NULL; option++) {
         char left[64];
-        const char *help = option->help != NULL ? cut_help(STR_FORMAT("%s", option->help), action) : NULL;
+        const char *help = find_help(option, action);
         if (help == NULL)
             continue;
         const char *argument = option->argument != NULL ? option->argument : "";
         snprintf(left, sizeof left, option->kind == OPTION_MAYBE_SECONDS ? "%s [%s]" : "%s %s", option->name, argument);
-        printf("  %-22s %s", left, help);
+        printf("  %-22s ", left);
+        if (action == NULL && option->actions != NULL)
+            print_all_uses(option);
+        else
+            fputs(help, stdout);
         if (option->letter != 0)
             printf(" (also -%c)", option->letter);
         print_default(option);
@@ -156,7 +151,7 @@ static void print_help(const struct program *program, const char *action) {
     if (action != NULL)
         printf(" %s", action);
     for (const struct option *option = options; option->name != NULL; option++)
-        if (is_word(option) && (option->help == NULL || cut_help(STR_FORMAT("%s", option->help), action) != NULL))
+        if (is_word(option) && (option->help == NULL || find_help(option, action) != NULL))
             printf(option->required ? " %s" : " [%s]", option->name);
     printf("%s\n\n%s\n", program->verbs != NULL ? " VERB [OPTIONS]" : " [OPTIONS]", program->summary);
     print_details(program, action);

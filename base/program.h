@@ -1,9 +1,8 @@
 /* The command line of a program, described by rows: one for each option. Parsing, complaints and help come from them.
  * `ttorchd` is a program, and so is each verb of `ttorch`.
  *
- * If the first row is a word with choices, those that its help names are the program's actions. The help of another row
- * can begin with the actions that it is for: "add, set: TEXT", or "add: TEXT; remove: TEXT". The help of one action
- * omits the rows of the others. */
+ * If the first row is a word with choices, those that its help names are the program's actions. The help of one action
+ * omits the rows whose `actions` do not include it. */
 #pragma once
 #include <stdbool.h>
 
@@ -20,6 +19,11 @@ enum option_kind {
     OPTION_MAYBE_SECONDS /* the same, but `minimum` if no number follows the option */
 };
 
+/* What an option means for some of the program's actions. */
+struct option_use {
+    const char *actions, *help;
+};
+
 struct option {
     const char *name; /* "--json"; or "MEMBER", a word that stands alone: it is of the kind TEXT or CHOICE */
     enum option_kind kind;
@@ -28,6 +32,8 @@ struct option {
     void *target;               /* of the type that the kind names; holds the default, which is NULL for a word */
     const char *const *choices; /* ended by NULL */
     const char *too_many;       /* WORDS: continues "takes at most `maximum`" with advice; may be NULL */
+    const char *actions;        /* "add, set": the actions to which `help` applies; NULL = all */
+    const struct option_use *other_uses; /* for further actions, ended by an empty row; may be NULL */
     unsigned minimum, maximum;
     unsigned excludes; /* bits: options that have one in common exclude each other */
     char letter;       /* 'f': "-f" is the same; 0 = none */

@@ -21,26 +21,28 @@ static struct {
 static const char *const actions[] = {"show",   "set",   "unset",  "diff", "apply", "edit", "history", "undo",
                                       "import", "adopt", "revert", "tune", "get",   "list", NULL};
 
-#define OF_CHANGES "set, unset, apply, edit, undo, import, adopt, revert, tune: "
+#define CHANGING_ACTIONS "set, unset, apply, edit, undo, import, adopt, revert, tune"
 
 static const struct option options[] = {
     {"ACTION", OPTION_CHOICE, NULL, "show, set, unset, diff, apply, edit, history, undo, import, adopt, revert or tune",
      &given.action, .choices = actions},
-    {"SETTING", OPTION_WORDS, NULL,
-     "set: NAME=VALUE; show, unset, adopt, revert: NAME, also several; diff, apply: a file or -; undo: a number",
-     given.words, .maximum = CONFIG_WORDS_MAX,
-     .too_many = "settings; put the others into a second command, or use \"ttorch config edit\""},
-    {"--member", OPTION_TEXT, "MEMBER", "set, unset: for this member only; adopt, revert: what it has", &given.member,
-     .excludes = 1, .once = true},
-    {"--primary", OPTION_FLAG, NULL, "set, unset: for the primary only", &given.primary, .excludes = 1},
-    {"--standbys", OPTION_FLAG, NULL, "set, unset: for standbys only", &given.standbys, .excludes = 1},
-    {"--why", OPTION_FLAG, NULL, "show: name the hosts that have another value, and why", &given.why},
-    {"--yaml", OPTION_FLAG, NULL, "show: as a file for ttorch config apply", &given.yaml, .excludes = 2},
-    {"--json", OPTION_FLAG, NULL, "show, history: what the daemon answers", &given.json, .excludes = 2},
-    {"--exit-code", OPTION_FLAG, NULL, "diff: exit with 1 if there are differences", &given.exit_code},
-    {"--dry-run", OPTION_FLAG, NULL, OF_CHANGES "try the change on every member, and print the plan only",
-     &given.dry_run},
-    {"--yes", OPTION_FLAG, NULL, OF_CHANGES "do not ask for confirmation", &given.yes, .letter = 'y'},
+    {"SETTING", OPTION_WORDS, NULL, "NAME=VALUE", given.words, .maximum = CONFIG_WORDS_MAX,
+     .too_many = "settings; put the others into a second command, or use \"ttorch config edit\"", .actions = "set",
+     .other_uses = (const struct option_use[]){{"show, unset, adopt, revert", "NAME, also several"},
+                                               {"diff, apply", "a file or -"},
+                                               {"undo", "a number"},
+                                               {0}}},
+    {"--member", OPTION_TEXT, "MEMBER", "for this member only", &given.member, .excludes = 1, .once = true,
+     .actions = "set, unset", .other_uses = (const struct option_use[]){{"adopt, revert", "what it has"}, {0}}},
+    {"--primary", OPTION_FLAG, NULL, "for the primary only", &given.primary, .excludes = 1, .actions = "set, unset"},
+    {"--standbys", OPTION_FLAG, NULL, "for standbys only", &given.standbys, .excludes = 1, .actions = "set, unset"},
+    {"--why", OPTION_FLAG, NULL, "name the hosts that have another value, and why", &given.why, .actions = "show"},
+    {"--yaml", OPTION_FLAG, NULL, "as a file for ttorch config apply", &given.yaml, .excludes = 2, .actions = "show"},
+    {"--json", OPTION_FLAG, NULL, "what the daemon answers", &given.json, .excludes = 2, .actions = "show, history"},
+    {"--exit-code", OPTION_FLAG, NULL, "exit with 1 if there are differences", &given.exit_code, .actions = "diff"},
+    {"--dry-run", OPTION_FLAG, NULL, "try the change on every member, and print the plan only", &given.dry_run,
+     .actions = CHANGING_ACTIONS},
+    {"--yes", OPTION_FLAG, NULL, "do not ask for confirmation", &given.yes, .letter = 'y', .actions = CHANGING_ACTIONS},
     {0}};
 
 /* ---- show ---- */

@@ -19,9 +19,10 @@ static const char *const actions[] = {"list", "add", "remove", NULL};
 static const struct option options[] = {
     {"ACTION", OPTION_CHOICE, NULL, "list, add or remove", &given.action, .choices = actions},
     {"NAME", OPTION_TEXT, NULL, "name of the router, such as that of its host or its application", &given.name},
-    {"--site", OPTION_TEXT, "NAME", "add: site of the router, whose replicas get its readers first", &given.site},
-    {"--yes", OPTION_FLAG, NULL, "remove: do not ask for confirmation", &given.yes, .letter = 'y'},
-    {"--json", OPTION_FLAG, NULL, "list, add: print JSON", &given.json},
+    {"--site", OPTION_TEXT, "NAME", "site of the router, whose replicas get its readers first", &given.site,
+     .actions = "add"},
+    {"--yes", OPTION_FLAG, NULL, "do not ask for confirmation", &given.yes, .letter = 'y', .actions = "remove"},
+    {"--json", OPTION_FLAG, NULL, "print JSON", &given.json, .actions = "list, add"},
     {0}};
 
 /* ---- list ---- */

@@ -16,10 +16,10 @@ static const char *const actions[] = {"list", "add", "drop", "resolve", NULL};
 static const struct option options[] = {
     {"ACTION", OPTION_CHOICE, NULL, "list, add, drop or resolve", &given.action, .choices = actions},
     {"NAME", OPTION_TEXT, NULL, "name of the slot", &given.name},
-    {"--logical", OPTION_TEXT, "PLUGIN",
-     "add: output plugin of a logical slot, such as pgoutput (default: a physical slot)", &given.plugin},
-    {"--database", OPTION_TEXT, "NAME", "add: database of a logical slot", &given.database, .once = true},
-    {"--yes", OPTION_FLAG, NULL, "drop, resolve: do not ask for confirmation", &given.yes, .letter = 'y'},
+    {"--logical", OPTION_TEXT, "PLUGIN", "output plugin of a logical slot, such as pgoutput (default: a physical slot)",
+     &given.plugin, .actions = "add"},
+    {"--database", OPTION_TEXT, "NAME", "database of a logical slot", &given.database, .once = true, .actions = "add"},
+    {"--yes", OPTION_FLAG, NULL, "do not ask for confirmation", &given.yes, .letter = 'y', .actions = "drop, resolve"},
     {0}};
 
 static int complain(const char *text) { return program_complain(&verb_slot, "%s", text); }

@@ -19,11 +19,12 @@ static const char *const actions[] = {"show", "set", "stop", "resume", "run", NU
 
 static const struct option options[] = {
     {"ACTION", OPTION_CHOICE, NULL, "show, set, stop or resume", &given.action, .choices = actions},
-    {"CONNINFO", OPTION_TEXT, NULL, "set: the source's new connection string", &given.word},
+    {"CONNINFO", OPTION_TEXT, NULL, "the source's new connection string", &given.word, .actions = "set"},
     {"--json", OPTION_FLAG, NULL, "print the source as JSON, and nothing else", &given.json},
     {"--dry-run", OPTION_FLAG, NULL, "only check, and print the plan", &given.dry_run},
-    {"--yes", OPTION_FLAG, NULL, "stop: do not ask for confirmation", &given.yes, .letter = 'y'},
-    {"--timeout", OPTION_SECONDS, "SECONDS", "stop: how long to wait until the slots are removed", &given.timeout},
+    {"--yes", OPTION_FLAG, NULL, "do not ask for confirmation", &given.yes, .letter = 'y', .actions = "stop"},
+    {"--timeout", OPTION_SECONDS, "SECONDS", "how long to wait until the slots are removed", &given.timeout,
+     .actions = "stop"},
     {0}};
 
 static bool is_action(const char *action) { return given.action != NULL && strcmp(given.action, action) == 0; }

@@ -18,15 +18,15 @@ static const char *const actions[] = {"list", "add", "revoke", NULL};
 static const struct option options[] = {
     {"ACTION", OPTION_CHOICE, NULL, "list, add or revoke", &given.action, .choices = actions},
     {"NAME", OPTION_TEXT, NULL, "name of the token; the history shows it", &given.name},
-    {"--read", OPTION_FLAG, NULL, "add: allow reading", &given.read, .excludes = 1},
-    {"--operate", OPTION_FLAG, NULL, "add: also allow switchover, failover, restart, maintenance and pause",
-     &given.operate, .excludes = 1},
-    {"--admin", OPTION_FLAG, NULL, "add: allow everything, also to run programs on the hosts through settings",
-     &given.admin, .excludes = 1},
-    {"--expires", OPTION_TEXT, "TIME", "add: expires after this time, such as 90d or 12h (default: never)",
-     &given.expires},
-    {"--certificate", OPTION_TEXT, "CN", "add: instead of a token, accept the client certificate with this common name",
-     &given.certificate, .once = true},
+    {"--read", OPTION_FLAG, NULL, "allow reading", &given.read, .excludes = 1, .actions = "add"},
+    {"--operate", OPTION_FLAG, NULL, "also allow switchover, failover, restart, maintenance and pause", &given.operate,
+     .excludes = 1, .actions = "add"},
+    {"--admin", OPTION_FLAG, NULL, "allow everything, also to run programs on the hosts through settings", &given.admin,
+     .excludes = 1, .actions = "add"},
+    {"--expires", OPTION_TEXT, "TIME", "expires after this time, such as 90d or 12h (default: never)", &given.expires,
+     .actions = "add"},
+    {"--certificate", OPTION_TEXT, "CN", "instead of a token, accept the client certificate with this common name",
+     &given.certificate, .once = true, .actions = "add"},
     {0}};
 
 /* ---- list ---- */
