@@ -1,7 +1,9 @@
 #include "base/platform/debian.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <glob.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 
@@ -12,6 +14,7 @@
 #define CLUSTERS   "/etc/postgresql"
 #define START_CONF CLUSTERS "/%s/start.conf"
 #define WAS_AUTO   "manual # ttorch: was auto"
+#define HIDDEN     ".ttorch-former"
 
 /* ---- start.conf ---- */
 
@@ -115,4 +118,29 @@ bool debian_name_cluster(struct server *ret_server, const char *data_directory, 
     STR_SET(ret_server->data_directory, "%s", data_directory);
     ret_server->is_new = true;
     return true;
+}
+
+/* ---- after a major upgrade ---- */
+
+static void hide_or_show(const char *file, const char *data_directory, unsigned major) {
+    char named[PATH_MAX] = "";
+    const char *usual = STR_FORMAT("%.*s/postgresql.conf", (int)(strrchr(file, '/') - file), file);
+    bool is_former = strtoul(file + strlen(CLUSTERS "/"), NULL, 10) != major;
+    const char *from = PLATFORM_PATH("%s", file), *to = PLATFORM_PATH("%s%s", usual, is_former ? HIDDEN : "");
+    if (strcmp(from, to) == 0)
+        return;
+    platform_read_setting(file, "data_directory", named, sizeof named);
+    if (path_is_same(named, data_directory) && renameat2(AT_FDCWD, from, AT_FDCWD, to, RENAME_NOREPLACE) == 0)
+        (void)!file_sync_directory(to, NULL);
+}
+
+void debian_hide_former_clusters(const char *data_directory) {
+    glob_t found;
+    unsigned major = layout_read_major(data_directory);
+    if (major == 0 ||
+        glob(PLATFORM_PATH("%s", CLUSTERS "/*/*/postgresql.conf{," HIDDEN "}"), GLOB_BRACE, NULL, &found) != 0)
+        return;
+    for (size_t i = 0; i < found.gl_pathc; i++)
+        hide_or_show(found.gl_pathv[i] + strlen(platform_root), data_directory, major);
+    globfree(&found);
 }

@@ -16,3 +16,8 @@ enum debian_start {
 status debian_set_start(const struct server *server, enum debian_start start, struct error *error) must_check;
 /* The command that writes this mode into its start.conf. */
 struct words debian_advise_start(const struct server *server, const char *mode);
+
+/* A purge of postgresql-15 deletes the data directory that each /etc/postgresql/15/NAME/postgresql.conf names, whatever
+ * version that has by now. So this renames that file while the data directory has another version, and renames it back
+ * when the version returns. It replaces no file. After a failure, servers_find_former still finds the cluster. */
+void debian_hide_former_clusters(const char *data_directory);

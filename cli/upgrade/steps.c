@@ -239,8 +239,7 @@ static const char *plan_finish(const json_t *state, char *plan, size_t size) {
         str_append(plan, size,
                    "After that, \"ttorch upgrade back\" is not possible.\n"
                    "ttorch does not update extensions. Afterwards, run ALTER EXTENSION name UPDATE in each database.\n"
-                   "On Debian and Ubuntu, a purge of the old packages can delete an adopted data directory: see "
-                   "docs/UPGRADE.md.\n");
+                   "Before you purge the old packages, check that \"ttorch doctor\" finds no problem.\n");
     return plan;
 }
 

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "base/platform/debian.h"
 #include "base/platform/layout.h"
 #include "base/platform/packages.h"
 #include "base/platform/servers.h"
@@ -206,11 +207,14 @@ void editions_follow(struct pgctl *pgctl) {
 }
 
 /* A purge of the old package drops its clusters, with the data directories that they name. */
-static void warn_of_former_cluster(struct pgctl *pgctl) {
+static void protect_from_purge(struct pgctl *pgctl) {
     struct editions *editions = &pgctl->editions;
     struct server former;
     editions->former.count = 0;
-    if (editions->major == 0 || !servers_find_former(&former, pgctl->config->postgresql.data_directory))
+    if (editions->major == 0)
+        return;
+    debian_hide_former_clusters(pgctl->config->postgresql.data_directory);
+    if (!servers_find_former(&former, pgctl->config->postgresql.data_directory))
         return;
     problem_add(&editions->former, "programs", PROBLEM_WARNING, servers_advise_forgetting(&former).text,
                 "Debian's cluster %.50s still names our data directory: purging its package would delete the data",
@@ -234,7 +238,7 @@ void editions_look(struct pgctl *pgctl) {
     editions->look_due = time_now() + LOOK_EVERY;
     editions_follow(pgctl);
     write_note(pgctl);
-    warn_of_former_cluster(pgctl);
+    protect_from_purge(pgctl);
     warn_of_newer_rules(pgctl);
     unsigned of_side =
         pgctl->facts.has_side ? layout_read_major(side_path(pgctl->config, SIDE_DATA, (char[PATH_MAX]){""})) : 0;

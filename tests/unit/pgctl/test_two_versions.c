@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "base/file.h"
+#include "base/platform/debian.h"
 #include "base/platform/layout.h"
 #include "base/platform/servers.h"
 #include "base/platform/starter.h"
@@ -270,6 +271,34 @@ static void a_release_passes_debians_former_cluster_over(void **state) {
     assert_file("etc/postgresql/15/main/start.conf", "manual\n");
 }
 
+#define ADOPTED "etc/postgresql/15/main/postgresql.conf"
+
+/* Debian's postrm drops each cluster that has a postgresql.conf. */
+static void a_purge_does_not_find_upgraded_data(void **state) {
+    static const struct {
+        const char *version;
+        bool is_found;
+    } steps[] = {{"15\n", true},  {"", true},     {"17\n", false}, {"", false},
+                 {"18\n", false}, {"15\n", true}, {"17\n", false}};
+    const char *settings = STR_FORMAT("data_directory = '%s/main'\n", root);
+    (void)state;
+    platform_root = root;
+    put(ADOPTED, settings);
+    put("other/PG_VERSION", "15\n");
+    put("etc/postgresql/15/other/postgresql.conf", STR_FORMAT("data_directory = '%s/other'\n", root));
+    for (size_t i = 0; i < sizeof steps / sizeof *steps; i++) {
+        put("main/PG_VERSION", steps[i].version);
+        debian_hide_former_clusters(AT("main"));
+        assert_int_equal(file_exists(AT(ADOPTED)), steps[i].is_found);
+        assert_file(steps[i].is_found ? ADOPTED : ADOPTED ".ttorch-former", settings);
+        assert_true(file_exists(AT("etc/postgresql/15/other/postgresql.conf")));
+    }
+    put(ADOPTED, "# a new cluster\n");
+    put("main/PG_VERSION", "15\n");
+    debian_hide_former_clusters(AT("main"));
+    assert_file(ADOPTED, "# a new cluster\n");
+}
+
 #define TEST(function) cmocka_unit_test_setup_teardown(function, make_root, remove_root)
 
 int main(void) {
@@ -282,6 +311,7 @@ int main(void) {
         TEST(rejected_parameters_return_on_the_way_back),
         TEST(missing_programs_name_their_package),
         TEST(a_release_passes_debians_former_cluster_over),
+        TEST(a_purge_does_not_find_upgraded_data),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
