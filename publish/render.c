@@ -230,7 +230,8 @@ void print_jdbc_url(FILE *out, const struct render_input *input, const struct ho
         return;
     fputs("jdbc:postgresql://", out);
     print_place(out, input, hosts);
-    fprintf(out, "?%s", sessions[session]);
+    /* Without keepalives, a statement waits forever for a lost host. socketTimeout would also end long statements. */
+    fprintf(out, "?%s&tcpKeepAlive=true", sessions[session]);
     if (input->config->publish.user[0] != '\0')
         url_print_parameter(out, "user", input->config->publish.user);
     url_print_pairs(out, input->config->publish.options, url_print_jdbc_parameter);

@@ -91,7 +91,7 @@ static void one_port(struct world *w) {
 #define READERS            "10.0.0.2:5432,10.0.0.3:5433,10.0.0.1:5431/app"
 #define WRITE              "&target_session_attrs=read-write&connect_timeout=3\"\n"
 #define JDBC_HOLD          "connectTimeout=20&sslResponseTimeout=20000\"\n"
-#define JDBC_OPTIONS       "&connectTimeout=3\"\n"
+#define JDBC_OPTIONS       "&tcpKeepAlive=true&connectTimeout=3\"\n"
 #define JDBC_WRITE(at)     "TTORCH_JDBC_WRITE_URL=\"jdbc:postgresql://" at "?targetServerType=primary" JDBC_OPTIONS
 #define JDBC_READ(at)                              \
     "TTORCH_JDBC_READ_URL=\"jdbc:postgresql://" at \
@@ -247,7 +247,7 @@ static void test_url_is_encoded(void **state) {
                                  "require&application_name=a/b:c\""));
     assert_non_null(strstr(text,
                            "\"jdbc:postgresql://[fd00::1]:5431,10.0.0.2:5432,10.0.0.3:5433/a%20b?targetServerType="
-                           "primary&user=o%27brien%40x:y&sslmode=require&ApplicationName=a/b:c\""));
+                           "primary&tcpKeepAlive=true&user=o%27brien%40x:y&sslmode=require&ApplicationName=a/b:c\""));
     free(text);
 }
 
@@ -270,8 +270,9 @@ static void test_tls_options_reach_every_url(void **state) {
          "5431/app?sslmode=verify-full&sslrootcert=/etc/ca.pem\"\n",
          "&sslrootcert=/etc/ca.pem&channelBinding=require&sslmode=verify-full\"\n"},
         {"sslrootcert=system", "5431/app?sslmode=verify-full&sslrootcert=/etc/ssl/certs/ca-certificates.crt\"\n",
-         "primary&sslmode=verify-full&sslfactory=org.postgresql.ssl.DefaultJavaSSLFactory\"\n"},
-        {"sslcert=/a sslkey=/b", "5431/app?sslcert=/a&sslkey=/b\"\n", "primary&sslcert=/a&sslkey=/b\"\n"},
+         "primary&tcpKeepAlive=true&sslmode=verify-full&sslfactory=org.postgresql.ssl.DefaultJavaSSLFactory\"\n"},
+        {"sslcert=/a sslkey=/b", "5431/app?sslcert=/a&sslkey=/b\"\n",
+         "primary&tcpKeepAlive=true&sslcert=/a&sslkey=/b\"\n"},
     };
     struct world *w = *state;
     for (unsigned i = 0; i < sizeof rows / sizeof *rows; i++) {
@@ -387,9 +388,11 @@ static const struct {
     {no_change, "{{#primary}}up{{#standbys}}{{^last}},{{/last}}{{/standbys}}{{/primary}}{{! so it is }}", "up,"},
     {not_fresh, "{{#fresh}}fresh{{/fresh}}{{^fresh}}stale{{/fresh}}", "stale"},
     {no_change, "{{write_url}}", "postgresql://" ALL_URL "&target_session_attrs=read-write&connect_timeout=3"},
-    {no_change, "{{jdbc_write_url}}", "jdbc:postgresql://" ALL "?targetServerType=primary&connectTimeout=3"},
+    {no_change, "{{jdbc_write_url}}",
+     "jdbc:postgresql://" ALL "?targetServerType=primary&tcpKeepAlive=true&connectTimeout=3"},
     {no_standby, "{{jdbc_read_url}}",
-     "jdbc:postgresql://" ALL "?targetServerType=preferSecondary&loadBalanceHosts=true&connectTimeout=3"},
+     "jdbc:postgresql://" ALL
+     "?targetServerType=preferSecondary&loadBalanceHosts=true&tcpKeepAlive=true&connectTimeout=3"},
     {no_change, "{{#standbys}}{{#last}}{{url}}{{/last}}{{/standbys}}",
      "postgresql://10.0.0.3:5433/app?connect_timeout=3"},
     {no_change, "{{database}} [{{user}}]", "app []"},
