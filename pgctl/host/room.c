@@ -11,6 +11,9 @@
 
 #define FILES_FEW 10 /* PostgreSQL makes that many at once for a table with its indexes */
 
+#define LOG_BYTES_MIN (16 << 20)
+#define LOG_BYTES_MAX (512 << 20) /* PostgreSQL cannot log while log_shorten drops half of that */
+
 static void look_at(const char *path, struct room *fullest) {
     struct statvfs found;
     struct stat directory;
@@ -45,6 +48,11 @@ struct room room_look(const char *data_directory) {
             look_at(entry.path, &fullest);
     }
     return fullest;
+}
+
+off_t log_choose_limit(const struct room *room) {
+    uint64_t spared = room->size / 10, share = room->left > spared ? (room->left - spared) / 20 : 0;
+    return share < LOG_BYTES_MIN ? LOG_BYTES_MIN : share > LOG_BYTES_MAX ? LOG_BYTES_MAX : (off_t)share;
 }
 
 void log_shorten(const char *path, off_t most) {

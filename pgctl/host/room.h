@@ -12,6 +12,9 @@ struct room room_of(const char *path);
 /* Of the fullest file system. May wait if it is on another host. */
 struct room room_look(const char *data_directory);
 
+/* Returns how many bytes a log can take on this file system. The limit falls as the disk fills, and is at its minimum
+ * before ttorch warns of the disk or gives up WAL. */
+off_t log_choose_limit(const struct room *room);
 /* Drops the oldest part of a log that takes more than `most` bytes on disk, so that half of them is left, while others
  * append to it. Where the filesystem cannot (ext4 and XFS can) zeros that take no space are left in its place. */
 void log_shorten(const char *path, off_t most);

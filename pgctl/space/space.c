@@ -19,7 +19,6 @@
 #define RESERVE_SMALL (8 * MB)
 #define RESERVE_MAX   (128 * MB)
 #define RECOVERS_FOR  msec(600000) /* after a full disk, the reserve does not compete for the first free space */
-#define LOG_BYTES     (16 << 20)
 #define LOG_BYTES_FEW (2 << 20)
 
 static uint64_t clamp(uint64_t value, uint64_t least, uint64_t most) {
@@ -73,7 +72,7 @@ static void look_at_own_directory(struct pgctl *pgctl) {
     bool is_short = own.size != 0 && own.left < ROOM_START_BYTES && own.left < own.size / 4;
     if (pgctl_is_busy(pgctl)) /* an operation may be reading the log, or keeping diverged WAL */
         return;
-    log_shorten(pgctl->log_path, is_short ? LOG_BYTES_FEW : LOG_BYTES);
+    log_shorten(pgctl->log_path, is_short ? LOG_BYTES_FEW : log_choose_limit(&own));
     if (is_short && pgctl->space.remover == NULL)
         remove_oldest_diverged(pgctl);
 }

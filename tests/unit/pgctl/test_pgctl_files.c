@@ -250,6 +250,18 @@ static void trailing_placeholders_go(void **state) {
     assert_int_equal(count, 0);
 }
 
+static void a_log_is_long_only_where_there_is_room(void **state) {
+    static const struct {
+        uint64_t size_mb, left_mb, limit_mb;
+    } rows[] = {{100000, 50000, 512}, {100000, 12000, 100}, {100000, 10000, 16},
+                {100000, 0, 16},      {300, 250, 16},       {0, 0, 16}};
+    (void)state;
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+        const struct room room = {.size = rows[i].size_mb << 20, .left = rows[i].left_mb << 20};
+        assert_int_equal(log_choose_limit(&room), rows[i].limit_mb << 20);
+    }
+}
+
 static void a_log_keeps_its_newest_half(void **state) {
     (void)state;
     enum { LINE = 64, MOST = 256 * 1024 };
@@ -986,6 +998,7 @@ int main(void) {
         cmocka_unit_test(an_old_mark_is_no_archive),
         cmocka_unit_test(trailing_placeholders_go),
         cmocka_unit_test(a_log_keeps_its_newest_half),
+        cmocka_unit_test(a_log_is_long_only_where_there_is_room),
         cmocka_unit_test(refused_logins_and_errors_are_counted),
         cmocka_unit_test(each_refusal_has_its_remedy),
         cmocka_unit_test(strangers_are_refused),
