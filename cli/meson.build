@@ -23,7 +23,7 @@ cli_sources = files(
   'operate/failover.c', 'operate/hand.c', 'operate/maintenance.c', 'operate/pause.c', 'operate/recover.c', 'operate/rejoin.c',
   'operate/move_in.c', 'operate/restart.c', 'operate/slot.c', 'operate/switchover.c',
   'repository/archive_gaps.c', 'repository/archive_wal.c', 'repository/backup_damage.c', 'repository/backup_expiry.c',
-  'repository/archive_fill.c', 'repository/continuation.c',
+  'repository/archive_fill.c', 'repository/continuation.c', 'repository/label_zone.c',
   'repository/backup_plan.c', 'repository/backup_primary.c', 'repository/backup_remote.c', 'repository/backup_settings.c',
   'repository/lineage.c', 'repository/pgbackrest.c', 'repository/repository_url.c', 'repository/rival.c', 'repository/versions.c',
   'restore/backup_restore.c', 'restore/backup_whole.c', 'restore/dump_file.c', 'restore/keeper.c', 'restore/place.c',

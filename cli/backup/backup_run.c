@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/syscall.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "base/companion.h"
@@ -23,6 +24,7 @@
 #include "cli/repository/backup_primary.h"
 #include "cli/repository/backup_remote.h"
 #include "cli/repository/continuation.h"
+#include "cli/repository/label_zone.h"
 #include "cli/repository/rival.h"
 #include "cli/repository/versions.h"
 #include "cli/restore/restored.h"
@@ -53,11 +55,22 @@ static status run_behind_histories(const struct backups *backups, const char *co
     }
 }
 
+/* The zone stays for the rest of this process, which reads and prints no local time. */
+static bool move_past_latest_label(const char *failure) {
+    char zone[LABEL_ZONE_MAX];
+    struct tm local;
+    time_t now = (time_t)(time_wall_ms() / 1000);
+    return localtime_r(&now, &local) != NULL && label_zone_find(failure, local.tm_gmtoff, zone) &&
+           setenv("TZ", zone, 1) == 0;
+}
+
 /* A new primary has the old timeline in pg_control until its first checkpoint ends. pgBackRest reads that file, has
  * PostgreSQL make a checkpoint, and then refuses the old timeline. So a second try succeeds. */
 static status run_backup(const struct backups *backups, const char *const options[], struct error *error) {
     status result = run_behind_histories(backups, options, error);
     if (result != OK && strstr(error->text, "does not match pg_control timeline") != NULL)
+        result = run_behind_histories(backups, options, error);
+    if (result != OK && move_past_latest_label(error->text))
         result = run_behind_histories(backups, options, error);
     return result;
 }

@@ -14,6 +14,7 @@
 #include "base/redact.h"
 #include "base/str.h"
 #include "cli/repository/backup_plan.h"
+#include "cli/repository/label_zone.h"
 #include "tests/unit/twice.h"
 
 #define S3_LINES "repo1-type=s3\nrepo1-s3-bucket=backups\nrepo1-path=/shop\n"
@@ -300,6 +301,30 @@ static void what_release_0_3_has_recorded_is_safe(void **state) {
     }
 }
 
+static void a_refused_label_gets_a_zone_further_east(void **state) {
+    static const struct {
+        const char *refused, *latest;
+        long east_h;
+        const char *zone;
+    } rows[] = {
+        {"20261231-200010F", "20270101-050000F", 0, "LABEL-9:00"},
+        {"20261201-000000F_20261231-040010I", "20261201-000000F_20261231-083000I", -8, "LABEL+3:30"},
+        {"20261025-021000F", "20261025-024000F", 1, "LABEL-1:45"},
+        {"20261230-000010F", "20261231-020000F", -12, "LABEL-14:00"},
+        {"20261231-200000F", "20361231-200000F", 0, ""},                  /* a clock was wrong */
+        {"20261201-000000F_20261231-040000I", "20261208-000000F", 0, ""}, /* the latest full backup was removed */
+        {"20261231-200000F", "2027", 0, ""},
+    };
+    (void)state;
+    for (unsigned i = 0; i < sizeof rows / sizeof *rows; i++) {
+        char zone[LABEL_ZONE_MAX] = "";
+        const char *failure = STR_FORMAT("new backup label '%s' is not later than latest backup label '%s'",
+                                         rows[i].refused, rows[i].latest);
+        assert_int_equal(label_zone_find(failure, rows[i].east_h * 3600, zone), rows[i].zone[0] != '\0');
+        assert_string_equal(zone, rows[i].zone);
+    }
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {cmocka_unit_test(a_file_gives_the_repository_settings),
                                        cmocka_unit_test(a_repository_has_many_spellings),
@@ -309,6 +334,7 @@ int main(void) {
                                        cmocka_unit_test(the_earliest_time_follows_the_retention_of_wal),
                                        cmocka_unit_test(the_given_file_outranks_those_of_pgbackrest),
                                        cmocka_unit_test(a_retention_is_not_guessed),
+                                       cmocka_unit_test(a_refused_label_gets_a_zone_further_east),
                                        cmocka_unit_test(what_release_0_3_has_recorded_is_safe)};
     return run_twice(tests);
 }
