@@ -10,7 +10,7 @@ static const struct {
     const char *words, *remedy;
 } remedies[] = {
     {"is not later than latest backup label",
-     "Give all members the same time zone and time. After \"pgbackrest expire --set\", run: ttorch backup now --full"},
+     "Check the clocks of all members. After \"pgbackrest expire --set\", run: ttorch backup now --full"},
     {"is not currently accepting connections",
      "pgBackRest needs that database. Run in another one: ALTER DATABASE postgres ALLOW_CONNECTIONS true"},
     {"database \"postgres\" does not exist", "pgBackRest needs that database. Run: CREATE DATABASE postgres"},
