@@ -14,6 +14,8 @@
 #define GAP_SHOWN        msec(86400000) /* ttorch cannot see the next backup of the user's own tool */
 #define STARTED_TOGETHER msec(60000)    /* hosts need different times to boot */
 #define LISTING_WAIT     msec(5000)
+#define SETTINGS_REST_S  300 /* more changes and a restart often follow the first change */
+#define SETTINGS_PAUSES  10  /* so backups for settings take at most a tenth of the time */
 
 /* A clock was wrong then, or is wrong now. */
 static bool is_in_future(const struct core *core, uint64_t time_ms) {
@@ -139,10 +141,24 @@ static bool lacks_backup_since_skip(const struct core *core) {
     return listed > present[-1].timeline && listed + 1 == present->timeline;
 }
 
+static bool may_begin(const struct core *core) {
+    return may_work(core) && !backup_is_read_only(&core->history.backup) && has_archive(core) &&
+           !another_backs_up(core) && !job_is_under_way(core);
+}
+
+bool backup_is_due_for_settings(const struct core *core, uint64_t changed_ms) {
+    const BackupRun *last = &core->history.backup.last;
+    if (changed_ms <= last->began_ms || core->wall_ms < changed_ms + SETTINGS_REST_S * 1000ull)
+        return false;
+    uint64_t took_ms = last->ended_ms > last->began_ms ? last->ended_ms - last->began_ms : 0;
+    if (core->wall_ms < last->ended_ms + SETTINGS_PAUSES * took_ms)
+        return false; /* even an incremental backup reads all data */
+    return may_begin(core) && who_backs_up(core) == core->self && !checksums_need_full_backup(core);
+}
+
 bool backup_is_due(const struct core *core, bool only_drill, BackupKind *ret_kind) {
     const Backup *backup = &core->history.backup;
-    if (!may_work(core) || backup_is_read_only(backup) || !has_archive(core) || another_backs_up(core) ||
-        job_is_under_way(core))
+    if (!may_begin(core))
         return false;
     bool is_asked = backup_is_asked(backup);
     /* While the members' checksums differ, each change of primary would cause a full backup, and an expiry. */

@@ -9,6 +9,9 @@
 /* True if this member's host is to do something for the backups now: the primary's makes them, and a standby's tries
  * the latest one out. `only_drill`: this host waits after a backup that failed. */
 bool backup_is_due(const struct core *core, bool only_drill, BackupKind *ret_kind);
+/* Whether this member should make an incremental backup because the file of model/saved_settings.h has changed, at this
+ * time of the wall clock. No WAL has that file. Ask backup_is_due first. */
+bool backup_is_due_for_settings(const struct core *core, uint64_t changed_ms);
 /* On the primary: so much WAL waits that pgBackRest, which keeps `most_bytes` at most, gives the oldest up. True once
  * for each such gap in the archive. */
 bool backup_loses_wal(const struct core *core, uint64_t most_bytes);

@@ -365,9 +365,42 @@ static void test_failures_have_a_remedy(void **state) {
     assert_string_equal(backup_run_remedy(&(BackupRun){.failure = "something new"}, "again"), "again");
 }
 
+static void test_changed_settings_get_a_backup(void **state) {
+    static const struct {
+        const char *what;
+        int64_t changed_min, began_min, ended_min; /* ago */
+        bool restarts, due;
+    } rows[] = {
+        {"they changed after the last one", 6, 60, 59, .due = true},
+        {"they changed during it", 59, 60, 58, .due = true},
+        {"it has them", 61, 60, 59, .due = false},
+        {"more changes can follow", 4, 60, 59, .due = false},
+        {"backups take long", 6, 60, 50, .due = false},
+        {"the clock was wrong", -600, 60, 59, .due = false},
+        {"members restart", 6, 60, 59, .restarts = true, .due = false},
+    };
+    (void)state;
+    for (unsigned i = 0; i < sizeof rows / sizeof *rows; i++) {
+        member_starts(2);
+        standby_streams();
+        core.history.backup = (Backup){.settings.size = 1,
+                                       .last = {.began_ms = NOW_MS - (uint64_t)rows[i].began_min * 60000,
+                                                .ended_ms = NOW_MS - (uint64_t)rows[i].ended_min * 60000}};
+        core.archived.lsn = 1;
+        core.archives_nothing = false;
+        core.topology.jobs_count = rows[i].restarts;
+        core.wall_ms = NOW_MS;
+        core.heard_at[0] = core.heard_at[1] = core.heard_at[2] = core.now;
+        core.seen[1].streaming = true;
+        if (backup_is_due_for_settings(&core, NOW_MS - (uint64_t)rows[i].changed_min * 60000) != rows[i].due)
+            fail_msg("%s", rows[i].what);
+    }
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_backups_are_due),
+        cmocka_unit_test(test_changed_settings_get_a_backup),
         cmocka_unit_test(test_a_restore_is_tested_where_the_databases_work),
         cmocka_unit_test(test_what_is_wrong_is_told),
         cmocka_unit_test(test_a_standby_that_cannot_make_them_is_told),
