@@ -23,6 +23,7 @@
 #include "config/marks.h"
 #include "daemon/former.h"
 #include "daemon/repository_watch.h"
+#include "daemon/stored/saved_settings.h"
 #include "model/backup_access.h"
 #include "model/backup_options.h"
 #include "orchestrator/backup.h"
@@ -401,6 +402,9 @@ bool backup_tick(struct daemon *daemon) {
         backup_is_due(&daemon->core, time_now() < daemon->backup.again_at, &kind) &&
         time_now() >= *again_at(daemon, kind))
         start(daemon, kind, names[kind]);
+    else if (!changed && daemon->backup.child == NULL && time_now() >= daemon->backup.again_at &&
+             backup_is_due_for_settings(&daemon->core, saved_settings_changed_ms(daemon->config)))
+        start(daemon, BACKUP_INCREMENTAL, names[BACKUP_INCREMENTAL]);
     else if (daemon->backup.child == NULL && clean_is_due(daemon))
         start(daemon, BACKUP_DRILL, "clean");
     return changed;

@@ -90,6 +90,9 @@ static void save_for_backups(struct daemon *daemon) {
     daemon->saved_index = core->topology.index;
     char *text = saved_settings_text(daemon->config, &core->topology, &core->history, daemon->document);
     pgctl_thread_save_settings(daemon->pgctl, text);
+    struct error error;
+    if (core->history.backup.settings.size > 0 && saved_settings_note_change(daemon->config, text, &error) != OK)
+        log_warning("changed settings may wait for the next regular backup: %s", error.text);
     free(text);
 }
 

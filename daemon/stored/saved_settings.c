@@ -4,7 +4,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 
+#include "base/file.h"
 #include "base/panic.h"
 #include "base/str.h"
 #include "config/edit.h"
@@ -12,6 +14,8 @@
 #include "config/variable_values.h"
 #include "model/saved_settings.h"
 #include "net/token.h"
+
+#define HASH_PATH(config) STR_FORMAT("%s/cluster.settings.hash", (config)->data_directory)
 
 static void print_of_file(FILE *out, const char *scope, const char *name, const char *value) {
     if (strchr(value, '\n') == NULL)
@@ -91,4 +95,23 @@ char *saved_settings_text(const struct config *config, const Topology *topology,
     fclose(out);
     require(text != NULL);
     return text;
+}
+
+status saved_settings_note_change(const struct config *config, const char *text, struct error *error) {
+    uint8_t hash[TOKEN_HASH_BYTES];
+    char hex[TOKEN_HEX_MAX + 1], *before = file_read(HASH_PATH(config));
+    token_hash(text, strlen(text), hash);
+    token_hash_write(hash, hex);
+    bool is_same = before != NULL && strcmp(before, hex) == 0;
+    free(before);
+    /* The loop does not wait for the disk. If a crash loses the hash, that only causes another backup. */
+    const struct file_options options = {.mode = 0600, .uid = (uid_t)-1, .gid = (gid_t)-1, .no_fsync = true};
+    return is_same ? OK : file_replace(HASH_PATH(config), &options, hex, error);
+}
+
+uint64_t saved_settings_changed_ms(const struct config *config) {
+    struct stat info;
+    if (stat(HASH_PATH(config), &info) != 0)
+        return 0;
+    return (uint64_t)info.st_mtim.tv_sec * 1000 + (uint64_t)info.st_mtim.tv_nsec / 1000000;
 }
