@@ -6,6 +6,7 @@
 #include "base/str.h"
 #include "model/jobs.h"
 #include "model/planted.h"
+#include "model/sql_remedy.h"
 #include "orchestrator/backup.h"
 #include "orchestrator/candidate.h"
 #include "orchestrator/cloning.h"
@@ -228,7 +229,7 @@ static void observe_server(struct core *core, Observation *own) {
     if (say_paused(facts, paused, sizeof paused))
         problem_add(&problems, "replay_paused", PROBLEM_WARNING,
                     delay_applies(core) ? STR_FORMAT("ttorch restart %s", core->config.name)
-                                        : "SELECT pg_wal_replay_resume()",
+                                        : sql_remedy(core->config.name, NULL, "SELECT pg_wal_replay_resume()").text,
                     "%s", paused);
     delay_tell(core, proof_is_open(core), own, &problems);
     own->problems_count = (pb_size_t)problems.count;

@@ -3,6 +3,7 @@ import contextlib
 import json
 import pathlib
 import re
+import shlex
 import subprocess
 import urllib.error
 import urllib.parse
@@ -109,7 +110,7 @@ def type_remedy(cluster, alert):
     if alert["remedy"].startswith("start ttorchd"):
         member.start()
     else:
-        member.query(alert["remedy"])
+        member.ttorch(*shlex.split(alert["remedy"])[1:])
 
 
 @pytest.mark.limit(240)

@@ -1,0 +1,50 @@
+#include "model/sql_remedy.h"
+
+#include "base/str.h"
+
+#define LINE_SIZE (sizeof(struct remedy_text) + 1) /* a full line is too long for a remedy */
+
+static bool has_any(const char *text, const char *characters) { return text[strcspn(text, characters)] != '\0'; }
+
+static bool has_control_character(const char *text) {
+    while ((unsigned char)*text >= ' ' && *text != '\x7F')
+        text++;
+    return *text != '\0';
+}
+
+/* Double quotes keep SQL's strings readable, but a shell expands some characters inside them. */
+static void append_option(char line[static LINE_SIZE], const char *option, const char *value) {
+    if (has_any(value, "'") && !has_any(value, "\"$`\\!")) {
+        str_append(line, LINE_SIZE, " %s \"%s\"", option, value);
+        return;
+    }
+    str_append(line, LINE_SIZE, " %s '", option);
+    for (; *value != '\0'; value++)
+        str_append(line, LINE_SIZE, "%c%s", *value, *value == '\'' ? "\\''" : "");
+    str_append(line, LINE_SIZE, "'");
+}
+
+struct remedy_text sql_remedy(const char *member, const char *database, const char *sql) {
+    struct remedy_text remedy = {"ttorch psql"};
+    char options[LINE_SIZE] = "";
+    if (member != NULL)
+        str_append(remedy.text, sizeof remedy.text, " %s", member);
+    if (database != NULL)
+        append_option(options, "-d", database);
+    append_option(options, "-c", sql);
+    bool fits = strlen(remedy.text) + strlen(options) < sizeof remedy.text && !has_control_character(options);
+    str_append(remedy.text, sizeof remedy.text, "%s", fits ? options : " # the statement does not fit on this line");
+    return remedy;
+}
+
+struct remedy_text sql_remedy_name(const char *name) {
+    struct remedy_text quoted = {"\""};
+    for (; *name != '\0'; name++)
+        str_append(quoted.text, sizeof quoted.text, "%c%s", *name, *name == '"' ? "\"" : "");
+    str_append(quoted.text, sizeof quoted.text, "\"");
+    return quoted;
+}
+
+struct remedy_text sql_remedy_drop_slot(const char *member, const char *slot) {
+    return sql_remedy(member, NULL, STR_FORMAT("SELECT pg_drop_replication_slot('%s')", slot));
+}
