@@ -25,13 +25,29 @@
 static bool is_wanted(const struct core *core) {
     const Member *self = topology_full_member(&core->topology, core->self);
     const Backup *backup = &core->history.backup;
-    return self != NULL && !core_is_primary(core) && backup->settings.size > 0 && backup->last.ended_ms != 0 &&
-           !backup_is_read_only(backup);
+    return self != NULL && backup->settings.size > 0 && backup->last.ended_ms != 0 && !backup_is_read_only(backup);
 }
 
 static bool is_remote(const struct core *core) {
     const Member *self = topology_member(&core->topology, core->self);
     return self != NULL && member_is_remote(&core->topology, self);
+}
+
+static bool has_server(const struct core *core) {
+    return core->facts.server == SERVER_STANDBY || core->facts.server == SERVER_PRIMARY;
+}
+
+static bool has_reported(const struct core *core, uint32_t member, const char *kind) {
+    const Observation *seen = core_observation(core, member);
+    return problem_of_kind(seen->problems, seen->problems_count, kind) != NULL;
+}
+
+/* While another member fails, the primary tries as often as after a failure of its own. */
+static bool is_due(const struct core *core, const struct repository_watch *watch) {
+    for (unsigned i = 0; i < core->topology.members_count && core_is_primary(core); i++)
+        if (watch->failure.text[0] == '\0' && has_reported(core, core->topology.members[i].id, "repository"))
+            return time_now() + EVERY - AGAIN_LOCAL >= watch->again_at;
+    return time_now() >= watch->again_at;
 }
 
 static void on_ended(void *user, const struct child_result *result) {
@@ -69,14 +85,13 @@ void repository_watch_tick(struct daemon *daemon, bool has_changed) {
         watch->again_at = time_now() + EVERY;
     watch->is_late = watch->asked_at != 0 && time_now() >= watch->asked_at + AWAITED_S * NSEC_PER_SEC;
     bool lacks_trial = is_remote(&daemon->core) && watch->backup_ms != daemon->core.history.backup.last.ended_ms;
-    if (watch->child == NULL && daemon->core.facts.server == SERVER_STANDBY &&
-        (time_now() >= watch->again_at || lacks_trial))
+    if (watch->child == NULL && has_server(&daemon->core) && (is_due(&daemon->core, watch) || lacks_trial))
         start(daemon, watch);
 }
 
 void repository_watch_try_now(struct daemon *daemon) {
     struct repository_watch *watch = &daemon->backup.watch;
-    if (!is_wanted(&daemon->core) || daemon->core.facts.server != SERVER_STANDBY || watch->is_late)
+    if (!is_wanted(&daemon->core) || !has_server(&daemon->core) || watch->is_late)
         return;
     child_cancel(&watch->child); /* it has begun before the question */
     start(daemon, watch);
@@ -122,16 +137,19 @@ static void start_listing(struct daemon *daemon, struct first_listing *listing) 
  * primary there. */
 static void add_trial_problem(const struct core *core, const struct repository_watch *watch,
                               struct problems *problems) {
-    const char *remedy =
-        "repair the repository, or give this host the repository that \"ttorch backup list\" shows on the primary";
-    if (!is_remote(core) && core->topology.primary.member != 0) {
-        const Observation *primary = core_observation(core, core->topology.primary.member);
-        if (problem_of_kind(primary->problems, primary->problems_count, "archive") != NULL)
-            return;
-    }
+    uint32_t primary = core->topology.primary.member;
+    bool is_primary = core_is_primary(core);
+    bool fails_on_primary = is_primary || (primary != 0 && has_reported(core, primary, "repository"));
+    const char *remedy = fails_on_primary ? "repair the repository, or the way to it"
+                                          : "repair the repository, or give this host the repository that \"ttorch "
+                                            "backup list\" shows on the primary";
+    if (!is_remote(core) && primary != 0 && has_reported(core, primary, "archive"))
+        return;
     if (watch->failure.text[0] != '\0')
-        problem_add(problems, "repository", is_remote(core) ? PROBLEM_UNFIT : PROBLEM_WARNING, remedy,
-                    "as primary it could not archive WAL or make backups: %.130s", watch->failure.text);
+        problem_add(problems, "repository", is_remote(core) ? PROBLEM_UNFIT : PROBLEM_WARNING, remedy, "%s: %s",
+                    is_primary ? "the primary cannot use the repository"
+                               : "as primary it could not archive WAL or make backups",
+                    watch->failure.text);
     else if (watch->is_late)
         problem_add(problems, "repository", PROBLEM_WARNING, remedy,
                     "the repository of the backups has not answered this host within %d s", AWAITED_S);

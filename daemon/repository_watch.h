@@ -1,5 +1,6 @@
 /* A standby does not archive, and may never make a backup. So it tries the repository every few minutes: otherwise a
- * change of primary would be the first to show that its host cannot use it. */
+ * change of primary would be the first to show that its host cannot use it. The primary tries it too, so that a
+ * repository that is down for all is not blamed on the standbys. */
 #pragma once
 #include "daemon/internal.h"
 

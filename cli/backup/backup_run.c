@@ -473,7 +473,7 @@ static int check_archive(const struct client *client, const struct backups *back
     return gap != 0 || !has_last ? EXIT_ARCHIVE_GAP : EXIT_DONE;
 }
 
-/* For a remote standby: daemon/repository_watch.h. If it is cut off, it may not know the present timeline. That is no
+/* See daemon/repository_watch.h. A remote standby that is cut off may not know the present timeline. That is no
  * fault of the repository. */
 static int check_reach(const struct client *client, const struct backups *backups) {
     struct error error;
