@@ -84,8 +84,8 @@ struct api_callbacks {
     void (*notice)(void *user, const char *text);
     /* Learns what the other members know by now, and calls api_caught_up later. No second call comes before that. */
     void (*catch_up)(void *user);
-    /* Returns whether the view has what that member has found in a check of its host that began after `since_ms` of
-     * time_now. If not, asks the member for one. */
+    /* Returns true if the view has this member's results from a checkup that began after `since_ms`, on the clock of
+     * time_now. Otherwise asks the member to start a checkup, and returns false. */
     bool (*checkup)(void *user, const Member *member, uint64_t since_ms);
 };
 
