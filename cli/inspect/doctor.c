@@ -1,14 +1,17 @@
-/* `ttorch doctor` has all members check their hosts, and prints each finding with its remedy:
+/* `ttorch doctor` has all members check their hosts, and prints the findings, grouped by their remedies:
  *
  *     m2  warning  the clock of m2 is 3.0 s behind those of the other members
  *       remedy, on m2:
  *         timedatectl set-ntp true
  */
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "base/names.h"
+#include "base/panic.h"
 #include "base/platform/platform.h"
+#include "base/platform/service.h"
 #include "base/str.h"
 #include "cli/common/ask.h"
 #include "cli/common/checkup.h"
@@ -27,7 +30,27 @@ struct finding {
     bool is_critical;
 };
 
-/* ---- one finding ---- */
+struct findings {
+    struct kept_finding {
+        char member[NAME_MAX_LENGTH + 1], host[NAME_MAX_LENGTH + 1], text[ERROR_TEXT_MAX], remedy[ERROR_TEXT_MAX];
+        bool is_critical, is_printed;
+    } * list;
+    unsigned count;
+};
+
+static void add_finding(struct finding finding, struct findings *found) {
+    struct kept_finding kept = {.is_critical = finding.is_critical};
+    text_clean(STR_SET(kept.text, "%s", finding.text));
+    text_clean(STR_SET(kept.remedy, "%s", finding.remedy));
+    STR_SET(kept.member, "%s", *finding.member != '\0' ? finding.member : "all");
+    STR_SET(kept.host, "%s", finding.host);
+    struct kept_finding *longer = realloc(found->list, (found->count + 1) * sizeof kept);
+    require(longer != NULL);
+    found->list = longer;
+    found->list[found->count++] = kept;
+}
+
+/* ---- printing ---- */
 
 /* Returns the length of the first line. It ends with a clause if it can, and never inside a word, such as a path. */
 static size_t measure_line(const char *text, size_t room) {
@@ -55,53 +78,60 @@ static void print_wrapped(const char *text, size_t indent) {
     }
 }
 
-/* A remedy for another host has the form "on PLACE: COMMAND". */
-static void print_remedy(const char *remedy, const char *host) {
-    const char *colon = str_starts_with(remedy, "on ") ? strstr(remedy, ": ") : NULL;
-    if (colon != NULL)
-        printf("  remedy, %.*s:\n    %s\n", (int)(colon - remedy), remedy, colon + 2);
-    else if (*remedy != '\0')
-        printf("  remedy%s%s:\n    %s\n", *host != '\0' ? ", on " : "", host, remedy);
+static void print_finding(const struct kept_finding *finding) {
+    const char *severity = finding->is_critical ? "critical" : "warning";
+    text_coloured(stdout, text_colours(stdout), BOLD, finding->member);
+    fputs("  ", stdout);
+    text_coloured(stdout, text_colours(stdout), finding->is_critical ? RED : YELLOW, severity);
+    fputs("  ", stdout);
+    print_wrapped(finding->text, strlen(finding->member) + strlen(severity) + 4);
 }
 
-static void print_finding(struct finding finding, unsigned *count) {
-    char member[NAME_MAX_LENGTH + 1], text[ERROR_TEXT_MAX], remedy[ERROR_TEXT_MAX];
-    const char *severity = finding.is_critical ? "critical" : "warning";
-    STR_SET(member, "%s", *finding.member != '\0' ? finding.member : "all");
-    STR_SET(text, "%s", finding.text);
-    STR_SET(remedy, "%s", finding.remedy);
-    text_clean(text);
-    text_clean(remedy);
-    if ((*count)++ > 0)
-        putchar('\n');
-    text_coloured(stdout, text_colours(stdout), BOLD, member);
-    fputs("  ", stdout);
-    text_coloured(stdout, text_colours(stdout), finding.is_critical ? RED : YELLOW, severity);
-    fputs("  ", stdout);
-    print_wrapped(text, strlen(member) + strlen(severity) + 4);
-    print_remedy(remedy, finding.host);
+/* Prints all findings that have the remedy of `first`, and then that remedy with their hosts. */
+static void print_group(struct kept_finding *first, const struct kept_finding *end) {
+    char hosts[1024] = "";
+    for (struct kept_finding *each = first; each < end; each++) {
+        if (strcmp(each->remedy, first->remedy) != 0)
+            continue;
+        print_finding(each);
+        each->is_printed = true;
+        if (each->host[0] != '\0' && strstr(STR_FORMAT("%s,", hosts), STR_FORMAT(" %s,", each->host)) == NULL)
+            str_append(hosts, sizeof hosts, "%s %s", hosts[0] == '\0' ? ", on" : ",", each->host);
+    }
+    if (first->remedy[0] != '\0')
+        printf("  remedy%s:\n    %s\n", hosts, first->remedy);
+}
+
+static void print_groups(struct findings *found) {
+    for (unsigned i = 0; i < found->count; i++) {
+        if (found->list[i].is_printed)
+            continue;
+        if (i > 0)
+            putchar('\n');
+        print_group(&found->list[i], found->list + found->count);
+    }
 }
 
 /* ---- on a member ---- */
 
 /* The daemon has one row for all problems of one kind at a member. Its `reason` can be cut short. */
-static void print_others_of_kind(const struct member_status *member, const char *kind, const char *reason,
-                                 unsigned *count) {
+static void add_others_of_kind(const struct member_status *member, const char *kind, const struct finding *row,
+                               struct findings *found) {
     size_t i, of_kind = 0;
     const json_t *problem;
     json_array_foreach(member->problems, i, problem) { of_kind += strcmp(text_of(problem, "kind"), kind) == 0; }
     json_array_foreach(member->problems, i, problem) {
         const char *text = text_of(problem, "text");
-        if (of_kind > 1 && strcmp(text_of(problem, "kind"), kind) == 0 && !str_starts_with(text, reason))
-            print_finding((struct finding){member->name, text, text_of(problem, "remedy"), member->name,
-                                           flag_of(problem, "critical")},
-                          count);
+        if (of_kind > 1 && strcmp(text_of(problem, "kind"), kind) == 0 && !str_starts_with(text, row->text))
+            add_finding((struct finding){member->name, text, text_of(problem, "remedy"), row->host,
+                                         flag_of(problem, "critical")},
+                        found);
     }
 }
 
 /* Release 0.3 sends no "reason". */
-static void print_conditions(const struct cluster_status *cluster, const json_t *conditions, bool are_critical,
-                             unsigned *count) {
+static void add_conditions(const struct cluster_status *cluster, const json_t *conditions, bool are_critical,
+                           struct findings *found) {
     size_t i;
     const json_t *row;
     json_array_foreach(conditions, i, row) {
@@ -113,14 +143,14 @@ static void print_conditions(const struct cluster_status *cluster, const json_t 
                                         .is_critical = strcmp(text_of(row, "severity"), "critical") == 0};
         if (finding.is_critical != are_critical)
             continue;
-        print_finding(finding, count);
+        add_finding(finding, found);
         if (has_reason)
-            print_others_of_kind(status_member(cluster, finding.member), text_of(row, "kind"), finding.text, count);
+            add_others_of_kind(status_member(cluster, finding.member), text_of(row, "kind"), &finding, found);
     }
 }
 
 /* Applications come and go with their routers, so this is no condition that would start an alert. */
-static void print_absent_routers(const struct cluster_status *cluster, unsigned *count) {
+static void add_absent_routers(const struct cluster_status *cluster, struct findings *found) {
     size_t i;
     const json_t *router;
     json_array_foreach(json_object_get(json_object_get(cluster->json, "routers"), "shown"), i, router) {
@@ -129,7 +159,19 @@ static void print_absent_routers(const struct cluster_status *cluster, unsigned 
             STR_FORMAT("this router is not connected to %s; if it is gone for good, run \"ttorch router remove %s\"",
                        cluster->self, name);
         if (number_of(router, "processes") == 0)
-            print_finding((struct finding){name, text, "ttorch status --router", "its host", false}, count);
+            add_finding((struct finding){name, text, "ttorch status --router", "its host", false}, found);
+    }
+}
+
+/* A host in maintenance may be off, so this is no condition either: health checks and alerts ignore it. */
+static void add_silent_in_maintenance(const struct cluster_status *cluster, struct findings *found) {
+    const struct words start = service_advise("start", cli_settings_file());
+    for (const struct member_status *member = cluster->members; member < cluster->members_end; member++) {
+        const char *text = STR_FORMAT(
+            "%s is in maintenance, and does not answer; when it is back, run \"ttorch maintenance %s --end\"",
+            member->name, member->name);
+        if (member->maintenance && member_is_silent(member))
+            add_finding((struct finding){member->name, text, start.text, member->name, false}, found);
     }
 }
 
@@ -137,21 +179,24 @@ static int print_findings(const struct cluster_status *cluster, const json_t *co
     const char *by = text_of(cluster->takeover, "by");
     struct host_findings own = {.count = 0};
     struct error error;
-    unsigned count = 0;
-    print_conditions(cluster, conditions, true, &count);
-    print_conditions(cluster, conditions, false, &count);
-    print_absent_routers(cluster, &count);
+    struct findings found = {0};
+    add_conditions(cluster, conditions, true, &found);
+    add_conditions(cluster, conditions, false, &found);
+    add_silent_in_maintenance(cluster, &found);
+    add_absent_routers(cluster, &found);
     if (checkup_check_complete(checkup, &error) != OK)
-        print_finding((struct finding){"", error.text, "ttorch why", "", false}, &count);
+        add_finding((struct finding){"", error.text, "ttorch why", "", false}, &found);
     if (cli_check_same_cluster(NULL) == OK)
         host_findings_collect(&own, cli_settings_file());
     for (unsigned i = 0; i < own.count; i++)
-        print_finding((struct finding){own.member, own.list[i].text, own.list[i].remedy, own.member, false}, &count);
-    if (count == 0)
+        add_finding((struct finding){own.member, own.list[i].text, own.list[i].remedy, own.member, false}, &found);
+    print_groups(&found);
+    free(found.list);
+    if (found.count == 0)
         printf(*by != '\0' ? "No problems: %s would take over.\n" : "No problems.\n%s", by);
     fputs(own.notes, stdout);
     checkup_print_notes(checkup);
-    return count == 0 ? EXIT_DONE : EXIT_FAILED;
+    return found.count == 0 ? EXIT_DONE : EXIT_FAILED;
 }
 
 /* A closed port can be the reason why no daemon answers, so this host's findings do not depend on one. */

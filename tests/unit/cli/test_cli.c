@@ -951,10 +951,10 @@ static const struct {
        "{'members':[{'name':'m3','problems':[{'kind':'certificate','text':'no CA','remedy':'cp'},"
        "{'kind':'certificate','text':'expired','remedy':'renew','critical':true}]}]}"},
       {"GET /v1/alerts ", "200 OK",
-       "{'conditions':[{'kind':'certificate','member':'m3','severity':'critical','reason':'expired','remedy':'renew'}]"
-       "}"}},
+       "{'conditions':[{'kind':'certificate','member':'m3','severity':'critical','reason':'expired','remedy':'renew',"
+       "'remedy_host':'m3'}]}"}},
      EXIT_FAILED,
-     "m3  critical  expired\n  remedy:\n    renew\n\nm3  warning  no CA\n  remedy, on m3:\n    cp\n",
+     "m3  critical  expired\n  remedy, on m3:\n    renew\n\nm3  warning  no CA\n  remedy, on m3:\n    cp\n",
      ""},
     {"doctor",
      {{"GET /v1/checkup ", "404 Not Found", "{'error':'no such path'}"},
@@ -971,8 +971,18 @@ static const struct {
       {STATUS, "200 OK", "{'self':'m1','routers':{'shown':[{'name':'app','processes':0}]}}"},
       {"GET /v1/alerts ", "200 OK", "{'conditions':[{'text':'it is lost','remedy':'on m3: ttorch rejoin'}]}"}},
      EXIT_FAILED,
-     "  remedy, on m3:\n    ttorch rejoin\n\napp  warning  this router is not connected to m1; if it is gone for "
+     "  remedy:\n    on m3: ttorch rejoin\n\napp  warning  this router is not connected to m1; if it is gone for "
      "good,\n              run",
+     "no answer from m3"},
+    {"doctor",
+     {CHECKUP("", "silent"),
+      {STATUS, "200 OK", "{'members':[{'name':'m3','state':'unreachable','maintenance':true}]}"},
+      {"GET /v1/alerts ", "200 OK",
+       "{'conditions':[{'text':'a','remedy':'df','remedy_host':'m1'},{'text':'b'},"
+       "{'text':'c','remedy':'df','remedy_host':'m2'},{'text':'d','remedy':'df','remedy_host':'m1'}]}"}},
+     EXIT_FAILED,
+     "all  warning  a\nall  warning  c\nall  warning  d\n  remedy, on m1, m2:\n    df\n\nall  warning  b\n\n"
+     "m3  warning  m3 is in maintenance, and does not answer",
      "no answer from m3"},
     {"status --wait=0.05", {STAYS(THREE("'weakened':true", ""))}, EXIT_FAILED, "weakened", "may be only on m1"},
     {"status --wait=0.05",
