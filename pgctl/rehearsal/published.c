@@ -2,20 +2,51 @@
 
 #include "base/str.h"
 #include "config/client_tls.h"
+#include "model/sql_remedy.h"
 #include "net/row.h"
 #include "pgctl/state/internal.h"
 
 #define ASK_MS  3000
 #define HEX_MAX 128 /* for a name of PostgreSQL */
 
-/* A login compares the bytes of a name, whatever the encoding. */
+#define READ_ONLY "default_transaction_read_only"
+
+/* A login compares the bytes of a name, whatever the encoding. Of the settings, the most specific one counts. This
+ * session overrides the server's value, so that comes from the files. */
 #define NAMES_SQL                                                                                                   \
-    "WITH d AS (SELECT * FROM pg_database WHERE encode(convert_to(datname::text, getdatabaseencoding()), 'hex') = " \
-    "'%s') "                                                                                                        \
-    "SELECT (SELECT datallowconn AND datconnlimit <> 0 FROM d) AS database, "                                       \
-    "(SELECT rolcanlogin AND (rolsuper OR rolconnlimit <> 0) AND coalesce(rolvaliduntil > now(), true) "            \
-    "AND coalesce((SELECT has_database_privilege(r.oid, d.oid, 'CONNECT') FROM d), true) "                          \
-    "FROM pg_roles r WHERE encode(convert_to(rolname::text, getdatabaseencoding()), 'hex') = '%s') AS role"
+    "SELECT d.oid IS NULL AS no_database, r.oid IS NULL AS no_role, "                                               \
+    "NOT datallowconn AS closed, datconnlimit = 0 AND rolsuper IS NOT TRUE AS database_limit, "                     \
+    "NOT rolcanlogin AS no_login, rolconnlimit = 0 AND NOT rolsuper AS role_limit, "                                \
+    "rolvaliduntil < now() AS expired, NOT has_database_privilege(r.oid, d.oid, 'CONNECT') AS revoked, "            \
+    "coalesce(s.setting, f.setting)::bool AS read_only, setrole <> 0 AS by_role, setdatabase <> 0 AS by_database, " \
+    "f.sourcefile LIKE '%%/postgresql.auto.conf' AS by_alter_system FROM (SELECT) one "                             \
+    "LEFT JOIN pg_database d ON encode(convert_to(datname::text, getdatabaseencoding()), 'hex') = '%s' "            \
+    "LEFT JOIN pg_roles r ON encode(convert_to(rolname::text, getdatabaseencoding()), 'hex') = '%s' "               \
+    "LEFT JOIN (SELECT setrole, setdatabase, split_part(c, '=', 2) AS setting FROM pg_db_role_setting, "            \
+    "unnest(setconfig) c WHERE starts_with(c, '" READ_ONLY "=')) s "                                                \
+    "ON setrole IN (0, r.oid) AND setdatabase IN (0, d.oid) "                                                       \
+    "LEFT JOIN pg_file_settings f ON applied AND lower(f.name) = '" READ_ONLY "' "                                  \
+    "ORDER BY setrole DESC, setdatabase DESC LIMIT 1"
+
+struct obstacle {
+    const char *column, *text;
+    const char *before, *after; /* the SQL around the name */
+};
+
+static const struct obstacle of_database[] = {
+    {"no_database", "does not exist: create it, or correct publish.database", "CREATE DATABASE ", ""},
+    {"closed", "accepts no logins", "ALTER DATABASE ", " ALLOW_CONNECTIONS true"},
+    {"database_limit", "accepts no logins: its connection limit is 0", "ALTER DATABASE ", " CONNECTION LIMIT -1"},
+    {0},
+};
+
+static const struct obstacle of_role[] = {
+    {"no_role", "does not exist: create it, or correct publish.user", "CREATE ROLE ", " LOGIN"},
+    {"no_login", "accepts no logins", "ALTER ROLE ", " LOGIN"},
+    {"role_limit", "accepts no logins: its connection limit is 0", "ALTER ROLE ", " CONNECTION LIMIT -1"},
+    {"expired", "accepts no logins with its expired password", "ALTER ROLE ", " VALID UNTIL 'infinity'"},
+    {0},
+};
 
 static const char *encode_name(const char *name, char ret_hex[static HEX_MAX]) {
     ret_hex[0] = '\0';
@@ -29,16 +60,41 @@ static bool names_own_database(const struct config *config) {
     return !STR_IS_ONE_OF(config->publish.database, "", "postgres");
 }
 
-static void judge_name(struct pgctl *pgctl, const PGresult *result, const char *column, const char *setting,
+static void report(struct pgctl *pgctl, const char *remedy, const char *text) {
+    problem_add(&pgctl->rehearsal.found, "published_login", PROBLEM_WARNING, remedy, "the published URLs %s", text);
+}
+
+static void judge_name(struct pgctl *pgctl, const PGresult *result, const struct obstacle *obstacle, const char *noun,
                        const char *name) {
-    bool is_missing = row_is_null(result, 0, column);
-    if (is_missing || !row_bool(result, 0, column))
-        problem_add(
-            &pgctl->rehearsal.found, "published_login", PROBLEM_WARNING,
-            STR_FORMAT("%s that %s, or correct %s", is_missing ? "create" : "allow logins for", column, setting),
-            "the published URLs name the %s \"%.63s\", which %s%s", column, name,
-            is_missing ? "does not exist" : "accepts no logins",
-            is_missing || strcmp(column, "role") != 0 ? "" : " (see LOGIN, VALID UNTIL, CONNECTION LIMIT and CONNECT)");
+    while (obstacle->column != NULL && !row_bool(result, 0, obstacle->column))
+        obstacle++;
+    if (obstacle->column == NULL)
+        return;
+    const char *sql = STR_FORMAT("%s%s%s", obstacle->before, sql_remedy_name(name).text, obstacle->after);
+    report(pgctl, sql_remedy(NULL, NULL, sql).text,
+           STR_FORMAT("name the %s \"%.63s\", which %s", noun, name, obstacle->text));
+}
+
+static void report_revoked(struct pgctl *pgctl) {
+    const struct remedy_text database = sql_remedy_name(pgctl->config->publish.database);
+    const struct remedy_text role = sql_remedy_name(pgctl->config->publish.user);
+    const char *sql = STR_FORMAT("GRANT CONNECT ON DATABASE %s TO %s", database.text, role.text);
+    report(pgctl, sql_remedy(NULL, NULL, sql).text,
+           STR_FORMAT("name the role %s, which may not connect to %s", role.text, database.text));
+}
+
+/* The setting can apply to the operator's session too, so its transaction asks for READ WRITE. */
+static struct remedy_text advise_writing(const struct config *config, const PGresult *result) {
+    if (row_is_null(result, 0, "by_role"))
+        return row_bool(result, 0, "by_alter_system")
+                   ? (struct remedy_text){"ttorch psql -c 'ALTER SYSTEM RESET " READ_ONLY
+                                          "' -c 'SELECT pg_reload_conf()'"}
+                   : (struct remedy_text){"ttorch config set " READ_ONLY "=off"};
+    const char *in_database = STR_FORMAT(" IN DATABASE %s", sql_remedy_name(config->publish.database).text);
+    return sql_remedy(NULL, NULL,
+                      STR_FORMAT("BEGIN READ WRITE; ALTER ROLE %s%s RESET " READ_ONLY "; COMMIT",
+                                 row_bool(result, 0, "by_role") ? sql_remedy_name(config->publish.user).text : "ALL",
+                                 row_bool(result, 0, "by_database") ? in_database : ""));
 }
 
 static void on_names(void *user, const PGresult *result, const struct error *error) {
@@ -46,9 +102,13 @@ static void on_names(void *user, const PGresult *result, const struct error *err
     const struct config *config = pgctl->config;
     (void)error; /* other checks report a session that fails */
     if (result != NULL && names_own_database(config))
-        judge_name(pgctl, result, "database", "publish.database", config->publish.database);
+        judge_name(pgctl, result, of_database, "database", config->publish.database);
     if (result != NULL && config->publish.user[0] != '\0')
-        judge_name(pgctl, result, "role", "publish.user", config->publish.user);
+        judge_name(pgctl, result, of_role, "role", config->publish.user);
+    if (result != NULL && row_bool(result, 0, "revoked"))
+        report_revoked(pgctl);
+    if (result != NULL && row_bool(result, 0, "read_only"))
+        report(pgctl, advise_writing(config, result).text, "lead to read-only sessions, because " READ_ONLY " is on");
     pgctl->rehearsal.next(pgctl);
 }
 
@@ -59,9 +119,8 @@ void published_check(struct pgctl *pgctl) {
     char database[HEX_MAX], role[HEX_MAX];
     bool is_primary = pgctl->facts.server == SERVER_PRIMARY;
     if (is_primary && config->postgresql.require_tls && strcmp(tls.mode, "disable") == 0)
-        problem_add(&pgctl->rehearsal.found, "published_login", PROBLEM_WARNING,
-                    "remove sslmode=disable from publish.options",
-                    "the published URLs have sslmode=disable, but postgresql.require_tls rejects such clients");
+        report(pgctl, "remove sslmode=disable from publish.options",
+               "have sslmode=disable, but postgresql.require_tls rejects such clients");
     if (is_primary && reserve_has(pgctl, RESERVE_SQL) &&
         (names_own_database(config) || config->publish.user[0] != '\0'))
         reserve_ask(pgctl, RESERVE_SQL, false,

@@ -1,4 +1,4 @@
-/* A check of the rehearsal: the database and the role in the published URLs exist, and accept logins. */
+/* A check of the rehearsal: the database and the role in the published URLs exist, and accept logins and writes. */
 #pragma once
 
 struct pgctl;

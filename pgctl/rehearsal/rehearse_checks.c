@@ -14,6 +14,7 @@
 #include "base/platform/service.h"
 #include "base/redact.h"
 #include "base/str.h"
+#include "model/sql_remedy.h"
 #include "net/row.h"
 #include "pgctl/host/room.h"
 #include "pgctl/op/unblock.h"
@@ -168,10 +169,14 @@ static void take_foreign_hba(struct pgctl *pgctl, const PGresult *result) {
 /* `is_half_dropped`: DROP DATABASE was interrupted. */
 static void take_database(struct pgctl *pgctl, bool is_half_dropped) {
     bool is_closed = !is_half_dropped && strcmp(session_refusal(pgctl->rehearsal.session), "55000") == 0;
-    const char *sql = is_closed         ? "ALTER DATABASE postgres ALLOW_CONNECTIONS true"
-                      : is_half_dropped ? "DROP DATABASE postgres; CREATE DATABASE postgres TEMPLATE template0"
-                                        : "CREATE DATABASE postgres TEMPLATE template0";
-    problem_add(found(pgctl), "database", PROBLEM_CRITICAL, STR_FORMAT("%s%s", login_place_of_writes(pgctl), sql),
+    const char *create = "CREATE DATABASE postgres TEMPLATE template0";
+    struct remedy_text remedy = sql_remedy(NULL, session_database(pgctl->rehearsal.session),
+                                           is_closed         ? "ALTER DATABASE postgres ALLOW_CONNECTIONS true"
+                                           : is_half_dropped ? "DROP DATABASE postgres"
+                                                             : create);
+    if (is_half_dropped) /* one -c would be one transaction, which both statements reject */
+        str_append(remedy.text, sizeof remedy.text, " -c '%s'", create);
+    problem_add(found(pgctl), "database", PROBLEM_CRITICAL, remedy.text,
                 "the database postgres %s: ttorchd uses %.60s instead",
                 is_closed         ? "is closed"
                 : is_half_dropped ? "is half dropped"

@@ -8,8 +8,10 @@
 
 #include "base/file.h"
 #include "base/names.h"
+#include "base/platform/platform.h"
 #include "base/redact.h"
 #include "base/str.h"
+#include "model/sql_remedy.h"
 #include "net/row.h"
 #include "pgctl/host/listens.h"
 #include "pgctl/state/internal.h"
@@ -381,8 +383,9 @@ static void settings_problem(struct pgctl *pgctl, struct problems *problems) {
         return;
     }
     if (is_one && is_in_auto_conf(pgctl, first))
-        snprintf(remedy, sizeof remedy, "ALTER SYSTEM RESET %.50s on %.31s, then ttorch restart %.31s", first,
-                 pgctl->config->member, pgctl->config->member);
+        STR_SET(remedy, "%s && ttorch restart %s",
+                sql_remedy(pgctl->config->member, NULL, STR_FORMAT("ALTER SYSTEM RESET %s", first)).text,
+                pgctl->config->member);
     else
         snprintf(remedy, sizeof remedy, "correct %s, then ttorch restart %s", is_one ? "it" : "them",
                  pgctl->config->member);

@@ -2,6 +2,7 @@
 
 #include "base/disk_reserve.h"
 #include "base/str.h"
+#include "model/sql_remedy.h"
 #include "pgctl/host/room.h"
 #include "pgctl/state/internal.h"
 #include "pgctl/subscribers/slot_kinds.h"
@@ -54,7 +55,7 @@ static void consider_slot(const struct pgctl *pgctl, struct search *search, cons
     else if (!str_starts_with(slot->name, "ttorch_"))
         consider(search, slot->wal_bytes, what,
                  is_listed(wanted, slot->name) ? STR_FORMAT("start its subscriber, or ttorch slot drop %s", slot->name)
-                                               : STR_FORMAT("SELECT pg_drop_replication_slot('%s')", slot->name));
+                                               : sql_remedy_drop_slot(pgctl->config->member, slot->name).text);
 }
 
 static void consider_wal(const struct pgctl *pgctl, struct search *search) {

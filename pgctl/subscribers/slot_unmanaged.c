@@ -5,6 +5,7 @@
 
 #include "base/str.h"
 #include "model/slots.h"
+#include "model/sql_remedy.h"
 #include "net/row.h"
 #include "pgctl/state/internal.h"
 #include "pgctl/subscribers/slot_files.h"
@@ -47,9 +48,10 @@ void unmanaged_judge_retained(struct pgctl *pgctl, const PGresult *found) {
         const char *name = row_text(found, row, "name");
         if (*name == '\0' || row_bool(found, row, "lost") || !subscriber_retains_much(retained, most, free_bytes))
             continue;
+        const struct remedy_text drop = sql_remedy_drop_slot(pgctl->config->member, name);
         const char *remedy = listed_as(pgctl, name) != NULL
                                  ? STR_FORMAT("start its subscriber, or ttorch slot drop %.63s", name)
-                                 : STR_FORMAT("SELECT pg_drop_replication_slot('%.63s')", name);
+                                 : drop.text;
         if (subscriber_is_lost_first(retained, most, free_bytes))
             problem_add(&pgctl->subscribers.problems, "slot", PROBLEM_WARNING, remedy,
                         "the slot %s keeps %s of WAL, and is lost at %s (postgresql.slot_keep)", name,
@@ -83,7 +85,7 @@ static bool report_if_left(struct pgctl *pgctl, const char *name) {
 void unmanaged_judge_unlisted(struct pgctl *pgctl, const PGresult *found) {
     struct facts *facts = &pgctl->facts;
     const char *first = NULL;
-    char names[100] = "", remedy[160];
+    char names[100] = "";
     facts->slots_unlisted_count = 0;
     for (int row = 0; row < PQntuples(found); row++) {
         const char *name = row_text(found, row, "name");
@@ -102,19 +104,19 @@ void unmanaged_judge_unlisted(struct pgctl *pgctl, const PGresult *found) {
     }
     if (first == NULL)
         return;
+    const struct remedy_text drop = sql_remedy_drop_slot(pgctl->config->member, first);
+    struct problems *problems = &pgctl->subscribers.problems;
     if (!is_primary(pgctl))
-        snprintf(remedy, sizeof remedy,
-                 "if no subscriber needs it, run on this member: SELECT pg_drop_replication_slot('%.63s')", first);
+        problem_add(problems, "slot_not_kept", PROBLEM_WARNING, drop.text,
+                    "this standby retains WAL for slots that ttorch does not manage and nobody reads: %s; drop those "
+                    "that no subscriber needs",
+                    names);
     else if (row_bool(found, found_row(found, first), "lost"))
-        snprintf(remedy, sizeof remedy, "PostgreSQL has invalidated it: SELECT pg_drop_replication_slot('%.63s')",
-                 first);
+        problem_add(problems, "slot_not_kept", PROBLEM_WARNING, drop.text,
+                    "PostgreSQL has invalidated the first of these slots, which ttorch does not manage: %s", names);
     else
-        snprintf(remedy, sizeof remedy, "ttorch slot add %.63s", first);
-    problem_add(&pgctl->subscribers.problems, "slot_not_kept", PROBLEM_WARNING, remedy,
-                is_primary(pgctl)
-                    ? "a change of primary can lose the place of these subscribers' slots: %s"
-                    : "this standby retains WAL for slots that ttorch does not manage and nobody reads: %s",
-                names);
+        problem_add(problems, "slot_not_kept", PROBLEM_WARNING, STR_FORMAT("ttorch slot add %.63s", first),
+                    "a change of primary can lose the place of these subscribers' slots: %s", names);
 }
 
 /* A subscription copies each table through a slot of its own. If that slot is lost after the copy and before the table
@@ -137,6 +139,6 @@ void unmanaged_judge_syncing(struct pgctl *pgctl, const PGresult *found) {
     if (name == NULL || time_now() < all->syncs_since + SYNCS_LONG)
         return;
     problem_add(&all->problems, "slot_not_kept", PROBLEM_WARNING,
-                STR_FORMAT("wait; if no subscription uses it: SELECT pg_drop_replication_slot('%.63s')", name),
+                STR_FORMAT("wait; if no subscription uses it: %s", sql_remedy_drop_slot(NULL, name).text),
                 "a subscription copies a table through the slot %s, which a failover loses", name);
 }

@@ -12,13 +12,13 @@
 #include "base/redact.h"
 #include "base/str.h"
 #include "config/router/settings.h"
+#include "model/sql_remedy.h"
 #include "model/view.h"
 #include "net/row.h"
 #include "pgctl/host/silent_clients.h"
 #include "pgctl/repair/server_log.h"
 #include "pgctl/settings/cluster_settings.h"
 #include "pgctl/state/internal.h"
-#include "pgctl/watch/login.h"
 #include "pgctl/watch/refusals.h"
 
 #define EVERY_MS         5000
@@ -29,6 +29,11 @@
 #define SESSIONS_PERCENT 90
 #define ERRORS_MIN       10 /* fewer in a minute are somebody who mistypes */
 
+/* Names this member, because a process ID means another session on the next primary. */
+static struct remedy_text advise_here(const struct pgctl *pgctl, const char *sql) {
+    return sql_remedy(pgctl->config->member, NULL, sql);
+}
+
 /* ---- the log ---- */
 
 static void count_refusal(struct clients_counts *counts, const char *message, const struct log_language *language,
@@ -36,12 +41,15 @@ static void count_refusal(struct clients_counts *counts, const char *message, co
     char english[400];
     log_language_to_english(language, message, english, sizeof english);
     if (strstr(english, STR_FORMAT("user \"%s\"", replication_role)) != NULL ||
-        strstr(english, "\"" ROUTER_TRIAL_ROLE "\"") != NULL ||
-        refusal_is_retry(&counts->retries, english, counts->refusal, sizeof counts->refusal) ||
-        !refusal_read(english, counts->remedy, sizeof counts->remedy))
+        strstr(english, "\"" ROUTER_TRIAL_ROLE "\"") != NULL)
         return;
-    counts->refused++;
-    snprintf(counts->refusal, sizeof counts->refusal, "%.119s", english);
+    if (refusal_count_authentication(&counts->retries, english, &counts->refused, counts->refusal,
+                                     sizeof counts->refusal)) {
+        refusal_read(counts->refusal, counts->remedy, sizeof counts->remedy);
+    } else if (refusal_read(english, counts->remedy, sizeof counts->remedy)) {
+        counts->refused++;
+        snprintf(counts->refusal, sizeof counts->refusal, "%.119s", english);
+    }
 }
 
 /* A translation has its own quotation marks, so nobody can tell which part of it is a user's data. */
@@ -137,7 +145,7 @@ static void read_log(struct pgctl *pgctl, const PGresult *result, struct clients
     else if (!is_understood)
         report_setting(pgctl, false, "lc_messages", locale, "C");
     else if (obstacle != 0 && strcmp(reading.path, pgctl->log_path) != 0)
-        report_uncounted(pgctl, false, "SELECT pg_rotate_logfile()",
+        report_uncounted(pgctl, false, advise_here(pgctl, "SELECT pg_rotate_logfile()").text,
                          STR_FORMAT("%.90s: %s", reading.path, strerror(obstacle)));
 }
 
@@ -201,9 +209,22 @@ static void read_log(struct pgctl *pgctl, const PGresult *result, struct clients
     "(SELECT sum(xact_commit + xact_rollback) FROM pg_stat_database)::bigint AS transactions"
 #define OF_QUERY                                                                            \
     "format('of %s in %s, %s s old: %s', r.usename, r.datname, extract(epoch FROM now() - " \
-    "r.xact_start)::int, " START_OF("r.query", "80") ")"
+    "coalesce(r.xact_start, r.state_change))::int, " START_OF("r.query", "80") ")"
 #define BY_QUERY "format('%s in %s: %s', l.usename, l.datname, " START_OF("l.query", "80") ")"
 #define AGE      "greatest(age(datfrozenxid), mxid_age(datminmxid))"
+
+/* If a quarter of max_connections wait for locks: the pid of the client at the head of a queue, and its description.
+ * pg_blocking_pids is costly, so this follows only the newest waiter. A commit that waits for a standby must not be
+ * ended, and a short transaction ends by itself. */
+#define BLOCKER                                                                                              \
+    "(WITH RECURSIVE queue (pid, depth) AS (SELECT (array_agg(pid ORDER BY query_start DESC))[1], 0 "        \
+    "FROM pg_stat_get_activity(NULL) WHERE wait_event_type = 'Lock' "                                        \
+    "HAVING count(*) * 4 >= current_setting('max_connections')::int "                                        \
+    "UNION ALL SELECT (pg_blocking_pids(pid))[1], depth + 1 FROM queue WHERE depth < 8) "                    \
+    "SELECT CASE WHEN r.wait_event IS DISTINCT FROM 'SyncRep' AND coalesce(r.xact_start, r.state_change) < " \
+    "now() - interval '1 s' THEN r.pid::text || ' ' || " OF_QUERY                                            \
+    " END FROM queue JOIN pg_stat_activity r USING (pid) "                                                   \
+    "WHERE depth > 0 AND r.backend_type = 'client backend' ORDER BY depth DESC LIMIT 1)"
 
 #define DELAYING_COLUMNS DELAYING_ONE("r.pid") " AS delaying_pid, " DELAYING_ONE(OF_QUERY) " AS delaying"
 #define SLOW_COLUMNS     SLOW_ONE("l.pid") " AS slow_pid, " SLOW_ONE(BY_QUERY) " AS slow"
@@ -217,7 +238,7 @@ static void read_log(struct pgctl *pgctl, const PGresult *result, struct clients
 
 static const char question[] =
     "SELECT " SESSIONS ", " DELAYING_COLUMNS ", " SLOTS_THAT_HOLD_MOST " AS slots, " SLOW_COLUMNS ", " LONG_ONE
-    " AS long_work, " OLDEST_COLUMNS ", " PREPARED_COLUMNS ", " LOG_COLUMNS;
+    " AS long_work, " OLDEST_COLUMNS ", " PREPARED_COLUMNS ", " LOG_COLUMNS ", " BLOCKER " AS blocker";
 
 _Static_assert(sizeof question < CLIENTS_SQL - SILENT_ROWS - 1400, "two more columns have room behind it");
 
@@ -315,22 +336,31 @@ void clients_forget(struct pgctl *pgctl) {
 
 /* ---- the answer ---- */
 
-static void judge_sessions(struct pgctl *pgctl) {
+static void judge_sessions(struct pgctl *pgctl, const PGresult *result) {
     const struct client_facts *found = &pgctl->facts.clients;
     bool is_full = found->sessions >= found->sessions_max, is_primary = pgctl->facts.server == SERVER_PRIMARY;
     unsigned wanted = found->sessions_max * 2;
     if (found->sessions * 100 <= found->sessions_max * SESSIONS_PERCENT)
         return;
+    enum problem_weight weight = is_full && is_primary ? PROBLEM_CRITICAL : PROBLEM_WARNING;
+    const char *blocker = row_text(result, 0, "blocker");
+    if (*blocker != '\0') {
+        const char *sql = STR_FORMAT("SELECT pg_terminate_backend(%ld)", strtol(blocker, NULL, 10));
+        problem_add(&pgctl->clients.problems, "sessions", weight, advise_here(pgctl, sql).text,
+                    "%sall %u sessions are in use, and many wait for locks; the blocker is session %s",
+                    is_full ? "" : "nearly ", found->sessions_max, blocker);
+        return;
+    }
     /* The cluster's value does not count where the host's own file has one. */
     const char *remedy = own_parameter_in(&pgctl->config->postgresql.all, "max_connections") != NULL
                              ? STR_FORMAT("max_connections: %u in %.60s on every host, and then ttorch restart", wanted,
                                           pgctl->config->file)
                              : STR_FORMAT("ttorch config set max_connections=%u && ttorch restart --pending", wanted);
     if (is_full)
-        problem_add(&pgctl->clients.problems, "sessions", is_primary ? PROBLEM_CRITICAL : PROBLEM_WARNING, remedy,
+        problem_add(&pgctl->clients.problems, "sessions", weight, remedy,
                     "all %u sessions for clients are in use, and PostgreSQL rejects more", found->sessions_max);
     else
-        problem_add(&pgctl->clients.problems, "sessions", PROBLEM_WARNING, remedy,
+        problem_add(&pgctl->clients.problems, "sessions", weight, remedy,
                     "nearly all of the %u sessions for clients are in use", found->sessions_max);
 }
 
@@ -350,7 +380,7 @@ static void judge_logins(struct pgctl *pgctl) {
     unsigned warning = pgctl->config->publish.health.logins_warning;
     unsigned critical = pgctl->config->publish.health.logins_critical;
     const struct clients_log *log = &pgctl->clients.log;
-    const char *remedy = last->remedy[0] != '\0' ? STR_FORMAT("%s%s", login_place_of_writes(pgctl), last->remedy)
+    const char *remedy = last->remedy[0] != '\0'            ? last->remedy
                          : log->language.error_word == NULL ? STR_FORMAT("grep -A1 FATAL %.120s | tail", log->tail.path)
                                                             : STR_FORMAT("tail -n 40 %.120s", log->tail.path);
     if (found->refused > 0 && found->refused >= warning)
@@ -379,7 +409,7 @@ static void judge_replay(struct pgctl *pgctl, const PGresult *result) {
     int pid = (int)row_number(result, 0, "delaying_pid");
     if (pid != 0 && pid == pgctl->clients.delaying_pid && pgctl->facts.server == SERVER_STANDBY) {
         problem_add(&pgctl->clients.problems, "delayed_replay", PROBLEM_WARNING,
-                    STR_FORMAT("to end it, run there: SELECT pg_terminate_backend(%d)", pid),
+                    advise_here(pgctl, STR_FORMAT("SELECT pg_terminate_backend(%d)", pid)).text,
                     "replay waits for a query %.120s", row_text(result, 0, "delaying"));
     }
     pgctl->clients.delaying_pid = pid;
@@ -391,7 +421,7 @@ static void judge_response(struct pgctl *pgctl, const PGresult *result) {
         row_is_null(result, 0, "slow_pid"))
         return;
     problem_add(&pgctl->clients.problems, "slow_query", PROBLEM_WARNING,
-                STR_FORMAT("SELECT pg_cancel_backend(%d)", (int)row_number(result, 0, "slow_pid")),
+                advise_here(pgctl, STR_FORMAT("SELECT pg_cancel_backend(%s)", row_text(result, 0, "slow_pid"))).text,
                 "it answers late, and the longest query is that of %.120s", row_text(result, 0, "slow"));
 }
 
@@ -424,7 +454,9 @@ static void judge_prepared(struct pgctl *pgctl, const PGresult *result) {
     if (!is_told)
         return;
     problem_add(&pgctl->clients.problems, "prepared_transaction", PROBLEM_WARNING,
-                STR_FORMAT("ROLLBACK PREPARED %.120s", row_text(result, 0, "prepared")),
+                sql_remedy(NULL, row_text(result, 0, "prepared_in"),
+                           STR_FORMAT("ROLLBACK PREPARED %s", row_text(result, 0, "prepared")))
+                    .text,
                 "nobody commits the prepared transaction %.60s in %.40s, which holds its locks and "
                 "max_prepared_transactions",
                 row_text(result, 0, "prepared"), row_text(result, 0, "prepared_in"));
@@ -477,7 +509,7 @@ void clients_found(struct pgctl *pgctl, const PGresult *result) {
     found->sessions = (uint32_t)row_number(result, 0, "used");
     pgctl->clients.problems.count = 0;
     add_up(pgctl, result);
-    judge_sessions(pgctl);
+    judge_sessions(pgctl, result);
     judge_logins(pgctl);
     judge_errors(pgctl);
     judge_replay(pgctl, result);

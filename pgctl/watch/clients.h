@@ -15,7 +15,7 @@
 struct pgctl;
 
 #define CLIENTS_SLICES 12 /* of five seconds */
-#define CLIENTS_SQL    16000
+#define CLIENTS_SQL    17000
 
 struct clients {
     nsec asked_at;
@@ -32,7 +32,7 @@ struct clients {
     struct clients_counts {
         unsigned refused, errors;
         uint64_t transactions;
-        char refusal[120], remedy[120], error[120]; /* the last of each, and what lets the next login in */
+        char refusal[120], remedy[160], error[120]; /* the last of each, and what lets the next login in */
         struct retries retries;
     } counts[CLIENTS_SLICES];
     uint64_t transactions; /* that its databases had counted at the last look; 0 = not known */

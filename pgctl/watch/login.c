@@ -11,9 +11,8 @@ void login_tell_refusal(const struct pgctl *pgctl, struct problems *problems, co
     const char *refusal = session_refusal(session), *user = pgctl->config->postgresql.superuser;
     char remedy[160];
     bool full = strcmp(refusal, "53300") == 0;
-    if (full)
-        snprintf(remedy, sizeof remedy,
-                 "SELECT usename, application_name, count(*) FROM pg_stat_activity GROUP BY 1, 2");
+    if (full) /* psql would be rejected too */
+        snprintf(remedy, sizeof remedy, "ps -o pid,etime,args --ppid %d", (int)pgctl->guard_state.postmaster_pid);
     else if (strcmp(refusal, "28000") == 0 && strstr(error->text, "does not exist") != NULL)
         snprintf(remedy, sizeof remedy, "on the primary, as another superuser: CREATE ROLE \"%s\" SUPERUSER LOGIN",
                  user);
@@ -31,8 +30,4 @@ void login_tell_rights(const struct pgctl *pgctl, struct problems *problems, enu
     problem_add(problems, "login", weight,
                 STR_FORMAT("on the primary, as another superuser: ALTER ROLE \"%s\" SUPERUSER", user),
                 "the role %.60s, which ttorchd uses, is no superuser", user);
-}
-
-const char *login_place_of_writes(const struct pgctl *pgctl) {
-    return pgctl->facts.server == SERVER_PRIMARY ? "" : "on the primary: ";
 }

@@ -10,5 +10,3 @@ void login_tell_refusal(const struct pgctl *pgctl, struct problems *problems, co
                         enum problem_weight weight, const struct session *session, const struct error *error);
 /* The role of ttorchd may log in, but is no superuser. */
 void login_tell_rights(const struct pgctl *pgctl, struct problems *problems, enum problem_weight weight);
-/* The words before a remedy that writes, which a standby would refuse. "" on the primary. */
-const char *login_place_of_writes(const struct pgctl *pgctl);

@@ -9,15 +9,19 @@ bool refusal_read(const char *message, char *ret_remedy, size_t size);
 
 #define RETRY_ROLES 4
 
-/* After a failed authentication over TLS, libpq tries again without TLS. A line with hostssl rejects that, and
- * PostgreSQL then blames pg_hba.conf. These roles can still make such second tries; the newest comes first. */
+/* After a failed authentication over TLS, libpq tries again without TLS. With a "host" line, that fails in the same
+ * way. With "hostssl", PostgreSQL blames pg_hba.conf. This lists the roles that have failed lately, the newest first.
+ */
 struct retries {
     struct retry {
         char role[66];    /* in quotes */
         char reason[120]; /* of the first try */
-        unsigned count;
+        unsigned count;   /* of failures that no complaint about pg_hba.conf has followed */
+        unsigned tries;   /* of both kinds */
     } list[RETRY_ROLES];
 };
 
-/* Takes each refusal in turn. For a second try, returns true, and the reason of the first with the client's address. */
-bool refusal_is_retry(struct retries *retries, const char *message, char *ret_reason, size_t size);
+/* Takes each refusal in turn. For a failed authentication or its second try, returns true and the reason. The log does
+ * not show which try is a second one, so two tries of a role add one to `logins`. */
+bool refusal_count_authentication(struct retries *retries, const char *message, unsigned *logins, char *ret_reason,
+                                  size_t size);

@@ -345,7 +345,5 @@ def test_the_database_postgres_is_dropped(three):
     problem = three.wait(lambda: problems(three, old).get("database"), 25, "the status shows it")
     assert three.epoch() == epoch
     old.kill_postgres()
-    session = three.wait_new_epoch(epoch).connect(dbname="template1")
-    session.cursor().execute(problem["remedy"])
-    session.close()
+    three.wait_new_epoch(epoch).type(problem["remedy"])
     three.client = three.ledger()

@@ -36,17 +36,11 @@ def read_severities(member):
 def type_remedy(asked, row):
     cluster, remedy = asked.cluster, row["remedy"]
     host = cluster[row["remedy_host"]] if row["remedy_host"] else asked
-    if remedy.startswith("on the primary: "):
-        host, remedy = cluster.primary(), remedy.removeprefix("on the primary: ")
     if remedy.startswith("start ttorchd"):
         host.start()
     elif remedy.startswith("on the primary, as another superuser: "):
         session = cluster.primary().connect(user="another")
         session.cursor().execute(remedy.split(": ", 1)[1])
-        session.close()
-    elif remedy.split()[0].isupper():
-        session = host.connect(dbname="template1") if "DATABASE" in remedy else host.connect()
-        session.cursor().execute(remedy)
         session.close()
     else:
         script = f'ttorch() {{ "{cluster.program("ttorch")}" --config "{host.config}" "$@"; }}; {EDITOR}; {remedy}'

@@ -78,6 +78,14 @@ static void test_a_second_try_without_tls_is_not_counted(void **state) {
     }
 }
 
+static void test_a_wrong_password_counts_once_with_a_host_line(void **state) {
+    struct clients_counts counts = {0};
+    (void)state;
+    clients_read_log(&counts, WRONG("app") WRONG("web") WRONG("app") WRONG("web"), LOG_FORMAT_TEXT,
+                     &(struct log_language){0}, "ttorch");
+    assert_int_equal(counts.refused, 2);
+}
+
 /* Phrase 25 is "no pg_hba.conf entry". */
 static void test_a_translation_can_change_the_order(void **state) {
     struct log_language language = {.phrases[1] = {"错误", "致命错误", [25] = "%3$s/%2$s@%1$s (%4$s)"},
@@ -138,8 +146,10 @@ static void test_each_line_is_read_once(void **state) {
 }
 
 int main(void) {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_each_format_is_counted), cmocka_unit_test(test_a_second_try_without_tls_is_not_counted),
-        cmocka_unit_test(test_a_translation_can_change_the_order), cmocka_unit_test(test_each_line_is_read_once)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(test_each_format_is_counted),
+                                       cmocka_unit_test(test_a_wrong_password_counts_once_with_a_host_line),
+                                       cmocka_unit_test(test_a_second_try_without_tls_is_not_counted),
+                                       cmocka_unit_test(test_a_translation_can_change_the_order),
+                                       cmocka_unit_test(test_each_line_is_read_once)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -971,11 +971,15 @@ static void each_refusal_has_its_remedy(void **state) {
     } rows[] = {
         {"no pg_hba.conf entry for host \"10.0.0.9\", user \"app\", database \"shop\", no encryption",
          "ttorch config edit"},
-        {"role \"app\" is not permitted to log in", "ALTER ROLE \"app\" LOGIN"},
+        {"role \"app\" is not permitted to log in", "ttorch psql -c 'ALTER ROLE \"app\" LOGIN'"},
         {"role \"app\" does not exist", ""},
         {"database \"shpo\" does not exist", ""},
-        {"database \"shop\" is not currently accepting connections", "ALTER DATABASE \"shop\" ALLOW_CONNECTIONS true"},
-        {"too many connections for role \"app\"", "ALTER ROLE \"app\" CONNECTION LIMIT -1"},
+        {"database \"shop\" is not currently accepting connections",
+         "ttorch psql -c 'ALTER DATABASE \"shop\" ALLOW_CONNECTIONS true'"},
+        {"too many connections for role \"app\"", "ttorch psql -c 'ALTER ROLE \"app\" CONNECTION LIMIT -1'"},
+        {"role \"a\"'$b\" is not permitted to log in", "ttorch psql -c 'ALTER ROLE \"a\"\"'\\''$b\" LOGIN'"},
+        {"role \"a\tb\" is not permitted to log in", "ttorch psql # the statement does not fit on this line"},
+        {"role \"too many connections for role\" does not exist", ""},
         {"terminating connection due to administrator command", NULL},
         {"permission denied for database \"shop\"", ""},
     };

@@ -1,0 +1,65 @@
+"""`doctor` names what keeps applications from working, and its remedy works when it is pasted into a shell."""
+import contextlib
+
+import psycopg2
+import psycopg2.extras
+import pytest
+
+from cluster import Cluster
+from test_checkup import HEALTH, doctor
+from test_remedies import find_condition, type_remedy
+
+ROLE = '"o\'$x"'
+pytestmark = pytest.mark.limit(200)
+
+
+@pytest.fixture
+def member(of_file, limit):
+    settings = {"publish": {"health": HEALTH}, "postgresql": {"parameters": {"max_connections": "30"}}}
+    return of_file(lambda: Cluster(1, lease="10s", **settings), Cluster.bootstrap).primary()
+
+
+def test_published_names(member):
+    member.query(f"CREATE ROLE {ROLE} LOGIN")
+    member.ttorch("config", "set", "--yes", "publish.user=o'$x", "publish.database=shop")
+    for cause, text in [
+        ("SELECT 1", "does not exist"),
+        ("ALTER DATABASE shop CONNECTION LIMIT 0", "connection limit"),
+        (f"ALTER ROLE {ROLE} CONNECTION LIMIT 0", "connection limit"),
+        (f"ALTER ROLE {ROLE} VALID UNTIL '2020-01-01'", "expired password"),
+        ("REVOKE CONNECT ON DATABASE shop FROM PUBLIC", "may not connect"),
+        ("ALTER DATABASE shop SET default_transaction_read_only = on", "read-only"),
+        (f"ALTER ROLE {ROLE} SET default_transaction_read_only = yes", "read-only"),
+        ("ALTER ROLE ALL SET default_transaction_read_only = on", "read-only"),
+        ("ALTER SYSTEM SET default_transaction_read_only = on", "read-only"),
+    ]:
+        member.query(cause)
+        told = doctor(member.cluster)
+        assert text in told and told.count("published URLs") == 1, cause
+        type_remedy(member, find_condition(member, "published_login"))
+    assert "published URLs" not in doctor(member.cluster)
+    member.query(f"ALTER DATABASE shop SET default_transaction_read_only = on; ALTER ROLE {ROLE} SET default_transaction_read_only = off")
+    assert "published URLs" not in doctor(member.cluster)
+
+
+def test_the_head_of_a_lock_queue_is_named(member):
+    member.query("CREATE TABLE orders ()")
+    with contextlib.ExitStack() as stack:
+        def send(sql):
+            session = stack.enter_context(contextlib.closing(psycopg2.connect(member.conninfo(), sslmode="disable", async_=True)))
+            psycopg2.extras.wait_select(session)
+            session.cursor().execute(sql)
+
+        def count(condition):
+            return member.query(f"SELECT count(*) FROM pg_stat_activity WHERE {condition}")
+
+        report = stack.enter_context(contextlib.closing(member.connect()))
+        report.cursor().execute("BEGIN; TABLE orders")
+        send("ALTER TABLE orders ADD note text")
+        member.cluster.wait(lambda: count("wait_event_type = 'Lock' AND query_start < now() - interval '1 s'"), 20, "the migration waits")
+        for _ in range(28 - count("backend_type = 'client backend'")):
+            send("TABLE orders")
+        told = doctor(member.cluster)
+        assert f"the blocker is session {report.get_backend_pid()} " in told and "max_connections" not in told
+        type_remedy(member, find_condition(member, "sessions"))
+        member.cluster.wait(lambda: count("wait_event_type = 'Lock'") == 0, 20, "the queue is gone")
