@@ -80,7 +80,7 @@ bool refusal_count_authentication(struct retries *retries, const char *message, 
     if (strstr(message, "authentication failed for user") != NULL) {
         snprintf(retry->reason, sizeof retry->reason, "%.119s", message);
         retry->count++;
-        *logins += ++retry->tries % 2;
+        (*logins)++;
         snprintf(ret_reason, size, "%s", retry->reason);
         return true;
     }
@@ -88,7 +88,6 @@ bool refusal_count_authentication(struct retries *retries, const char *message, 
     if (retry->count == 0 || strstr(message, "pg_hba.conf") == NULL || strstr(strrchr(message, '"'), "SSL") != NULL)
         return false;
     retry->count--;
-    *logins += ++retry->tries % 2;
     length = quoted_name(message, &host);
     ret_reason[0] = '\0';
     str_append(ret_reason, size, "%s from host %.*s", retry->reason, length, host);

@@ -17,11 +17,10 @@ struct retries {
         char role[66];    /* in quotes */
         char reason[120]; /* of the first try */
         unsigned count;   /* of failures that no complaint about pg_hba.conf has followed */
-        unsigned tries;   /* of both kinds */
     } list[RETRY_ROLES];
 };
 
-/* Takes each refusal in turn. For a failed authentication or its second try, returns true and the reason. The log does
- * not show which try is a second one, so two tries of a role add one to `logins`. */
+/* Takes each refusal in turn. For a failed authentication or its second try, returns true and the reason. Each failed
+ * authentication adds one to `logins`: the log does not show whether it is a second try, and many clients make none. */
 bool refusal_count_authentication(struct retries *retries, const char *message, unsigned *logins, char *ret_reason,
                                   size_t size);

@@ -78,7 +78,7 @@ static void test_a_second_try_without_tls_is_not_counted(void **state) {
     }
 }
 
-static void test_a_wrong_password_counts_once_with_a_host_line(void **state) {
+static void test_each_failed_authentication_counts(void **state) {
     struct clients_counts counts = {0};
     (void)state;
     clients_read_log(&counts, WRONG("app") WRONG("web") WRONG("app") WRONG("web"), LOG_FORMAT_TEXT,
@@ -146,10 +146,9 @@ static void test_each_line_is_read_once(void **state) {
 }
 
 int main(void) {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_each_format_is_counted),
-                                       cmocka_unit_test(test_a_wrong_password_counts_once_with_a_host_line),
-                                       cmocka_unit_test(test_a_second_try_without_tls_is_not_counted),
-                                       cmocka_unit_test(test_a_translation_can_change_the_order),
-                                       cmocka_unit_test(test_each_line_is_read_once)};
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_each_format_is_counted), cmocka_unit_test(test_each_failed_authentication_counts),
+        cmocka_unit_test(test_a_second_try_without_tls_is_not_counted),
+        cmocka_unit_test(test_a_translation_can_change_the_order), cmocka_unit_test(test_each_line_is_read_once)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
