@@ -379,7 +379,7 @@ static void find_of_cluster(struct conditions *found, const struct view *view, c
         find(found, PAUSED, "", "ttorch resume", "the cluster is paused, so there is no automatic failover");
     if (view->side.is_independent && view->side.is_exposed)
         find(found, INDEPENDENT, "",
-             view->side.can_rejoin ? "on each member of this copy, to end the drill: ttorch rejoin"
+             view->side.can_rejoin ? "ttorch rejoin # on each member of this copy, to end the drill"
                                    : "restore the link to end the drill; if the original is lost for good: ttorch "
                                      "recover --keep-this-side",
              "this copy has the original's addresses, so its PostgreSQL uses other ports, which \"ttorch dsn\" prints");
@@ -419,11 +419,11 @@ static void find_silent_sites(struct conditions *found, const struct view *view,
     bool was_left_behind = first->raft_id == 0 && !member_is_invited(first);
     cure_silence(config, remedy);
     if (was_left_behind)
-        snprintf(remedy, sizeof remedy, "on one host of site %s, once its ttorchd runs: ttorch rejoin",
+        snprintf(remedy, sizeof remedy, "ttorch rejoin # on one host of site %s, once its ttorchd runs",
                  site_name(first->site));
     bool is_drilling = view->members[member_place(first->id)].is_independent;
     if (is_drilling)
-        snprintf(remedy, sizeof remedy, "on each member of site %s, to end the drill: ttorch rejoin",
+        snprintf(remedy, sizeof remedy, "ttorch rejoin # on each member of site %s, to end the drill",
                  site_name(first->site));
     struct alert *row =
         find(found, SITE_SILENT, "", remedy, "no member of site %s %s, so new commits have no copy there: %s", names,

@@ -81,17 +81,17 @@ bool cure_member(const struct view *view, const Member *member, const struct con
     bool can_accept = view->fresh && !view->side.has_diverged;
     if (seen == NULL && (shown->has_diverged || shown->is_independent))
         return fill(ret_cure,
-                    can_accept ? STR_FORMAT("on %s, to give its own commits up: ttorch rejoin", member->name)
+                    can_accept ? STR_FORMAT("ttorch rejoin # on %s, to give its own commits up", member->name)
                                : "ttorch why",
                     "%s %s", member->name,
                     shown->has_diverged ? "has another history of the cluster, and keeps its data"
                                         : "belongs to an independent copy of the cluster");
     if (seen == NULL && member_is_left_behind(member) && !followers_have(view->history, member)) {
-        snprintf(remedy, sizeof remedy, "on %s, once its ttorchd runs: ttorch rejoin", member->name);
+        snprintf(remedy, sizeof remedy, "ttorch rejoin # on %s, once its ttorchd runs", member->name);
         return fill(ret_cure, remedy, "%s was left behind by a recovery, and has not rejoined", member->name);
     }
     if (seen == NULL && shown->is_damaged)
-        return fill(ret_cure, can_accept ? STR_FORMAT("on %s: ttorch rejoin", member->name) : "ttorch why",
+        return fill(ret_cure, can_accept ? STR_FORMAT("ttorch rejoin # on %s", member->name) : "ttorch why",
                     "%s cannot use its Raft log", member->name);
     if (seen == NULL) {
         cure_silence(config, remedy);

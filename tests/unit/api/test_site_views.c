@@ -179,7 +179,7 @@ static void test_members_that_were_left_behind_are_told_to_rejoin(void **state) 
     topology.members[W1].start_count = 1;
     assert_string_equal(first_condition()->text, "w1 was left behind by a recovery, and has not rejoined (if the host "
                                                  "is lost for good, run \"ttorch member replace w1\")");
-    assert_string_equal(first_condition()->remedy, "on w1, once its ttorchd runs: ttorch rejoin");
+    assert_string_equal(first_condition()->remedy, "ttorch rejoin # on w1, once its ttorchd runs");
     topology = (Topology){0};
     view.fresh = false;
     view.replaced = view.raft_log_lost = true;

@@ -969,9 +969,9 @@ static const struct {
     {"doctor",
      {CHECKUP("", "silent"),
       {STATUS, "200 OK", "{'self':'m1','routers':{'shown':[{'name':'app','processes':0}]}}"},
-      {"GET /v1/alerts ", "200 OK", "{'conditions':[{'text':'it is lost','remedy':'on m3: ttorch rejoin'}]}"}},
+      {"GET /v1/alerts ", "200 OK", "{'conditions':[{'text':'it is lost','remedy':'ttorch rejoin # on m3'}]}"}},
      EXIT_FAILED,
-     "  remedy:\n    on m3: ttorch rejoin\n\napp  warning  this router is not connected to m1; if it is gone for "
+     "  remedy:\n    ttorch rejoin # on m3\n\napp  warning  this router is not connected to m1; if it is gone for "
      "good,\n              run",
      "no answer from m3"},
     {"doctor",
