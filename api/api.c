@@ -160,7 +160,6 @@ status api_open(struct api **ret_api, uv_loop_t *loop, const struct config *conf
         api_close(api, NULL, NULL);
         return FAILED;
     }
-    measurements_load(&api->routes.measurements, config->data_directory, time_wall_ms());
     uv_timer_start(&api->second, on_second, 1000, 1000);
     *ret_api = api;
     return OK;

@@ -237,6 +237,8 @@ static void follow_disk(struct routes *routes, const struct view *view) {
 
 void routes_measure(struct routes *routes) {
     const struct view *view = new_view(routes);
+    if (routes->measurements.count == 0)
+        measurements_load(&routes->measurements, routes->config->data_directory, view->wall_ms);
     measurements_take(&routes->measurements, view, health_severity(conditions_find(view, routes->config)));
     failovers_take(&routes->failovers, view->topology, view->history);
     follow_disk(routes, view);

@@ -83,7 +83,7 @@ static void test_each_failed_authentication_counts(void **state) {
     (void)state;
     clients_read_log(&counts, WRONG("app") WRONG("web") WRONG("app") WRONG("web"), LOG_FORMAT_TEXT,
                      &(struct log_language){0}, "ttorch");
-    assert_int_equal(counts.refused, 2);
+    assert_int_equal(counts.refused, 4);
 }
 
 /* Phrase 25 is "no pg_hba.conf entry". */
