@@ -210,7 +210,8 @@ static nsec *again_at(struct daemon *daemon, BackupKind kind) {
 static void on_ended(void *user, const struct child_result *result) {
     struct daemon *daemon = user;
     struct error error;
-    if (child_succeeded(result, &error) == OK)
+    if (child_succeeded(result, &error) == OK ||
+        backup_was_interrupted(&daemon->core, daemon->backup.kind, daemon->backup.began_index))
         return;
     const Backup *backup = &daemon->core.history.backup;
     if ((daemon->backup.kind == BACKUP_DRILL ? backup->drill_asked : backup->asked) > daemon->backup.began_index) {

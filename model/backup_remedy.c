@@ -26,9 +26,9 @@ static const struct {
     {"No space left", "Free space in the repository, or keep backups for a shorter time: --keep 7d"},
     {"quota exceeded", "Free space in the repository, or keep backups for a shorter time: --keep 7d"},
     {"Read-only file system", "Mount the repository so that it can be written."},
-    {"do not match the database",
-     "These backups are of an earlier cluster. To restore them into this one: ttorch backup "
-     "restore --latest. To keep them, as after an upgrade by hand, use a new --stanza."},
+    {"do not match the database", "These backups are of an earlier cluster. To restore them: ttorch backup restore "
+                                  "--latest. To keep them apart, use "
+                                  "a new --stanza."},
     {"CryptoError", PASSPHRASE},
     {"[FormatError] unable to load info file", PASSPHRASE},
     {"unable to load info file",

@@ -141,9 +141,18 @@ static bool lacks_backup_since_skip(const struct core *core) {
     return listed > present[-1].timeline && listed + 1 == present->timeline;
 }
 
+static bool servers_restart(const struct core *core) {
+    return core->topology.intent.kind == INTENT_SWITCHOVER || job_is_under_way(core);
+}
+
+bool backup_was_interrupted(const struct core *core, BackupKind kind, uint64_t began_index) {
+    return kind != BACKUP_DRILL && began_index != 0 &&
+           (servers_restart(core) || core->topology.sealed || core->topology.assign_index > began_index);
+}
+
 static bool may_begin(const struct core *core) {
     return may_work(core) && !backup_is_read_only(&core->history.backup) && has_archive(core) &&
-           !another_backs_up(core) && !job_is_under_way(core);
+           !another_backs_up(core) && !servers_restart(core);
 }
 
 bool backup_is_due_for_settings(const struct core *core, uint64_t changed_ms) {

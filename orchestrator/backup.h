@@ -12,6 +12,9 @@ bool backup_is_due(const struct core *core, bool only_drill, BackupKind *ret_kin
 /* Whether this member should make an incremental backup because the file of model/saved_settings.h has changed, at this
  * time of the wall clock. No WAL has that file. Ask backup_is_due first. */
 bool backup_is_due_for_settings(const struct core *core, uint64_t changed_ms);
+/* Whether a restart or a change of primary can have ended the run that began at this index of the log. Such a failure
+ * is not recorded, so the backup stays due. */
+bool backup_was_interrupted(const struct core *core, BackupKind kind, uint64_t began_index);
 /* On the primary: so much WAL waits that pgBackRest, which keeps `most_bytes` at most, gives the oldest up. True once
  * for each such gap in the archive. */
 bool backup_loses_wal(const struct core *core, uint64_t most_bytes);

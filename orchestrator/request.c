@@ -432,6 +432,9 @@ static bool backup_refused(struct core *core, struct actions *actions, const str
              backup_finds_own_archive(core))
         why = "PostgreSQL already archives its WAL with your own archive_command; remove it from postgresql.parameters "
               "or set it to '" ARCHIVE_NOOP "' in postgresql.conf and reload, or keep your tool";
+    else if (event->request.kind == REQUEST_KIND_BACKUP_DONE && event->request.run.failure[0] != '\0' &&
+             backup_was_interrupted(core, event->request.run.kind, event->request.run.began_index))
+        why = "the backup has failed during a restart or a change of primary, and is repeated afterwards";
     if (why != NULL)
         answer(actions, event->request.serial, 409, "%s", why);
     return why != NULL;
