@@ -93,6 +93,9 @@ bool cure_member(const struct view *view, const Member *member, const struct con
     if (seen == NULL && shown->is_damaged)
         return fill(ret_cure, can_accept ? STR_FORMAT("ttorch rejoin # on %s", member->name) : "ttorch why",
                     "%s cannot use its Raft log", member->name);
+    if (seen == NULL && member_is_invited(member))
+        return fill(ret_cure, STR_FORMAT("ttorch member add %s # prints the command for its host", member->name),
+                    "%s has not joined yet", member->name);
     if (seen == NULL) {
         cure_silence(config, remedy);
         return fill(ret_cure, remedy, "%s %sdoes not answer", member->name,

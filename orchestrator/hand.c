@@ -106,7 +106,8 @@ static void judge_order(struct core *core, enum operation_kind usual) {
     if (!core_is_paused(core))
         core->hand.failure[0] = '\0';
     if (order != NULL && order->number != core->hand.order)
-        core->hand = (struct hand){.order = order->number, .known_since = core->now, .was_paused = true};
+        core->hand = (struct hand){
+            .order = order->number, .stops = !order->starts, .known_since = core->now, .was_paused = true};
     if (open_order(core) == NULL || !facts_are_newer_than_order(core))
         return;
     const char *failure = is_carried_out(core, order)  ? ""

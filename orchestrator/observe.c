@@ -436,6 +436,7 @@ void observe_step(struct core *core, struct actions *actions) {
     own.applied_index = core->topology.index;
     own.synced = core->synced;
     own.start_count = core->config.start_count;
+    own.stopped_by_order = core_is_paused(core) && core->hand.stops && core->hand.order > core->topology.pause.number;
     own.leaving = core->handover.stopping;
     own.serves_routers = core->config.serves_routers;
     own.wall_ms = core->wall_ms;

@@ -7,6 +7,7 @@
 #include "api/alerts/delays.h"
 #include "api/alerts/grouping.h"
 #include "api/alerts/sharing.h"
+#include "base/str.h"
 
 /* ---- the conditions ---- */
 
@@ -41,6 +42,15 @@ static void follow(struct alerts *alerts, const struct alert *alert, unsigned de
     tracked->alert = *alert;
     tracked->seen_ms = now_ms;
     tracked->over = false;
+}
+
+/* The primary reports these problems of the data. A change of primary does not solve them, so they name no member. */
+static void follow_condition(struct alerts *alerts, const struct view *view, struct alert row, uint64_t now_ms) {
+    if (STR_IS_ONE_OF(row.kind, "prepared_transaction", "wraparound", "published_login")) {
+        memcpy(row.cause, row.member, sizeof row.cause);
+        row.member[0] = '\0';
+    }
+    follow(alerts, &row, delays_choose_ms(view, &row), now_ms);
 }
 
 /* Failovers from before this daemon's start are not reported again. */
@@ -82,7 +92,8 @@ static bool is_out_of_sight(const struct view *view, const struct alert *alert) 
     if (!view->fresh)
         return true;
     if (member == NULL)
-        return alert->member[0] == '\0' && alert->role == ROLE_EFFECT && !topology->open;
+        return alert->member[0] == '\0' && (alert->role == ROLE_EFFECT || alert->role == ROLE_PROBLEM) &&
+               !topology->open;
     if (topology_maintained(topology, member->id) != NULL)
         return false;
     return view_observation(view, member->id) == NULL;
@@ -170,7 +181,7 @@ void alerts_look(struct alerts *alerts, const struct view *view, const struct co
     if (alerts->returned_ms == 0 || !view->fresh)
         alerts->returned_ms = now_ms;
     for (unsigned i = 0; i < found->count; i++)
-        follow(alerts, &found->list[i], delays_choose_ms(view, &found->list[i]), now_ms);
+        follow_condition(alerts, view, found->list[i], now_ms);
     for (unsigned i = 0; i < alerts->tracked_count; i++)
         update_state(alerts, &alerts->tracked[i], view, found, now_ms);
     grouping_start(alerts, now_ms);

@@ -21,6 +21,8 @@ static unsigned delay_problem(const struct view *view, const struct alert *row) 
     bool is_about_others = STR_IS_ONE_OF(row->kind, "unreachable", "standby_login", "subscription_at_risk");
     if (needs_restart && has_job(view->topology, JOB_RESTART, 0))
         return UINT_MAX; /* also if the restart is planned for tonight */
+    if (needs_restart && row->severity == SEVERITY_WARNING)
+        return period_ms(PERIOD_ALERT_MAINTENANCE); /* the operator chooses the time */
     return needs_restart || is_about_others ? period_ms(PERIOD_ALERT_HEALING) : row->delay_ms;
 }
 
@@ -29,8 +31,8 @@ static bool awaits_primary(const struct view *view) {
 }
 
 static bool is_stopped_in_pause(const struct view *view, uint32_t member) {
-    const PauseOrder *order = pause_order(&view->topology->pause, member);
-    return order != NULL && !order->starts;
+    const Observation *seen = member != 0 ? view_observation(view, member) : NULL;
+    return pause_order(&view->topology->pause, member) != NULL || (seen != NULL && seen->stopped_by_order);
 }
 
 /* Returns how long this member may be away because of planned work; 0 = there is none. */
@@ -63,7 +65,8 @@ unsigned delays_choose_ms(const struct view *view, const struct alert *row) {
         return delay_problem(view, row);
     if (view->fresh && topology->restoring != 0 && row->role != ROLE_SILENCE)
         return period_ms(PERIOD_ALERT_REBOOT);
-    if (view->fresh && row->role != ROLE_SILENCE && is_stopped_in_pause(view, topology->primary.member))
+    if ((view->fresh || view->lease_ended) && row->role != ROLE_SILENCE &&
+        is_stopped_in_pause(view, topology->primary.member))
         return period_ms(PERIOD_ALERT_MAINTENANCE);
     if (row->role == ROLE_OUTAGE)
         return awaits_primary(view) ? period_ms(PERIOD_ALERT_FAILOVER) : row->delay_ms;

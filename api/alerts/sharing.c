@@ -3,7 +3,7 @@
 /* The coordinator. Without one, each part of the cluster has one member that tells: the first that is heard there. */
 uint32_t sharing_find_teller(const struct view *view) {
     const Member *leader = view->leader[0] != '\0' ? topology_member_named(view->topology, view->leader) : NULL;
-    if (view->fresh && leader != NULL)
+    if ((view->fresh || view->lease_ended) && leader != NULL)
         return leader->id;
     for (unsigned i = 0; i < view->topology->members_count; i++) {
         const Member *member = &view->topology->members[i];

@@ -127,6 +127,7 @@ struct pause {
 
 struct hand {
     uint64_t order;                      /* number of this member's last order */
+    bool stops;                          /* that order is to stop PostgreSQL */
     nsec known_since;                    /* this daemon has known of it */
     bool ended;                          /* it was carried out, or has failed: */
     char failure[REASON_MAX_LENGTH + 1]; /* why; "" = it has not */

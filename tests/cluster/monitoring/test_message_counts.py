@@ -1,4 +1,5 @@
 """Counts the messages of planned work and of incidents, with the real delays."""
+import concurrent.futures
 import json
 
 import pytest
@@ -82,3 +83,30 @@ def test_an_outage_is_solved_after_recover(cluster):
     cluster.wait(lambda: survivor.ttorch("recover", "--yes", check=False).returncode == 0, 120, "recover is accepted")
     cluster.wait(lambda: any("no_majority" in kinds(message["ended"]) for message in messages(cluster)), 120, "the outage is solved")
     assert sum("failover" in kinds(message["started"]) for message in messages(cluster)) == 1, messages(cluster)
+
+
+def test_a_switchover_during_a_backup_is_no_failure(cluster):
+    primary = cluster.primary()
+    primary.ttorch("backup", "enable", "--yes", *cluster.repository(), timeout=180)
+    cluster.wait_redundant(90)
+    primary = cluster.primary()
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        backup = pool.submit(primary.ttorch, "backup", "now", "--full", timeout=240)
+        cluster.wait(lambda: primary.query("SELECT count(*) FROM pg_stat_activity WHERE application_name LIKE 'pgBackRest [backup%'"),
+                     120, "the backup runs")
+        primary.ttorch("switchover", "--yes")
+        backup.result()
+    assert "ERROR" not in primary.ttorch("history") and not messages(cluster)
+
+
+@pytest.mark.short_periods
+def test_servers_that_are_stopped_in_a_pause_send_nothing(cluster):
+    witness = cluster.members[-1]
+    servers = [*cluster.standbys(), cluster.primary()]
+    witness.ttorch("pause", "--yes")
+    for member in servers:
+        witness.ttorch("stop", member.name, "--yes")
+    until_ms = witness.status()["time_ms"] + 8000
+    cluster.wait(lambda: witness.status()["time_ms"] > until_ms, 30, "the usual delays have passed")
+    started = [alert for message in messages(cluster) for alert in message["started"]]
+    assert not {"down", "no_primary"} & kinds(started), started

@@ -276,7 +276,7 @@ static void test_planned_work_is_reported_only_if_it_fails(void **state) {
     topology.jobs[topology.jobs_count++] = (Job){.kind = JOB_RESTART};
     assert_string_equal(pass(100), "");
     topology.jobs_count = 0;
-    assert_string_equal(pass(20), "");
+    assert_string_equal(pass(1790), "");
     assert_string_equal(pass(20), "[ +restart/m1 +restart/m2 +restart/m3 ]");
     is_off[M3] = seen[M3].leaving = true;
     assert_string_equal(pass(170), "");
@@ -312,7 +312,8 @@ static void test_a_failover_with_a_loss_stays_open(void **state) {
 
 static void test_in_a_pause_only_a_silent_primary_is_reported(void **state) {
     (void)state;
-    topology.pause = (Pause){.number = 1, .orders_count = 1, .orders = {{.member = M3 + 1}}};
+    topology.pause = (Pause){.number = 1};
+    seen[M3].stopped_by_order = true;
     seen[M3].server = SERVER_DOWN;
     assert_string_equal(pass(300), "");
     is_off[M1] = seen[M1].leaving = true;
@@ -374,6 +375,16 @@ static void test_a_pair_has_no_permanent_alert(void **state) {
     assert_string_equal(pass(100), "");
 }
 
+static void test_a_switchover_solves_no_problem_of_the_data(void **state) {
+    (void)state;
+    set_problem(M1, "wraparound");
+    assert_string_equal(pass(40), "[ +wraparound/ ]");
+    choose_primary(M3);
+    set_problem(M1, "");
+    set_problem(M3, "wraparound");
+    assert_string_equal(pass(100), "");
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup(test_a_failover_says_only_what_was_proved, begin),
@@ -394,6 +405,7 @@ int main(void) {
         cmocka_unit_test_setup(test_the_only_survivor_sends_the_end_after_its_restart, begin),
         cmocka_unit_test_setup(test_a_returning_host_does_not_repeat_an_end, begin),
         cmocka_unit_test_setup(test_a_pair_has_no_permanent_alert, begin),
+        cmocka_unit_test_setup(test_a_switchover_solves_no_problem_of_the_data, begin),
     };
     return cmocka_run_group_tests(tests, NULL, remove_directories);
 }
