@@ -4,23 +4,22 @@
 #include <string.h>
 
 #include "base/str.h"
-#include "model/sql_remedy.h"
 
-/* PostgreSQL puts the name of the role or database in quotes; `after` follows it. */
+/* A role or a database can be locked or limited on purpose, so no client's attempt leads to SQL that undoes that. */
 static const struct {
-    const char *says, *before, *after;
+    const char *says, *remedy;
 } refusals[] = {
-    {"password authentication failed for user", "", NULL},
-    {"authentication failed for user", "ttorch config edit", NULL},
-    {"no pg_hba.conf entry for host", "ttorch config edit", NULL},
-    {"pg_hba.conf rejects connection for host", "ttorch config edit", NULL},
-    {"too many clients already", "ttorch config edit", NULL},
-    {"remaining connection slots are reserved", "ttorch config edit", NULL},
-    {"too many connections for role", "ALTER ROLE ", " CONNECTION LIMIT -1"},
-    {"too many connections for database", "ALTER DATABASE ", " CONNECTION LIMIT -1"},
-    {"is not permitted to log in", "ALTER ROLE ", " LOGIN"},
-    {"is not currently accepting connections", "ALTER DATABASE ", " ALLOW_CONNECTIONS true"},
-    {"permission denied for database", "", NULL},
+    {"password authentication failed for user", ""},
+    {"authentication failed for user", "ttorch config edit"},
+    {"no pg_hba.conf entry for host", "ttorch config edit"},
+    {"pg_hba.conf rejects connection for host", "ttorch config edit"},
+    {"too many clients already", "ttorch config edit"},
+    {"remaining connection slots are reserved", "ttorch config edit"},
+    {"too many connections for role", ""},
+    {"too many connections for database", ""},
+    {"is not permitted to log in", ""},
+    {"is not currently accepting connections", ""},
+    {"permission denied for database", ""},
 };
 
 /* Finds the first name, and returns its length with the quotes. */
@@ -30,16 +29,6 @@ static int quoted_name(const char *message, const char **ret_name) {
     return end != NULL ? (int)(end - name) + 1 : 0;
 }
 
-/* The message has one name. PostgreSQL does not escape the quotes inside it. */
-static struct remedy_text advise_altering(const char *message, const char *before, const char *after) {
-    const char *first = strchr(message, '"'), *last = strrchr(message, '"');
-    if (first == NULL || first == last)
-        return (struct remedy_text){""};
-    const char *name = STR_FORMAT("%.*s", (int)(last - first - 1), first + 1);
-    return sql_remedy(NULL, strcmp(name, "postgres") == 0 ? "template1" : NULL,
-                      STR_FORMAT("%s%s%s", before, sql_remedy_name(name).text, after));
-}
-
 bool refusal_read(const char *message, char *ret_remedy, size_t size) {
     if (strstr(message, "does not exist") != NULL &&
         (str_starts_with(message, "role \"") || str_starts_with(message, "database \""))) {
@@ -47,10 +36,9 @@ bool refusal_read(const char *message, char *ret_remedy, size_t size) {
         return true;
     }
     for (unsigned i = 0; i < sizeof refusals / sizeof *refusals; i++) {
-        const char *before = refusals[i].before, *after = refusals[i].after;
         if (strstr(message, refusals[i].says) == NULL)
             continue;
-        snprintf(ret_remedy, size, "%s", after != NULL ? advise_altering(message, before, after).text : before);
+        snprintf(ret_remedy, size, "%s", refusals[i].remedy);
         return true;
     }
     return false;

@@ -16,6 +16,7 @@
 #include "base/file.h"
 #include "base/platform/servers.h"
 #include "guard/process.h"
+#include "model/sql_remedy.h"
 #include "net/known_addresses.h"
 #include "net/resolve.h"
 #include "pgctl/host/datadir.h"
@@ -971,14 +972,12 @@ static void each_refusal_has_its_remedy(void **state) {
     } rows[] = {
         {"no pg_hba.conf entry for host \"10.0.0.9\", user \"app\", database \"shop\", no encryption",
          "ttorch config edit"},
-        {"role \"app\" is not permitted to log in", "ttorch psql -c 'ALTER ROLE \"app\" LOGIN'"},
+        {"role \"app\" is not permitted to log in", ""},
         {"role \"app\" does not exist", ""},
         {"database \"shpo\" does not exist", ""},
-        {"database \"shop\" is not currently accepting connections",
-         "ttorch psql -c 'ALTER DATABASE \"shop\" ALLOW_CONNECTIONS true'"},
-        {"too many connections for role \"app\"", "ttorch psql -c 'ALTER ROLE \"app\" CONNECTION LIMIT -1'"},
-        {"role \"a\"'$b\" is not permitted to log in", "ttorch psql -c 'ALTER ROLE \"a\"\"'\\''$b\" LOGIN'"},
-        {"role \"a\tb\" is not permitted to log in", "ttorch psql # the statement does not fit on this line"},
+        {"database \"shop\" is not currently accepting connections", ""},
+        {"too many connections for role \"app\"", ""},
+        {"too many connections for database \"shop\"", ""},
         {"role \"too many connections for role\" does not exist", ""},
         {"terminating connection due to administrator command", NULL},
         {"permission denied for database \"shop\"", ""},
@@ -989,6 +988,14 @@ static void each_refusal_has_its_remedy(void **state) {
         assert_int_equal(refusal_read(rows[i].message, remedy, sizeof remedy), rows[i].remedy != NULL);
         assert_string_equal(remedy, rows[i].remedy != NULL ? rows[i].remedy : "");
     }
+}
+
+static void a_name_stays_text_in_a_remedy(void **state) {
+    (void)state;
+    assert_string_equal(sql_remedy(NULL, NULL, sql_remedy_name("a\"'$b").text).text,
+                        "ttorch psql -c '\"a\"\"'\\''$b\"'");
+    assert_string_equal(sql_remedy(NULL, NULL, sql_remedy_name("a\tb").text).text,
+                        "ttorch psql # the statement does not fit on this line");
 }
 
 int main(void) {
@@ -1005,6 +1012,7 @@ int main(void) {
         cmocka_unit_test(a_log_is_long_only_where_there_is_room),
         cmocka_unit_test(refused_logins_and_errors_are_counted),
         cmocka_unit_test(each_refusal_has_its_remedy),
+        cmocka_unit_test(a_name_stays_text_in_a_remedy),
         cmocka_unit_test(strangers_are_refused),
         cmocka_unit_test(clusters_of_debian_are_seen),
         cmocka_unit_test(the_unit_of_a_process_is_found),
