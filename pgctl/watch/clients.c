@@ -3,12 +3,15 @@
 
 #include <errno.h>
 #include <inttypes.h>
+#include <pwd.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include "base/path.h"
+#include "base/platform/layout.h"
 #include "base/redact.h"
 #include "base/str.h"
 #include "config/router/settings.h"
@@ -380,9 +383,10 @@ static void judge_logins(struct pgctl *pgctl) {
     unsigned warning = pgctl->config->publish.health.logins_warning;
     unsigned critical = pgctl->config->publish.health.logins_critical;
     const struct clients_log *log = &pgctl->clients.log;
-    const char *remedy = last->remedy[0] != '\0'            ? last->remedy
-                         : log->language.error_word == NULL ? STR_FORMAT("grep -A1 FATAL %.120s | tail", log->tail.path)
-                                                            : STR_FORMAT("tail -n 40 %.120s", log->tail.path);
+    const char *remedy = last->remedy[0] != '\0' ? last->remedy
+                         : log->language.error_word == NULL
+                             ? STR_FORMAT("grep -a -A1 FATAL %.120s | tail", log->tail.path)
+                             : STR_FORMAT("tail -n 40 %.120s", log->tail.path);
     if (found->refused > 0 && found->refused >= warning)
         problem_add(&pgctl->clients.problems, "logins", found->refused >= critical ? PROBLEM_CRITICAL : PROBLEM_WARNING,
                     remedy, "PostgreSQL rejected %u login%s in the last minute%s as %.110s", found->refused,
@@ -399,7 +403,7 @@ static void judge_errors(struct pgctl *pgctl) {
     if (found->errors >= ERRORS_MIN && percent >= pgctl->config->publish.health.errors_warning)
         problem_add(&pgctl->clients.problems, "errors",
                     percent >= pgctl->config->publish.health.errors_critical ? PROBLEM_CRITICAL : PROBLEM_WARNING,
-                    STR_FORMAT("grep -A1 %s %.120s | tail", word, log->tail.path),
+                    STR_FORMAT("grep -a -A1 %s %.120s | tail", word, log->tail.path),
                     "%" PRIu64 " %% of the transactions failed in the last minute%s%.110s", percent,
                     *example != '\0' ? ", such as: " : "", example);
 }
@@ -433,8 +437,10 @@ static void judge_ids(struct pgctl *pgctl, const PGresult *result) {
     uint64_t age = row_number(result, 0, "oldest");
     if (age < IDS_URGENT || pgctl->facts.server != SERVER_PRIMARY)
         return;
+    const struct passwd *own = getpwuid(geteuid()); /* peer authentication admits this user, but not root */
     const char *remedy =
-        STR_FORMAT("vacuumdb --all --freeze -h %.70s -p %u -U %.31s", pgctl->config->postgresql.socket_directory,
+        STR_FORMAT("runuser -u %s -- vacuumdb --all --freeze -h %.70s -p %u -U %.31s",
+                   own != NULL ? own->pw_name : LAYOUT_USER, pgctl->config->postgresql.socket_directory,
                    pgctl->config->postgresql.port, pgctl->config->postgresql.superuser);
     if (age >= IDS_ALL - IDS_LAST)
         problem_add(&pgctl->clients.problems, "wraparound", PROBLEM_CRITICAL, remedy,
@@ -446,7 +452,8 @@ static void judge_ids(struct pgctl *pgctl, const PGresult *result) {
                     (unsigned long long)(IDS_ALL - IDS_LAST - age) / 1000000, row_text(result, 0, "oldest_in"));
 }
 
-/* Once it has ended, a restart can lower the setting. */
+/* Once it has ended, a restart can lower the setting. Only its owner knows whether other databases have committed their
+ * parts, so the remedy does not end it. */
 static void judge_prepared(struct pgctl *pgctl, const PGresult *result) {
     bool is_told = !row_is_null(result, 0, "prepared") && pgctl->facts.server == SERVER_PRIMARY;
     pgctl->slots.check_restart |= pgctl->clients.has_prepared && !is_told;
@@ -454,9 +461,7 @@ static void judge_prepared(struct pgctl *pgctl, const PGresult *result) {
     if (!is_told)
         return;
     problem_add(&pgctl->clients.problems, "prepared_transaction", PROBLEM_WARNING,
-                sql_remedy(NULL, row_text(result, 0, "prepared_in"),
-                           STR_FORMAT("ROLLBACK PREPARED %s", row_text(result, 0, "prepared")))
-                    .text,
+                sql_remedy(NULL, NULL, "SELECT * FROM pg_prepared_xacts").text,
                 "nobody commits the prepared transaction %.60s in %.40s, which holds its locks and "
                 "max_prepared_transactions",
                 row_text(result, 0, "prepared"), row_text(result, 0, "prepared_in"));

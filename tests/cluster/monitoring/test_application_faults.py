@@ -1,5 +1,6 @@
 """`doctor` names what keeps applications from working, and its remedy works when it is pasted into a shell."""
 import contextlib
+import subprocess
 
 import psycopg2
 import psycopg2.extras
@@ -15,7 +16,7 @@ pytestmark = pytest.mark.limit(200)
 
 @pytest.fixture
 def member(of_file, limit):
-    settings = {"publish": {"health": HEALTH}, "postgresql": {"parameters": {"max_connections": "30"}}}
+    settings = {"publish": {"health": HEALTH}, "postgresql": {"parameters": {"max_connections": "30", "max_prepared_transactions": "5"}}}
     return of_file(lambda: Cluster(1, lease="10s", **settings), Cluster.bootstrap).primary()
 
 
@@ -63,3 +64,27 @@ def test_the_head_of_a_lock_queue_is_named(member):
         assert f"the blocker is session {report.get_backend_pid()} " in told and "max_connections" not in told
         type_remedy(member, find_condition(member, "sessions"))
         member.cluster.wait(lambda: count("wait_event_type = 'Lock'") == 0, 20, "the queue is gone")
+
+
+def test_the_remedy_keeps_a_prepared_transaction(member, capfd):
+    member.query("BEGIN; CREATE TABLE half (); PREPARE TRANSACTION 'forgotten'")
+    member.query("ALTER SYSTEM SET max_prepared_transactions = 6")  # ttorch then reports it at once
+    member.query("SELECT pg_reload_conf()")
+    type_remedy(member, member.cluster.wait(lambda: find_condition(member, "prepared_transaction"), 30, "it is reported"))
+    assert "forgotten" in capfd.readouterr().out
+    member.query("COMMIT PREPARED 'forgotten'")
+    assert "nobody commits" not in doctor(member.cluster)
+
+
+def test_a_locked_role_is_shown_from_a_shortened_log(member, capfd):
+    member.query("CREATE ROLE former NOLOGIN")
+    doctor(member.cluster)
+    for _ in range(20):
+        with pytest.raises(psycopg2.OperationalError):
+            member.connect(user="former")
+    assert "is not permitted to log in" in doctor(member.cluster)
+    with (member.directory / "ttorch/postgresql/postgresql.log").open("r+b") as log:
+        log.write(bytes(100))  # a hole reads as zeros
+    type_remedy(member, find_condition(member, "logins"))
+    assert 'role "former" is not permitted' in capfd.readouterr().out
+    assert not member.query("SELECT rolcanlogin FROM pg_roles WHERE rolname = 'former'")

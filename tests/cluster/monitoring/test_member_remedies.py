@@ -6,7 +6,7 @@ import byhand
 from cluster import Cluster, give, postgres_programs
 from test_remedies import check_remedy
 
-PARAMETERS = {"max_prepared_transactions": "5", "wal_level": "logical"}
+PARAMETERS = {"wal_level": "logical"}
 
 
 @pytest.fixture
@@ -38,11 +38,6 @@ def tune_only_the_primary(primary, standbys):
 def subscribe_without_waiting(primary, standbys):
     primary.query("CREATE SUBSCRIPTION feed CONNECTION 'host=/nowhere' PUBLICATION news WITH (connect = false)")
     primary.query("ALTER SUBSCRIPTION feed ENABLE")
-
-
-def forget_a_prepared_transaction(primary, standbys):
-    primary.query("BEGIN; CREATE TABLE forgotten (); PREPARE TRANSACTION 'forgotten'")
-    add_line(primary, "postgresql.auto.conf", "max_prepared_transactions = 6")
 
 
 def forbid_the_superuser_to_log_in(primary, standbys):
@@ -81,7 +76,6 @@ CASES = [
     ("login", forbid_the_superuser_to_log_in),
     ("checksums_differ", turn_checksums_off_on_a_standby),
     ("started_by_hand", start_a_standby_by_hand),
-    ("prepared_transaction", forget_a_prepared_transaction),
     ("archive_timeout", enable_backups_without_archive_timeout),
 ]
 

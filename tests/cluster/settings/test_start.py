@@ -1,4 +1,5 @@
 """PostgreSQL always starts again, whatever it was doing, and however its settings were changed."""
+import os
 import shutil
 import signal
 import subprocess
@@ -121,7 +122,8 @@ def test_without_transaction_ids_it_runs_for_vacuum(make_cluster):
     with pytest.raises(psycopg2.Error, match="wraparound"):
         member.query("CREATE TABLE refused ()")
     cluster.wait(lambda: "wraparound" in problems(cluster, member), 30, "it is told")
-    member.query("VACUUM (FREEZE) pg_class")
+    remedy = next(row["remedy"] for row in cluster.row(member)["problems"] if row["kind"] == "wraparound")
+    subprocess.run(remedy if os.geteuid() == 0 else remedy.split(" -- ")[1], shell=True, check=True, cwd="/", timeout=120)
     assert cluster.epoch() == epoch
 
 
