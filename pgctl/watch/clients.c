@@ -216,13 +216,27 @@ static void read_log(struct pgctl *pgctl, const PGresult *result, struct clients
 #define BY_QUERY "format('%s in %s: %s', l.usename, l.datname, " START_OF("l.query", "80") ")"
 #define AGE      "greatest(age(datfrozenxid), mxid_age(datminmxid))"
 
-/* If a quarter of max_connections wait for locks: the pid of the client at the head of a queue, and its description.
- * pg_blocking_pids is costly, so this follows only the newest waiter. A commit that waits for a standby must not be
- * ended, and a short transaction ends by itself. */
+/* An aggregate of the sessions that have waited long for a lock, or null unless they are many. Idle workers often wait
+ * for advisory locks. pg_locks is costly, so a cheaper count comes first. */
+#define QUEUE_SESSIONS "10"
+#define QUEUE_TIME     "10 s"
+#define OF_LONG_QUEUE(aggregate)                                                                                  \
+    "CASE WHEN (SELECT count(*) FROM pg_stat_get_activity(NULL) WHERE wait_event_type = 'Lock' AND "              \
+    "wait_event <> 'advisory') >= " QUEUE_SESSIONS " THEN (SELECT " aggregate " FROM (SELECT pid, count(*) OVER " \
+    "(PARTITION BY database, relation, transactionid::text) AS rivals FROM pg_locks WHERE NOT granted AND "       \
+    "locktype <> 'advisory' AND waitstart < now() - interval '" QUEUE_TIME "') waiters "                          \
+    "HAVING count(*) >= " QUEUE_SESSIONS ") END"
+#define QUEUE_LENGTH OF_LONG_QUEUE("count(*)")
+#define QUEUE_WAITER OF_LONG_QUEUE("(array_agg(pid ORDER BY rivals DESC))[1]")
+
+/* The pid of the client at the head of a queue, and its description. pg_blocking_pids is costly, so this follows only
+ * one waiter: of a long queue, or else the newest if a quarter of max_connections wait. A commit that waits for a
+ * standby must not be ended, and a short transaction ends by itself. */
 #define BLOCKER                                                                                              \
-    "(WITH RECURSIVE queue (pid, depth) AS (SELECT (array_agg(pid ORDER BY query_start DESC))[1], 0 "        \
+    "(WITH RECURSIVE queue (pid, depth) AS (SELECT coalesce(" QUEUE_WAITER ", "                              \
+    "(SELECT (array_agg(pid ORDER BY query_start DESC))[1] "                                                 \
     "FROM pg_stat_get_activity(NULL) WHERE wait_event_type = 'Lock' "                                        \
-    "HAVING count(*) * 4 >= current_setting('max_connections')::int "                                        \
+    "HAVING count(*) * 4 >= current_setting('max_connections')::int)), 0 "                                   \
     "UNION ALL SELECT (pg_blocking_pids(pid))[1], depth + 1 FROM queue WHERE depth < 8) "                    \
     "SELECT CASE WHEN r.wait_event IS DISTINCT FROM 'SyncRep' AND coalesce(r.xact_start, r.state_change) < " \
     "now() - interval '1 s' THEN r.pid::text || ' ' || " OF_QUERY                                            \
@@ -241,7 +255,8 @@ static void read_log(struct pgctl *pgctl, const PGresult *result, struct clients
 
 static const char question[] =
     "SELECT " SESSIONS ", " DELAYING_COLUMNS ", " SLOTS_THAT_HOLD_MOST " AS slots, " SLOW_COLUMNS ", " LONG_ONE
-    " AS long_work, " OLDEST_COLUMNS ", " PREPARED_COLUMNS ", " LOG_COLUMNS ", " BLOCKER " AS blocker";
+    " AS long_work, " OLDEST_COLUMNS ", " PREPARED_COLUMNS ", " LOG_COLUMNS ", " BLOCKER " AS blocker, " QUEUE_LENGTH
+    " AS queued";
 
 _Static_assert(sizeof question < CLIENTS_SQL - SILENT_ROWS - 1400, "two more columns have room behind it");
 
@@ -339,17 +354,33 @@ void clients_forget(struct pgctl *pgctl) {
 
 /* ---- the answer ---- */
 
+static struct remedy_text advise_unblocking(const struct pgctl *pgctl, const char *blocker) {
+    if (*blocker == '\0')
+        return advise_here(pgctl, "SELECT pid, pg_blocking_pids(pid), wait_event, query FROM pg_stat_activity");
+    return advise_here(pgctl, STR_FORMAT("SELECT pg_terminate_backend(%ld)", strtol(blocker, NULL, 10)));
+}
+
+/* Uses the kind of a full server, so that a queue which grows remains one alert. */
+static void judge_queue(struct pgctl *pgctl, const PGresult *result) {
+    const char *blocker = row_text(result, 0, "blocker");
+    if (!row_is_null(result, 0, "queued"))
+        problem_add(&pgctl->clients.problems, "sessions", PROBLEM_WARNING, advise_unblocking(pgctl, blocker).text,
+                    "%s sessions have waited over " QUEUE_TIME " for locks%s%s", row_text(result, 0, "queued"),
+                    *blocker != '\0' ? "; the blocker is session " : "", blocker);
+}
+
 static void judge_sessions(struct pgctl *pgctl, const PGresult *result) {
     const struct client_facts *found = &pgctl->facts.clients;
     bool is_full = found->sessions >= found->sessions_max, is_primary = pgctl->facts.server == SERVER_PRIMARY;
     unsigned wanted = found->sessions_max * 2;
-    if (found->sessions * 100 <= found->sessions_max * SESSIONS_PERCENT)
+    if (found->sessions * 100 <= found->sessions_max * SESSIONS_PERCENT) {
+        judge_queue(pgctl, result);
         return;
+    }
     enum problem_weight weight = is_full && is_primary ? PROBLEM_CRITICAL : PROBLEM_WARNING;
     const char *blocker = row_text(result, 0, "blocker");
     if (*blocker != '\0') {
-        const char *sql = STR_FORMAT("SELECT pg_terminate_backend(%ld)", strtol(blocker, NULL, 10));
-        problem_add(&pgctl->clients.problems, "sessions", weight, advise_here(pgctl, sql).text,
+        problem_add(&pgctl->clients.problems, "sessions", weight, advise_unblocking(pgctl, blocker).text,
                     "%sall %u sessions are in use, and many wait for locks; the blocker is session %s",
                     is_full ? "" : "nearly ", found->sessions_max, blocker);
         return;

@@ -43,27 +43,56 @@ def test_published_names(member):
     assert "published URLs" not in doctor(member.cluster)
 
 
-def test_the_head_of_a_lock_queue_is_named(member):
+@pytest.fixture
+def send(member):
+    """Sends SQL in a new session, and returns its pid without waiting for the answer."""
+    sessions = []
+
+    def send_sql(sql):
+        sessions.append(psycopg2.connect(member.conninfo(), sslmode="disable", async_=True))
+        psycopg2.extras.wait_select(sessions[-1])
+        sessions[-1].cursor().execute(sql)
+        return sessions[-1].get_backend_pid()
+    yield send_sql
+    for session in sessions:
+        session.close()
+
+
+def wait_for_queue(member, length, seconds=0):
+    sql = f"SELECT count(*) FROM pg_locks WHERE NOT granted AND waitstart < now() - interval '{seconds} s'"
+    member.cluster.wait(lambda: member.query(sql) == length, 30, f"{length} sessions wait")
+
+
+def test_the_head_of_a_lock_queue_is_named(member, send):
     member.query("CREATE TABLE orders ()")
-    with contextlib.ExitStack() as stack:
-        def send(sql):
-            session = stack.enter_context(contextlib.closing(psycopg2.connect(member.conninfo(), sslmode="disable", async_=True)))
-            psycopg2.extras.wait_select(session)
-            session.cursor().execute(sql)
-
-        def count(condition):
-            return member.query(f"SELECT count(*) FROM pg_stat_activity WHERE {condition}")
-
-        report = stack.enter_context(contextlib.closing(member.connect()))
+    with contextlib.closing(member.connect()) as report:
         report.cursor().execute("BEGIN; TABLE orders")
         send("ALTER TABLE orders ADD note text")
-        member.cluster.wait(lambda: count("wait_event_type = 'Lock' AND query_start < now() - interval '1 s'"), 20, "the migration waits")
-        for _ in range(28 - count("backend_type = 'client backend'")):
+        wait_for_queue(member, 1, seconds=1)
+        for _ in range(28 - member.query("SELECT count(*) FROM pg_stat_activity WHERE backend_type = 'client backend'")):
             send("TABLE orders")
         told = doctor(member.cluster)
         assert f"the blocker is session {report.get_backend_pid()} " in told and "max_connections" not in told
         type_remedy(member, find_condition(member, "sessions"))
-        member.cluster.wait(lambda: count("wait_event_type = 'Lock'") == 0, 20, "the queue is gone")
+        wait_for_queue(member, 0)
+
+
+def test_a_long_queue_is_reported_while_sessions_are_left(member, send):
+    member.query("CREATE TABLE items (); CREATE TABLE notes ()")
+    with contextlib.closing(member.connect()) as report, contextlib.closing(member.connect()) as leader:
+        report.cursor().execute("BEGIN; LOCK items")
+        leader.cursor().execute("BEGIN; LOCK notes; SELECT pg_advisory_lock(1)")
+        send("TABLE notes")
+        workers = [send("SELECT pg_advisory_lock(1)") for _ in range(10)]
+        wait_for_queue(member, 11, seconds=10)
+        assert "for locks" not in doctor(member.cluster)
+        member.query(f"SELECT count(pg_terminate_backend(pid)) FROM unnest(ARRAY{workers}) pid")
+        for _ in range(10):
+            send("TABLE items")
+        wait_for_queue(member, 11, seconds=10)
+        assert f"11 sessions have waited over 10 s for locks; the blocker is session {report.get_backend_pid()} " in doctor(member.cluster)
+        type_remedy(member, find_condition(member, "sessions"))
+        wait_for_queue(member, 1)
 
 
 def test_the_remedy_keeps_a_prepared_transaction(member, capfd):
