@@ -11,22 +11,44 @@
 
 #define READ_ONLY "default_transaction_read_only"
 
+/* The methods of the rules that might admit the role r to the database d over TCP; null if the file has an error.
+ * Groups and regular expressions might match. A rule ends the search only if it matches for certain, from all
+ * addresses. The three ways are TLS, GSSAPI encryption, and none. */
+#define METHODS_SQL                                                                                                  \
+    "WITH rules AS (SELECT * FROM pg_hba_file_rules() WITH ORDINALITY) "                                             \
+    "SELECT ARRAY(SELECT auth_method FROM (SELECT auth_method, bool_or(address = 'all' AND "                         \
+    "user_name && ARRAY['all', rolname::text] AND database && ARRAY['all', nullif(datname::text, 'replication')]) "  \
+    "OVER (PARTITION BY way ORDER BY ordinality ROWS UNBOUNDED PRECEDING EXCLUDE CURRENT ROW) AS is_shadowed "       \
+    "FROM rules JOIN (VALUES ('{host,hostssl,hostnogssenc}'::text[]), ('{host,hostnossl,hostgssenc}'), "             \
+    "('{host,hostnossl,hostnogssenc}')) ways (way) ON type = ANY (way) "                                             \
+    "WHERE EXISTS (SELECT FROM unnest(user_name) n WHERE n IN ('all', rolname::text) OR n ~ '^[+/]') AND "           \
+    "EXISTS (SELECT FROM unnest(database) n WHERE n IN ('all', datname::text) OR n ~ '^(/|same(user|role|group)$)')" \
+    ") matching WHERE is_shadowed IS NOT TRUE AND auth_method <> 'reject') AS methods "                              \
+    "WHERE r.oid IS NOT NULL AND d.oid IS NOT NULL AND "                                                             \
+    "NOT EXISTS (SELECT FROM rules WHERE error IS NOT NULL OR type IS NULL)"
+
 /* A login compares the bytes of a name, whatever the encoding. Of the settings, the most specific one counts. This
  * session overrides the server's value, so that comes from the files. */
 #define NAMES_SQL                                                                                                   \
+    "WITH defaults AS (SELECT setrole, setdatabase, split_part(c, '=', 2) AS setting FROM pg_db_role_setting, "     \
+    "unnest(setconfig) c WHERE starts_with(c, '" READ_ONLY "=')) "                                                  \
     "SELECT d.oid IS NULL AS no_database, r.oid IS NULL AS no_role, "                                               \
     "NOT datallowconn AS closed, datconnlimit = 0 AND rolsuper IS NOT TRUE AS database_limit, "                     \
     "NOT rolcanlogin AS no_login, rolconnlimit = 0 AND NOT rolsuper AS role_limit, "                                \
     "rolvaliduntil < now() AS expired, NOT has_database_privilege(r.oid, d.oid, 'CONNECT') AS revoked, "            \
+    "methods = '{}' AS no_rule, rolpassword IS NULL AND methods <@ '{scram-sha-256,md5,password}' AS no_password, " \
+    "starts_with(rolpassword, 'md5') AND methods <@ '{scram-sha-256}' AS md5_password, "                            \
+    "(SELECT bool_or(NOT setting::bool) FROM defaults) AS has_writers, "                                            \
     "coalesce(s.setting, f.setting)::bool AS read_only, setrole <> 0 AS by_role, setdatabase <> 0 AS by_database, " \
     "f.sourcefile LIKE '%%/postgresql.auto.conf' AS by_alter_system FROM (SELECT) one "                             \
     "LEFT JOIN pg_database d ON encode(convert_to(datname::text, getdatabaseencoding()), 'hex') = '%s' "            \
-    "LEFT JOIN pg_roles r ON encode(convert_to(rolname::text, getdatabaseencoding()), 'hex') = '%s' "               \
-    "LEFT JOIN (SELECT setrole, setdatabase, split_part(c, '=', 2) AS setting FROM pg_db_role_setting, "            \
-    "unnest(setconfig) c WHERE starts_with(c, '" READ_ONLY "=')) s "                                                \
-    "ON setrole IN (0, r.oid) AND setdatabase IN (0, d.oid) "                                                       \
+    "LEFT JOIN pg_authid r ON encode(convert_to(rolname::text, getdatabaseencoding()), 'hex') = '%s' "              \
+    "LEFT JOIN LATERAL (" METHODS_SQL " AND %s OFFSET 0) hba ON true "                                              \
+    "LEFT JOIN defaults s ON setrole IN (0, r.oid) AND setdatabase IN (0, d.oid) "                                  \
     "LEFT JOIN pg_file_settings f ON applied AND lower(f.name) = '" READ_ONLY "' "                                  \
     "ORDER BY setrole DESC, setdatabase DESC LIMIT 1"
+
+_Static_assert(sizeof NAMES_SQL + HEX_MAX + HEX_MAX < 4096, "STR_FORMAT has room for the query");
 
 struct obstacle {
     const char *column, *text;
@@ -34,7 +56,10 @@ struct obstacle {
 };
 
 static const struct obstacle of_database[] = {
-    {"no_database", "does not exist: create it, or correct publish.database", "CREATE DATABASE ", ""},
+    {"no_database",
+     "does not exist: after a DROP, first run \"ttorch backup search\"; otherwise create it, or correct "
+     "publish.database",
+     "CREATE DATABASE ", ""},
     {"closed", "accepts no logins", "ALTER DATABASE ", " ALLOW_CONNECTIONS true"},
     {"database_limit", "accepts no logins: its connection limit is 0", "ALTER DATABASE ", " CONNECTION LIMIT -1"},
     {0},
@@ -83,6 +108,39 @@ static void report_revoked(struct pgctl *pgctl) {
            STR_FORMAT("name the role %s, which may not connect to %s", role.text, database.text));
 }
 
+/* ttorch itself rejects all clients for a moment, such as after a crash or during an upgrade. */
+static bool has_usual_rules(const struct pgctl *pgctl) { return !pgctl->hidden && !pgctl->facts.hidden; }
+
+/* psql asks for the password. The first option stands where a member could, and overrides a default of MD5. */
+static struct remedy_text advise_password(const char *quoted_role) {
+    return sql_remedy("-c \"SET password_encryption = 'scram-sha-256'\"", NULL,
+                      STR_FORMAT("\\password %s", quoted_role));
+}
+
+static void judge_authentication(struct pgctl *pgctl, const PGresult *result) {
+    const struct remedy_text database = sql_remedy_name(pgctl->config->publish.database);
+    const struct remedy_text role = sql_remedy_name(pgctl->config->publish.user);
+    if (row_bool(result, 0, "no_rule"))
+        report(pgctl, "ttorch config edit",
+               STR_FORMAT("name the role %s, which no rule of pg_hba.conf admits to %s over TCP", role.text,
+                          database.text));
+    else if (row_bool(result, 0, "no_password"))
+        report(pgctl, advise_password(role.text).text,
+               STR_FORMAT("name the role %s, which has no password, but pg_hba.conf requires one", role.text));
+    else if (row_bool(result, 0, "md5_password"))
+        report(pgctl, advise_password(role.text).text,
+               STR_FORMAT("name the role %s, which has an MD5 password, but pg_hba.conf requires SCRAM", role.text));
+}
+
+/* If the URLs name no role, the clients may use a role or a database that is exempt from the setting. */
+static bool are_clients_read_only(const struct config *config, const PGresult *result) {
+    if (!row_bool(result, 0, "read_only"))
+        return false;
+    if (config->publish.user[0] != '\0')
+        return true;
+    return row_bool(result, 0, "by_database") ? names_own_database(config) : !row_bool(result, 0, "has_writers");
+}
+
 /* The setting can apply to the operator's session too, so its transaction asks for READ WRITE. */
 static struct remedy_text advise_writing(const struct config *config, const PGresult *result) {
     if (row_is_null(result, 0, "by_role"))
@@ -107,7 +165,9 @@ static void on_names(void *user, const PGresult *result, const struct error *err
         judge_name(pgctl, result, of_role, "role", config->publish.user);
     if (result != NULL && row_bool(result, 0, "revoked"))
         report_revoked(pgctl);
-    if (result != NULL && row_bool(result, 0, "read_only"))
+    if (result != NULL && has_usual_rules(pgctl))
+        judge_authentication(pgctl, result);
+    if (result != NULL && are_clients_read_only(config, result))
         report(pgctl, advise_writing(config, result).text, "lead to read-only sessions, because " READ_ONLY " is on");
     pgctl->rehearsal.next(pgctl);
 }
@@ -121,11 +181,10 @@ void published_check(struct pgctl *pgctl) {
     if (is_primary && config->postgresql.require_tls && strcmp(tls.mode, "disable") == 0)
         report(pgctl, "remove sslmode=disable from publish.options",
                "have sslmode=disable, but postgresql.require_tls rejects such clients");
-    if (is_primary && reserve_has(pgctl, RESERVE_SQL) &&
-        (names_own_database(config) || config->publish.user[0] != '\0'))
+    if (is_primary && reserve_has(pgctl, RESERVE_SQL))
         reserve_ask(pgctl, RESERVE_SQL, false,
                     STR_FORMAT(NAMES_SQL, encode_name(config->publish.database, database),
-                               encode_name(config->publish.user, role)),
+                               encode_name(config->publish.user, role), has_usual_rules(pgctl) ? "true" : "false"),
                     ASK_MS, on_names, pgctl);
     else
         pgctl->rehearsal.next(pgctl);

@@ -20,11 +20,48 @@ def member(of_file, limit):
     return of_file(lambda: Cluster(1, lease="10s", **settings), Cluster.bootstrap).primary()
 
 
+def test_a_read_only_server_without_published_names(member):
+    member.ttorch("config", "set", "--yes", "default_transaction_read_only=on")
+    assert "read-only sessions" in doctor(member.cluster)
+    condition = find_condition(member, "published_login")
+    member.query("BEGIN READ WRITE; CREATE ROLE writer; ALTER ROLE writer SET default_transaction_read_only = off; COMMIT")
+    assert "published URLs" not in doctor(member.cluster)
+    member.query("BEGIN READ WRITE; DROP ROLE writer; COMMIT")
+    type_remedy(member, condition)
+    assert "published URLs" not in doctor(member.cluster)
+    member.ttorch("config", "unset", "--yes", "default_transaction_read_only")
+
+
+def test_the_published_role_must_pass_authentication(member):
+    def judge(*rules):
+        hba.write_text("\n".join([*rules, before]))
+        return doctor(member.cluster).partition("published URLs")[2]
+
+    member.query("CREATE ROLE app LOGIN")
+    member.ttorch("config", "set", "--yes", "publish.user=app")
+    assert "published URLs" not in doctor(member.cluster)
+    hba = member.pgdata / "pg_hba.conf"
+    before, reject, scram = hba.read_text(), "host postgres app all reject", "host all app all scram-sha-256"
+    assert "no rule" in judge("local all app trust", "host other app all trust", reject)
+    assert not judge("host all +staff all trust", reject)
+    assert not judge("host all +staff all reject", "host all app 10.0.0.0/8 reject", "hostnossl all app all reject")
+    assert not judge("host all app 10.0.0.0/8 ident", scram)
+    assert "has no password" in judge("hostssl all app all scram-sha-256", "hostnossl all app all reject")
+    member.query("SET password_encryption = md5; ALTER ROLE app PASSWORD 'old'")
+    assert not judge("host all app all md5")
+    assert "has an MD5 password" in judge(scram)
+    options = find_condition(member, "published_login")["remedy"].removeprefix("ttorch")
+    subprocess.run(f"{member.cluster.program('ttorch')} --config {member.config} {options}", shell=True, check=True, cwd="/",
+                   input=b"new\nnew\n", start_new_session=True, timeout=60)  # without a terminal, psql reads its input
+    assert not judge(scram)
+    hba.write_text(before)
+
+
 def test_published_names(member):
     member.query(f"CREATE ROLE {ROLE} LOGIN")
     member.ttorch("config", "set", "--yes", "publish.user=o'$x", "publish.database=shop")
     for cause, text in [
-        ("SELECT 1", "does not exist"),
+        ("SELECT 1", 'does not exist: after a DROP, first run "ttorch backup search"'),
         ("ALTER DATABASE shop CONNECTION LIMIT 0", "connection limit"),
         (f"ALTER ROLE {ROLE} CONNECTION LIMIT 0", "connection limit"),
         (f"ALTER ROLE {ROLE} VALID UNTIL '2020-01-01'", "expired password"),
