@@ -14,28 +14,53 @@ static bool is_of_libpq(const char *name) {
     return strncmp(name, "PG", 2) == 0 && (strchr(name, '_') == NULL || strcmp(name, "PGCONNECT_TIMEOUT") == 0);
 }
 
-/* These say nothing about which server is meant. */
+enum purpose {
+    LOGIN,   /* it proves who the caller is */
+    SESSION, /* it sets up a session */
+    SERVER,  /* it says which server is meant, and is never given back */
+};
+
 static struct kept_variable {
     const char *name;
-    bool is_of_login; /* it proves who the caller is; the others set up a session */
-    char *value;      /* NULL = not set */
-} kept[] = {
-    {"PGPASSFILE", true},   {"PGPASSWORD", true},        {"PGSSLROOTCERT", true},     {"PGSSLCERT", true},
-    {"PGSSLKEY", true},     {"LANGUAGE", true},          {"PGOPTIONS", false},        {"PGAPPNAME", false},
-    {"PGTZ", false},        {"PGDATESTYLE", false},      {"PGCLIENTENCODING", false}, {"PGCONNECT_TIMEOUT", false},
-    {"PGUSER", false},      {"PGDATABASE", false},       {"PGSSLMODE", false},        {"PGSSLCRL", false},
-    {"PGSSLCRLDIR", false}, {"PGCHANNELBINDING", false}, {"PGREQUIREAUTH", false},    {"PGGSSENCMODE", false}};
+    enum purpose purpose;
+    char *value; /* NULL = not set */
+} kept[] = {{"PGPASSFILE", LOGIN},
+            {"PGPASSWORD", LOGIN},
+            {"PGSSLROOTCERT", LOGIN},
+            {"PGSSLCERT", LOGIN},
+            {"PGSSLKEY", LOGIN},
+            {"LANGUAGE", LOGIN},
+            {"PGOPTIONS", SESSION},
+            {"PGAPPNAME", SESSION},
+            {"PGTZ", SESSION},
+            {"PGDATESTYLE", SESSION},
+            {"PGCLIENTENCODING", SESSION},
+            {"PGCONNECT_TIMEOUT", SESSION},
+            {"PGUSER", SESSION},
+            {"PGDATABASE", SESSION},
+            {"PGSSLMODE", SESSION},
+            {"PGSSLCRL", SESSION},
+            {"PGSSLCRLDIR", SESSION},
+            {"PGCHANNELBINDING", SESSION},
+            {"PGREQUIREAUTH", SESSION},
+            {"PGGSSENCMODE", SESSION},
+            {"PGHOST", SERVER},
+            {"PGHOSTADDR", SERVER},
+            {"PGPORT", SERVER},
+            {"PGSERVICE", SERVER},
+            {"PGSERVICEFILE", SERVER},
+            {"PGSYSCONFDIR", SERVER}};
 #define KEPT_COUNT (sizeof kept / sizeof *kept)
 
-static void give_back(bool is_of_login) {
+static void give_back(enum purpose purpose) {
     for (unsigned i = 0; i < KEPT_COUNT; i++)
-        if (kept[i].value != NULL && kept[i].is_of_login == is_of_login)
+        if (kept[i].value != NULL && kept[i].purpose == purpose)
             setenv(kept[i].name, kept[i].value, 1);
 }
 
-void environment_give_login_back(void) { give_back(true); }
+void environment_give_login_back(void) { give_back(LOGIN); }
 
-void environment_give_session_back(void) { give_back(false); }
+void environment_give_session_back(void) { give_back(SESSION); }
 
 const char *environment_find_kept(const char *name, const char *fallback) {
     for (unsigned i = 0; i < KEPT_COUNT; i++)

@@ -11,7 +11,8 @@ void environment_clean(void);
 void environment_give_login_back(void);
 /* The same for the settings of a session, such as PGDATABASE, PGSSLMODE and PGOPTIONS. */
 void environment_give_session_back(void);
-/* Returns the caller's value of one of those variables, or `fallback` if it was empty or not set. */
+/* Returns the caller's value of one of those variables, or of one that names a server; `fallback` if it was empty or
+ * not set. */
 const char *environment_find_kept(const char *name, const char *fallback);
 
 /* Removes blanks, line ends and one pair of quotes from a variable's value; `docker run --env-file` passes them on. */

@@ -13,7 +13,7 @@ cli_sources = files(
   'config/config_order.c', 'config/config_request.c', 'config/config_sections.c', 'config/config_set.c', 'config/config_text.c',
   'config/machine.c', 'config/tune.c',
   'connect/dsn.c', 'connect/haproxy_config.c', 'connect/site_option.c', 'connect/pgbouncer_config.c', 'connect/psql.c', 'connect/router.c',
-  'connect/psql_words.c', 'connect/relay.c',
+  'connect/psql_variables.c', 'connect/psql_words.c', 'connect/relay.c',
   'follow/address.c', 'follow/copy_settings.c', 'follow/danger.c', 'follow/look.c',
   'search/loss_names.c', 'search/loss_print.c', 'search/losses.c', 'search/old_names.c', 'search/search.c',
   'search/wal_reader.c', 'search/wal_record.c', 'search/wal_source.c',

@@ -1,6 +1,7 @@
 #include "daemon/tunnel.h"
 
 #include <errno.h>
+#include <inttypes.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -25,8 +26,11 @@ status tunnel_connect(const struct daemon *daemon, const struct connection *conn
     const struct config *config = daemon->config;
     char caller[NAME_MAX_LENGTH + 1], target[NAME_MAX_LENGTH + 1];
     struct sockaddr_un address;
-    if (sscanf(names, "%31s %31s", caller, target) != 2)
+    uint64_t cluster_id;
+    if (sscanf(names, "%31s %31s %16" SCNx64, caller, target, &cluster_id) != 3)
         return error_set(error, "malformed request for a session");
+    if (cluster_id != daemon->core.topology.cluster_id) /* a copy has the same key and the same names */
+        return error_set(error, "it belongs to another cluster than this host");
     if (check_caller(daemon, connection, caller, error) != OK)
         return FAILED;
     if (strcmp(target, config->member) != 0)

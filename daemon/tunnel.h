@@ -3,6 +3,6 @@
 #pragma once
 #include "daemon/internal.h"
 
-/* `names` is "CALLER TARGET". The caller of this function closes `ret_socket`, which does not block. */
+/* `names` is "CALLER TARGET ID". The caller of this function closes `ret_socket`, which does not block. */
 status tunnel_connect(const struct daemon *daemon, const struct connection *connection, const char *names,
                       int *ret_socket, struct error *error) must_check;

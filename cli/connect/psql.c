@@ -17,6 +17,7 @@
 #include "base/str.h"
 #include "cli/common/cli.h"
 #include "cli/common/text.h"
+#include "cli/connect/psql_variables.h"
 #include "cli/connect/psql_words.h"
 #include "cli/connect/relay.h"
 #include "cli/router_host/local.h"
@@ -26,7 +27,6 @@
 
 static struct {
     const char *database, *member, *user;
-    bool is_user_typed;   /* and not from PGUSER */
     const char *names[3]; /* the words behind the first one */
     struct psql_words psql;
     bool standby;
@@ -35,6 +35,7 @@ static struct {
 struct command_line {
     char host[PATH_MAX_LENGTH + 1], port[24], role[64], database[256];
     char programs[PATH_MAX_LENGTH + 1]; /* of this member, or "" */
+    uid_t sudo_user;                    /* who has run this command through sudo; 0 = no user, or root */
 };
 
 static bool has_database(void) { return given.database != NULL || given.psql.names_database; }
@@ -50,8 +51,7 @@ static status assign_names(bool is_first_a_member, struct error *error) {
         given.database = *word++;
     if (*word != NULL && given.user == NULL)
         given.user = *word++;
-    given.is_user_typed = given.user != NULL;
-    if (!given.is_user_typed)
+    if (given.user == NULL)
         given.user = environment_find_kept("PGUSER", NULL);
     return *word == NULL ? OK : error_set(error, "unexpected \"%s\": the database and the role are given", *word);
 }
@@ -98,17 +98,25 @@ static struct config *load_own_settings(void) {
 }
 
 /* Leads psql to the server's unix socket, where the user who runs the server needs no password. */
-static status fill_socket(struct command_line *line, const struct config *own, const struct member_status *server,
-                          struct error *error) {
+static status fill_socket(struct command_line *line, const struct config *own, const struct cluster_status *cluster,
+                          const struct member_status *server, struct error *error) {
+    const struct relay_request request = {.cluster_id = cluster->cluster_id,
+                                          .member = server->name,
+                                          .port = (unsigned)server->port,
+                                          .psql_user = line->sudo_user != 0 ? line->sudo_user : geteuid()};
     struct stat info;
     if (own == NULL)
         return error_set(error, "this user can read no settings of a member of that cluster");
-    if (strcmp(own->member, server->name) != 0)
-        return relay_start(own, server->name, (unsigned)server->port, line->host, error);
+    bool is_remote = strcmp(own->member, server->name) != 0;
+    /* A clone has the original's ID until its recovery, and needs some seconds to learn what it is. */
+    if (is_remote && !cluster->fresh && !member_answers(server))
+        return error_set(error, "it does not answer this host's ttorchd");
+    if (is_remote)
+        return relay_start(own, &request, line->host, error);
     const char *directory = own->postgresql.socket_directory;
     bool exists = stat(STR_FORMAT("%s/.s.PGSQL.%u", directory, own->postgresql.port), &info) == 0;
     if (exists && geteuid() == 0)
-        return relay_start(own, server->name, (unsigned)server->port, line->host, error);
+        return relay_start(own, &request, line->host, error);
     if (given.user != NULL && !(exists && info.st_uid == geteuid()))
         return error_set(error, "this user does not run PostgreSQL");
     snprintf(line->host, sizeof line->host, "%s", directory);
@@ -152,17 +160,25 @@ static bool is_psql_in_path(void) {
     return false;
 }
 
-static status become_service_user(const struct config *own, struct error *error) {
-    struct stat info;
-    const struct passwd *user = stat(own->data_directory, &info) == 0 ? getpwuid(info.st_uid) : NULL;
-    if (user == NULL || user->pw_uid == 0)
-        return error_set(error, "psql must not run as root here, and no other user owns %s", own->data_directory);
+static status become_user(uid_t id, struct error *error) {
+    const struct passwd *user = getpwuid(id);
+    if (user == NULL)
+        return error_set(error, "could not find user %u, who is to run psql", id);
     if (initgroups(user->pw_name, user->pw_gid) != 0 || setgid(user->pw_gid) != 0 || setuid(user->pw_uid) != 0)
         return error_set(error, "could not become user %s: %s", user->pw_name, strerror(errno));
     setenv("HOME", user->pw_dir, 1);
+    setenv("USER", user->pw_name, 1);
+    setenv("LOGNAME", user->pw_name, 1);
     if (access(".", X_OK) != 0)
         (void)!chdir("/"); /* that user cannot be in /root */
     return OK;
+}
+
+static status become_service_user(const struct config *own, struct error *error) {
+    struct stat info;
+    if (stat(own->data_directory, &info) != 0 || info.st_uid == 0)
+        return error_set(error, "psql must not run as root here, and no other user owns %s", own->data_directory);
+    return become_user(info.st_uid, error);
 }
 
 /* psql can start a shell, so a rule of sudo for this command must not run it as root. A shell of root is no such rule.
@@ -173,6 +189,13 @@ static bool is_run_by_sudo(void) {
            str_starts_with(basename(STR_FORMAT("%.*s", (int)strcspn(command, " "), command)), "ttorch");
 }
 
+static status find_sudo_user(struct command_line *line, struct error *error) {
+    const char *id = getenv("SUDO_UID");
+    if (is_run_by_sudo() && (id == NULL || sscanf(id, "%u", &line->sudo_user) != 1))
+        return error_set(error, "psql must not run as root under sudo, and SUDO_UID names no user");
+    return OK;
+}
+
 /* PostgreSQL's programs are often not in the PATH. If other users can replace them, psql does not run as root. */
 static status choose_programs_and_user(struct command_line *line, const struct config *own, struct error *error) {
     if (own == NULL)
@@ -180,24 +203,45 @@ static status choose_programs_and_user(struct command_line *line, const struct c
     if (!is_psql_in_path())
         STR_SET(line->programs, "%s", own->postgresql.bin_directory);
     bool are_safe = line->programs[0] == '\0' || programs_check_owner(line->programs, error) == OK;
-    return are_safe && !(is_run_by_sudo() && !given.is_user_typed) ? OK : become_service_user(own, error);
+    return are_safe || line->sudo_user != 0 ? OK : become_service_user(own, error);
 }
 
-static void fill_server(struct command_line *line, const struct config *own, const struct cluster_status *cluster,
-                        const struct member_status *server) {
+/* A copy of a cluster lists the addresses of the original: before its recovery, even for this member. */
+static status check_not_original(const struct cluster_status *cluster, const struct member_status *server,
+                                 struct error *error) {
+    const char *hint = "To reach the original, run this command on one of its hosts.";
+    bool is_independent = flag_of(cluster->side, "independent");
+    if (is_independent && row_where(json_object_get(cluster->json, "left_behind"), "name", server->name) != NULL)
+        return error_set_hint(error, hint, "%s belongs to the original cluster, and this is an independent copy",
+                              server->name);
+    if (strcmp(text_of(cluster->side, "stop"), "copy") == 0 ||
+        (flag_of(cluster->side, "moved") && !flag_of(cluster->side, "serves")))
+        return error_set_hint(error, hint,
+                              "this host may be a clone, so the address of %s can lead to the original cluster",
+                              server->name);
+    return OK;
+}
+
+static status fill_server(struct command_line *line, const struct config *own, const struct cluster_status *cluster,
+                          const struct member_status *server, struct error *error) {
     struct error why;
     snprintf(line->host, sizeof line->host, "%s", server->host);
     snprintf(line->port, sizeof line->port, "%lld", (long long)server->port);
     snprintf(line->role, sizeof line->role, "%s", given.user != NULL ? given.user : cluster->superuser);
     bool wants_socket = strcmp(line->role, cluster->superuser) == 0 && !given.psql.names_server;
-    if (wants_socket && fill_socket(line, own, server, &why) == OK)
-        return;
+    bool is_ours = check_not_original(cluster, server, error) == OK;
+    bool is_here = own != NULL && strcmp(own->member, server->name) == 0;
+    if (wants_socket && (is_ours || is_here) && fill_socket(line, own, cluster, server, &why) == OK)
+        return OK;
+    if (!is_ours)
+        return FAILED;
     if (wants_socket && given.user == NULL)
         fprintf(stderr,
                 "ttorch: could not log in to %s without a password: %s\n"
                 "hint: If %s is rejected now, run \"ttorch psql\" as root on %s, or use --user ROLE.\n",
                 server->name, why.text, line->role, server->name);
     export_tls_options(cluster->tls_options);
+    return OK;
 }
 
 static status make_command(struct command_line *line, struct error *error) {
@@ -210,9 +254,11 @@ static status make_command(struct command_line *line, struct error *error) {
         return FAILED;
     fill_database(line, "postgres");
     struct config *own = load_own_settings();
-    status result = choose_programs_and_user(line, own, error);
+    status result = psql_variables_check(cluster, own != NULL ? own->postgresql.socket_directory : "", error);
     if (result == OK)
-        fill_server(line, own, cluster, server);
+        result = choose_programs_and_user(line, own, error);
+    if (result == OK)
+        result = fill_server(line, own, cluster, server, error);
     free(own);
     return result;
 }
@@ -221,6 +267,8 @@ static status fill_from_router(struct command_line *line, const struct router_st
     const struct router_forms forms = router_files_forms(state);
     const Routes *routes = &state->routes;
     const RouteServer *named = given.member != NULL ? local_router_server(routes, given.member) : NULL;
+    if (psql_variables_check_router(routes, &forms, error) != OK)
+        return FAILED;
     bool has_replica = false;
     for (const RouteServer *server = routes->servers; server < routes->servers + routes->servers_count; server++)
         has_replica |= server->reads && server != local_router_primary(routes);
@@ -292,7 +340,10 @@ static const char **list_arguments(const struct command_line *line) {
 static int run_psql(void) {
     struct command_line line = {0};
     struct error error;
-    if ((local_router_is_alone() ? make_command_for_router(&line, &error) : make_command(&line, &error)) != OK)
+    if (find_sudo_user(&line, &error) != OK ||
+        (local_router_is_alone() ? make_command_for_router(&line, &error) : make_command(&line, &error)) != OK)
+        return cli_failed(&error);
+    if (line.sudo_user != 0 && become_user(line.sudo_user, &error) != OK) /* the relay stays root */
         return cli_failed(&error);
     const char **argv = list_arguments(&line);
     environment_give_login_back();
@@ -311,14 +362,15 @@ const struct program verb_psql = {
     .name = "ttorch psql",
     .synonyms = "sql connect shell",
     .summary = "Open psql on the primary, or on a standby.",
-    .details = "It takes psql's options and standard input, and has psql's exit status:\n\n"
-               "ttorch psql -At -c 'SHOW work_mem' -c 'SHOW port'\n"
-               "ttorch psql --standby -d shop -f report.sql\n\n"
-               "Root needs no password, except on witnesses and between an observer and another member. For other "
-               "roles, use --user, with the password in "
-               "PGPASSWORD or ~/.pgpass. PGUSER, PGDATABASE and PGSSLMODE work as in psql; PGHOST, PGPORT and "
-               "PGSERVICE have no effect. On a router's host, it connects through the router, by default with "
-               "publish.user and publish.database.",
+    .details =
+        "It takes psql's options and standard input, and has psql's exit status:\n\n"
+        "ttorch psql -At -c 'SHOW work_mem' -c 'SHOW port'\n"
+        "ttorch psql --standby -d shop -f report.sql\n\n"
+        "Root needs no password, except on witnesses and between an observer and another member. For other "
+        "roles, use --user, with the password in "
+        "PGPASSWORD or ~/.pgpass. PGUSER, PGDATABASE and PGSSLMODE work as in psql; PGHOST, PGPORT and "
+        "PGSERVICE must not name another server. On a router's host, it connects through the router, by default with "
+        "publish.user and publish.database.",
     .take_foreign = take_psql_options,
     .options = psql_options,
     ASKS_DAEMON,

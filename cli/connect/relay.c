@@ -6,7 +6,6 @@
 #include <poll.h>
 #include <signal.h>
 #include <stdlib.h>
-#include <sys/prctl.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -20,7 +19,7 @@
 
 static struct {
     const struct config *own;
-    const char *member;
+    const char *cluster_id, *member;
     bool is_local;
     struct keys keys;
     char directory[64];
@@ -68,7 +67,8 @@ static status serve_locally(int client, struct error *error) {
 
 static status request_tunnel(struct conversation *tunnel, struct error *error) {
     const char *self = relay.own->member;
-    const char *request = STR_FORMAT("%s %s " TUNNEL_REQUEST "%s %s", relay.own->cluster, self, self, relay.member);
+    const char *request =
+        STR_FORMAT("%s %s " TUNNEL_REQUEST "%s %s %s", relay.own->cluster, self, self, relay.member, relay.cluster_id);
     struct frame answer;
     bool found = false;
     (void)setsockopt(conversation_socket(tunnel), IPPROTO_TCP, TCP_NODELAY, &(int){1}, sizeof(int));
@@ -151,8 +151,22 @@ static _Noreturn void serve_session(int client) {
     _exit(result == OK ? EXIT_DONE : cli_failed(&error));
 }
 
+/* Under sudo, only psql itself has the right. Once it has ended, another process can have its number. */
+static bool is_admitted(int client, pid_t psql) {
+    struct ucred peer;
+    return getsockopt(client, SOL_SOCKET, SO_PEERCRED, &peer, &(socklen_t){sizeof peer}) == 0 && getppid() == psql &&
+           (peer.pid == psql || peer.uid == geteuid());
+}
+
+/* Returns -1 when psql has ended, and so closed its end of the pipe `lifeline`. PR_SET_PDEATHSIG would not do: the
+ * kernel sends no signal from an ordinary user's psql to a relay of root. */
+static int await_client(int listener, int lifeline) {
+    struct pollfd polled[] = {{.fd = listener, .events = POLLIN}, {.fd = lifeline}};
+    return poll(polled, 2, -1) > 0 && polled[1].revents == 0 ? accept(listener, NULL, NULL) : -1;
+}
+
 /* It leaves the terminal's session, because Ctrl-C is meant for psql alone. */
-static _Noreturn void accept_sessions(int listener, pid_t psql) {
+static _Noreturn void accept_sessions(int listener, int lifeline, pid_t psql) {
     sigset_t none;
     if (setsid() < 0)
         _exit(EXIT_FAILED);
@@ -160,13 +174,12 @@ static _Noreturn void accept_sessions(int listener, pid_t psql) {
     sigprocmask(SIG_SETMASK, &none, NULL);
     signal(SIGCHLD, SIG_IGN);
     signal(SIGTERM, end_relay);
-    prctl(PR_SET_PDEATHSIG, SIGTERM);
-    for (int client; getppid() == psql && (client = accept(listener, NULL, NULL)) >= 0; close(client))
-        if (fork() == 0) {
+    for (int client; (client = await_client(listener, lifeline)) >= 0; close(client))
+        if (is_admitted(client, psql) && fork() == 0) {
             close(listener);
             serve_session(client);
         }
-    remove_socket();
+    end_relay(0);
     _exit(EXIT_DONE);
 }
 
@@ -181,14 +194,23 @@ static status make_directory(struct error *error) {
     return error_set(error, "could not create a directory in /tmp or /dev/shm: %s", strerror(errno));
 }
 
-static status fork_listener(unsigned port, struct error *error) {
-    int listener = socket(AF_UNIX, SOCK_STREAM, 0);
+/* The directory stays root's, so that the user cannot replace what is in it. */
+static bool give_socket_to(uid_t user) {
+    const char *path = relay.address.sun_path;
+    return user == geteuid() ||
+           (chmod(path, 0600) == 0 && chown(path, user, (gid_t)-1) == 0 && chmod(relay.directory, 0711) == 0);
+}
+
+static status fork_listener(unsigned port, uid_t psql_user, struct error *error) {
+    int listener = socket(AF_UNIX, SOCK_STREAM, 0), lifeline[2] = {-1, -1};
     bool listens = listener >= 0 && unix_socket_address(relay.directory, port, &relay.address) &&
                    bind(listener, (struct sockaddr *)&relay.address, sizeof relay.address) == 0 &&
-                   listen(listener, SOMAXCONN) == 0;
+                   listen(listener, SOMAXCONN) == 0 && give_socket_to(psql_user) && pipe(lifeline) == 0;
     pid_t parent = getpid(), child = listens ? fork() : -1;
+    if (listens)
+        close(lifeline[child == 0 ? 1 : 0]);
     if (child == 0)
-        accept_sessions(listener, parent);
+        accept_sessions(listener, lifeline[0], parent);
     if (child < 0) {
         (void)error_set(error, "could not listen in %s: %s", relay.directory, strerror(errno));
         remove_socket();
@@ -198,18 +220,19 @@ static status fork_listener(unsigned port, struct error *error) {
     return child > 0 ? OK : FAILED;
 }
 
-status relay_start(const struct config *own, const char *member, unsigned port,
+status relay_start(const struct config *own, const struct relay_request *request,
                    char ret_directory[static PATH_MAX_LENGTH + 1], struct error *error) {
     relay.own = own;
-    relay.member = member;
-    relay.is_local = strcmp(own->member, member) == 0;
+    relay.cluster_id = request->cluster_id;
+    relay.member = request->member;
+    relay.is_local = strcmp(own->member, relay.member) == 0;
     if (!relay.is_local) {
         struct conversation *trial = config_load_keys(own, &relay.keys, error) == OK ? open_tunnel(error) : NULL;
         if (trial == NULL)
             return FAILED;
         conversation_close(trial);
     }
-    if (make_directory(error) != OK || fork_listener(port, error) != OK)
+    if (make_directory(error) != OK || fork_listener(request->port, request->psql_user, error) != OK)
         return FAILED;
     snprintf(ret_directory, PATH_MAX_LENGTH + 1, "%s", relay.directory);
     return OK;

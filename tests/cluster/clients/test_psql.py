@@ -1,16 +1,25 @@
 """`ttorch psql` behaves like psql, and gives the superuser's session only to members that could be the primary."""
+import functools
+import http.server
+import json
 import os
 import pathlib
+import pwd
 import signal
 import subprocess
+import tempfile
+import threading
 
 import pytest
 
 from cluster import Cluster
+from machines import clone, power_off, snapshot, wait_side
 
 pytestmark = pytest.mark.limit(240)
 # The tests' clusters trust TCP, where a real one wants a password. So the tests ask how the session has come.
 BY_SOCKET = "SELECT current_user = 'postgres' AND inet_client_addr() IS NULL AND NOT pg_is_in_recovery()"
+CALLER = pwd.getpwnam("daemon").pw_uid if os.geteuid() == 0 else os.geteuid()
+SUDO = {"SUDO_COMMAND": "/usr/bin/ttorch psql", "SUDO_UID": str(CALLER)}
 
 
 @pytest.fixture
@@ -47,9 +56,37 @@ def test_the_exit_status_is_that_of_psql(member):
     assert psql(member, "-v", "ON_ERROR_STOP=1", text="TABLE missing").returncode == 3
 
 
-def test_a_rule_of_sudo_gives_no_shell_of_root(member):
-    done = psql(member, "-c", BY_SOCKET, "-c", r"\! id -u", env={**os.environ, "SUDO_COMMAND": "/usr/bin/ttorch psql"})
-    assert done.stdout.split() == ["t", str(member.pgdata.stat().st_uid)], done
+@pytest.mark.parametrize("words", [[], ["-U", "postgres"]])
+def test_a_rule_of_sudo_gives_no_shell_of_root(member, words):
+    with tempfile.TemporaryDirectory() as home:
+        pathlib.Path(home, "in.sql").write_text(f"\\connect template1\n{BY_SOCKET}", encoding="utf-8")
+        for path in home, f"{home}/in.sql":
+            os.chown(path, CALLER, -1)
+        done = psql(member, *words, "-f", "in.sql", "-c", r"\! id -u", "-c", r"\! ls -l /proc/self/fd | grep -c -e socket: -e key",
+                    cwd=home, env={**os.environ, **SUDO})
+    assert done.stdout.split() == ["t", str(CALLER), "0"], done
+
+
+@pytest.mark.skipif(os.geteuid() != 0, reason="needs root")
+def test_under_sudo_the_relay_serves_only_its_psql(member):
+    lines = [r"\echo :HOST", r"\setenv PGHOST :HOST", r"\setenv PGPORT :PORT", r"\! psql -XAtU postgres -c 'SELECT 1'", "SELECT 2"]
+    done = psql(member, text="\n".join(lines), env={**os.environ, **SUDO})
+    directory, *answers = done.stdout.split()
+    assert answers == ["2"] and "closed the connection" in done.stderr and not os.path.exists(directory), done
+
+
+def test_variables_must_not_name_another_server(cluster, tmp_path):
+    primary = cluster.primary()
+    services = tmp_path / "services"
+    services.write_text(f"[own]\nhost=localhost\nport={primary.port}\n[staging]\nhost={tmp_path}\nport={primary.port}\n", encoding="utf-8")
+    usual = {**os.environ, "PGSERVICEFILE": str(services)}
+    for name, value in [("PGHOST", "staging.invalid"), ("PGHOST", f"localhost,{tmp_path}"), ("PGHOSTADDR", "127.9.9.9"), ("PGPORT", "1"),
+                        ("PGSERVICE", "staging"), ("PGSERVICE", "missing")]:
+        done = psql(primary, "-c", BY_SOCKET, env={**usual, name: value})
+        assert (done.returncode, done.stdout) == (1, "") and f"unset {name}" in done.stderr, done
+    for variables in [{"PGHOST": f"{primary.directory}/", "PGPORT": str(primary.port)}, {"PGHOST": "localhost", "PGHOSTADDR": "127.0.0.1"},
+                      {"PGSERVICE": "own", "PGHOST": ""}]:
+        assert psql(primary, "-c", BY_SOCKET, env={**usual, **variables}).stdout == "t\n", variables
 
 
 def test_words_name_the_member_the_database_and_the_role(cluster):
@@ -76,8 +113,8 @@ def test_variables_name_the_database_the_role_and_the_tls_mode(cluster):
     assert done.returncode == 2 and ("SSL" in done.stderr or "certificate" in done.stderr), done
     done = psql(primary, "-c", ask, env={**os.environ, "PGDATABASE": "dbname=template1"})
     assert '"dbname=template1" does not exist' in done.stderr, done
-    done = psql(primary, "-c", r"\! id -u", env={**os.environ, **both, "SUDO_COMMAND": "/usr/bin/ttorch psql"})
-    assert done.stdout == f"{primary.pgdata.stat().st_uid}\n", done
+    done = psql(primary, "-c", r"\! id -u", env={**os.environ, **both, **SUDO})
+    assert done.stdout == f"{CALLER}\n", done
 
 
 def test_both_sides_can_write_much_at_once(member):
@@ -116,6 +153,49 @@ def test_the_name_of_a_member_is_not_enough(cluster):
             assert done.stdout == "f\n", done
     finally:
         standby.write_config()
+
+
+@pytest.mark.parametrize("side", [{"stop": "copy"}, {"moved": True, "serves": False}])
+def test_a_clone_that_knows_the_members_refuses_them(cluster, tmp_path, side):
+    """The clone of a cluster as young as this one lists no members, so a file gives the status."""
+    standby = cluster.standbys()[0]
+    (tmp_path / "v1").mkdir()
+    (tmp_path / "v1/status").write_text(json.dumps({**standby.status(), "side": side}), encoding="utf-8")
+    with http.server.HTTPServer(("127.0.0.1", 0), functools.partial(http.server.SimpleHTTPRequestHandler, directory=tmp_path)) as server:
+        threading.Thread(target=server.serve_forever, daemon=True).start()
+        results = [psql(standby, "--url", f"http://127.0.0.1:{server.server_port}", *words, "-c", BY_SOCKET)
+                   for words in ([cluster.primary().name], [standby.name, "-U", "web"])]
+        server.shutdown()
+    assert all(done.returncode == 1 and "may be a clone" in done.stderr for done in results), results
+
+
+def test_a_clone_does_not_reach_the_original(make_cluster):
+    pair = make_cluster(2).bootstrap()
+    primary, (standby,) = pair.primary(), pair.standbys()
+    snapshot(standby)
+    with clone(standby) as copy:
+        wait_side(copy, moved=True)
+        for words in [primary.name], [standby.name, "-U", "web"]:
+            done = psql(copy, *words, "-c", BY_SOCKET)
+            assert (done.returncode, done.stdout) == (1, ""), done
+        wait_side(copy, stop="copy")
+        copy.ttorch("recover", "--independent", "--yes", timeout=90)
+        done = psql(copy, primary.name, "-c", BY_SOCKET)
+        assert done.returncode == 1 and "belongs to the original" in done.stderr, done
+        assert psql(copy, "-c", BY_SOCKET).stdout == "t\n"
+
+
+def test_a_member_of_another_cluster_gets_no_session(make_cluster):
+    trio = make_cluster(2, witness=True).bootstrap()
+    primary, (standby,) = trio.primary(), trio.standbys()
+    others = [each for each in trio.members if each is not standby]
+    power_off(*others)
+    standby.ttorch("recover", "--independent", "--yes", timeout=90)
+    for each in others:
+        each.start()
+    trio.wait(lambda: (primary.status() or {}).get("fresh"), 60, "the original has a majority")
+    done = psql(primary, standby.name, "-c", BY_SOCKET)
+    assert done.returncode == 2 and "belongs to another cluster" in done.stderr, done
 
 
 def test_a_cluster_without_a_key_admits_no_member(make_cluster):

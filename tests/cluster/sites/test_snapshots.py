@@ -137,6 +137,7 @@ def test_a_drill_leaves_production_alone(make_sites):
     wait_shown(east, "it belongs to an independent copy")
     write(east, "production")
     assert str(east.port) not in west.ttorch("dsn")
+    assert "belongs to the original" in west.ttorch("psql", east.name, "-c", "DROP TABLE events", check=False).stderr
     wait_side(follower, independent=True, serves=True)
     for member in follower, west:
         member.ttorch("rejoin", "--yes", timeout=90)
