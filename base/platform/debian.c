@@ -14,6 +14,8 @@
 #define CLUSTERS   "/etc/postgresql"
 #define START_CONF CLUSTERS "/%s/start.conf"
 #define WAS_AUTO   "manual # ttorch: was auto"
+#define USER_MAP   "/etc/postgresql-common/user_clusters"
+#define USUAL_PORT 5432
 #define HIDDEN     ".ttorch-former"
 
 /* ---- start.conf ---- */
@@ -122,7 +124,50 @@ bool debian_name_cluster(struct server *ret_server, const char *data_directory, 
 
 /* ---- after a major upgrade ---- */
 
-static void hide_or_show(const char *file, const char *data_directory, unsigned major) {
+static struct words read_socket_directory(const struct server *server) {
+    struct words directory = {LAYOUT_SOCKET_DIRECTORY};
+    platform_read_setting(server->config_file, "unix_socket_directories", directory.text, sizeof directory.text);
+    directory.text[strcspn(directory.text, ", ")] = '\0';
+    return directory;
+}
+
+struct census {
+    const char *former_file;
+    bool is_former_usual; /* libpq's defaults lead to it */
+    bool has_other, has_other_on_usual_port;
+};
+
+static void count_cluster(void *user, const struct server *server) {
+    struct census *census = user;
+    if (strcmp(server->config_file, census->former_file) == 0) {
+        const struct words directory = read_socket_directory(server);
+        census->is_former_usual =
+            server->port == USUAL_PORT && STR_IS_ONE_OF(directory.text, LAYOUT_SOCKET_DIRECTORY, "/run/postgresql");
+        return;
+    }
+    census->has_other = true;
+    census->has_other_on_usual_port |= server->port == USUAL_PORT;
+}
+
+/* Debian's pg_wrapper sends psql and pg_dump to the only cluster, or else to the one on port 5432. Without a cluster,
+ * libpq's defaults apply. So once the former cluster is gone, a nightly dump can silently read the empty cluster that
+ * the new package has created. */
+static bool is_needed_by_wrapper(const char *former_file) {
+    struct census census = {.former_file = former_file};
+    debian_visit_clusters(0, count_cluster, &census);
+    return census.has_other ? !census.has_other_on_usual_port : !census.is_former_usual;
+}
+
+struct words debian_advise_forgetting(const struct server *former) {
+    if (!is_needed_by_wrapper(former->config_file))
+        return words_format("mv %s %s.old", former->config_file, former->config_file);
+    /* The braces keep it within the length of a remedy. */
+    return words_format("echo '* * %u %s:%u *' >>" USER_MAP " && mv %s{,.old}",
+                        layout_read_major(former->data_directory), read_socket_directory(former).text, former->port,
+                        former->config_file);
+}
+
+static void hide_or_show(const char *file, const char *data_directory, unsigned major, bool is_upgrading) {
     char named[PATH_MAX] = "";
     const char *usual = STR_FORMAT("%.*s/postgresql.conf", (int)(strrchr(file, '/') - file), file);
     bool is_former = strtoul(file + strlen(CLUSTERS "/"), NULL, 10) != major;
@@ -130,17 +175,19 @@ static void hide_or_show(const char *file, const char *data_directory, unsigned 
     if (strcmp(from, to) == 0)
         return;
     platform_read_setting(file, "data_directory", named, sizeof named);
-    if (path_is_same(named, data_directory) && renameat2(AT_FDCWD, from, AT_FDCWD, to, RENAME_NOREPLACE) == 0)
+    if (!path_is_same(named, data_directory) || (is_former && (is_upgrading || is_needed_by_wrapper(file))))
+        return;
+    if (renameat2(AT_FDCWD, from, AT_FDCWD, to, RENAME_NOREPLACE) == 0)
         (void)!file_sync_directory(to, NULL);
 }
 
-void debian_hide_former_clusters(const char *data_directory) {
+void debian_hide_former_clusters(const char *data_directory, bool is_upgrading) {
     glob_t found;
     unsigned major = layout_read_major(data_directory);
     if (major == 0 ||
         glob(PLATFORM_PATH("%s", CLUSTERS "/*/*/postgresql.conf{," HIDDEN "}"), GLOB_BRACE, NULL, &found) != 0)
         return;
     for (size_t i = 0; i < found.gl_pathc; i++)
-        hide_or_show(found.gl_pathv[i] + strlen(platform_root), data_directory, major);
+        hide_or_show(found.gl_pathv[i] + strlen(platform_root), data_directory, major, is_upgrading);
     globfree(&found);
 }

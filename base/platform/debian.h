@@ -19,5 +19,9 @@ struct words debian_advise_start(const struct server *server, const char *mode);
 
 /* A purge of postgresql-15 deletes the data directory that each /etc/postgresql/15/NAME/postgresql.conf names, whatever
  * version that has by now. So this renames that file while the data directory has another version, and renames it back
- * when the version returns. It replaces no file. After a failure, servers_find_former still finds the cluster. */
-void debian_hide_former_clusters(const char *data_directory);
+ * when the version returns. It replaces no file. The file stays during an upgrade, because it keeps apt from removing
+ * the old package, and where plain psql needs it to find the server. Then, and after a failure, servers_find_former
+ * still finds the cluster. */
+void debian_hide_former_clusters(const char *data_directory, bool is_upgrading);
+/* The command that hides such a cluster, and keeps plain psql and pg_dump on their server. */
+struct words debian_advise_forgetting(const struct server *former);

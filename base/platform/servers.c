@@ -255,7 +255,7 @@ struct words servers_advise_removal(const struct server *server) {
 }
 
 struct words servers_advise_forgetting(const struct server *server) {
-    return words_format("mv %s %s.old", server->config_file, server->config_file);
+    return debian_advise_forgetting(server);
 }
 
 /* A generator enables Debian's units at each boot, so `disable` does nothing to them. */

@@ -213,10 +213,13 @@ static void protect_from_purge(struct pgctl *pgctl) {
     editions->former.count = 0;
     if (editions->major == 0)
         return;
-    debian_hide_former_clusters(pgctl->config->postgresql.data_directory);
+    bool is_upgrading = pgctl->slots.wanted.is_upgrading || side_exists(pgctl->config);
+    debian_hide_former_clusters(pgctl->config->postgresql.data_directory, is_upgrading);
     if (!servers_find_former(&former, pgctl->config->postgresql.data_directory))
         return;
-    problem_add(&editions->former, "programs", PROBLEM_WARNING, servers_advise_forgetting(&former).text,
+    problem_add(&editions->former, "programs", PROBLEM_WARNING,
+                is_upgrading ? "ttorch upgrade status # keep the old packages until the upgrade is finished"
+                             : servers_advise_forgetting(&former).text,
                 "Debian's cluster %.50s still names our data directory: purging its package would delete the data",
                 former.name);
 }

@@ -288,15 +288,40 @@ static void a_purge_does_not_find_upgraded_data(void **state) {
     put("etc/postgresql/15/other/postgresql.conf", STR_FORMAT("data_directory = '%s/other'\n", root));
     for (size_t i = 0; i < sizeof steps / sizeof *steps; i++) {
         put("main/PG_VERSION", steps[i].version);
-        debian_hide_former_clusters(AT("main"));
+        debian_hide_former_clusters(AT("main"), false);
         assert_int_equal(file_exists(AT(ADOPTED)), steps[i].is_found);
         assert_file(steps[i].is_found ? ADOPTED : ADOPTED ".ttorch-former", settings);
         assert_true(file_exists(AT("etc/postgresql/15/other/postgresql.conf")));
     }
     put(ADOPTED, "# a new cluster\n");
     put("main/PG_VERSION", "15\n");
-    debian_hide_former_clusters(AT("main"));
+    debian_hide_former_clusters(AT("main"), false);
     assert_file(ADOPTED, "# a new cluster\n");
+}
+
+static void plain_psql_keeps_its_server(void **state) {
+    static const struct {
+        const char *settings, *mapped;
+        bool is_upgrading, has_new_cluster, is_hidden;
+    } rows[] = {{"", .is_upgrading = true},
+                {"", .is_hidden = true},
+                {"port = 5440", .mapped = "'* * 17 /var/run/postgresql:5440 *'"},
+                {"unix_socket_directories = '/a, /b'", .mapped = "'* * 17 /a:5432 *'"},
+                {"", .has_new_cluster = true, .mapped = "'* * 17 /var/run/postgresql:5432 *'"}};
+    (void)state;
+    platform_root = root;
+    put("main/PG_VERSION", "17\n");
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+        struct server former;
+        unlink(AT(ADOPTED ".ttorch-former"));
+        put(ADOPTED, STR_FORMAT("data_directory = '%s/main'\n%s\n", root, rows[i].settings));
+        if (rows[i].has_new_cluster)
+            put("etc/postgresql/17/main/postgresql.conf", "port = 5433\n");
+        debian_hide_former_clusters(AT("main"), rows[i].is_upgrading);
+        assert_int_equal(servers_find_former(&former, AT("main")), !rows[i].is_hidden);
+        if (rows[i].mapped != NULL)
+            assert_non_null(strstr(servers_advise_forgetting(&former).text, rows[i].mapped));
+    }
 }
 
 #define TEST(function) cmocka_unit_test_setup_teardown(function, make_root, remove_root)
@@ -312,6 +337,7 @@ int main(void) {
         TEST(missing_programs_name_their_package),
         TEST(a_release_passes_debians_former_cluster_over),
         TEST(a_purge_does_not_find_upgraded_data),
+        TEST(plain_psql_keeps_its_server),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
