@@ -128,7 +128,7 @@ static uint64_t find_fork(const struct lineage *lineage, uint32_t timeline, uint
 
 /* Goes down from the followed timeline, as far as a restore by which the cluster gave up everything before it. */
 status rival_list(const struct lineage *lineage, const struct backup_set *sets, unsigned count,
-                  char ret_timelines[static RIVAL_LIST_MAX], struct error *error) {
+                  char ret_timelines[static RIVAL_LIST_MAX], bool *ret_are_earlier, struct error *error) {
     uint32_t oldest = UINT32_MAX;
     uint64_t segment_size = 0;
     for (unsigned i = 0; i < count; i++) {
@@ -137,18 +137,23 @@ status rival_list(const struct lineage *lineage, const struct backup_set *sets, 
     }
     segment_size = segment_size != 0 ? segment_size : USUAL_SEGMENT;
     ret_timelines[0] = '\0';
+    bool are_earlier = true;
     for (uint32_t timeline = lineage->line.newest; timeline >= oldest && timeline > 0; timeline--) {
         uint64_t end;
         bool is_ours = timelines_have(&lineage->line, timeline, 0);
         if (find_end(&end, lineage, timeline, error) != OK)
             return FAILED;
         size_t used = strlen(ret_timelines);
-        if (end != 0 && timeline != lineage->line.newest && used + sizeof ", 4294967295" < RIVAL_LIST_MAX &&
-            (!is_ours || end > find_fork(lineage, timeline, segment_size)))
+        bool is_rival = end != 0 && timeline != lineage->line.newest &&
+                        (!is_ours || end > find_fork(lineage, timeline, segment_size));
+        if (is_rival && (!is_ours || find_restored_above(&lineage->line, timeline) != 0))
+            are_earlier = false;
+        if (is_rival && used + sizeof ", 4294967295" < RIVAL_LIST_MAX)
             str_append(ret_timelines, RIVAL_LIST_MAX, "%s%u", used > 0 ? ", " : "", timeline);
         if (is_ours && lineage_is_own_restore(lineage, timeline))
             break;
     }
+    *ret_are_earlier = are_earlier;
     return OK;
 }
 

@@ -39,7 +39,8 @@ static status check_histories(const struct restore_plan *plan, const struct back
                               struct error *error) {
     char others[RIVAL_LIST_MAX];
     uint32_t followed = plan->lineage->line.newest;
-    if (rival_list(plan->lineage, sets, count, others, error) != OK)
+    bool are_earlier;
+    if (rival_list(plan->lineage, sets, count, others, &are_earlier, error) != OK)
         return FAILED;
     if (others[0] == '\0')
         return OK;
@@ -49,6 +50,12 @@ static status check_histories(const struct restore_plan *plan, const struct back
         return OK;
     }
     error_set(error, "the archive has several histories, which end on these timelines: %u, %s", followed, others);
+    if (are_earlier)
+        return error_hint(
+            error,
+            "Timeline %u is the later one: it branched off as after a change of primary. Add --timeline %u, unless a "
+            "copy that was promoted by hand wrote it. The latest backup is of timeline %u. To look first, add --serve.",
+            followed, followed, sets[count - 1].timeline);
     return error_hint(
         error,
         "Choose one with --timeline N. The latest backup is of timeline %u. A higher number can be a rebuilt "

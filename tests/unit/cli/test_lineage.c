@@ -136,11 +136,25 @@ static void test_other_cluster_is_followed_to_its_end(void **state) {
     assert_true(lineage->is_foreign);
 }
 
-static void assert_rivals(uint32_t oldest, const char *timelines) {
+/* Returns whether they are all earlier. */
+static bool assert_rivals(uint32_t oldest, const char *timelines) {
+    bool are_earlier = false;
     char found[RIVAL_LIST_MAX];
     const struct backup_set set = {.timeline = oldest, .segment_size = 1 << 24};
-    assert_int_equal(rival_list(lineage, &set, 1, found, &error), OK);
+    assert_int_equal(rival_list(lineage, &set, 1, found, &are_earlier, &error), OK);
     assert_string_equal(found, timelines);
+    return are_earlier;
+}
+
+static void test_the_timeline_of_a_new_primary_is_the_later_one(void **state) {
+    (void)state;
+    put(ARCHIVE "0000000200000000", "000000020000000000000005-a\n");
+    put(ARCHIVE "00000004.history", HISTORY_4);
+    assert_follows(4, 4, HISTORY_4);
+    assert_true(assert_rivals(2, "2"));
+    put(ARCHIVE "0000000300000000", "000000030000000000000005-a\n");
+    assert_follows(4, 4, HISTORY_4);
+    assert_false(assert_rivals(2, "3, 2"));
 }
 
 static void test_a_timeline_that_went_on_after_a_restore_needs_a_choice(void **state) {
@@ -152,7 +166,7 @@ static void test_a_timeline_that_went_on_after_a_restore_needs_a_choice(void **s
     assert_follows(0, 0x99, REHEARSAL_9);
     assert_rivals(1, "");
     put(ARCHIVE "0000000400000000", "000000040000000000000005-a\n000000040000000000000006-a\n");
-    assert_rivals(1, "4");
+    assert_false(assert_rivals(1, "4"));
     assert_rivals(5, "");
     put(ARCHIVE "0000000500000000", "000000050000000000000006-a\n");
     assert_follows(0, 0x99, REHEARSAL_9);
@@ -339,6 +353,7 @@ int main(void) {
         cmocka_unit_test_setup_teardown(test_timeline_that_never_began_is_left_out, begin, end),
         cmocka_unit_test_setup_teardown(test_member_without_the_majority_does_not_guess, begin, end),
         cmocka_unit_test_setup_teardown(test_other_cluster_is_followed_to_its_end, begin, end),
+        cmocka_unit_test_setup_teardown(test_the_timeline_of_a_new_primary_is_the_later_one, begin, end),
         cmocka_unit_test_setup_teardown(test_a_timeline_that_went_on_after_a_restore_needs_a_choice, begin, end),
         cmocka_unit_test_setup_teardown(test_a_copy_sees_that_the_archive_went_on_without_it, begin, end),
         cmocka_unit_test_setup_teardown(test_gaps_are_found_along_the_history, begin, end),
