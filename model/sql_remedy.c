@@ -24,11 +24,11 @@ static void append_option(char line[static LINE_SIZE], const char *option, const
     str_append(line, LINE_SIZE, "'");
 }
 
-struct remedy_text sql_remedy(const char *member, const char *database, const char *sql) {
+struct remedy_text sql_remedy(const char *words, const char *database, const char *sql) {
     struct remedy_text remedy = {"ttorch psql"};
     char options[LINE_SIZE] = "";
-    if (member != NULL)
-        str_append(remedy.text, sizeof remedy.text, " %s", member);
+    if (words != NULL)
+        str_append(remedy.text, sizeof remedy.text, " %s", words);
     if (database != NULL)
         append_option(options, "-d", database);
     append_option(options, "-c", sql);

@@ -111,7 +111,7 @@ static void report_revoked(struct pgctl *pgctl) {
 /* ttorch itself rejects all clients for a moment, such as after a crash or during an upgrade. */
 static bool has_usual_rules(const struct pgctl *pgctl) { return !pgctl->hidden && !pgctl->facts.hidden; }
 
-/* psql asks for the password. The first option stands where a member could, and overrides a default of MD5. */
+/* psql asks for the password, and would hash it with MD5 if that is the server's default. */
 static struct remedy_text advise_password(const char *quoted_role) {
     return sql_remedy("-c \"SET password_encryption = 'scram-sha-256'\"", NULL,
                       STR_FORMAT("\\password %s", quoted_role));
