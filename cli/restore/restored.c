@@ -286,7 +286,11 @@ static status tell_log(const struct restored *restored, struct error *error) {
     if (is_unreached && restored_check_complete(restored, error) != OK)
         return error_hint(error, "Name a time before the gap, or after a later backup: see \"ttorch backup list\".");
     return error_set_hint(
-        error, is_unreached ? "The archive does not reach that far. Name an earlier time, or restore --latest." : "",
+        error,
+        is_unreached
+            ? "The archive does not reach that far. If \"ttorch doctor\" reports that archiving fails, repair that "
+              "first, and try again. An earlier time, or --latest, omits the commits that are only in pg_wal."
+            : "",
         "the restored PostgreSQL does not start: %s%s%s", found, *detail != '\0' ? ": " : "", detail);
 }
 
