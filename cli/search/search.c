@@ -90,11 +90,11 @@ static void print_range(const struct search *search) {
         puts("The list is incomplete, because there were too many changes. Use a shorter time, or a higher --rows.");
 }
 
-static void print_result(const struct search *search, bool has_finished, bool has_backups) {
+static void print_result(const struct search *search, bool has_finished, bool has_archive) {
     const struct losses *losses = &search->losses;
     bool has_all_later = has_finished && search->last_us <= search->until_us && search->gaps_count == 0;
     struct named_loss *named = loss_names_find(losses, search->reader.place, has_all_later);
-    if (loss_print_all(named, losses->count, has_backups) == 0)
+    if (loss_print_all(named, losses->count, has_archive) == 0)
         printf("Found no DROP or TRUNCATE of a table, and no DELETE or UPDATE of at least %u row%s.\n",
                losses->rows_min, plural(losses->rows_min));
     free(named);
@@ -131,18 +131,19 @@ static status search_wal(struct search search, const struct backups *backups, bo
     status result = wal_reader_run(&search.reader, first, source.last, error);
     restored_remove(&place);
     if (result == OK || search.first_us != 0)
-        print_result(&search, result == OK, has_backups);
+        print_result(&search, result == OK, source.has_archive);
     fflush(stdout);
     losses_free(&search.losses);
     return result;
 }
 
-/* Leaves `ret_us` unchanged if the option is not given. */
+/* Leaves `ret_us` unchanged if the option is not given. "2h" means "2h ago". */
 static status read_option(const char *option, const char *text, int64_t now_s, int64_t *ret_us, struct error *error) {
     char moment[MOMENT_MAX];
     if (text == NULL)
         return OK;
-    if (moment_read_past(text, now_s, moment, error) != OK) {
+    if (moment_read_past(text, now_s, moment, error) != OK &&
+        moment_read_past(STR_FORMAT("%.100s ago", text), now_s, moment, NULL) != OK) {
         (void)error_prefix(error, "%s", option);
         return error_hint(error,
                           "Leave it out, or name a past time, such as \"3 hours ago\" or \"2026-12-20 09:12+01\".");
