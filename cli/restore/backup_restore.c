@@ -150,32 +150,116 @@ static void print_quoted(const char *word) {
     putchar('\'');
 }
 
-/* root has no role in PostgreSQL, and the user postgres cannot open the file. Without one transaction, the dump would
- * add its rows to a table that still exists, and set that table's sequences back. */
-static void print_loading(const struct restored *restored, const char *database, const char *file, bool is_sql,
-                          const char *locale) {
+/* ---- the steps that load it ---- */
+
+struct load {
+    const struct restored *restored;
+    const struct contents *contents;
+    const char *file;
+    bool is_sql;
+};
+
+/* The database postgres always exists. An SQL file has no CREATE DATABASE, because its \connect would send a load that
+ * is meant for another database into the live one. */
+static bool creates_database(const struct tables *tables, bool is_sql) {
+    return tables->names == NULL && !is_sql && strcmp(tables->database, "postgres") != 0;
+}
+
+/* root has no role in PostgreSQL, and the user postgres cannot open the file. A new database has its settings before
+ * its tables. */
+static void print_client(const struct load *load, const char *program) {
     char conninfo[160];
-    const struct config *config = restored->backups->config;
-    printf("To load it, run this on the primary.\nIf that is not %s, first copy the file there, and check -p and -h:\n"
-           "  runuser -u postgres -- ",
-           config->member);
-    if (!is_sql) /* an SQL file has these settings itself */
-        printf("env PGOPTIONS='-carray_nulls=on%s%s' ", *locale != '\0' ? " -clc_monetary=" : "", locale);
+    const struct config *config = load->restored->backups->config;
+    bool creates = creates_database(&load->contents->tables, load->is_sql);
+    const char *database = creates ? "postgres" : load->contents->tables.database, *locale = load->contents->monetary;
+    fputs("  runuser -u postgres -- ", stdout);
+    if (!load->is_sql) /* an SQL file has these settings itself */
+        printf("env PGOPTIONS='-carray_nulls=on%s%s%s' ", *locale != '\0' ? " -clc_monetary=" : "", locale,
+               creates ? " -cdefault_transaction_read_only=off -crole=none" : "");
     /* With -h, Debian's wrapper would choose the newest release. */
-    printf("%s/%s -d ", restored->programs,
-           is_sql ? "psql -X -1 -v ON_ERROR_STOP=1 -f -" : "pg_restore --single-transaction");
+    printf("%s/%s -d ", load->restored->programs, program);
     quote_database(database, conninfo);
     print_quoted(strpbrk(database, "=:") != NULL ? conninfo : database);
     printf(" -p %u -h ", config->postgresql.port);
     print_quoted(config->postgresql.socket_directory);
-    fputs(" < ", stdout);
-    print_quoted(file);
-    puts("\nThat command fails, and changes nothing, if a table of the dump exists there. It also needs the database, "
-         "schema, "
-         "types and referenced tables. To get only some rows back, restore with --serve.\n"
-         "Constraints and triggers run as the role that loads the dump, and its default privileges apply. If you do "
-         "not trust the table's owner, log in as that owner. Check the privileges afterwards with \\dp.");
 }
+
+static void print_full_load(const struct load *load, const char *program) {
+    print_client(load, program);
+    fputs(" < ", stdout);
+    print_quoted(load->file);
+    putchar('\n');
+}
+
+/* Leaves out these `kinds` of entries. The COMMIT comes from pg_restore, so psql commits nothing if that one fails. */
+static void print_load_without(const struct load *load, const char *kinds) {
+    printf("  %s/pg_restore -l < ", load->restored->programs);
+    print_quoted(load->file);
+    printf(" | grep -avE '^[0-9; ]+(%s) ' |\n  %s/pg_restore --single-transaction -L /dev/stdin -f - -- ", kinds,
+           load->restored->programs);
+    print_quoted(load->file);
+    puts(" |");
+    print_client(load, "psql -Xq -v ON_ERROR_STOP=1");
+    putchar('\n');
+}
+
+/* A dump attaches a partition first. The partition then gets its parent's indexes, and the dump's own ones fail. */
+#define ATTACHMENTS "TABLE ATTACH|INDEX ATTACH"
+
+/* Without one transaction, the dump would add its rows to a table that still exists, and set its sequences back. */
+static void print_loading(const struct load *load) {
+    printf("To load it, run this on the primary.\nIf that is not %s, first copy the file there, and check -p and -h:\n",
+           load->restored->backups->config->member);
+    if (creates_database(&load->contents->tables, load->is_sql)) {
+        print_full_load(load, "pg_restore --create --exit-on-error");
+        puts("That command creates the database with its owner, privileges and settings. It changes nothing if the "
+             "database exists. After any other error, the new database is incomplete and can admit every role.");
+    } else {
+        if (load->is_sql)
+            print_full_load(load, "psql -X -1 -v ON_ERROR_STOP=1 -f -");
+        else if (load->contents->tables.lacks_parent)
+            print_load_without(load, ATTACHMENTS);
+        else
+            print_full_load(load, "pg_restore --single-transaction");
+        puts("That command fails, and changes nothing, if a table of the dump exists there. It also needs the "
+             "database, schema, types and referenced tables.");
+    }
+    puts("To get only some rows back, restore with --serve.\nConstraints and triggers run as the role that loads the "
+         "dump. If you do not trust the table's owner, log in as that owner.");
+}
+
+static void print_load_without_keys(const struct load *load) {
+    const struct tables *tables = &load->contents->tables;
+    fputs("\nIf the load fails because a referenced row was deleted, ", stdout);
+    if (load->is_sql) {
+        puts("remove that foreign key's statement from the end of the file, and run it after you have corrected the "
+             "rows.");
+        return;
+    }
+    puts("load the dump without its foreign keys:");
+    print_load_without(load, tables->lacks_parent ? ATTACHMENTS "|FK CONSTRAINT" : "FK CONSTRAINT");
+    dependents_print(load->restored, tables, DEPENDENT_OWN_KEYS, stdout);
+}
+
+static void print_steps(const struct load *load, bool is_stream) {
+    const struct tables *tables = &load->contents->tables;
+    FILE *out = is_stream ? stderr : stdout;
+    if (!is_stream)
+        print_loading(load);
+    if (!creates_database(tables, load->is_sql)) /* a new database has no default privileges */
+        dependents_print(load->restored, tables, DEPENDENT_PRIVILEGES, out);
+    if (tables->names == NULL)
+        return;
+    if (tables->lacks_parent && !load->is_sql && !is_stream)
+        dependents_print(load->restored, tables, DEPENDENT_ATTACHMENTS, out);
+    dependents_print(load->restored, tables, DEPENDENT_OTHERS, out);
+    dependents_print(load->restored, tables, DEPENDENT_KEYS_AND_VIEWS, out);
+    dependents_print(load->restored, tables, DEPENDENT_POLICIES, out);
+    if (tables->refers_to_others && !is_stream)
+        print_load_without_keys(load);
+}
+
+/* ---- the restore ---- */
 
 static void warn_of_newer_version(const struct restored *restored) {
     unsigned live = layout_read_major(restored->backups->config->postgresql.data_directory);
@@ -194,7 +278,16 @@ static void describe_dump(const struct restored *restored, const struct restore_
         fprintf(stderr,
                 "ttorch: warning: values of type money are right only if you load the dump with lc_monetary = %s\n",
                 contents->monetary);
-    if (contents->has_own_rights)
+    if (is_sql && contents->tables.lacks_parent)
+        fputs("ttorch: warning: a partition's SQL file can fail to load if the partitioned table has an index\n"
+              "hint: Use a file name that does not end in .sql.\n",
+              stderr);
+    if (is_sql && creates_database(&contents->tables, false))
+        fputs(
+            "ttorch: warning: an SQL file does not create the database, nor restore its owner, privileges or settings\n"
+            "hint: After DROP DATABASE, use a file name that does not end in .sql.\n",
+            stderr);
+    else if (contents->has_own_rights && (file->is_stream || !creates_database(&contents->tables, is_sql)))
         fputs("ttorch: warning: the database had privileges or settings of its own, which the command below does not "
               "load: a new database admits every role\nhint: To see them, restore with --serve, and type \\l and "
               "\\drds.\n",
@@ -216,7 +309,6 @@ static void describe_dump(const struct restored *restored, const struct restore_
     for (unsigned i = 0; words->tables[i] != NULL; i++)
         printf("%s%s", i > 0 ? ", " : "", words->tables[i]);
     printf(" of database %s. ", contents->tables.database);
-    print_loading(restored, contents->tables.database, into, is_sql, is_sql ? "" : contents->monetary);
 }
 
 static status dump(const struct restored *restored, const struct restore_words *words, struct dump_file *file,
@@ -230,7 +322,7 @@ static status dump(const struct restored *restored, const struct restore_words *
                       write_dump(restored, &contents, file, is_sql, error) == OK;
     if (is_written) {
         describe_dump(restored, words, &contents, file, is_sql);
-        dependents_print(restored, &contents.tables, file->is_stream ? stderr : stdout);
+        print_steps(&(struct load){restored, &contents, words->into, is_sql}, file->is_stream);
     }
     PQclear(contents.tables.names);
     return is_written ? OK : FAILED;

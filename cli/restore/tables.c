@@ -40,6 +40,9 @@ static const char with_partitions[] =
     "WITH RECURSIVE tree(id) AS (SELECT unnest($1::oid[]) UNION SELECT inhrelid FROM pg_inherits JOIN tree ON "
     "inhparent = id) "
     "SELECT id, format('%I.%I', nspname, relname) AS name, relpersistence = 'u' AND relkind <> 'p' AS unlogged, "
+    "relispartition AND id IN (SELECT inhrelid FROM pg_inherits WHERE inhparent NOT IN (TABLE tree)) AS lacks_parent, "
+    "id IN (SELECT conrelid FROM pg_constraint WHERE contype = 'f' AND conparentid = 0 "
+    "AND confrelid NOT IN (TABLE tree)) AS refers_to_others, "
     "nspname = '_timescaledb_internal' AS is_chunk, EXISTS (SELECT FROM pg_largeobject_metadata) AND "
     "EXISTS (SELECT FROM pg_attribute JOIN pg_type t ON t.oid = atttypid "
     "WHERE attrelid = c.oid AND attnum > 0 AND 'oid'::regtype IN (t.oid, typbasetype, typelem)) AS has_large_objects "
@@ -255,6 +258,8 @@ static status look_at_tables(const struct search *search, struct error *error) {
     for (int row = 0; row < PQntuples(tables->names); row++) {
         const char *name = row_text(tables->names, row, "name");
         tables->has_large_objects |= row_bool(tables->names, row, "has_large_objects");
+        tables->lacks_parent |= row_bool(tables->names, row, "lacks_parent");
+        tables->refers_to_others |= row_bool(tables->names, row, "refers_to_others");
         if (row_bool(tables->names, row, "is_chunk"))
             return error_set_hint(error, SERVE_INSTEAD,
                                   "%s is part of a TimescaleDB hypertable, whose dump would lack compressed rows",

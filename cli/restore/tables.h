@@ -8,6 +8,8 @@ struct tables {
     char database[64];
     PGresult *names;        /* a row for each table and partition, with "id", and "name" for pg_dump; NULL = all */
     bool has_large_objects; /* a column may refer to some, and pg_dump leaves them out with a table */
+    bool lacks_parent;      /* there is a partition without its partitioned table */
+    bool refers_to_others;  /* a foreign key refers to a table that is not among them */
 };
 
 /* Warns of unlogged tables. The caller clears `names`, also after a failure. */

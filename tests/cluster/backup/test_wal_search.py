@@ -1,5 +1,4 @@
 """`ttorch backup search` names the mistakes in the WAL, and its commands bring a table back with what depended on it."""
-import itertools
 import os
 import re
 import subprocess
@@ -47,12 +46,14 @@ def entries(said):
     return re.findall(r"^\S+ \S+  database (.*)", said, re.M)
 
 
-def dump_schema(member):
-    """Sorts adjacent GRANT lines: a table that pg_restore creates gets the default privileges before its own."""
-    text = subprocess.check_output([postgres_programs() / "pg_dump", "--schema-only", member.conninfo()], text=True)
-    lines = [line for line in text.splitlines() if not line.startswith("\\")]
-    groups = itertools.groupby(lines, lambda line: line.startswith("GRANT "))
-    return [line for are_grants, group in groups for line in (sorted(group) if are_grants else group)]
+def dump_schema(member, database="postgres"):
+    text = subprocess.check_output([postgres_programs() / "pg_dump", "--schema-only", "--create", f"{member.conninfo()} dbname={database}"],
+                                   text=True)
+    return [line for line in text.splitlines() if not line.startswith("\\")]
+
+
+def transactions(said):
+    return re.findall(r"^BEGIN;.*?^COMMIT;", said, re.M | re.S)
 
 
 def switch_wal(member):
@@ -157,11 +158,11 @@ def test_a_table_that_an_earlier_primary_has_dropped_comes_back_with_its_depende
 
     said = paste(new, restores[1])
     assert "warning" not in said and "restore fails" not in said and "orders2" not in said
-    assert re.findall(r"^    (\w.*)", said.split("BEGIN;")[0], re.M) == [
+    assert re.findall(r"^    (\w.*)", said.split("If they are gone")[0], re.M) == [
         "foreign key items_order_id_fkey of public.items", "view public.recent", 'view public."Older view"',
         "materialized view public.total"]
     paste(new, "PGUSER=postgres " + re.search(r"runuser -u postgres -- (.*)", said)[1])
-    new.query(said[said.index("BEGIN;"):])
+    sql_in(new, "postgres", *transactions(said))
     assert dump_schema(new) == schema and new.query("TABLE total") == 291
     assert new.query("SELECT count(*) FROM orders WHERE note = 'last'") == 300
 
