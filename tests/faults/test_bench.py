@@ -74,7 +74,7 @@ def test_tiny_round(verb, tmp_path):
     assert not [text for text in run["notes"] if "VIOLATION" in text or "ended early" in text]
     assert not lacks(run, verb), done.stdout
     page, result = tmp_path / "page.md", tmp_path / "run.json"
-    page.write_text(PAGE.read_text(encoding="utf-8"), encoding="utf-8")
+    page.write_text(f"<!-- run {verb} -->\n<!-- end -->\n", encoding="utf-8")
     result.write_text(done.stdout, encoding="utf-8")
     assert bench("page", str(result), "--into", str(page), isolated=False).returncode == 0
     assert f"*{run['when']}" in page.read_text(encoding="utf-8")
