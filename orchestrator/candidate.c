@@ -194,10 +194,18 @@ static bool has_only_side(const struct core *core, const Member *member) {
            topology->rules[0].primary.member == member->id && !member_is_remote(topology, member);
 }
 
+/* A primary that was stopped only to restart continues, even if its priority has become 0. */
+static bool restarts_in_place(const struct core *core, const Member *member) {
+    const Intent *intent = &core->topology.intent;
+    return intent->kind == INTENT_SWITCHOVER && intent->epoch == core->topology.epoch && intent->from == member->id &&
+           intent->to == member->id;
+}
+
 static bool is_eligible(const struct core *core, uint32_t skipped, const Member *member) {
     if (find_target(core, skipped) != 0)
         return member->id == find_target(core, skipped);
-    return (pause_may_promote(core, member) || has_only_side(core, member)) && find_bar(core, member->id) == NULL;
+    return (pause_may_promote(core, member) || has_only_side(core, member) || restarts_in_place(core, member)) &&
+           find_bar(core, member->id) == NULL;
 }
 
 /* No other eligible standby has fewer problems that clients would meet. It need not have answered the seal, because a
