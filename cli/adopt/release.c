@@ -164,6 +164,8 @@ static void remove_own_files(bool keeps_log) {
                                            "restore.taken",
                                            "restore.written",
                                            "committed",
+                                           "incidents",
+                                           "last-hour.1",
                                            "data_age",
                                            "site",
                                            "watched_source",
