@@ -132,7 +132,7 @@ class Router:
                 return False
             said = re.findall(r"writes (?:wait|go to (\S+)); reads (?:wait|go to )(.*)", self.log().rpartition(" listens on ")[2])
             return said and said[-1][0] == status["primary"] and (not streaming or sorted(said[-1][1].split(", ")) == streaming)
-        self.wait(agrees, "it knows the primary and the replicas")
+        self.wait(agrees, "it knows the primary and the replicas", despite=(FileNotFoundError,))
 
     # ---- its clients ----
 

@@ -101,6 +101,7 @@ def test_slow_or_cut_link_leaves_the_primary_alone(sites):
 
 def test_readers_prefer_their_site(sites):
     east, west = [member for member in sites.at(EAST) if member is not sites.primary()], sites.at(WEST)
+    sites.settle()  # after a cut link, a replica can be offered before its lag is known
     wait_offered(sites.primary(), east)
     wait_offered(sites["m4"], west)
     hosts = re.search(r"host=(\S+)", sites["m4"].ttorch("dsn", "--read"))[1].split(",")
