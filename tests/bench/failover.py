@@ -275,7 +275,7 @@ def diverge_and_kill(primary):
     return FAULTS["postmaster killed"](primary)
 
 
-@row("rewound", "the same, and the old primary must be rewound", 3000)
+@row("rewound", "full redundancy after a kill that needs a rewind", 3000)
 def rewound(ground, _round):
     hosts, epoch = ground.hosts, ground.hosts.epoch()
     result = until_redundant(ground, diverge_and_kill)

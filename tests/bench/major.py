@@ -17,7 +17,7 @@ from poolers import HostMember, PgBouncer
 from production.clusters import Production, Seed
 from report import Report
 from routers import Router
-from upgrade.upgrading import Upgrading, UpgradingMember, programs
+from upgrade.upgrading import PLACES, Upgrading, UpgradingMember, programs
 
 COLUMNS = [("way", "way in"), ("client", "client"), ("switch", "switch: median pause, ms"), ("switch_longest", "longest"),
            ("back", "back: median pause, ms"), ("back_longest", "longest"), ("errors", "failed transactions"),
@@ -225,6 +225,7 @@ def measure(cluster, options, results):
 
 def run_upgrade(options):
     """An upgrade in place has no way back, so each of its rounds has a new cluster."""
+    PLACES.reverse()  # the production cluster needs ICU, which Debian's 15 has and conda-forge's lacks
     os.environ["TTORCH_POSTGRES"] = str(programs(options.old))
     options.rounds = options.rounds or (1 if options.in_place else 10)
     report = Report("upgrade", f"PostgreSQL {options.old} to {options.new}{' in place' if options.in_place else ''}, production cluster",

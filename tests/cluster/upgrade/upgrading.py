@@ -24,11 +24,12 @@ OLD = int(os.environ.get("TTORCH_UPGRADE_FROM", 15))
 NEW = int(os.environ.get("TTORCH_UPGRADE_TO", 17))
 ROOTS = pathlib.Path(os.environ.get("TTORCH_ROOTS", "/var/cache/ttorch-test-hosts"))
 STEP_SECONDS = 120  # for one command, or one phase
+PLACES = [f"{ROOTS}/postgres-{{}}/bin", "/usr/lib/postgresql/{}/bin"]
 
 
 def programs(major):
     """The directory of that version's programs, where tests/postgres.sh puts them. Skips the test if there is none."""
-    for directory in (ROOTS / f"postgres-{major}" / "bin", pathlib.Path(f"/usr/lib/postgresql/{major}/bin")):
+    for directory in (pathlib.Path(place.format(major)) for place in PLACES):
         if (directory / "postgres").exists():
             return directory
     return pytest.skip(f"PostgreSQL {major} is missing")
