@@ -271,17 +271,6 @@ static bool is_getting_votes(const struct world *world) {
     return false;
 }
 
-/* Raft also has two voters on the way from three to one, while a member leaves. */
-static bool is_losing_votes(const struct world *world) {
-    unsigned voters = 0;
-    bool one_leaves = false;
-    for (unsigned i = 0; i < world->servers.count; i++)
-        voters += world->servers.list[i].votes;
-    for (unsigned i = 0; i < world->topology.members_count; i++)
-        one_leaves |= world->topology.members[i].leaves;
-    return voters == 2 && one_leaves;
-}
-
 /* Just after a move, Raft still needs the old site. */
 static bool has_remote_votes(const struct world *world) {
     for (unsigned i = 0; i < world->servers.count; i++)
@@ -401,8 +390,7 @@ static void check_outage(struct world *world) {
     const Topology *topology = &world->topology;
     nsec most = 0;
     if (topology->epoch == 0 || topology->settings.durability != DURABILITY_QUORUM || !is_calm(world) ||
-        (topology->sealed && leader_waits(world)) || is_getting_votes(world) || is_losing_votes(world) ||
-        has_remote_votes(world)) {
+        (topology->sealed && leader_waits(world)) || is_getting_votes(world) || has_remote_votes(world)) {
         check_served(world);
         return;
     }
