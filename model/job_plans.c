@@ -10,7 +10,7 @@
 #include "model/follow/source.h"
 #include "model/jobs.h"
 #include "model/move.h"
-#include "model/sites/move_plan.h"
+#include "model/move_plan.h"
 #include "model/slots.h"
 #include "model/successor.h"
 #include "model/takeover.h"

@@ -1,4 +1,4 @@
-#include "model/sites/move_plan.h"
+#include "model/move_plan.h"
 
 #include "base/str.h"
 #include "model/sites.h"
