@@ -76,16 +76,21 @@ if portable or get_option('static_raft') # its .pc file does not tell what it ne
 endif
 
 root = include_directories('.')
+list_sources = find_program('tools/list_sources')
 
 subdir('base')
 subdir('model')
 subdir('orchestrator')
 subdir('net')
+subdir('postgres')
 subdir('raft')
 subdir('guard')
 subdir('config')
 subdir('pgctl')
 subdir('upgrade')
+subdir('client')
+subdir('backup')
+subdir('move_in')
 subdir('publish')
 subdir('api')
 subdir('systemd')

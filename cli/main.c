@@ -6,10 +6,10 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "backup/repository/backup_remote.h"
 #include "base/environment.h"
 #include "base/panic.h"
 #include "cli/common/cli.h"
-#include "cli/repository/backup_remote.h"
 #include "config/container/defaults.h"
 
 /* Every user of the host can read a program's arguments. The words behind "join" have a token, and those behind "set"

@@ -218,7 +218,7 @@ static status start_pgbackrest(const struct daemon *daemon, struct connection *c
     return start(daemon, connection, argv, error);
 }
 
-/* See cli/repository/backup_primary.h and cli/backup/backup_members.h. */
+/* See backup/repository/backup_primary.h and backup/tasks/backup_members.h. */
 static status start_ttorch(const struct daemon *daemon, struct connection *connection, const char *what,
                            struct error *error) {
     char program[PATH_MAX];

@@ -19,8 +19,8 @@
 #define ARCHIVE_PUSH_START "pgbackrest --config=%s/pgbackrest.conf --stanza="
 #define ARCHIVE_PUSH       ARCHIVE_PUSH_START "%s archive-push %%p"
 
-/* Requests to another member, which runs `ttorch backup run REQUEST`: cli/backup/backup_members.h, and
- * cli/repository/backup_primary.h. */
+/* Requests to another member, which runs `ttorch backup run REQUEST`: backup/tasks/backup_members.h, and
+ * backup/repository/backup_primary.h. */
 #define HOST_CHECK       "host:"
 #define REPOSITORY_CHECK "sees:"
 
@@ -37,10 +37,10 @@
 #define EXIT_ARCHIVE_GAP 3
 /* It exits with this if the archive has other WAL under the names of the cluster's. */
 #define EXIT_ARCHIVE_MIXED 5
-/* `ttorch backup run fill:LSN`: see cli/repository/archive_fill.h. A request to another member has no LSN. */
+/* `ttorch backup run fill:LSN`: see backup/repository/archive_fill.h. A request to another member has no LSN. */
 #define ARCHIVE_FILL "fill:"
 /* `ttorch backup run "unarchive:TIMELINE LSN LAST_TIMELINE"`, and the beginnings of the lines that it prints: see
- * cli/repository/continuation.h. */
+ * backup/repository/continuation.h. */
 #define UNARCHIVE           "unarchive:"
 #define UNARCHIVE_NEWEST    "newest timeline: "
 #define UNARCHIVE_FETCHED   "fetched: "

@@ -18,10 +18,10 @@
 #include "cli/adopt/patroni.h"
 #include "cli/common/conf_append.h"
 #include "cli/common/conf_files.h"
-#include "cli/common/run.h"
 #include "config/needs.h"
 #include "config/programs.h"
 #include "model/backup_access.h"
+#include "postgres/programs/run.h"
 
 #define PATH_SIZE (PATH_MAX_LENGTH + 256)
 

@@ -12,11 +12,11 @@
 #include "base/file.h"
 #include "base/platform/service.h"
 #include "base/str.h"
-#include "cli/common/cluster_status.h"
-#include "cli/common/run.h"
-#include "cli/common/text.h"
+#include "client/cluster_status.h"
+#include "client/text.h"
 #include "config/config.h"
 #include "config/edit.h"
+#include "postgres/programs/run.h"
 
 #define ANSWER_MAX 262144
 

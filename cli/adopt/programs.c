@@ -10,7 +10,7 @@
 #include "base/platform/layout.h"
 #include "base/platform/packages.h"
 #include "cli/adopt/running.h"
-#include "cli/common/run.h"
+#include "postgres/programs/run.h"
 
 status programs_check_user(struct error *error) {
     if (geteuid() != 0 || getpwnam(LAYOUT_USER) != NULL)

@@ -17,12 +17,12 @@
 #include "cli/adopt/giveback.h"
 #include "cli/adopt/patroni.h"
 #include "cli/common/cli.h"
-#include "cli/common/run.h"
-#include "cli/common/text.h"
+#include "client/text.h"
 #include "config/marks.h"
 #include "model/backup_access.h"
 #include "model/follow/source.h"
 #include "model/jobs.h"
+#include "postgres/programs/run.h"
 
 static struct {
     bool yes, without_daemon;

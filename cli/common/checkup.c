@@ -2,7 +2,7 @@
 
 #include "base/str.h"
 #include "cli/common/cli.h"
-#include "cli/common/text.h"
+#include "client/text.h"
 
 #define NAMES_MAX   200
 #define OLDER_WORDS "can be a minute old: a ttorchd before release 0.5.0 cannot be asked to check now"

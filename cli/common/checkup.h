@@ -1,7 +1,7 @@
 /* Has all members check their hosts now, so that the next status has their findings. */
 #pragma once
 #include "base/time.h"
-#include "cli/common/client.h"
+#include "client/client.h"
 
 /* A check that cannot reach another host tries twice, and may have to wait for an earlier one that does the same. */
 #define CHECKUP_WAIT_S 20

@@ -2,8 +2,8 @@
  * to stderr. */
 #pragma once
 #include "base/program.h"
-#include "cli/common/client.h"
-#include "cli/common/cluster_status.h"
+#include "client/client.h"
+#include "client/cluster_status.h"
 
 enum exit_code {
     EXIT_DONE = 0,

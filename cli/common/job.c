@@ -4,8 +4,8 @@
 #include <string.h>
 
 #include "cli/common/ask.h"
-#include "cli/common/moment.h"
-#include "cli/common/text.h"
+#include "client/moment.h"
+#include "client/text.h"
 #include "model/jobs.h"
 
 #define WAIT_TOLD_AFTER (3 * NSEC_PER_SEC)

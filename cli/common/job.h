@@ -11,7 +11,7 @@ int job_follow(const struct client *client, int64_t number, double timeout);
 /* The entry of /v1/jobs/results for this job, which the caller frees; NULL if there is none, or after an error. */
 json_t *job_find_end(const struct client *client, int64_t number, struct error *error);
 
-/* As moment_read_future (cli/common/moment.h) says. */
+/* As moment_read_future (client/moment.h) says. */
 status job_read_time(const char *text, uint64_t *ret_ms, struct error *error) must_check;
 
 /* Fails if the status `cluster` shows a pause, in which the daemon rejects every job. Commands call this before they

@@ -7,7 +7,7 @@
 #include "base/panic.h"
 #include "base/str.h"
 #include "cli/common/cli.h"
-#include "cli/common/text.h"
+#include "client/text.h"
 
 static char *path_of(const json_t *job) {
     char *path = NULL, separator = '?';

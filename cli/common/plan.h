@@ -1,6 +1,6 @@
 /* The daemon's plan for a job; model/job_plans.h describes its fields. */
 #pragma once
-#include "cli/common/cluster_status.h"
+#include "client/cluster_status.h"
 
 /* `job` is the body for /v1/jobs. The caller frees `ret_plan`. A ttorchd before release 0.4 makes no plans: the result
  * then says so, has "is_unknown", and asks. */

@@ -1,7 +1,7 @@
 #include "cli/common/status_routers.h"
 
 #include "base/str.h"
-#include "cli/common/text.h"
+#include "client/text.h"
 
 static void add_count_cell(struct table *table, const json_t *router, const char *key, enum colour unless_zero) {
     int64_t count = number_of(router, key);

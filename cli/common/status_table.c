@@ -6,7 +6,7 @@
 #include "base/names.h"
 #include "base/str.h"
 #include "cli/common/status_routers.h"
-#include "cli/common/text.h"
+#include "client/text.h"
 #include "model/delay/delay.h"
 #include "model/operation.h"
 

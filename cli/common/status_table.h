@@ -2,7 +2,7 @@
 #pragma once
 #include <stdio.h>
 
-#include "cli/common/cluster_status.h"
+#include "client/cluster_status.h"
 
 /* `colours`: ANSI colours, for a terminal. UTF-8 only where the locale (setlocale) has it. */
 void status_table_print(FILE *out, const struct cluster_status *cluster, bool colours);

@@ -3,9 +3,9 @@
 #include <string.h>
 
 #include "base/str.h"
-#include "cli/common/text.h"
 #include "cli/config/config_lines.h"
 #include "cli/config/config_request.h"
+#include "client/text.h"
 
 static const json_t *altered(const struct config_request *request) {
     return json_object_get(request->config, "altered");

@@ -7,7 +7,7 @@
 #include "base/amount.h"
 #include "base/limits.h"
 #include "base/panic.h"
-#include "cli/common/text.h"
+#include "client/text.h"
 
 #define LEASE_MS_MIN 500 /* as config/settings.c has it */
 

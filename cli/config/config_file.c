@@ -5,10 +5,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "cli/common/text.h"
 #include "cli/config/config_core.h"
 #include "cli/config/config_order.h"
 #include "cli/config/config_sections.h"
+#include "client/text.h"
 #include "config/text.h"
 #include "config/tree.h"
 

@@ -8,8 +8,8 @@
 #include "base/file.h"
 #include "base/names.h"
 #include "base/str.h"
-#include "cli/common/run.h"
-#include "cli/common/text.h"
+#include "client/text.h"
+#include "postgres/programs/run.h"
 
 #define OF_TTORCH  "ttorch"
 #define OF_CLUSTER "cluster"

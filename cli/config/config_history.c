@@ -5,11 +5,11 @@
 #include <string.h>
 
 #include "base/str.h"
-#include "cli/common/text.h"
 #include "cli/config/config_core.h"
 #include "cli/config/config_lines.h"
 #include "cli/config/config_order.h"
 #include "cli/config/config_request.h"
+#include "client/text.h"
 #include "model/document.h"
 
 #define CHANGED " changed settings: "

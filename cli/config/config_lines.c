@@ -4,8 +4,8 @@
 #include <string.h>
 
 #include "base/str.h"
-#include "cli/common/text.h"
 #include "cli/config/config_core.h"
+#include "client/text.h"
 #include "model/document.h"
 
 bool setting_matches(const json_t *setting, const char *scope, const char *name) {

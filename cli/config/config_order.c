@@ -5,9 +5,9 @@
 #include <string.h>
 
 #include "base/str.h"
-#include "cli/common/text.h"
 #include "cli/config/config_lines.h"
 #include "cli/config/config_sections.h"
+#include "client/text.h"
 #include "config/hba.h"
 #include "model/document.h"
 

@@ -4,9 +4,9 @@
 #include <string.h>
 
 #include "base/panic.h"
-#include "cli/common/text.h"
 #include "cli/config/config_core.h"
 #include "cli/config/config_lines.h"
+#include "client/text.h"
 #include "config/config.h"
 #include "config/hba.h"
 #include "model/document.h"

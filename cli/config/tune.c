@@ -5,15 +5,15 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "backup/repository/backup_primary.h"
 #include "base/file.h"
 #include "base/str.h"
 #include "cli/common/cli.h"
-#include "cli/common/run.h"
 #include "cli/config/config_lines.h"
 #include "cli/config/config_request.h"
 #include "cli/config/machine.h"
-#include "cli/repository/backup_primary.h"
 #include "net/row.h"
+#include "postgres/programs/run.h"
 
 #define MB            UINT64_C(1048576)
 #define WORK_MEM_USES 3 /* a query can sort and hash in several places at once */

@@ -6,8 +6,8 @@
 
 #include "base/silence.h"
 #include "cli/common/cli.h"
-#include "cli/common/text.h"
 #include "cli/router_host/local.h"
+#include "client/text.h"
 #include "model/view.h"
 
 /* libpq tries the hosts one after another: a dead one must not hold a client up for long. */

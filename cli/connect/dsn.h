@@ -1,6 +1,6 @@
 /* A libpq connection string for the cluster. */
 #pragma once
-#include "cli/common/cluster_status.h"
+#include "client/cluster_status.h"
 
 struct dsn {
     const char *session;         /* target_session_attrs */

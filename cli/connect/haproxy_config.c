@@ -2,8 +2,8 @@
 
 #include "base/amount.h"
 #include "cli/common/cli.h"
-#include "cli/common/text.h"
 #include "cli/connect/site_option.h"
+#include "client/text.h"
 
 static struct {
     const char *bind; /* address, "*" = all */

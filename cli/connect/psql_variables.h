@@ -1,7 +1,7 @@
 /* `ttorch psql` chooses the server itself. If the caller's PGHOST, PGHOSTADDR, PGPORT or PGSERVICE names another one,
  * the SQL was probably not meant for this cluster. These checks fail then. They compare names, and resolve none. */
 #pragma once
-#include "cli/common/cluster_status.h"
+#include "client/cluster_status.h"
 #include "config/router/forms.h"
 #include "config/router/state.h"
 

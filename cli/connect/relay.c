@@ -12,10 +12,10 @@
 #include "base/str.h"
 #include "base/unix_socket.h"
 #include "cli/common/cli.h"
-#include "cli/common/run.h"
 #include "config/peer_keys.h"
 #include "net/conversation.h"
 #include "net/tunnel.h"
+#include "postgres/programs/run.h"
 
 static struct {
     const struct config *own;

@@ -4,8 +4,8 @@
 #include "base/names.h"
 #include "base/str.h"
 #include "cli/common/ask.h"
-#include "cli/common/text.h"
 #include "cli/connect/site_option.h"
+#include "client/text.h"
 #include "net/router_token.h"
 #include "net/routes.h"
 

@@ -1,6 +1,6 @@
 /* The option --site of the commands that set up a way into the cluster. */
 #pragma once
-#include "cli/common/cluster_status.h"
+#include "client/cluster_status.h"
 
 bool site_option_names(const struct member_status *member, const char *site);
 /* Fails unless the cluster has several sites, and a member with PostgreSQL at this one. */

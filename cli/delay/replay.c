@@ -5,9 +5,9 @@
 
 #include "base/str.h"
 #include "cli/common/ask.h"
-#include "cli/common/moment.h"
-#include "cli/common/text.h"
 #include "cli/delay/rescue.h"
+#include "client/moment.h"
+#include "client/text.h"
 #include "model/delay/delay.h"
 
 #define IDLE_FOR    msec(3000)  /* members tell each other their positions once a second */

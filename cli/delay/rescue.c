@@ -3,10 +3,10 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "cli/common/text.h"
-#include "cli/restore/disks.h"
-#include "cli/restore/restored.h"
-#include "cli/restore/tables.h"
+#include "backup/restore/disks.h"
+#include "backup/restore/restored.h"
+#include "backup/restore/tables.h"
+#include "client/text.h"
 #include "net/row.h"
 
 #define PLACE "restored"

@@ -4,8 +4,8 @@
 #include <string.h>
 
 #include "base/str.h"
-#include "cli/common/cluster_status.h"
-#include "cli/common/text.h"
+#include "client/cluster_status.h"
+#include "client/text.h"
 
 #define ANSWER_LIMIT_MS 300
 

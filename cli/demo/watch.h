@@ -5,8 +5,8 @@
 #include <stdbool.h>
 #include <stddef.h>
 
-#include "cli/common/client.h"
 #include "cli/demo/cluster.h"
+#include "client/client.h"
 
 /* The newest word of a member that is in touch with a quorum, else of any that answers, else NULL. The caller gives
  * it back by json_decref. */

@@ -1,8 +1,8 @@
 #include <stdio.h>
 
 #include "cli/common/ask.h"
-#include "cli/common/text.h"
 #include "cli/inspect/alert_post.h"
+#include "client/text.h"
 
 static struct { bool json, test, post; } given;
 

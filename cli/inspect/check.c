@@ -3,9 +3,9 @@
 
 #include "base/str.h"
 #include "cli/common/cli.h"
-#include "cli/common/text.h"
 #include "cli/router_host/local.h"
 #include "cli/router_host/show.h"
+#include "client/text.h"
 
 static bool json, local;
 

@@ -16,10 +16,10 @@
 #include "cli/common/ask.h"
 #include "cli/common/checkup.h"
 #include "cli/common/host_findings.h"
-#include "cli/common/text.h"
 #include "cli/router_host/local.h"
 #include "cli/router_host/show.h"
 #include "cli/router_host/trial.h"
+#include "client/text.h"
 
 #define WIDTH 100
 

@@ -6,8 +6,8 @@
 
 #include "base/str.h"
 #include "cli/common/ask.h"
-#include "cli/common/text.h"
 #include "cli/inspect/history.h"
+#include "client/text.h"
 
 /* The order is that of the Raft log. Each time is by the clock of the member that proposed the event. */
 static void time_cell(struct table *table, int64_t wall_ms, bool doubtful) {

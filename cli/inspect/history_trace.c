@@ -3,8 +3,8 @@
 #include <time.h>
 
 #include "base/str.h"
-#include "cli/common/text.h"
 #include "cli/inspect/history.h"
+#include "client/text.h"
 
 #define STEPS_MAX    32
 #define AFTER_MAX_MS (INT64_C(1000) * 3600 * 24 * 365)

@@ -10,9 +10,9 @@
 #include "cli/common/checkup.h"
 #include "cli/common/cli.h"
 #include "cli/common/status_table.h"
-#include "cli/common/text.h"
 #include "cli/router_host/local.h"
 #include "cli/router_host/show.h"
+#include "client/text.h"
 
 #define CHECKUP_LEAST msec(5000) /* a cluster that is ready passes the shortest --wait too */
 

@@ -4,7 +4,7 @@
 
 #include "base/time.h"
 #include "cli/common/cli.h"
-#include "cli/common/text.h"
+#include "client/text.h"
 
 #define IDLE_AFTER msec(1500)
 

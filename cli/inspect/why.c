@@ -4,8 +4,8 @@
 
 #include "base/str.h"
 #include "cli/common/ask.h"
-#include "cli/common/text.h"
 #include "cli/inspect/history.h"
+#include "client/text.h"
 
 static struct {
     const char *not_member;

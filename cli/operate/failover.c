@@ -6,7 +6,7 @@
 #include "cli/common/ask.h"
 #include "cli/common/job.h"
 #include "cli/common/status_table.h"
-#include "cli/common/text.h"
+#include "client/text.h"
 #include "model/follow/source.h"
 
 static struct {

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "cli/common/ask.h"
-#include "cli/common/text.h"
+#include "client/text.h"
 
 /* With --json, stdout is for programs. */
 static void print_plan(const struct cluster_status *cluster, const struct move_in *wanted) {

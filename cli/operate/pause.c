@@ -6,7 +6,7 @@
 #include "cli/common/ask.h"
 #include "cli/common/job.h"
 #include "cli/common/reach.h"
-#include "cli/common/text.h"
+#include "client/text.h"
 #include "model/topology.h"
 
 #define PAUSE_USUAL_S  3600

@@ -3,9 +3,9 @@
 
 #include "cli/common/ask.h"
 #include "cli/common/status_table.h"
-#include "cli/common/text.h"
 #include "cli/sites/recover_side.h"
 #include "cli/sites/recover_site.h"
+#include "client/text.h"
 #include "model/topology.h"
 
 static struct recover_options given = {.timeout = 60};

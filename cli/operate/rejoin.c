@@ -3,8 +3,8 @@
 
 #include "base/str.h"
 #include "cli/common/ask.h"
-#include "cli/common/text.h"
 #include "cli/sites/rejoin_site.h"
+#include "client/text.h"
 
 #define VOTE_WAIT   msec(15000) /* it usually takes a second */
 #define CALL_WAIT_S 10          /* a missing member is called after 3 s */

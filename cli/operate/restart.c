@@ -4,10 +4,10 @@
 #include "cli/common/ask.h"
 #include "cli/common/checkup.h"
 #include "cli/common/job.h"
-#include "cli/common/moment.h"
 #include "cli/common/plan.h"
-#include "cli/common/text.h"
 #include "cli/operate/restart.h"
+#include "client/moment.h"
+#include "client/text.h"
 
 static struct {
     const char *member, *at;

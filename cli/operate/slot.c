@@ -4,7 +4,7 @@
 
 #include "base/str.h"
 #include "cli/common/ask.h"
-#include "cli/common/text.h"
+#include "client/text.h"
 
 static struct {
     const char *action, *name, *plugin, *database;

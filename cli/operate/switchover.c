@@ -6,10 +6,10 @@
 #include "base/str.h"
 #include "cli/common/ask.h"
 #include "cli/common/job.h"
-#include "cli/common/moment.h"
 #include "cli/common/plan.h"
-#include "cli/common/text.h"
 #include "cli/operate/move_in.h"
+#include "client/moment.h"
+#include "client/text.h"
 #include "model/topology.h"
 
 #define READY_WAIT   msec(15000) /* a standby looks at its copies of slots every 10 s */

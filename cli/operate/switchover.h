@@ -1,6 +1,6 @@
 /* How a switchover has ended, from /v1/status alone. */
 #pragma once
-#include "cli/common/cluster_status.h"
+#include "client/cluster_status.h"
 
 struct switchover_plan {
     char from[NAME_MAX_LENGTH + 1];

@@ -6,8 +6,8 @@
 #include "base/names.h"
 #include "base/str.h"
 #include "cli/common/cli.h"
-#include "cli/common/text.h"
 #include "cli/router_host/local.h"
+#include "client/text.h"
 #include "net/routes.h"
 
 static void print_json(const struct router_state *state, bool runs) {

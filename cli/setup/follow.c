@@ -3,11 +3,11 @@
 
 #include "base/str.h"
 #include "cli/common/ask.h"
-#include "cli/common/text.h"
-#include "cli/follow/copy_settings.h"
-#include "cli/follow/danger.h"
-#include "cli/follow/look.h"
 #include "cli/setup/survey.h"
+#include "client/text.h"
+#include "move_in/copy_settings.h"
+#include "move_in/danger.h"
+#include "move_in/look.h"
 
 static struct {
     const char *action, *word;

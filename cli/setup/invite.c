@@ -5,7 +5,7 @@
 
 #include "base/names.h"
 #include "cli/common/cli.h"
-#include "cli/common/text.h"
+#include "client/text.h"
 #include "config/config.h"
 #include "config/variable_values.h"
 #include "net/keys.h"

@@ -1,6 +1,6 @@
 /* Lets a host come as a new member: for `ttorch member add` and `ttorch init`. */
 #pragma once
-#include "cli/common/client.h"
+#include "client/client.h"
 
 /* `body` says the name and what else is known of the member, and is freed. Prints what to type on its host; the token
  * in that line is made of the key that the settings file names. Returns the exit status. */

@@ -12,10 +12,10 @@
 #include "base/platform/layout.h"
 #include "base/platform/packages.h"
 #include "base/str.h"
-#include "cli/common/run.h"
 #include "config/libraries.h"
 #include "config/named_files.h"
 #include "config/needs.h"
+#include "postgres/programs/run.h"
 
 static bool has_locale(const char *name) {
     locale_t locale = newlocale(LC_COLLATE_MASK | LC_CTYPE_MASK, name, NULL);

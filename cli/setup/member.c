@@ -4,8 +4,8 @@
 #include "base/str.h"
 #include "cli/common/cli.h"
 #include "cli/common/job.h"
-#include "cli/common/text.h"
 #include "cli/setup/invite.h"
+#include "client/text.h"
 #include "model/delay/delay.h"
 
 static struct {

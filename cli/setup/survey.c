@@ -16,12 +16,12 @@
 #include "base/str.h"
 #include "cli/adopt/host.h"
 #include "cli/common/cli.h"
-#include "cli/common/run.h"
-#include "cli/follow/copy_settings.h"
-#include "cli/follow/danger.h"
 #include "cli/setup/join_needs.h"
 #include "model/follow/source.h"
+#include "move_in/copy_settings.h"
+#include "move_in/danger.h"
 #include "net/row.h"
+#include "postgres/programs/run.h"
 
 #define OLDEST_SERVER 140000
 #define CLONE_SENDERS 2 /* pg_basebackup streams WAL beside the files */

@@ -1,7 +1,7 @@
 /* What `ttorch init --follow` and `ttorch follow set` check on the source before they change anything. Each fault is
  * printed on stderr with its remedy, so that one run shows all of them. */
 #pragma once
-#include "cli/follow/address.h"
+#include "move_in/address.h"
 
 struct survey {
     struct source_address address; /* its Source also has the version, the system identifier and a new slot prefix */

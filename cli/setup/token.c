@@ -5,7 +5,7 @@
 #include <time.h>
 
 #include "cli/common/ask.h"
-#include "cli/common/text.h"
+#include "client/text.h"
 
 static struct {
     const char *action, *name;

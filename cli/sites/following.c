@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "base/str.h"
-#include "cli/common/text.h"
+#include "client/text.h"
 
 json_t *following_left_behind(const struct cluster_status *cluster, const char *site, bool only_waiting) {
     json_t *names = json_array(), *row;

@@ -6,8 +6,8 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "cli/common/text.h"
 #include "cli/sites/following.h"
+#include "client/text.h"
 #include "config/marks.h"
 
 #define CUT_WAIT_S 15 /* ttorchd takes a majority for lost after 10 s */

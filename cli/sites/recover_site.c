@@ -5,12 +5,12 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "backup/repository/pgbackrest.h"
 #include "base/companion.h"
 #include "base/str.h"
 #include "base/subprocess.h"
-#include "cli/common/text.h"
-#include "cli/repository/pgbackrest.h"
 #include "cli/sites/following.h"
+#include "client/text.h"
 #include "model/backup_access.h"
 
 #define IN_FLIGHT_MS 1000 /* a majority that is heard so long after the command's start is not lost */

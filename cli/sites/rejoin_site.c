@@ -5,8 +5,8 @@
 #include <string.h>
 
 #include "base/str.h"
-#include "cli/common/text.h"
 #include "cli/sites/following.h"
+#include "client/text.h"
 
 #define CALL_WAIT msec(10000) /* a member that runs asks the others once a second */
 

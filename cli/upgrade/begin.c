@@ -1,12 +1,12 @@
 #include "cli/upgrade/begin.h"
 
 #include "base/platform/layout.h"
-#include "cli/common/text.h"
 #include "cli/upgrade/plan.h"
 #include "cli/upgrade/rehearse.h"
 #include "cli/upgrade/report.h"
 #include "cli/upgrade/steps.h"
 #include "cli/upgrade/tracking.h"
+#include "client/text.h"
 
 static json_t *make_body(const struct upgrade_order *order, bool checks_only) {
     json_t *body = json_pack("{s:i, s:b, s:b, s:b, s:i}", "to_major", (int)order->major, "in_place", order->in_place,

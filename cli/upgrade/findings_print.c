@@ -1,6 +1,6 @@
 #include "cli/upgrade/findings_print.h"
 
-#include "cli/common/text.h"
+#include "client/text.h"
 
 void findings_print(FILE *out, const char *title, const json_t *findings) {
     const json_t *finding;

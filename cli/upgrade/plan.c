@@ -2,11 +2,11 @@
 
 #include <stdlib.h>
 
+#include "backup/repository/pgbackrest.h"
 #include "base/str.h"
 #include "cli/common/cli.h"
-#include "cli/common/text.h"
-#include "cli/repository/pgbackrest.h"
 #include "cli/upgrade/findings_print.h"
+#include "client/text.h"
 #include "upgrade/check/overview.h"
 
 /* The estimates assume a modest host. */

@@ -1,6 +1,6 @@
 /* The plan that `ttorch upgrade VERSION` shows after the checks: each failure, and what the upgrade needs and does. */
 #pragma once
-#include "cli/common/cluster_status.h"
+#include "client/cluster_status.h"
 
 /* `upgrade` is the daemon's description of the upgrade whose checks have ended, with the report of each member. The
  * databases are surveyed through this host's PostgreSQL; where that is impossible, the plan says so. It never fails.

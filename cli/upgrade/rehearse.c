@@ -6,16 +6,16 @@
 #include <sys/mman.h>
 #include <sys/stat.h>
 
+#include "backup/restore/disks.h"
+#include "backup/restore/restored.h"
+#include "backup/restore/watcher.h"
 #include "base/directory.h"
 #include "base/panic.h"
 #include "base/time.h"
 #include "cli/common/cli.h"
-#include "cli/common/text.h"
-#include "cli/restore/disks.h"
-#include "cli/restore/restored.h"
-#include "cli/restore/watcher.h"
 #include "cli/upgrade/findings_print.h"
 #include "cli/upgrade/tether.h"
+#include "client/text.h"
 #include "upgrade/check/overview.h"
 #include "upgrade/check/scratch.h"
 

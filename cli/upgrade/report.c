@@ -3,8 +3,8 @@
 #include <ctype.h>
 
 #include "base/str.h"
-#include "cli/common/cluster_status.h"
-#include "cli/common/text.h"
+#include "client/cluster_status.h"
+#include "client/text.h"
 
 bool state_is(const json_t *json, const char *key, const char *text) { return strcmp(text_of(json, key), text) == 0; }
 

@@ -1,9 +1,9 @@
 #include "cli/upgrade/steps.h"
 
 #include "base/str.h"
-#include "cli/common/text.h"
 #include "cli/upgrade/report.h"
 #include "cli/upgrade/tracking.h"
+#include "client/text.h"
 #include "model/jobs.h"
 #include "model/upgrade/upgrade.h"
 

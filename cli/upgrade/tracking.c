@@ -5,8 +5,8 @@
 
 #include "base/str.h"
 #include "base/time.h"
-#include "cli/common/text.h"
 #include "cli/upgrade/report.h"
+#include "client/text.h"
 
 #define SILENCE_MAX       msec(60000) /* of the daemon that we ask */
 #define REPORTS_WAIT      msec(3000)  /* for the members' last reports, which travel apart from the log */

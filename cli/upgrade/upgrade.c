@@ -3,12 +3,12 @@
 
 #include "base/str.h"
 #include "cli/common/job.h"
-#include "cli/common/moment.h"
-#include "cli/common/text.h"
 #include "cli/upgrade/begin.h"
 #include "cli/upgrade/report.h"
 #include "cli/upgrade/steps.h"
 #include "cli/upgrade/tracking.h"
+#include "client/moment.h"
+#include "client/text.h"
 #include "model/upgrade/upgrade.h"
 
 enum action { BEGIN = 1, STATUS = 2, SWITCH = 4, BACK = 8, FINISH = 16 };

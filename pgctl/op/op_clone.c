@@ -365,7 +365,7 @@ static void clone_ended(struct pgctl *pgctl, const struct child_result *result) 
         op_done(pgctl);
 }
 
-/* See cli/follow/copy_settings.h. */
+/* See move_in/copy_settings.h. */
 static void clone_settings(struct pgctl *pgctl) {
     char program[PATH_MAX];
     struct error error;

@@ -1,5 +1,5 @@
-/* UNARCHIVE: FETCH -> TAKE. `ttorch` fetches the WAL (cli/repository/continuation.h), and prints a line for each step.
- * Clients wait, so the fetch ends when those lines stop. The segments that have arrived by then are used. */
+/* UNARCHIVE: FETCH -> TAKE. `ttorch` fetches the WAL (backup/repository/continuation.h), and prints a line for each
+ * step. Clients wait, so the fetch ends when those lines stop. The segments that have arrived by then are used. */
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>

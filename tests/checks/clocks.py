@@ -10,7 +10,7 @@ import sys
 from tap import report
 
 FOLDERS = ("base", "model", "net", "orchestrator", "raft", "guard", "pgctl", "config", "publish", "api", "systemd", "daemon", "cli",
-           "router", "upgrade")
+           "router", "upgrade", "postgres", "client", "backup", "move_in", "worker")
 OTHER_CLOCKS = re.compile(r"\bCLOCK_(?!BOOTTIME)[A-Z_]+|\bgettimeofday\b|\btime\((?:NULL|&)|\btime_wall_ms\b")
 ALLOWED = {
     "base/log.c": "the time of a line",
@@ -33,13 +33,13 @@ ALLOWED = {
     "cli/common/job.c": "when an operator wants something to begin",
     "cli/delay/replay.c": "whether a time to replay lies in the future; the name of a dump",
     "cli/backup/backup.c": "whether a time to restore lies in the future",
-    "cli/repository/backup_expiry.c": "which backups pgBackRest will remove by their age",
-    "cli/backup/backup_run.c": "when a backup was made",
-    "cli/restore/backup_whole.c": "a name that no other directory has",
-    "cli/repository/lineage.c": "when a restore gave up a timeline, to compare with a later restore's target",
-    "cli/restore/restore_settings.c": "how long a restored token is still valid",
-    "cli/restore/sandbox.c": "it only names the system calls that a restored PostgreSQL may use",
-    "cli/search/search.c": "which hour of the WAL to search",
+    "backup/repository/backup_expiry.c": "which backups pgBackRest will remove by their age",
+    "backup/tasks/backup_run.c": "when a backup was made",
+    "backup/restore/backup_whole.c": "a name that no other directory has",
+    "backup/repository/lineage.c": "when a restore gave up a timeline, to compare with a later restore's target",
+    "backup/restore/restore_settings.c": "how long a restored token is still valid",
+    "backup/restore/sandbox.c": "it only names the system calls that a restored PostgreSQL may use",
+    "backup/search/search.c": "which hour of the WAL to search",
     "daemon/view.c": "what people read",
     "systemd/notify.c": "what systemd compares with its own",
     "api/rights.c": "whether a token has expired",

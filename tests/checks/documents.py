@@ -10,7 +10,7 @@ import sys
 
 from tap import report
 
-FOLDERS = "api|base|cli|config|daemon|debian|docs|guard|model|net|orchestrator|pgctl|publish|raft|systemd|tests|upgrade"
+FOLDERS = "postgres|client|backup|move_in|worker|api|base|cli|config|daemon|debian|docs|guard|model|net|orchestrator|pgctl|publish|raft|systemd|tests|upgrade"
 FILE = re.compile(rf"`((?:{FOLDERS})/[a-z\w./-]+\.[a-z]+)`")
 LINK = re.compile(r"\]\(([^)#: ]*)(?:#([^)]*))?\)")
 HEADING = re.compile(r"^#+ (.*)$", re.MULTILINE)

@@ -16,17 +16,18 @@ ADDED_BY_TTORCH = {"is_unknown", "line",
 OTHER_SOURCES = {
     "cli/adopt/patroni.c": "Patroni",
     "cli/adopt/patroni_read.c": "Patroni",
-    "cli/repository/backup_plan.c": "pgBackRest",
-    "cli/repository/pgbackrest.c": "pgBackRest",
-    "cli/repository/rival.c": "pgBackRest",
-    "cli/restore/disks.c": "pgBackRest",
-    "cli/restore/restore_kept.c": "its own note",
+    "backup/repository/backup_plan.c": "pgBackRest",
+    "backup/repository/pgbackrest.c": "pgBackRest",
+    "backup/repository/rival.c": "pgBackRest",
+    "backup/restore/disks.c": "pgBackRest",
+    "backup/restore/restore_kept.c": "its own note",
 }
 
 
 def main(root: pathlib.Path) -> int:
     known = set(re.findall(r"([\w-]+):", (root / "docs/openapi.yaml").read_text(encoding="utf-8")))
-    texts = {str(path.relative_to(root)): path.read_text(encoding="utf-8") for path in sorted((root / "cli").rglob("*.c"))}
+    texts = {str(path.relative_to(root)): path.read_text(encoding="utf-8")
+             for folder in ("cli", "client", "backup", "move_in") for path in sorted((root / folder).rglob("*.c"))}
     unknown = [f"{name}: {field}" for name, text in texts.items() if name not in OTHER_SOURCES
                for field in sorted(set(READ.findall(text)) - known - ADDED_BY_TTORCH)]
     return report([("the command line reads only fields of the API", unknown)])

@@ -4,10 +4,10 @@
 #include <string.h>
 
 #include "base/panic.h"
-#include "cli/common/moment.h"
 #include "cli/config/config_compare.h"
 #include "cli/config/config_foreign.h"
 #include "cli/router_host/variables.h"
+#include "client/moment.h"
 
 #define NOW_S INT64_C(1798540200)
 

@@ -5,8 +5,8 @@
 #include <string.h>
 
 #include "base/panic.h"
-#include "cli/follow/address.h"
 #include "model/follow/source.h"
+#include "move_in/address.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t length);
 

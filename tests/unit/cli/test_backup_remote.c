@@ -12,8 +12,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "backup/repository/backup_remote.h"
 #include "base/str.h"
-#include "cli/repository/backup_remote.h"
 #include "net/frame.h"
 
 static struct config config = {.members_count = 1, .members = {{.name = "m1", .peer_host = "127.0.0.1"}}};

@@ -17,18 +17,18 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "backup/repository/backup_damage.h"
 #include "base/names.h"
 #include "base/nearest.h"
 #include "base/str.h"
 #include "cli/common/cli.h"
-#include "cli/common/moment.h"
 #include "cli/common/status_table.h"
-#include "cli/common/text.h"
 #include "cli/connect/dsn.h"
 #include "cli/connect/psql_words.h"
 #include "cli/inspect/history.h"
 #include "cli/operate/switchover.h"
-#include "cli/repository/backup_damage.h"
+#include "client/moment.h"
+#include "client/text.h"
 
 static json_t *json_of(const char *quoted) {
     char *text = strdup(quoted);

@@ -11,8 +11,8 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "cli/common/text.h"
 #include "cli/config/config_request.h"
+#include "client/text.h"
 
 #define COMMENT_BYTES 200000 /* a lost copy of the file stands out from the allocator's caches */
 

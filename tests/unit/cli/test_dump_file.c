@@ -11,9 +11,9 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "backup/restore/dump_file.h"
 #include "base/file.h"
-#include "cli/common/run.h"
-#include "cli/restore/dump_file.h"
+#include "postgres/programs/run.h"
 
 static char top[] = "/tmp/ttorch-dump-XXXXXX";
 static struct dump_file file;

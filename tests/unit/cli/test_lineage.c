@@ -14,11 +14,11 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "backup/repository/archive_gaps.h"
+#include "backup/repository/rival.h"
+#include "backup/restore/restored_wal.h"
 #include "base/file.h"
-#include "cli/common/run.h"
-#include "cli/repository/archive_gaps.h"
-#include "cli/repository/rival.h"
-#include "cli/restore/restored_wal.h"
+#include "postgres/programs/run.h"
 #include "tests/unit/segment.h"
 
 #define ARCHIVE     "archive/shop/15-1/"

@@ -11,7 +11,7 @@
 #include <time.h>
 
 #include "base/amount.h"
-#include "cli/common/moment.h"
+#include "client/moment.h"
 
 #define BERLIN "CET-1CEST,M3.5.0,M10.5.0/3"
 #define NOW_S  INT64_C(1798540200) /* Tuesday, 2026-12-29 11:30 in Berlin */

@@ -16,10 +16,10 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
+#include "backup/restore/disks.h"
+#include "backup/restore/place.h"
+#include "backup/restore/restored.h"
 #include "base/file.h"
-#include "cli/restore/disks.h"
-#include "cli/restore/place.h"
-#include "cli/restore/restored.h"
 #include "tests/unit/twice.h"
 
 static char top[] = "/tmp/ttorch-place-XXXXXX";

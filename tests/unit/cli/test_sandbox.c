@@ -19,10 +19,10 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "backup/restore/keeper.h"
+#include "backup/restore/sandbox.h"
 #include "base/file.h"
-#include "cli/common/run.h"
-#include "cli/restore/keeper.h"
-#include "cli/restore/sandbox.h"
+#include "postgres/programs/run.h"
 
 #define OF_DEBIAN_12 2 /* its version of Landlock */
 

@@ -7,9 +7,9 @@
 #include <cmocka.h>
 #include <stdlib.h>
 
+#include "backup/restore/inherited.h"
 #include "base/str.h"
 #include "cli/adopt/carry.h"
-#include "cli/restore/inherited.h"
 #include "cli/setup/join_needs.h"
 #include "config/hba.h"
 #include "config/needs.h"

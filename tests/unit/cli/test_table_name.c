@@ -6,8 +6,8 @@
 
 #include <cmocka.h>
 
+#include "backup/restore/table_name.h"
 #include "base/str.h"
-#include "cli/restore/table_name.h"
 
 static void test_names_are_read_as_sql_does(void **state) {
     static const struct {

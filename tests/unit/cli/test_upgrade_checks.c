@@ -17,7 +17,7 @@
 #include "base/path.h"
 #include "base/platform/platform.h"
 #include "base/platform/subtree.h"
-#include "cli/common/text.h"
+#include "client/text.h"
 #include "upgrade/check/installed.h"
 #include "upgrade/check/room.h"
 #include "upgrade/check/side_port.h"

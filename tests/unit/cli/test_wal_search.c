@@ -8,11 +8,11 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "backup/search/losses.h"
+#include "backup/search/wal_reader.h"
 #include "base/directory.h"
 #include "base/file.h"
 #include "base/subprocess.h"
-#include "cli/search/losses.h"
-#include "cli/search/wal_reader.h"
 
 #define SEGMENT_BYTES (1 << 20)
 

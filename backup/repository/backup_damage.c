@@ -1,0 +1,223 @@
+#include "backup/repository/backup_damage.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "backup/repository/backup_expiry.h"
+#include "base/file.h"
+#include "base/str.h"
+#include "base/time.h"
+#include "cli/common/cli.h"
+#include "model/backup_access.h"
+
+#define ERROR_OF_LOCK "ERROR: [050]" /* pgBackRest's */
+#define EXITS_WITHIN  msec(1800)
+#define LOCK_AGAIN_S  2
+#define LOCK_TRIES    15
+
+static bool is_open(const struct backup_set *set) { return set->is_damaged && !set->is_repaired && !set->is_elsewhere; }
+
+const struct backup_set *backup_damage_find(const struct backup_set *sets, unsigned count) {
+    for (unsigned i = 0; i < count; i++)
+        if (is_open(&sets[i]))
+            return &sets[i];
+    return NULL;
+}
+
+const char *backup_damage_words(const struct backup_set *set) {
+    if (set->has_bad_pages)
+        return "pages with wrong checksums";
+    return set->is_unrestorable ? "failed a restore test" : "lost its manifest";
+}
+
+/* From the best state to the worst. */
+enum manifest { MANIFEST_THERE, MANIFEST_ONLY_COPY, MANIFEST_UNKNOWN, MANIFEST_LOST };
+
+static enum manifest list_manifest(const struct backups *backups, const char *label, int length, struct error *error) {
+    char names[4096];
+    const char *path = STR_FORMAT("backup/%s/%.*s", backups->stanza, length, label);
+    const char *const options[] = {"--filter=^backup[.]manifest([.]copy)?$", path, NULL};
+    if (backups_read(backups, "repo-ls", options, names, sizeof names, error) != OK)
+        return MANIFEST_UNKNOWN;
+    if (strstr(names, "backup.manifest\n") != NULL)
+        return MANIFEST_THERE;
+    return strstr(names, "backup.manifest") != NULL ? MANIFEST_ONLY_COPY : MANIFEST_LOST;
+}
+
+/* A volume that is not mounted gives an empty listing, too. So a loss counts only if the catalogue is there between two
+ * such listings. */
+static enum manifest find_manifest(const struct backups *backups, const char *label, int length, struct error *error) {
+    char names[64];
+    enum manifest found = list_manifest(backups, label, length, error);
+    if (found != MANIFEST_LOST)
+        return found;
+    const char *path = STR_FORMAT("backup/%s", backups->stanza);
+    const char *const options[] = {"--filter=^backup[.]info([.]copy)?$", path, NULL};
+    if (backups_read(backups, "repo-ls", options, names, sizeof names, error) != OK)
+        return MANIFEST_UNKNOWN;
+    if (names[0] != '\0')
+        return list_manifest(backups, label, length, error);
+    (void)error_set(error, "the repository has no %s/backup.info now; check that it is mounted", path);
+    return MANIFEST_UNKNOWN;
+}
+
+/* The worse one of this backup's and its full backup's. */
+static enum manifest find_manifests(const struct backups *backups, const struct backup_set *set) {
+    struct error error;
+    int length = (int)strlen(set->label);
+    enum manifest own = find_manifest(backups, set->label, length, &error);
+    enum manifest full =
+        length > FULL_LABEL_LENGTH ? find_manifest(backups, set->label, FULL_LABEL_LENGTH, &error) : own;
+    return own > full ? own : full;
+}
+
+bool backup_damage_has_manifests(const struct backups *backups, const struct backup_set *set) {
+    enum manifest found = find_manifests(backups, set);
+    return (found == MANIFEST_UNKNOWN ? find_manifests(backups, set) : found) < MANIFEST_UNKNOWN;
+}
+
+status backup_damage_check_last(const struct backups *backups, bool *ret_needs_full, struct error *error) {
+    struct backup_set last = {.label = ""};
+    if (backups_find_last(backups, &last, error) != OK)
+        return FAILED;
+    const int lengths[] = {(int)strlen(last.label), FULL_LABEL_LENGTH};
+    *ret_needs_full = last.is_damaged;
+    for (size_t i = 0; last.label[0] != '\0' && i < sizeof lengths / sizeof *lengths; i++) {
+        enum manifest manifest = find_manifest(backups, last.label, lengths[i], error);
+        if (manifest == MANIFEST_UNKNOWN)
+            return FAILED;
+        if (manifest == MANIFEST_ONLY_COPY)
+            return error_set(error,
+                             "pgBackRest would remove %.*s, which has lost its backup.manifest; copy "
+                             "backup.manifest.copy to that name",
+                             lengths[i], last.label);
+        *ret_needs_full = *ret_needs_full || manifest == MANIFEST_LOST;
+    }
+    return OK;
+}
+
+void backup_damage_look_for_manifests(const struct backups *backups, struct backup_set *sets, unsigned count) {
+    for (unsigned i = count; i-- > 0 && (sets[i].is_elsewhere || find_manifests(backups, &sets[i]) == MANIFEST_LOST);)
+        if (!sets[i].is_elsewhere)
+            sets[i].is_damaged = sets[i].lacks_manifest = true;
+}
+
+static status check_annotating(const struct backups *backups, struct error *error) {
+    bool unused;
+    return backup_damage_check_last(backups, &unused, error);
+}
+
+/* An empty value removes an annotation. What an operator has said of earlier damage does not cover a new failure. The
+ * user's own pgBackRest can hold the lock. A lock file that cannot be opened gives the same error, and for good. */
+status backup_damage_mark_unrestorable(const struct backups *backups, const char *label, bool is_unrestorable,
+                                       struct error *error) {
+    const char *set = STR_FORMAT("--set=%.*s", FULL_LABEL_LENGTH, label);
+    const char *const mark[] = {FIRST_REPOSITORY, set, "--annotation=" BACKUP_UNRESTORABLE "=yes",
+                                "--annotation=" BACKUP_REPAIRED "=", NULL};
+    const char *const unmark[] = {FIRST_REPOSITORY, set, "--annotation=" BACKUP_UNRESTORABLE "=", NULL};
+    for (unsigned tries = 1; check_annotating(backups, error) == OK; tries++) {
+        if (backups_run(backups, "annotate", is_unrestorable ? mark : unmark, error) == OK)
+            return OK;
+        if (strstr(error->text, ERROR_OF_LOCK) == NULL || tries == LOCK_TRIES || sleep(LOCK_AGAIN_S) != 0)
+            break;
+    }
+    return FAILED;
+}
+
+static status check_writable(const struct backups *backups, struct error *error) {
+    char *settings = file_read(backups->settings);
+    bool is_ours = settings != NULL && strstr(settings, BACKUP_READ_ONLY_LINE) == NULL;
+    free(settings);
+    return is_ours ? OK : error_set(error, "the repository belongs to another cluster");
+}
+
+/* pgBackRest locks only the hosts of a backup, and a backup ends by writing the catalogue as it was at its beginning.
+ */
+static status check_no_backup_runs(const struct client *client, struct error *error) {
+    auto_status *cluster = NULL;
+    status result = OK;
+    if (status_get(client, &cluster, NULL) != OK)
+        return error_set_hint(error, "Start ttorchd on this host.", "could not find out whether a backup is running");
+    if (!cluster->fresh)
+        result = error_set_hint(error, "Run this on a member that has contact with the majority.",
+                                "could not find out whether a backup is running");
+    for (const struct member_status *member = cluster->members; member < cluster->members_end; member++) {
+        if (member->backs_up)
+            result = error_set_hint(error, "Run this command again when it has ended.",
+                                    "a backup or restore test is running on %s, and could undo this", member->name);
+    }
+    return result;
+}
+
+status backup_damage_wait_for_backups(const struct client *client, struct error *error) {
+    for (nsec deadline = time_now() + EXITS_WITHIN; check_no_backup_runs(client, error) != OK; cli_wait())
+        if (time_now() >= deadline)
+            return FAILED;
+    return OK;
+}
+
+static void print_plan(const struct backup_set *sets, unsigned count) {
+    for (unsigned i = 0; i < count; i++)
+        if (is_open(&sets[i]))
+            printf("The backup %s has %s.\n", sets[i].label,
+                   sets[i].has_bad_pages ? "damaged pages" : backup_damage_words(&sets[i]));
+    printf("ttorch does not check that your data is right again. If you confirm that it is, the next intact backup "
+           "removes all backups that the retention does not keep, also those from before the damage.\n");
+}
+
+/* Marks only the backups that the plan has named. */
+static status mark_all(const struct backups *backups, const struct backup_set *sets, unsigned count,
+                       struct error *error) {
+    for (unsigned i = 0; i < count; i++) {
+        const char *set = STR_FORMAT("--set=%s", sets[i].label);
+        const char *const options[] = {FIRST_REPOSITORY, set, "--annotation=" BACKUP_REPAIRED "=yes", NULL};
+        if (is_open(&sets[i]) && backups_run(backups, "annotate", options, error) != OK)
+            return FAILED;
+    }
+    return OK;
+}
+
+static int ask_and_mark(const struct backups *backups, const struct backup_set *sets, unsigned count, bool yes) {
+    const struct client client = backups_client(backups);
+    struct error error;
+    struct backup_set *after;
+    if (backup_damage_find(sets, count) == NULL) {
+        puts("No damaged backup holds back the retention.");
+        return EXIT_DONE;
+    }
+    print_plan(sets, count);
+    if (!yes && !cli_confirmed())
+        return EXIT_FAILED;
+    if (backup_damage_wait_for_backups(&client, &error) != OK || check_annotating(backups, &error) != OK)
+        return cli_failed(&error);
+    if (mark_all(backups, sets, count, &error) != OK || check_no_backup_runs(&client, &error) != OK ||
+        backups_list_first(backups, &after, &count, &error) != OK) {
+        error_prefix(&error, "the mark may be written, so that old backups can expire");
+        return cli_failed(&error);
+    }
+    bool has_damage = backup_damage_find(after, count) != NULL;
+    free(after);
+    if (has_damage)
+        return cli_fail("Run this command again.",
+                        "a backup has ended meanwhile, and the repository still has damage that is not marked");
+    puts("Recorded. A backup that ttorch cannot see, such as your own, undoes this if it is running now.\n"
+         "The problem backup_expiry ends with the next intact backup: ttorch backup now --full");
+    return EXIT_DONE;
+}
+
+int backup_damage_mark_repaired(bool yes) {
+    struct backups backups;
+    struct error error;
+    struct backup_set *sets = NULL;
+    unsigned count;
+    if (backups_open(&backups, &error) != OK)
+        return cli_failed(&error);
+    bool is_listed =
+        check_writable(&backups, &error) == OK && backups_list_first(&backups, &sets, &count, &error) == OK;
+    int code = is_listed ? ask_and_mark(&backups, sets, count, yes) : cli_failed(&error);
+    free(sets);
+    backups_close(&backups);
+    return code;
+}

@@ -1,0 +1,167 @@
+#include "backup/repository/backup_primary.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "backup/repository/archive_wal.h"
+#include "backup/repository/backup_remote.h"
+#include "backup/repository/repository_url.h"
+#include "base/file.h"
+#include "base/platform/layout.h"
+#include "base/str.h"
+#include "cli/common/cli.h"
+#include "model/backup_access.h"
+#include "net/row.h"
+#include "net/sql.h"
+
+#define ARCHIVE_TRIES 150 /* of cli_wait() */
+
+/* ---- the repository ---- */
+
+/* pgBackRest has no public command that only tries to write. An object store reports that with the backup itself. */
+static status check_writable(const struct backups *backups, struct error *error) {
+    static const char *const parts[] = {"archive", "backup"};
+    char directory[PATH_MAX];
+    char *settings = file_read(backups->settings);
+    bool is_directory = settings != NULL && repository_url_directory(settings, directory, sizeof directory);
+    free(settings);
+    for (size_t i = 0; is_directory && i < sizeof parts / sizeof *parts; i++) {
+        const char *path = STR_FORMAT("%s/%s/%s", directory, parts[i], backups->stanza);
+        if (faccessat(AT_FDCWD, path, W_OK, AT_EACCESS) != 0 && errno != ENOENT)
+            return error_set(error, "could not write to the repository: %s: %s", strerror(errno), path);
+    }
+    return OK;
+}
+
+status backup_try_repository(const struct backups *backups, struct error *error) {
+    char state[BACKUP_STATE_MAX];
+    return backups_read_state(backups, state, error) == OK ? check_writable(backups, error) : FAILED;
+}
+
+status backup_compare_repository(const struct backups *backups, const struct cluster_status *own, struct error *error) {
+    char state[BACKUP_STATE_MAX];
+    if (status_member(own, own->primary)->protocol < PROTOCOL_OF_GRANTS)
+        return OK; /* release 0.3 does not know the request; without the primary's WAL, the backup itself fails */
+    if (backups_read_state(backups, state, error) != OK)
+        return FAILED;
+    return backup_remote_ask(backups->config, own->primary, STR_FORMAT(REPOSITORY_CHECK "%s", state), error);
+}
+
+static status compare_as_primary(const struct backups *backups, const char *theirs, struct error *error) {
+    char state[BACKUP_STATE_MAX];
+    if (backups_read_state(backups, state, error) != OK || check_writable(backups, error) != OK)
+        return FAILED;
+    return strcmp(state, theirs) == 0 ? OK : error_set(error, "it and the standby do not see the same repository");
+}
+
+/* A standby of release 0.3 has written a file. Without --raw, pgBackRest refuses to read it from an encrypted
+ * repository. */
+static status find_file_of(const struct backups *backups, const char *standby, struct error *error) {
+    const char *const options[] = {"--io-timeout=3", "--raw", STR_FORMAT("ttorch.%s", standby), NULL};
+    if (backups_run(backups, "repo-get", options, error) == OK)
+        return OK;
+    return error_set(error, "%s and %s do not see the same repository", standby, backups->config->member);
+}
+
+/* ---- the archive ---- */
+
+PGconn *backup_connect_here(const struct config *config) {
+    return sql_connect(&(struct sql_login){.role = SQL_SUPERUSER,
+                                           .host = config->postgresql.socket_directory,
+                                           .port = STR_FORMAT("%u", config->postgresql.port),
+                                           .user = config->postgresql.superuser,
+                                           .database = "postgres",
+                                           .major = layout_read_major(config->postgresql.data_directory)});
+}
+
+static PGresult *ask(PGconn *connection, const char *sql) {
+    PGresult *result = PQexec(connection, sql);
+    if (PQntuples(result) == 1)
+        return result;
+    PQclear(result);
+    return NULL;
+}
+
+/* PostgreSQL also takes a command that keeps nothing for a success. A copy has such a one until it is claimed. */
+static status check_archived(const struct backups *backups, const char *segment, struct error *error) {
+    bool is_there = false;
+    if (backups->is_read_only)
+        return OK;
+    const char *path = STR_FORMAT("%s/ttorchd.segment-%d", backups->config->data_directory, (int)getpid());
+    status result = archive_get(backups, backups->config->postgresql.data_directory, segment, path, &is_there, error);
+    unlink(path);
+    return result != OK || is_there ? result : error_set(error, "archive_command does not write into the repository");
+}
+
+/* A restore to a time ends at the first commit after it. So there must be one. */
+static status switch_and_wait(const struct backups *backups, PGconn *connection, struct error *error) {
+    char name[25];
+    PQclear(PQexec(connection, "SELECT pg_current_xact_id()"));
+    PGresult *segment = ask(connection, "SELECT pg_walfile_name(pg_switch_wal())");
+    if (segment == NULL)
+        return error_set(error, "%s", PQerrorMessage(connection));
+    snprintf(name, sizeof name, "%s", row_text(segment, 0, ONLY_COLUMN));
+    PQclear(segment);
+    const char *sql =
+        STR_FORMAT("SELECT count(*) FILTER (WHERE name = '%s.ready') AS segments, "
+                   "count(*) FILTER (WHERE name ~ 'history.ready') AS histories FROM pg_ls_archive_statusdir()",
+                   name);
+    bool waits = true;
+    int histories = 0; /* they go first, and a restore leaves hundreds: the time counts only while none is archived */
+    for (unsigned i = 0; waits && i < ARCHIVE_TRIES; i++) {
+        PGresult *count = ask(connection, sql);
+        waits = count != NULL && row_number(count, 0, "segments") > 0;
+        int left = waits ? (int)row_number(count, 0, "histories") : 0;
+        i = left < histories ? 0 : i;
+        histories = left;
+        PQclear(count);
+        if (waits)
+            cli_wait();
+    }
+    return waits ? error_set(error, "archive_command fails, or is slow") : check_archived(backups, name, error);
+}
+
+static status archive_as_primary(const struct backups *backups, struct error *error) {
+    PGconn *connection = backup_connect_here(backups->config);
+    status result = switch_and_wait(backups, connection, error);
+    PQfinish(connection);
+    return result;
+}
+
+void backup_warn_unarchived(const char *why) {
+    fflush(stdout);
+    fprintf(stderr, "ttorch: warning: %s, so the archive can lack recent commits\n", why);
+}
+
+void backup_archive_now(const struct backups *backups, const char *primary) {
+    struct error error;
+    if (*primary == '\0') {
+        backup_warn_unarchived("this host reaches no primary");
+        return;
+    }
+    status result = strcmp(primary, backups->config->member) == 0
+                        ? archive_as_primary(backups, &error)
+                        : backup_remote_ask(backups->config, primary, "archive", &error);
+    if (result != OK)
+        fprintf(stderr,
+                "ttorch: warning: %s has not archived its latest WAL, so the archive can lack recent commits: %.*s\n",
+                primary, (int)strcspn(error.text, "\n"), error.text);
+}
+
+int backup_help_standby(const struct backups *backups, const char *what) {
+    struct error error;
+    char standby[NAME_MAX_LENGTH + 1];
+    status result;
+    if (str_starts_with(what, REPOSITORY_CHECK))
+        result = compare_as_primary(backups, what + strlen(REPOSITORY_CHECK), &error);
+    else if (sscanf(what, "try:%31s", standby) == 1)
+        result = find_file_of(backups, standby, &error);
+    else
+        result = archive_as_primary(backups, &error);
+    puts(result == OK ? "done" : error.text);
+    return EXIT_DONE;
+}

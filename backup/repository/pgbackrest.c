@@ -1,0 +1,498 @@
+#include "backup/repository/pgbackrest.h"
+
+#include <errno.h>
+#include <pwd.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "base/file.h"
+#include "base/names.h"
+#include "base/platform/layout.h"
+#include "base/platform/packages.h"
+#include "base/redact.h"
+#include "base/str.h"
+#include "cli/common/cli.h"
+#include "client/text.h"
+#include "model/backup_access.h"
+#include "model/backup_remedy.h"
+#include "net/sql.h"
+#include "postgres/programs/run.h"
+
+#define INFO_MAX     (256 << 20) /* each backup lists those that it refers to; unused memory costs nothing */
+#define SETS_MAX     65536
+#define OPTIONS_MAX  96 /* a restore has one for each tablespace */
+#define WARNINGS_MAX 10
+#define FIRST_LINE   "# Written by ttorchd for the backups of "
+
+struct config *backups_load_config(const char *settings_file) {
+    struct config *config = calloc(1, sizeof *config);
+    if (config != NULL && config_load_for_client(config, settings_file, cli_print_complaint, NULL) == OK)
+        return config;
+    free(config);
+    return NULL;
+}
+
+/* The directory can have a group that its owner is not in. ttorchd could not replace restored files of that group. */
+static status become_owner(struct backups *backups, const struct stat *directory, struct error *error) {
+    const struct passwd *user = getpwuid(directory->st_uid);
+    backups->user = directory->st_uid;
+    backups->group = user != NULL ? user->pw_gid : directory->st_gid;
+    return run_as(backups->user, backups->group, error);
+}
+
+status backups_open_host(struct backups *ret_backups, struct error *error) {
+    if (cli_check_same_cluster(error) != OK)
+        return FAILED;
+    struct config *config = backups_load_config(cli_settings_file());
+    struct stat owner;
+    if (config == NULL)
+        return error_set_hint(error, "Run this on a member of the cluster, or name its file: --config FILE.",
+                              "invalid settings file \"%s\"", cli_settings_file());
+    *ret_backups = (struct backups){.config = config};
+    snprintf(ret_backups->settings, sizeof ret_backups->settings, "%s/pgbackrest.conf", config->data_directory);
+    status result = OK;
+    if (stat(config->data_directory, &owner) != 0)
+        result = error_set(error, "%s: %s", config->data_directory, strerror(errno));
+    else
+        result = become_owner(ret_backups, &owner, error);
+    if (result == OK && !config_member_has_data(&config->members[config->self]))
+        result = error_set_hint(error, "Run this on a member that has one.", "%s has no PostgreSQL", config->member);
+    if (result == OK)
+        sql_set_major(layout_read_major(config->postgresql.data_directory));
+    else
+        backups_close(ret_backups);
+    return result;
+}
+
+status backups_open(struct backups *ret_backups, struct error *error) {
+    if (backups_open_host(ret_backups, error) != OK)
+        return FAILED;
+    status result = OK;
+    char *text = file_read(ret_backups->settings);
+    if (text == NULL && errno != ENOENT) {
+        result = error_set(error, "could not read %s: %s", ret_backups->settings, strerror(errno));
+        error_hint(error, "Give that file to the user of ttorchd. A running ttorchd writes it again.");
+    } else if (text == NULL || strstr(text, BACKUP_RELEASED_LINE) != NULL /* of an earlier cluster */ ||
+               sscanf(text, FIRST_LINE "%31s", ret_backups->stanza) != 1) {
+        result = error_set(error, "backups are not enabled");
+        error_hint(error, "Run \"ttorch backup enable --repository DIR\" first.");
+    }
+    ret_backups->is_read_only = text != NULL && strstr(text, BACKUP_READ_ONLY_LINE) != NULL;
+    free(text);
+    if (result != OK)
+        backups_close(ret_backups);
+    return result;
+}
+
+struct client backups_client(const struct backups *backups) {
+    struct client client = {0};
+    config_socket_path(backups->config, client.socket_path, sizeof client.socket_path);
+    return client;
+}
+
+void backups_close(struct backups *backups) {
+    run_as_root();
+    free(backups->config);
+    backups->config = NULL;
+}
+
+/* Of S3's "<Code>NoSuchBucket</Code><Message>...": the code. */
+static void add_s3_code(const char *output, struct error *error) {
+    char code[64];
+    if (sscanf(text_after(output, "<Code>"), "%63[A-Za-z]", code) == 1)
+        str_append(error->text, sizeof error->text, " %s", code);
+}
+
+/* pgBackRest prints "ERROR: [056]: unable to find primary cluster" somewhere among hints. Why it found none is in a
+ * warning before that: "WARN: unable to check pg2: [HostConnectError] timeout". */
+static status tell(const char *command, const char *output, struct error *error) {
+    const char *at = strstr(output, "WARN: unable to check pg");
+    if (at == NULL)
+        at = strstr(output, "ERROR: ");
+    if (at == NULL)
+        at = output;
+    const char *line = STR_FORMAT("%.*s", (int)strcspn(at, "\n"), at), *fatal = strstr(line, "FATAL: ");
+    if (fatal != NULL && strstr(line, "[DbConnectError]") != NULL) /* the status has no room for libpq's part */
+        error_set(error, "pgbackrest %s: [DbConnectError] %s", command, fatal);
+    else
+        error_set(error, "pgbackrest %s: %s", command, line);
+    add_s3_code(output, error);
+    const char *remedy = backup_remedy(error->text);
+    return remedy != NULL ? error_hint(error, "%s", remedy) : FAILED;
+}
+
+status backups_read(const struct backups *backups, const char *command, const char *const options[], char *output,
+                    size_t size, struct error *error) {
+    bool is_read = strcmp(command, "info") == 0 || str_starts_with(command, "repo-"); /* nothing but the answer */
+    const char *stanza = STR_FORMAT("--stanza=%s", backups->stanza);
+    const char *argv[OPTIONS_MAX] = {"pgbackrest", command, STR_FORMAT("--config=%s", backups->settings),
+                                     is_read ? "--log-level-console=error" : "--log-level-console=warn",
+                                     "--log-level-stderr=off"};
+    unsigned count = 5;
+    if (!str_starts_with(command, "repo-")) /* for those, the option is internal */
+        argv[count++] = stanza;
+    for (unsigned i = 0; options[i] != NULL && count + 1 < OPTIONS_MAX; i++)
+        argv[count++] = options[i];
+    if ((is_read ? run_and_read_all : run_and_read_end)(argv, output, size, error) == OK)
+        return OK;
+    if (size == INFO_MAX && strlen(output) + 1 == size)
+        return error_set_hint(error, "Remove some with \"pgbackrest expire --set=NAME\", and use a longer --every.",
+                              "the list of backups is larger than %d MB", INFO_MAX >> 20);
+    char version[64];
+    if (output[0] == '\0' &&
+        run_and_read((const char *const[]){"pgbackrest", "version", NULL}, version, sizeof version, error) != OK)
+        return error_set_hint(error, packages_advise_pgbackrest().text,
+                              "ERROR: program pgbackrest does not run on this host");
+    return tell(command, output, error);
+}
+
+status backups_read_long(const struct backups *backups, const char *command, const char *const options[], size_t size,
+                         char **ret_output, struct error *error) {
+    char *output = malloc(size);
+    if (output == NULL)
+        return error_set(error, "out of memory");
+    if (backups_read(backups, command, options, output, size, error) != OK) {
+        free(output);
+        return FAILED;
+    }
+    *ret_output = output;
+    return OK;
+}
+
+status backups_run(const struct backups *backups, const char *command, const char *const options[],
+                   struct error *error) {
+    char output[65536]; /* an error of an object store has many lines */
+    if (backups_read(backups, command, options, output, sizeof output, error) != OK)
+        return FAILED;
+    const char *at = strcmp(command, "backup") == 0 ? output : ""; /* its warnings name each damaged file */
+    for (unsigned i = 0; i < WARNINGS_MAX && (at = strstr(at, "WARN: ")) != NULL; i++, at = str_next_line(at))
+        fprintf(stderr, "pgbackrest %s: %.*s\n", command, (int)strcspn(at, "\n"), at);
+    return OK;
+}
+
+static void find_other(const struct backups *backups, char ret_other[static NAME_MAX_LENGTH + 1]) {
+    char listing[4096], *rest = NULL;
+    struct error error;
+    bool is_there = false;
+    const char *const options[] = {"--io-timeout=10", "backup", NULL};
+    if (backups_read(backups, "repo-ls", options, listing, sizeof listing, &error) != OK)
+        return;
+    for (const char *line = strtok_r(listing, "\n", &rest); line != NULL; line = strtok_r(NULL, "\n", &rest)) {
+        is_there = is_there || strcmp(line, backups->stanza) == 0;
+        if (name_is_valid(line))
+            snprintf(ret_other, NAME_MAX_LENGTH + 1, "%s", line);
+    }
+    if (is_there)
+        ret_other[0] = '\0';
+}
+
+/* pgBackRest only warns of an unknown option in its file, and continues without it. Even its help reads
+ * /etc/pgbackrest.conf by default, which only the user postgres can. */
+static status check_names(const char *settings, struct error *error) {
+    char name[96], output[16384];
+    for (const char *at = settings; *at != '\0'; at += strcspn(at, "\n") + 1) {
+        snprintf(name, sizeof name, "%.*s", (int)strcspn(at, "=\n"), at);
+        const char *const argv[] = {"pgbackrest", "--config=/dev/null", "help", "backup", name, NULL};
+        if (run_and_read_all(argv, output, sizeof output, error) == OK || output[0] == '\0') /* it is not installed */
+            continue;
+        if (strcmp(name, "repo1-sftp-host") == 0)
+            return error_set_hint(error, "Install pgBackRest 2.46 or later on every member.",
+                                  "the pgBackRest of this host does not support SFTP");
+        error_set(error, "pgBackRest has no setting \"%s\"", name);
+        return error_hint(error, "Correct the name. \"pgbackrest help backup\" lists them.");
+    }
+    return OK;
+}
+
+/* The stanza's entry of `pgbackrest info`, which the caller frees. `option` can be NULL. */
+static status read_info(const struct backups *backups, const char *option, json_t **ret_info, struct error *error) {
+    char *output;
+    const char *const options[] = {"--output=json", option, NULL};
+    if (backups_read_long(backups, "info", options, INFO_MAX, &output, error) != OK)
+        return FAILED;
+    for (char *at = output; *at != '\0'; at++)
+        if (*at < ' ' || *at > '~') /* after a wrong passphrase, its message quotes random bytes */
+            *at = ' ';
+    json_auto_t *stanzas = json_loads(output, 0, NULL);
+    *ret_info = json_incref(json_array_get(stanzas, 0));
+    status result = *ret_info != NULL ? OK : error_set(error, "pgbackrest info: invalid JSON: %.80s", output);
+    free(output);
+    return result;
+}
+
+status backups_info(const struct backups *backups, json_t **ret_info, struct error *error) {
+    return read_info(backups, "--io-timeout=10", ret_info, error);
+}
+
+status backups_try(const char *stanza, const char *settings, char ret_other[static NAME_MAX_LENGTH + 1],
+                   json_t **ret_info, void (*look)(const struct backups *tried, const json_t *info, void *user),
+                   void *user, struct error *error) {
+    *ret_info = NULL;
+    ret_other[0] = '\0';
+    struct config *config = backups_load_config(cli_settings_file());
+    struct backups tried = {.config = config};
+    struct stat owner;
+    char *text = NULL;
+    if (config == NULL || stat(config->data_directory, &owner) != 0) {
+        free(config);
+        return OK; /* this is no member's host: the first backup will tell */
+    }
+    snprintf(tried.settings, sizeof tried.settings, "%s/pgbackrest.tried.conf", config->data_directory);
+    snprintf(tried.stanza, sizeof tried.stanza, "%s", stanza);
+    status result = run_as(owner.st_uid, owner.st_gid, error);
+    if (result == OK && asprintf(&text, "[global]\nlog-level-file=off\n%s\n", settings) < 0)
+        result = error_set(error, "out of memory");
+    if (result == OK)
+        result = file_write(tried.settings, 0600, text, error);
+    if (result == OK)
+        result = check_names(settings, error);
+    if (result == OK)
+        result = backups_info(&tried, ret_info, error);
+    if (result == OK) {
+        find_other(&tried, ret_other);
+        look(&tried, *ret_info, user);
+    }
+    unlink(tried.settings);
+    run_as_root();
+    free(text);
+    free(config);
+    return result;
+}
+
+bool backups_are_set(const char *stanza, const char *settings) {
+    char found[NAME_MAX_LENGTH + 1] = "";
+    struct config *config = backups_load_config(cli_settings_file());
+    bool is_member = config != NULL && config_member_has_data(&config->members[config->self]);
+    char *text = is_member ? file_read(STR_FORMAT("%s/pgbackrest.conf", config->data_directory)) : NULL;
+    bool is_set = !is_member || (text != NULL && strstr(text, settings) != NULL &&
+                                 sscanf(text, FIRST_LINE "%31s", found) == 1 && strcmp(found, stanza) == 0);
+    free(text);
+    free(config);
+    return is_set;
+}
+
+/* ---- what there is ---- */
+
+uint64_t read_lsn(const char *text) {
+    unsigned high, low;
+    return sscanf(text, " %X/%X", &high, &low) == 2 ? (uint64_t)high << 32 | low : 0;
+}
+
+const char *text_after(const char *text, const char *label) {
+    const char *at = strstr(text, label);
+    return at != NULL ? at + strlen(label) : "";
+}
+
+uint64_t read_number_after(const char *text, const char *label) { return strtoull(text_after(text, label), NULL, 10); }
+
+/* Each repository numbers the servers that a stanza has had. */
+static bool is_of_former_server(const json_t *stanza, const json_t *database) {
+    const json_t *server;
+    size_t i;
+    json_array_foreach(json_object_get(stanza, "db"), i, server) {
+        if (number_of(server, "repo-key") == number_of(database, "repo-key") &&
+            number_of(server, "id") > number_of(database, "id"))
+            return true;
+    }
+    return false;
+}
+
+/* The row of the array "db" or "archive" for a server of a repository; NULL if there is none. */
+static const json_t *find_server_row(const json_t *stanza, const char *array, int64_t repository, int64_t server) {
+    const json_t *row;
+    size_t i;
+    json_array_foreach(json_object_get(stanza, array), i, row) {
+        const json_t *database = json_object_get(row, "database");
+        database = database != NULL ? database : row;
+        if (number_of(database, "repo-key") == repository && number_of(database, "id") == server)
+            return row;
+    }
+    return NULL;
+}
+
+static void read_set(const json_t *stanza, const json_t *json, struct backup_set *ret_set) {
+    const json_t *times = json_object_get(json, "timestamp"), *info = json_object_get(json, "info");
+    snprintf(ret_set->label, sizeof ret_set->label, "%s", text_of(json, "label"));
+    snprintf(ret_set->type, sizeof ret_set->type, "%s", text_of(json, "type"));
+    ret_set->began_ms = (uint64_t)number_of(times, "start") * 1000;
+    ret_set->ended_ms = (uint64_t)number_of(times, "stop") * 1000;
+    ret_set->bytes = (uint64_t)number_of(info, "size");
+    const json_t *database = json_object_get(json, "database");
+    const json_t *server = find_server_row(stanza, "db", number_of(database, "repo-key"), number_of(database, "id"));
+    ret_set->server = (unsigned)number_of(database, "id");
+    ret_set->major = (unsigned)strtoul(text_of(server, "version"), NULL, 10);
+    ret_set->is_former = is_of_former_server(stanza, database);
+    ret_set->is_elsewhere = number_of(database, "repo-key") > 1;
+    ret_set->is_unrestorable = *text_of(json_object_get(json, "annotation"), BACKUP_UNRESTORABLE) != '\0';
+    ret_set->has_bad_pages = flag_of(json, "error");
+    ret_set->is_damaged = ret_set->is_unrestorable || ret_set->has_bad_pages;
+    ret_set->is_repaired = *text_of(json_object_get(json, "annotation"), BACKUP_REPAIRED) != '\0';
+    unsigned segment = 0;
+    (void)sscanf(text_of(json_object_get(json, "archive"), "stop"), "%8X%*8X%8X", &ret_set->timeline, &segment);
+    ret_set->start_lsn = read_lsn(text_of(json_object_get(json, "lsn"), "start"));
+    ret_set->stop_lsn = read_lsn(text_of(json_object_get(json, "lsn"), "stop"));
+    for (uint64_t size = 1 << 20; size <= 1 << 30 && segment != 0; size *= 2)
+        if (((ret_set->stop_lsn - 1) & UINT32_MAX) / size == segment)
+            ret_set->segment_size = size;
+    ret_set->stored_bytes = (uint64_t)number_of(json_object_get(info, "repository"), "delta");
+}
+
+enum { INFO_NO_STANZA = 1, INFO_NO_CATALOGUE = 3 }; /* as below a mount point whose volume is missing */
+
+status backups_report_unreadable(const char *message, struct error *error) {
+    const char *remedy = backup_remedy(message), *next = str_next_line(message);
+    const char *heading = strstr(message, "unable to load info file"); /* the cause follows on the next line */
+    const char *cause = heading != NULL && heading < next && *next != '\0' ? next : message;
+    error_set(error, "pgBackRest cannot read the repository: %.*s", (int)strcspn(cause, "\n"), cause);
+    add_s3_code(message, error);
+    redact_text(error->text);
+    return error_hint(error, "%s",
+                      remedy != NULL
+                          ? remedy
+                          : "Check that it is mounted or can be reached, and that the user postgres may read it.");
+}
+
+static status check_first_repository(const json_t *stanza, bool needs_catalogue, struct error *error) {
+    const json_t *repository;
+    size_t i;
+    json_array_foreach(json_object_get(stanza, "repo"), i, repository) {
+        const json_t *found = json_object_get(repository, "status");
+        const char *message = text_of(found, "message");
+        int64_t code = number_of(found, "code");
+        bool is_lacking = needs_catalogue && (code == INFO_NO_STANZA || code == INFO_NO_CATALOGUE);
+        if (number_of(repository, "key") != 1 || (code != INFO_HAS_ERROR && !is_lacking))
+            continue;
+        return backups_report_unreadable(message, error);
+    }
+    return OK;
+}
+
+/* The last row of an array of `pgbackrest info` that is of the first repository; NULL if there is none. */
+static const json_t *find_last_row(const json_t *stanza, const char *array) {
+    const json_t *row, *last = NULL;
+    size_t i;
+    json_array_foreach(json_object_get(stanza, array), i, row) {
+        const json_t *database = json_object_get(row, "database");
+        if (number_of(database != NULL ? database : row, "repo-key") <= 1)
+            last = row;
+    }
+    return last;
+}
+
+status backups_read_state(const struct backups *backups, char ret_state[static BACKUP_STATE_MAX], struct error *error) {
+    json_auto_t *stanza = NULL;
+    if (backups_info(backups, &stanza, error) != OK || check_first_repository(stanza, false, error) != OK)
+        return FAILED;
+    snprintf(ret_state, BACKUP_STATE_MAX, "%s%s", find_last_row(stanza, "db") != NULL ? "stanza," : "none",
+             text_of(find_last_row(stanza, "backup"), "label"));
+    return OK;
+}
+
+/* pgBackRest numbers the PostgreSQL releases that a stanza has had: "15-1", "17-2". */
+status backups_find_archive(const struct backups *backups, unsigned server, struct archive_place *ret_place,
+                            struct error *error) {
+    json_auto_t *stanza = NULL;
+    if (read_info(backups, NULL, &stanza, error) != OK || check_first_repository(stanza, true, error) != OK)
+        return FAILED;
+    const char *id =
+        text_of(server != 0 ? find_server_row(stanza, "archive", 1, server) : find_last_row(stanza, "archive"), "id");
+    if (*id == '\0')
+        return error_set(error, "pgbackrest info: the stanza %s has no archive", backups->stanza);
+    snprintf(ret_place->path, sizeof ret_place->path, "archive/%s/%s", backups->stanza, id);
+    ret_place->server = server;
+    ret_place->last_identifier = (uint64_t)number_of(find_last_row(stanza, "db"), "system-id");
+    return OK;
+}
+
+/* A backup can need any file of the earlier ones since its full backup. */
+static void pass_on_unrestorable(struct backup_set *sets, unsigned count) {
+    for (unsigned full = 0; full < count; full++) {
+        if (!sets[full].is_unrestorable || sets[full].label[FULL_LABEL_LENGTH] != '\0')
+            continue;
+        for (unsigned i = full + 1; i < count; i++)
+            if (!sets[i].is_elsewhere && strncmp(sets[i].label, sets[full].label, FULL_LABEL_LENGTH) == 0)
+                sets[i].is_damaged = sets[i].is_unrestorable = true;
+    }
+}
+
+/* What a list needs of the first repository. */
+enum need { NEEDS_NOTHING, NEEDS_NO_ERROR, NEEDS_CATALOGUE };
+
+static status list_sets(const struct backups *backups, enum need need, struct backup_set **ret_sets,
+                        unsigned *ret_count, struct error *error) {
+    json_auto_t *stanza = NULL;
+    if (read_info(backups, NULL, &stanza, error) != OK)
+        return FAILED;
+    const json_t *all = json_object_get(stanza, "backup");
+    if ((need != NEEDS_NOTHING || json_array_size(all) == 0) &&
+        check_first_repository(stanza, need == NEEDS_CATALOGUE, error) != OK)
+        return FAILED;
+    struct backup_set *sets = calloc(SETS_MAX, sizeof *sets);
+    if (sets == NULL)
+        return error_set(error, "out of memory");
+    *ret_count = 0;
+    for (size_t i = 0; i < json_array_size(all); i++)
+        if (json_array_size(all) - i <= SETS_MAX) /* the newest ones */
+            read_set(stanza, json_array_get(all, i), &sets[(*ret_count)++]);
+    pass_on_unrestorable(sets, *ret_count);
+    *ret_sets = sets;
+    return OK;
+}
+
+status backups_list(const struct backups *backups, struct backup_set **ret_sets, unsigned *ret_count,
+                    struct error *error) {
+    return list_sets(backups, NEEDS_NOTHING, ret_sets, ret_count, error);
+}
+
+status backups_list_to_judge(const struct backups *backups, struct backup_set **ret_sets, unsigned *ret_count,
+                             struct error *error) {
+    return list_sets(backups, NEEDS_NO_ERROR, ret_sets, ret_count, error);
+}
+
+status backups_list_first(const struct backups *backups, struct backup_set **ret_sets, unsigned *ret_count,
+                          struct error *error) {
+    return list_sets(backups, NEEDS_CATALOGUE, ret_sets, ret_count, error);
+}
+
+status backups_list_for_people(const struct backups *backups, struct backup_set **ret_sets, unsigned *ret_count,
+                               struct error *error) {
+    struct backup_set *sets;
+    if (backups_list(backups, &sets, ret_count, error) != OK)
+        return FAILED;
+    if (*ret_count == 0) {
+        free(sets);
+        return backups_list_first(backups, ret_sets, ret_count, error);
+    }
+    *ret_sets = sets;
+    return OK;
+}
+
+status backups_find_last(const struct backups *backups, struct backup_set *ret_last, struct error *error) {
+    struct backup_set *sets;
+    unsigned count;
+    if (backups_list_first(backups, &sets, &count, error) != OK)
+        return FAILED;
+    for (unsigned i = 0; i < count; i++)
+        if (!sets[i].is_elsewhere)
+            *ret_last = sets[i];
+    free(sets);
+    return OK;
+}
+
+status backups_look_for_tablespaces(const struct backups *backups, const char *label, bool *ret_found,
+                                    struct error *error) {
+    json_auto_t *stanza = NULL;
+    if (read_info(backups, STR_FORMAT("--set=%s", label), &stanza, error) != OK)
+        return FAILED;
+    const json_t *backup = row_where(json_object_get(stanza, "backup"), "label", label);
+    if (backup == NULL)
+        return error_set(error,
+                         "pgBackRest cannot read the manifest of the backup %s; if that has only backup.manifest.copy, "
+                         "copy it to backup.manifest",
+                         label);
+    *ret_found = json_array_size(json_object_get(backup, "tablespace")) > 0;
+    return OK;
+}

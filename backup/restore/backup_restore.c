@@ -1,0 +1,431 @@
+#include "backup/restore/backup_restore.h"
+
+#include <errno.h>
+#include <poll.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "backup/repository/backup_primary.h"
+#include "backup/restore/dependents.h"
+#include "backup/restore/disks.h"
+#include "backup/restore/dump_file.h"
+#include "backup/restore/restored.h"
+#include "backup/restore/sandbox.h"
+#include "backup/restore/tables.h"
+#include "backup/restore/watcher.h"
+#include "base/platform/layout.h"
+#include "cli/common/cli.h"
+#include "net/row.h"
+#include "postgres/programs/run.h"
+
+/* ---- what the dump has ---- */
+
+/* A dump has amounts in the format of lc_monetary, and does not record that setting. */
+static const char monetary[] =
+    "SELECT regexp_replace(current_setting('lc_monetary'), '[^[:alnum:]_.@-]', '', 'g') WHERE EXISTS (SELECT FROM "
+    "pg_attribute JOIN pg_type t ON t.oid = atttypid WHERE 'money'::regtype IN (t.oid, typbasetype, typelem))";
+
+/* The database's client_encoding can lack characters, or map two to one. Only pg_dump --create has the privileges and
+ * settings of the database itself. */
+static const char of_database[] = "SELECT getdatabaseencoding() AS encoding, EXISTS (SELECT FROM pg_class WHERE "
+                                  "relpersistence = 'u') AS has_unlogged, "
+                                  "datacl IS NOT NULL OR datconnlimit <> -1 OR EXISTS (SELECT FROM pg_db_role_setting "
+                                  "WHERE setdatabase = d.oid) AS has_own_rights, "
+                                  "EXISTS (SELECT FROM pg_largeobject_metadata) AS has_large_objects FROM pg_database "
+                                  "d WHERE datname = current_database()";
+
+struct contents {
+    struct tables tables;
+    char encoding[48];   /* the option of pg_dump */
+    char monetary[64];   /* lc_monetary of the dump, if it has values of type money */
+    bool has_own_rights; /* a whole database, with privileges or settings */
+    bool commits_itself; /* a whole database with large objects: as SQL, its dump has a COMMIT */
+    bool has_unlogged;   /* a whole database with tables whose rows no backup has */
+};
+
+static status find_monetary(const struct restored *restored, struct contents *contents, struct error *error) {
+    PGresult *found = restored_ask(restored, contents->tables.database, monetary, error);
+    if (found == NULL)
+        return FAILED;
+    snprintf(contents->monetary, sizeof contents->monetary, "%s",
+             PQntuples(found) == 1 ? row_text(found, 0, ONLY_COLUMN) : "");
+    PQclear(found);
+    return OK;
+}
+
+static status look_at_database(const struct restored *restored, struct contents *contents, struct error *error) {
+    PGresult *found = restored_ask(restored, contents->tables.database, of_database, error);
+    if (found == NULL)
+        return FAILED;
+    snprintf(contents->encoding, sizeof contents->encoding, "--encoding=%s", row_text(found, 0, "encoding"));
+    if (contents->tables.names == NULL) {
+        contents->has_unlogged = row_bool(found, 0, "has_unlogged");
+        contents->has_own_rights = row_bool(found, 0, "has_own_rights");
+        contents->commits_itself = row_bool(found, 0, "has_large_objects");
+    }
+    PQclear(found);
+    return OK;
+}
+
+/* People close a database before they drop it. */
+static status open_databases(const struct restored *restored, struct error *error) {
+    PGresult *done = restored_ask(restored, "postgres",
+                                  "UPDATE pg_database SET datallowconn = true WHERE NOT datallowconn AND datname <> "
+                                  "'template0' AND datconnlimit <> -2",
+                                  error);
+    PQclear(done);
+    return done != NULL ? OK : FAILED;
+}
+
+/* ---- the file ---- */
+
+/* "dbname='my shop'": pg_dump reads a name with "=" in it as a whole connection string. */
+static void quote_database(const char *name, char ret_text[static 160]) {
+    char *at = ret_text + sprintf(ret_text, "dbname='");
+    for (; *name != '\0'; name++) {
+        if (*name == '\'' || *name == '\\')
+            *at++ = '\\';
+        *at++ = *name;
+    }
+    strcpy(at, "'");
+}
+
+static status run_dump(const struct restored *restored, const struct contents *contents, int output, bool is_sql,
+                       struct error *error) {
+    char database[160];
+    int count = PQntuples(contents->tables.names), used = 0;
+    const char **argv = calloc((size_t)count * 2 + 8, sizeof *argv);
+    if (argv == NULL)
+        return error_set(error, "out of memory");
+    quote_database(contents->tables.database, database);
+    argv[used++] = "pg_dump";
+    argv[used++] = is_sql ? "--format=plain" : "--format=custom";
+    argv[used++] = contents->encoding;
+    if (restored->is_live) /* its replay can take a lock, and would keep it */
+        argv[used++] = "--lock-wait-timeout=10000";
+    argv[used++] = "-d";
+    argv[used++] = database;
+    for (int i = 0; i < count; i++) {
+        argv[used++] = "-t";
+        argv[used++] = row_text(contents->tables.names, i, "name");
+    }
+    status result = restored_run(restored, argv, output, error);
+    free(argv);
+    return result;
+}
+
+/* pg_dump runs as the user postgres, who may not write everywhere where root may. So it gets an open file. */
+static status write_dump(const struct restored *restored, const struct contents *contents, struct dump_file *file,
+                         bool is_sql, struct error *error) {
+    const struct backups *backups = restored->backups;
+    char live[PATH_MAX];
+    run_as_root();
+    status result = dump_file_begin(file, error);
+    if (result == OK)
+        result = run_as(backups->user, backups->group, error);
+    if (result == OK && disks_find_live(backups->config, file->fd, live))
+        watcher_add_dump(live);
+    if (result == OK && is_sql && contents->monetary[0] != '\0' &&
+        dprintf(file->fd, "SET lc_monetary = '%s';\n", contents->monetary) < 0)
+        result = error_set(error, "could not write the dump: %s", strerror(errno));
+    if (result == OK && is_sql &&
+        dprintf(file->fd, "SET array_nulls = on;\n") < 0) /* else NULL in an array is a text */
+        result = error_set(error, "could not write the dump: %s", strerror(errno));
+    if (result == OK)
+        result = run_dump(restored, contents, file->fd, is_sql, error);
+    run_as_root();
+    if (result == OK)
+        result = dump_file_finish(file, error);
+    else
+        dump_file_cancel(file);
+    return run_as(backups->user, backups->group, error) == OK ? result : FAILED;
+}
+
+static void print_quoted(const char *word) {
+    putchar('\'');
+    for (const char *at = word; *at != '\0'; at++)
+        fputs(*at == '\'' ? "'\\''" : (char[]){*at, '\0'}, stdout);
+    putchar('\'');
+}
+
+/* ---- the steps that load it ---- */
+
+struct load {
+    const struct restored *restored;
+    const struct contents *contents;
+    const char *file;
+    bool is_sql;
+};
+
+/* The database postgres always exists. An SQL file has no CREATE DATABASE, because its \connect would send a load that
+ * is meant for another database into the live one. */
+static bool creates_database(const struct tables *tables, bool is_sql) {
+    return tables->names == NULL && !is_sql && strcmp(tables->database, "postgres") != 0;
+}
+
+/* root has no role in PostgreSQL, and the user postgres cannot open the file. A new database has its settings before
+ * its tables. */
+static void print_client(const struct load *load, const char *program) {
+    char conninfo[160];
+    const struct config *config = load->restored->backups->config;
+    bool creates = creates_database(&load->contents->tables, load->is_sql);
+    const char *database = creates ? "postgres" : load->contents->tables.database, *locale = load->contents->monetary;
+    fputs("  runuser -u postgres -- ", stdout);
+    if (!load->is_sql) /* an SQL file has these settings itself */
+        printf("env PGOPTIONS='-carray_nulls=on%s%s%s' ", *locale != '\0' ? " -clc_monetary=" : "", locale,
+               creates ? " -cdefault_transaction_read_only=off -crole=none" : "");
+    /* With -h, Debian's wrapper would choose the newest release. */
+    printf("%s/%s -d ", load->restored->programs, program);
+    quote_database(database, conninfo);
+    print_quoted(strpbrk(database, "=:") != NULL ? conninfo : database);
+    printf(" -p %u -h ", config->postgresql.port);
+    print_quoted(config->postgresql.socket_directory);
+}
+
+static void print_full_load(const struct load *load, const char *program) {
+    print_client(load, program);
+    fputs(" < ", stdout);
+    print_quoted(load->file);
+    putchar('\n');
+}
+
+/* Leaves out these `kinds` of entries. The COMMIT comes from pg_restore, so psql commits nothing if that one fails. */
+static void print_load_without(const struct load *load, const char *kinds) {
+    printf("  %s/pg_restore -l < ", load->restored->programs);
+    print_quoted(load->file);
+    printf(" | grep -avE '^[0-9; ]+(%s) ' |\n  %s/pg_restore --single-transaction -L /dev/stdin -f - -- ", kinds,
+           load->restored->programs);
+    print_quoted(load->file);
+    puts(" |");
+    print_client(load, "psql -Xq -v ON_ERROR_STOP=1");
+    putchar('\n');
+}
+
+/* A dump attaches a partition first. The partition then gets its parent's indexes, and the dump's own ones fail. */
+#define ATTACHMENTS "TABLE ATTACH|INDEX ATTACH"
+
+/* Without one transaction, the dump would add its rows to a table that still exists, and set its sequences back. */
+static void print_loading(const struct load *load) {
+    printf("To load it, run this on the primary.\nIf that is not %s, first copy the file there, and check -p and -h:\n",
+           load->restored->backups->config->member);
+    if (creates_database(&load->contents->tables, load->is_sql)) {
+        print_full_load(load, "pg_restore --create --exit-on-error");
+        puts("That command creates the database with its owner, privileges and settings. It changes nothing if the "
+             "database exists. After any other error, the new database is incomplete and can admit every role.");
+    } else {
+        if (load->is_sql)
+            print_full_load(load, "psql -X -1 -v ON_ERROR_STOP=1 -f -");
+        else if (load->contents->tables.lacks_parent)
+            print_load_without(load, ATTACHMENTS);
+        else
+            print_full_load(load, "pg_restore --single-transaction");
+        puts("That command fails, and changes nothing, if a table of the dump exists there. It also needs the "
+             "database, schema, types and referenced tables.");
+    }
+    puts("To get only some rows back, restore with --serve.\nConstraints and triggers run as the role that loads the "
+         "dump. If you do not trust the table's owner, log in as that owner.");
+}
+
+static void print_load_without_keys(const struct load *load) {
+    const struct tables *tables = &load->contents->tables;
+    fputs("\nIf the load fails because a referenced row was deleted, ", stdout);
+    if (load->is_sql) {
+        puts("remove that foreign key's statement from the end of the file, and run it after you have corrected the "
+             "rows.");
+        return;
+    }
+    puts("load the dump without its foreign keys:");
+    print_load_without(load, tables->lacks_parent ? ATTACHMENTS "|FK CONSTRAINT" : "FK CONSTRAINT");
+    dependents_print(load->restored, tables, DEPENDENT_OWN_KEYS, stdout);
+}
+
+static void print_steps(const struct load *load, bool is_stream) {
+    const struct tables *tables = &load->contents->tables;
+    FILE *out = is_stream ? stderr : stdout;
+    if (!is_stream)
+        print_loading(load);
+    if (!creates_database(tables, load->is_sql)) /* a new database has no default privileges */
+        dependents_print(load->restored, tables, DEPENDENT_PRIVILEGES, out);
+    if (tables->names == NULL)
+        return;
+    if (tables->lacks_parent && !load->is_sql && !is_stream)
+        dependents_print(load->restored, tables, DEPENDENT_ATTACHMENTS, out);
+    dependents_print(load->restored, tables, DEPENDENT_OTHERS, out);
+    dependents_print(load->restored, tables, DEPENDENT_KEYS_AND_VIEWS, out);
+    dependents_print(load->restored, tables, DEPENDENT_POLICIES, out);
+    if (tables->refers_to_others && !is_stream)
+        print_load_without_keys(load);
+}
+
+/* ---- the restore ---- */
+
+static void warn_of_newer_version(const struct restored *restored) {
+    unsigned live = layout_read_major(restored->backups->config->postgresql.data_directory);
+    unsigned major = restored->is_live ? live : layout_read_major(restored->directory);
+    if (live != 0 && major > live)
+        fprintf(stderr,
+                "ttorch: warning: the dump is of PostgreSQL %u, and this member's PostgreSQL %u can reject it\n"
+                "hint: Restore into an .sql file, and delete what PostgreSQL %u lacks%s.\n",
+                major, live, live, major >= 17 && live < 17 ? ", such as the line \"SET transaction_timeout\"" : "");
+}
+
+static void describe_dump(const struct restored *restored, const struct restore_words *words,
+                          const struct contents *contents, const struct dump_file *file, bool is_sql) {
+    const char *into = words->into;
+    if (!is_sql && contents->monetary[0] != '\0')
+        fprintf(stderr,
+                "ttorch: warning: values of type money are right only if you load the dump with lc_monetary = %s\n",
+                contents->monetary);
+    if (is_sql && contents->tables.lacks_parent)
+        fputs("ttorch: warning: a partition's SQL file can fail to load if the partitioned table has an index\n"
+              "hint: Use a file name that does not end in .sql.\n",
+              stderr);
+    if (is_sql && creates_database(&contents->tables, false))
+        fputs(
+            "ttorch: warning: an SQL file does not create the database, nor restore its owner, privileges or settings\n"
+            "hint: After DROP DATABASE, use a file name that does not end in .sql.\n",
+            stderr);
+    else if (contents->has_own_rights && (file->is_stream || !creates_database(&contents->tables, is_sql)))
+        fputs("ttorch: warning: the database had privileges or settings of its own, which the command below does not "
+              "load: a new database admits every role\nhint: To see them, restore with --serve, and type \\l and "
+              "\\drds.\n",
+              stderr);
+    if (is_sql && contents->commits_itself)
+        fputs("ttorch: warning: the dump commits after its large objects, so a load that fails later leaves a part\n"
+              "hint: To load it in one transaction, use a file name that does not end in .sql.\n",
+              stderr);
+    if (contents->has_unlogged)
+        fputs("ttorch: warning: the dump has unlogged tables without their rows, which are in no backup\n", stderr);
+    if (contents->tables.has_large_objects)
+        fputs("ttorch: warning: the dump has none of the large objects to which the table may refer\n"
+              "hint: To get them too, restore the whole database with --database instead of --table.\n",
+              stderr);
+    warn_of_newer_version(restored);
+    if (file->is_stream)
+        return;
+    printf("%s has %s", into, words->tables[0] == NULL ? "all" : words->tables[1] == NULL ? "table " : "the tables ");
+    for (unsigned i = 0; words->tables[i] != NULL; i++)
+        printf("%s%s", i > 0 ? ", " : "", words->tables[i]);
+    printf(" of database %s. ", contents->tables.database);
+}
+
+static status dump(const struct restored *restored, const struct restore_words *words, struct dump_file *file,
+                   struct error *error) {
+    const char *end = strrchr(words->into, '.');
+    bool is_sql = end != NULL && strcmp(end, ".sql") == 0;
+    struct contents contents = {.tables.names = NULL};
+    bool is_written = tables_find(&contents.tables, restored, words, error) == OK &&
+                      look_at_database(restored, &contents, error) == OK &&
+                      find_monetary(restored, &contents, error) == OK &&
+                      write_dump(restored, &contents, file, is_sql, error) == OK;
+    if (is_written) {
+        describe_dump(restored, words, &contents, file, is_sql);
+        print_steps(&(struct load){restored, &contents, words->into, is_sql}, file->is_stream);
+    }
+    PQclear(contents.tables.names);
+    return is_written ? OK : FAILED;
+}
+
+static status serve(const struct restored *restored, struct error *error) {
+    struct pollfd input = {.fd = STDIN_FILENO, .events = POLLIN};
+    struct error gap;
+    if (restored_check_complete(restored, &gap) != OK || restored_check_databases(restored, NULL, &gap) != OK)
+        fprintf(stderr, "ttorch: warning: %s\n", gap.text);
+    printf("It runs until you press Enter:\n\n    runuser -u postgres -- psql -h %s -U %s\n\n", restored->directory,
+           restored->superuser);
+    fflush(stdout);
+    while (!restored_is_interrupted() && !*watcher_alarm() && poll(&input, 1, 200) <= 0)
+        continue;
+    return watcher_check(error);
+}
+
+/* The user's own SQL can run any extension, or COPY TO a file. */
+static status check_serving(struct error *error) {
+    if (sandbox_landlock_version() > 0)
+        return OK;
+    error_set(error,
+              "--serve needs Landlock to keep the copy away from the live server's files, and this host lacks it");
+    return error_hint(error,
+                      "Use --table or --database with --into FILE, or boot Linux 5.13 or later with \"landlock\" "
+                      "in its option lsm=.");
+}
+
+status restore_check_output(struct dump_file *ret_file, const struct restore_words *words, struct error *error) {
+    return words->into != NULL ? dump_file_check(ret_file, words->into, error) : check_serving(error);
+}
+
+status restore_hand_out(const struct restored *restored, const struct restore_words *words, struct dump_file *file,
+                        struct error *error) {
+    status result = OK;
+    if (!restored->is_live)
+        result = open_databases(restored, error) == OK ? restored_roll_back_prepared(restored, error) : FAILED;
+    if (result == OK)
+        result = words->into == NULL ? serve(restored, error) : dump(restored, words, file, error);
+    if (result != OK)
+        (void)!watcher_check(error); /* it knows the cause better */
+    return result;
+}
+
+/* A restore also works if no ttorchd answers. */
+static status make_plan(struct restore_plan *ret_plan, const struct backups *backups,
+                        const struct restore_target *target, struct error *error) {
+    const struct client client = backups_client(backups);
+    auto_status *own = NULL;
+    if (status_get(&client, &own, NULL) != OK) {
+        backup_warn_unarchived("ttorchd does not answer on this host");
+        return restore_plan_make(ret_plan, backups, NULL, target, error);
+    }
+    if (lineage_is_foreign(backups, own))
+        backup_warn_unarchived("the repository is another cluster's");
+    else
+        backup_archive_now(backups, own->primary);
+    return restore_plan_make(ret_plan, backups, &client, target, error);
+}
+
+static status restore(const struct backups *backups, const struct restore_words *words,
+                      const struct restore_target *target, struct dump_file *file, struct error *error) {
+    struct restored restored;
+    struct restore_plan plan;
+    if (make_plan(&plan, backups, target, error) != OK)
+        return FAILED;
+    if (words->into != NULL && tables_check_early(backups, &plan, words, error) != OK) {
+        restore_plan_free(&plan);
+        return FAILED;
+    }
+    fprintf(file->is_stream ? stderr : stdout, /* the stream can be the standard output */
+            "Restoring into %s.restored, isolated from the cluster and the network.\n",
+            backups->config->postgresql.data_directory);
+    fflush(stdout);
+    status result = restored_make(&restored, backups, "restored", &plan, error);
+    restore_plan_free(&plan);
+    if (result != OK)
+        return FAILED;
+    result = restore_hand_out(&restored, words, file, error);
+    if (result == OK && restored_check_complete(&restored, error) != OK)
+        result = error_hint(
+            error, "The restored data lacks the commits after the gap. To protect them, run: ttorch backup now");
+    restored_remove(&restored);
+    return result != OK && restored_is_interrupted() ? error_set(error, "interrupted; nothing was changed") : result;
+}
+
+int backup_restore(const struct restore_words *words, const struct restore_target *target, bool yes) {
+    struct backups backups;
+    struct dump_file file = {.fd = -1};
+    struct error error;
+    if (restore_check_output(&file, words, &error) != OK || backups_open(&backups, &error) != OK)
+        return cli_failed(&error);
+    status result = restored_lock(&backups, "restored", &error); /* before the question: it holds the expiry */
+    if (result == OK && file.has_data && !yes) {
+        printf("%s exists. The dump will replace it. ", words->into);
+        if (!cli_confirmed()) {
+            backups_close(&backups);
+            return EXIT_FAILED;
+        }
+    }
+    if (result == OK)
+        result = restore(&backups, words, target, &file, &error);
+    backups_close(&backups);
+    return result == OK ? EXIT_DONE : cli_failed(&error);
+}

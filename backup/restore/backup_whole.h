@@ -1,0 +1,13 @@
+/* Restores the whole cluster on this host. The other members are cloned from it afterwards. */
+#pragma once
+#include "backup/restore/restored.h"
+#include "client/client.h"
+
+struct consent {
+    bool yes;              /* no question is asked */
+    bool accepts_problems; /* of backup/restore/restore_needs.h */
+};
+
+/* Returns the exit status. Without a `target`, it continues with the data of a restore that has stopped: it shows a new
+ * plan, and asks again. */
+int backup_restore_whole(const struct client *client, const struct restore_target *target, struct consent consent);

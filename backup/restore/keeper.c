@@ -1,0 +1,284 @@
+/* The server could change a path after the keeper has read it. That gains it nothing: Landlock still judges a mkdir
+ * that the keeper lets pass, and the keeper makes each link itself. */
+#include "backup/restore/keeper.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <linux/seccomp.h>
+#include <poll.h>
+#include <seccomp.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/ioctl.h>
+#include <sys/prctl.h>
+#include <sys/socket.h>
+#include <sys/stat.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "backup/restore/sandbox.h"
+#include "base/directory.h"
+#include "base/path.h"
+#include "base/proc.h"
+#include "base/str.h"
+
+#define ALARM_MS 20
+#define LET_PASS (-1) /* an answer besides 0 and an errno: the kernel makes the call */
+
+/* ---- the calls that the sandbox passes on ---- */
+
+/* Returns 0 if there is no such process. */
+static pid_t find_parent(pid_t pid) {
+    char text[512];
+    proc_read(pid, "stat", text, sizeof text);
+    const char *name_end = strrchr(text, ')'); /* "17 (postgres) S 16 ..." */
+    return name_end != NULL && strlen(name_end) > 4 ? (pid_t)strtol(name_end + 4, NULL, 10) : 0;
+}
+
+/* A negative target is the group of that process, and 0 is the sender's own group. */
+static int judge_signal(pid_t target) {
+    if (target == 0)
+        return LET_PASS;
+    if (target == INT_MIN)
+        return ESRCH;
+    for (pid_t parent = find_parent(abs(target)); parent > 0; parent = find_parent(parent))
+        if (parent == getpid())
+            return LET_PASS;
+    return kill(target, 0) != 0 ? errno : EPERM;
+}
+
+/* Returns "" if the memory of that process cannot be read. */
+static const char *read_path(const struct seccomp_notif *call, unsigned argument, char path[static PATH_MAX]) {
+    snprintf(path, PATH_MAX, "/proc/%u/mem", call->pid);
+    int fd = open(path, O_RDONLY | O_CLOEXEC);
+    ssize_t length = fd >= 0 ? pread(fd, path, PATH_MAX - 1, (off_t)call->data.args[argument]) : 0;
+    path[length > 0 ? length : 0] = '\0';
+    if (fd >= 0)
+        close(fd);
+    return path;
+}
+
+/* PostgreSQL makes the version directory in a tablespace's location before it links to that location. */
+static int judge_mkdir(const struct keeper_config *config, const char *path) {
+    return path[0] == '/' && strcmp(strrchr(path, '/') + 1, config->version_directory) == 0 ? 0 : LET_PASS;
+}
+
+/* A signal can make the server repeat the call, so all of this may exist already. */
+static int link_tablespace(const struct keeper_config *config, const char *link) {
+    char oid[11];
+    int used = 0;
+    struct stat data;
+    if (sscanf(link, "pg_tblspc/%10[0-9]%n", oid, &used) != 1 || link[used] != '\0')
+        return EACCES;
+    const char *place = STR_FORMAT("%s/oid_%s", config->tablespaces, oid);
+    char disk[PATH_MAX];
+    if (path_read_link(place, disk, sizeof disk))
+        place = disk;
+    if (stat(config->directory, &data) != 0 || !path_create_directory(place, data.st_mode & 0750) ||
+        !path_create_directory(STR_FORMAT("%s/%s", place, config->version_directory), data.st_mode & 0750))
+        return errno;
+    return symlink(place, STR_FORMAT("%s/pg_tblspc/%s", config->directory, oid)) == 0 || errno == EEXIST ? 0 : errno;
+}
+
+static int judge_call(const struct keeper_config *config, const struct seccomp_notif *call) {
+    char path[PATH_MAX];
+    int number = call->data.nr;
+    if (number == SCMP_SYS(kill) || number == SCMP_SYS(tgkill))
+        return judge_signal((pid_t)call->data.args[0]);
+    if (number == SCMP_SYS(mkdir) || number == SCMP_SYS(mkdirat))
+        return judge_mkdir(config, read_path(call, number == SCMP_SYS(mkdir) ? 0 : 1, path));
+    return link_tablespace(config, read_path(call, number == SCMP_SYS(symlink) ? 1 : 2, path));
+}
+
+/* Both ioctls fail if a signal has interrupted the call. */
+static void answer_call(const struct keeper_config *config, int listener) {
+    struct seccomp_notif call = {0};
+    if (ioctl(listener, SECCOMP_IOCTL_NOTIF_RECV, &call) != 0)
+        return;
+    int verdict = judge_call(config, &call);
+    struct seccomp_notif_resp answer = {.id = call.id};
+    if (verdict == LET_PASS)
+        answer.flags = SECCOMP_USER_NOTIF_FLAG_CONTINUE;
+    else
+        answer.error = -verdict;
+    (void)ioctl(listener, SECCOMP_IOCTL_NOTIF_SEND, &answer);
+}
+
+/* ---- the server's process ---- */
+
+/* Tells the caller of keeper_start why the server does not run. */
+static _Noreturn void fail_start(int control, const char *what, const char *why) {
+    dprintf(control, "%s%s%s", what, *why != '\0' ? ": " : "", why);
+    _exit(1);
+}
+
+/* Sends the descriptor `*fd` over a socket, or receives one. */
+static bool pass_descriptor(int link, int *fd, bool sends) {
+    char byte = 0;
+    _Alignas(struct cmsghdr) char space[CMSG_SPACE(sizeof *fd)] = {0};
+    struct iovec data = {.iov_base = &byte, .iov_len = 1};
+    struct msghdr message = {.msg_iov = &data, .msg_iovlen = 1, .msg_control = space, .msg_controllen = sizeof space};
+    struct cmsghdr *header = CMSG_FIRSTHDR(&message);
+    if (sends) {
+        *header = (struct cmsghdr){.cmsg_len = CMSG_LEN(sizeof *fd), .cmsg_level = SOL_SOCKET, .cmsg_type = SCM_RIGHTS};
+        memcpy(CMSG_DATA(header), fd, sizeof *fd);
+        return sendmsg(link, &message, 0) == 1;
+    }
+    if (recvmsg(link, &message, 0) != 1 || message.msg_controllen == 0)
+        return false;
+    memcpy(fd, CMSG_DATA(header), sizeof *fd);
+    return true;
+}
+
+/* Under ttorchd's unit, the kernel would otherwise kill the live server's backends first when memory runs out. */
+static void drop_oom_protection(void) {
+    int fd = open("/proc/self/oom_score_adj", O_WRONLY | O_CLOEXEC);
+    if (fd < 0)
+        return;
+    (void)!write(fd, "500", 3);
+    close(fd);
+}
+
+#define PLACES_MAX 128
+
+/* The sandbox follows the links. */
+static void list_places(const struct keeper_config *config, const char *ret_places[static PLACES_MAX]) {
+    unsigned count = 0;
+    char unused[PATH_MAX];
+    ret_places[count++] = config->directory;
+    ret_places[count++] = config->tablespaces;
+    DIRECTORY_FOREACH(entry, config->tablespaces) {
+        if (count + 1 < PLACES_MAX && path_read_link(entry.path, unused, sizeof unused))
+            ret_places[count++] = strdup(entry.path);
+    }
+    ret_places[count] = NULL;
+}
+
+static _Noreturn void run_server(const struct keeper_config *config, int control, int link) {
+    struct error error;
+    const char *places[PLACES_MAX];
+    int listener;
+    setsid();
+    prctl(PR_SET_PDEATHSIG, SIGKILL); /* without the keeper it could not signal its children */
+    drop_oom_protection();
+    setenv("LC_ALL", "C.UTF-8", 1); /* its log is read */
+    list_places(config, places);
+    if (sandbox_enter(places, config->landlock, &listener, &error) != OK)
+        fail_start(control, error.text, "");
+    if (!pass_descriptor(link, &listener, true))
+        fail_start(control, "sendmsg", strerror(errno));
+    close(listener);
+    execv(config->argv[0], (char *const *)config->argv);
+    fail_start(control, config->argv[0], strerror(errno));
+}
+
+/* ---- the keeper's process ---- */
+
+enum { CONTROL = KEEPER_CHANNEL + 1 };
+
+/* An inherited descriptor would be a way out of the sandbox. Afterwards only 0 to CONTROL are open. */
+static void arrange_descriptors(const struct keeper_config *config, int control) {
+    int high_control = fcntl(control, F_DUPFD, CONTROL + 1), channel = fcntl(config->channel, F_DUPFD, CONTROL + 1);
+    if (dup2(open("/dev/null", O_RDONLY), STDIN_FILENO) < 0 ||
+        dup2(open(config->log, O_WRONLY | O_CREAT | O_TRUNC | O_APPEND | O_NOFOLLOW, 0600), STDOUT_FILENO) < 0 ||
+        dup2(STDOUT_FILENO, STDERR_FILENO) < 0 || dup2(channel, KEEPER_CHANNEL) < 0 ||
+        dup3(high_control, CONTROL, O_CLOEXEC) < 0)
+        fail_start(high_control, config->log, strerror(errno));
+    closefrom(CONTROL + 1);
+}
+
+/* Each byte from the caller is a signal for the server. The end of the caller means an immediate shutdown. */
+static _Noreturn void keep_server(const struct keeper_config *config, pid_t server, int ended, int listener) {
+    struct pollfd watched[] = {
+        {.fd = ended, .events = POLLIN}, {.fd = listener, .events = POLLIN}, {.fd = CONTROL, .events = POLLIN}};
+    const atomic_bool *alarm = config->alarm;
+    int code = -1;
+    while (watched[0].revents == 0) {
+        unsigned char number = SIGQUIT;
+        if (alarm != NULL && *alarm) {
+            kill(server, SIGQUIT);
+            alarm = NULL;
+        }
+        if (poll(watched, 3, alarm != NULL ? ALARM_MS : -1) < 0)
+            continue;
+        if ((watched[1].revents & POLLIN) != 0)
+            answer_call(config, listener);
+        if (watched[2].revents == 0)
+            continue;
+        if (read(CONTROL, &number, 1) != 1)
+            watched[2].fd = -1;
+        kill(server, number);
+    }
+    waitpid(server, &code, 0);
+    _exit(code != 0);
+}
+
+static _Noreturn void run_keeper(const struct keeper_config *config, int control) {
+    uid_t user = geteuid();
+    gid_t group = getegid();
+    int link[2], listener;
+    setsid(); /* ^C is for the caller */
+    arrange_descriptors(config, control);
+    if (setresgid(group, group, group) != 0 || setresuid(user, user, user) != 0 || chdir(config->directory) != 0 ||
+        socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, link) != 0)
+        fail_start(CONTROL, config->directory, strerror(errno));
+    pid_t server = fork();
+    if (server == 0)
+        run_server(config, CONTROL, link[1]);
+    int ended = server > 0 ? proc_open_pidfd(server) : -1;
+    if (ended < 0)
+        fail_start(CONTROL, "could not start a process", strerror(errno));
+    close(link[1]);
+    close(KEEPER_CHANNEL);
+    if (!pass_descriptor(link[0], &listener, false))
+        _exit(1); /* the server's process has told why */
+    char byte;
+    (void)TEMP_FAILURE_RETRY(read(link[0], &byte, 1)); /* until execv has closed the other end */
+    shutdown(CONTROL, SHUT_WR);
+    keep_server(config, server, ended, listener);
+}
+
+/* ---- the caller ---- */
+
+status keeper_start(struct keeper *ret_keeper, const struct keeper_config *config, struct error *error) {
+    char failure[ERROR_TEXT_MAX];
+    int ends[2];
+    if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends) != 0)
+        return error_set(error, "could not make a socket: %s", strerror(errno));
+    struct keeper keeper = {.pid = fork(), .control = ends[0]};
+    if (keeper.pid == 0)
+        run_keeper(config, ends[1]);
+    close(ends[1]);
+    if (keeper.pid < 0) {
+        close(ends[0]);
+        return error_set(error, "could not start a process: %s", strerror(errno));
+    }
+    ssize_t length = TEMP_FAILURE_RETRY(recv(keeper.control, failure, sizeof failure - 1, MSG_WAITALL));
+    if (length > 0) {
+        (void)keeper_stop(&keeper, SIGKILL);
+        return error_set(error, "%.*s", (int)length, failure);
+    }
+    *ret_keeper = keeper;
+    return OK;
+}
+
+bool keeper_is_running(const struct keeper *keeper) {
+    siginfo_t ended = {0};
+    return keeper->pid != 0 && waitid(P_PID, (id_t)keeper->pid, &ended, WEXITED | WNOHANG | WNOWAIT) == 0 &&
+           ended.si_pid == 0;
+}
+
+bool keeper_stop(struct keeper *keeper, int signal_number) {
+    const unsigned char number = (unsigned char)signal_number;
+    int code = -1;
+    if (keeper->pid == 0)
+        return false;
+    (void)send(keeper->control, &number, 1, MSG_NOSIGNAL);
+    (void)TEMP_FAILURE_RETRY(waitpid(keeper->pid, &code, 0));
+    close(keeper->control);
+    keeper->pid = 0;
+    return code == 0;
+}

@@ -1,0 +1,202 @@
+#include "backup/restore/restore_job.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <poll.h>
+#include <signal.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/prctl.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "backup/restore/place.h"
+#include "backup/restore/restored.h"
+#include "base/str.h"
+#include "cli/common/cli.h"
+#include "cli/common/job.h"
+#include "client/text.h"
+#include "model/topology.h"
+#include "postgres/programs/run.h"
+
+static int64_t number;
+static int log_file = -1;
+static pid_t command, worker;
+
+int64_t restore_job_number(void) { return number; }
+
+bool restore_job_is_unwatched(void) { return command != 0 && getppid() != command; }
+
+/* ---- the job ---- */
+
+/* With the operator's own rights, so that the history has that name. */
+static status record(const struct client *client, const struct backups *backups, const struct cluster_status *own,
+                     struct error *error) {
+    if (own->stranded || own->restoring || own->protocol < PROTOCOL_OF_GRANTS)
+        return OK; /* the cluster can record no job then */
+    json_auto_t *answer = NULL;
+    json_auto_t *job = json_pack("{s:s, s:s}", "kind", "restore", "member", own->self);
+    run_as_root();
+    status result = client_post(client, "/v1/jobs", job, &answer, error);
+    number = result == OK ? number_of(answer, "number") : 0;
+    return result == OK ? run_as(backups->user, backups->group, error)
+                        : error_prefix(error, "the restore has not begun");
+}
+
+static bool is_cancelled(const struct client *client, struct error *ret_reason) {
+    json_auto_t *end = number != 0 ? job_find_end(client, number, NULL) : NULL;
+    (void)error_set(ret_reason, "%s", text_of(end, "reason"));
+    return strcmp(text_of(end, "result"), "cancelled") == 0;
+}
+
+/* If this request fails, ttorchd ends the job when it finds the lock free. */
+bool restore_job_end(const struct client *client, const struct error *error) {
+    struct error reason;
+    json_auto_t *answer = NULL;
+    json_auto_t *body = json_pack("{s:I, s:o?}", "number", (json_int_t)number, "failure", json_string(error->text));
+    run_as_root();
+    if (!is_cancelled(client, &reason))
+        return number != 0 && client_post(client, "/v1/jobs/fail", body, &answer, NULL) == OK;
+    (void)cli_failed(&reason);
+    return true;
+}
+
+/* The restore waits for pgBackRest for hours, so another process looks for `ttorch cancel`. That only saves time: the
+ * cluster refuses the data of a job that has ended. */
+static void start_listener(const struct client *client) {
+    pid_t parent = getpid();
+    struct error reason;
+    if (number == 0 || fork() != 0)
+        return;
+    place_unlock();
+    close(STDOUT_FILENO);
+    close(STDERR_FILENO);
+    prctl(PR_SET_PDEATHSIG, SIGKILL);
+    while (getppid() == parent && !is_cancelled(client, &reason))
+        sleep(1);
+    if (getppid() == parent)
+        kill(0, SIGINT);
+    _exit(0);
+}
+
+/* ---- the output ---- */
+
+/* The worker prints into pipes, which the command copies. So a blocked terminal holds up the restore only after 64 kB.
+ * A pipe that is gone is no error. */
+static ssize_t write_both(void *descriptor, const char *text, size_t length) {
+    (void)!write(log_file, text, length);
+    if (restored_is_interrupted())
+        (void)fcntl(*(const int *)descriptor, F_SETFL, O_NONBLOCK);
+    (void)!write(*(const int *)descriptor, text, length);
+    return (ssize_t)length;
+}
+
+static FILE *copy_to_log(const int *descriptor, FILE *plain) {
+    FILE *both = fopencookie((void *)descriptor, "w", (cookie_io_functions_t){.write = write_both});
+    if (both == NULL)
+        return plain;
+    setvbuf(both, NULL, _IOLBF, 0);
+    return both;
+}
+
+/* Until the worker has ended. `pipes` are for stdout and stderr. */
+static void copy_output(int pipes[2][2]) {
+    struct pollfd ends[] = {{.fd = pipes[0][0], .events = POLLIN}, {.fd = pipes[1][0], .events = POLLIN}};
+    char text[4096];
+    close(pipes[0][1]);
+    close(pipes[1][1]);
+    while (ends[0].fd >= 0 || ends[1].fd >= 0) {
+        int i = poll(ends, 2, -1) <= 0 ? -1 : ends[0].revents != 0 ? 0 : 1;
+        ssize_t length = i >= 0 ? read(ends[i].fd, text, sizeof text) : -1;
+        if (length > 0)
+            (void)!write(STDOUT_FILENO + i, text, (size_t)length);
+        else if (length == 0)
+            ends[i].fd = -1;
+    }
+}
+
+/* ---- the two processes ---- */
+
+/* pgBackRest must end, too, if only this process gets a signal. */
+static void interrupt_all(int signal_number) {
+    (void)signal_number;
+    kill(0, SIGINT);
+}
+
+static void become_worker(const struct client *client, int pipes[2][2]) {
+    static const int descriptors[] = {STDOUT_FILENO, STDERR_FILENO};
+    int nothing = open("/dev/null", O_RDONLY | O_CLOEXEC);
+    setsid();
+    dup2(nothing, STDIN_FILENO);
+    close(nothing);
+    for (int i = 0; i < 2; i++) {
+        dup2(pipes[i][1], descriptors[i]);
+        close(pipes[i][0]);
+        close(pipes[i][1]);
+    }
+    restored_catch_interrupts();
+    const struct sigaction action = {.sa_handler = interrupt_all}; /* which ends a write that is blocked */
+    sigaction(SIGTERM, &action, NULL);
+    sigaction(SIGHUP, &action, NULL);
+    start_listener(client);
+    stdout = copy_to_log(&descriptors[0], stdout);
+    stderr = copy_to_log(&descriptors[1], stderr);
+}
+
+/* The new process has no group of its own in its first moment. */
+static void pass_on(int signal_number) {
+    (void)signal_number;
+    if (kill(-worker, SIGINT) != 0)
+        kill(worker, SIGINT);
+}
+
+/* ^Z would stop only this process, and the restore would go on unseen. */
+static _Noreturn void wait_for_worker(const sigset_t *mask, int pipes[2][2]) {
+    int how = SIGKILL; /* if the wait fails */
+    place_unlock();
+    signal(SIGINT, pass_on);
+    signal(SIGTERM, pass_on);
+    signal(SIGQUIT, pass_on);
+    signal(SIGTSTP, SIG_IGN);
+    sigprocmask(SIG_SETMASK, mask, NULL);
+    copy_output(pipes);
+    (void)TEMP_FAILURE_RETRY(waitpid(worker, &how, 0));
+    if (!WIFEXITED(how))
+        (void)cli_fail("\"ttorch status\" and \"ttorch history\" show how far it came.",
+                       "the process of the restore was killed");
+    _exit(WIFEXITED(how) ? WEXITSTATUS(how) : EXIT_FAILED);
+}
+
+/* Until each process has its handlers, a signal must wait: it would end the command and leave the restore running. */
+status restore_job_begin(const struct client *client, const struct backups *backups, const struct cluster_status *own,
+                         const char *target, struct error *error) {
+    const char *path = STR_FORMAT("%s/" RESTORE_LOG, backups->config->data_directory);
+    sigset_t all, former;
+    int pipes[2][2];
+    log_file = open(path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600);
+    if (log_file < 0)
+        return error_set(error, "%s: %s", path, strerror(errno));
+    if (pipe(pipes[0]) != 0 || pipe(pipes[1]) != 0)
+        return error_set(error, "could not make a pipe: %s", strerror(errno));
+    if (record(client, backups, own, error) != OK)
+        return FAILED;
+    (void)!ftruncate(log_file, 0);
+    fflush(NULL);
+    sigfillset(&all);
+    sigprocmask(SIG_BLOCK, &all, &former);
+    command = getpid();
+    worker = fork();
+    if (worker > 0)
+        wait_for_worker(&former, pipes);
+    if (worker == 0)
+        become_worker(client, pipes);
+    else
+        (void)error_set(error, "could not start a process: %s", strerror(errno));
+    sigprocmask(SIG_SETMASK, &former, NULL);
+    if (worker != 0)
+        return FAILED;
+    printf("Restoring to %s. This continues if the terminal is lost, and its output is also in %s.\n"
+           "To stop it, press Ctrl-C, or run: %s %lld\n",
+           target, path, number != 0 ? "ttorch cancel --number" : "kill", number != 0 ? (long long)number : getpid());
+    return OK;
+}

@@ -1,0 +1,347 @@
+#include "backup/restore/tables.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "backup/restore/table_name.h"
+#include "base/nearest.h"
+#include "base/panic.h"
+#include "net/row.h"
+#include "net/sql.h"
+
+#define SERVE_INSTEAD "Restore with --serve instead of --table and --into, and copy the rows from there."
+
+#define USERS_TABLES                                                                                          \
+    "FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace WHERE relkind IN ('r', 'p', 'v', 'm', 'f') " \
+    "AND nspname !~ '^pg_' AND nspname <> 'information_schema'"
+
+/* The best kind of match counts: the name as it is; in lower case, as SQL reads it; as a pattern. The type name cuts a
+ * long name off as CREATE TABLE does. `left_out` names the kinds whose rows pg_dump leaves out without a word. */
+static const char matches[] =
+    "WITH w (text, db, db_low, s, s_low, s_like, t, t_low, t_like) AS (SELECT $1::text, $2::name, $3::name, $4::name, "
+    "$5::name, $6::text, $7::name, $8::name, $9::text), "
+    "tables AS (SELECT c.oid, relname, nspname, nspname || '.' || relname AS whole, CASE relkind "
+    "WHEN 'm' THEN 'a materialized view' WHEN 'f' THEN 'a foreign table' WHEN 'v' THEN 'a view' "
+    "ELSE (SELECT 'part of an extension' FROM pg_depend WHERE classid = 'pg_class'::regclass AND objid = c.oid "
+    "AND deptype = 'e' LIMIT 1) END AS left_out " USERS_TABLES "), "
+    "ranked AS (SELECT oid, format('%I.%I', nspname, relname) AS quoted, left_out, CASE "
+    "WHEN text IN (relname::text, whole) THEN 1 "
+    "WHEN db NOT IN ('', current_database()) AND db_low <> current_database() THEN NULL "
+    "WHEN s IN ('', nspname) AND t = relname THEN 1 "
+    "WHEN lower(text) IN (relname::text, whole) OR (s_low IN ('', nspname) AND t_low = relname) THEN 2 "
+    "WHEN t_like <> '' AND nspname ~ s_like AND relname ~ t_like AND left_out IS NULL THEN 3 END AS rank "
+    "FROM tables, w) "
+    "SELECT oid, quoted, left_out, rank = 3 AS by_pattern FROM ranked WHERE rank = (SELECT min(rank) FROM ranked) "
+    "ORDER BY quoted";
+
+/* pg_dump leaves partitions out unless they are named. It also leaves out the large objects that a table refers to. */
+static const char with_partitions[] =
+    "WITH RECURSIVE tree(id) AS (SELECT unnest($1::oid[]) UNION SELECT inhrelid FROM pg_inherits JOIN tree ON "
+    "inhparent = id) "
+    "SELECT id, format('%I.%I', nspname, relname) AS name, relpersistence = 'u' AND relkind <> 'p' AS unlogged, "
+    "relispartition AND id IN (SELECT inhrelid FROM pg_inherits WHERE inhparent NOT IN (TABLE tree)) AS lacks_parent, "
+    "id IN (SELECT conrelid FROM pg_constraint WHERE contype = 'f' AND conparentid = 0 "
+    "AND confrelid NOT IN (TABLE tree)) AS refers_to_others, "
+    "nspname = '_timescaledb_internal' AS is_chunk, EXISTS (SELECT FROM pg_largeobject_metadata) AND "
+    "EXISTS (SELECT FROM pg_attribute JOIN pg_type t ON t.oid = atttypid "
+    "WHERE attrelid = c.oid AND attnum > 0 AND 'oid'::regtype IN (t.oid, typbasetype, typelem)) AS has_large_objects "
+    "FROM tree JOIN pg_class c ON c.oid = id JOIN pg_namespace n ON n.oid = relnamespace ORDER BY name";
+
+struct search {
+    const struct restored *restored; /* NULL: it is in this host's PostgreSQL */
+    const struct config *config;
+    const struct restore_words *words;
+    struct tables *tables;
+    bool is_incomplete;                /* a database did not answer */
+    bool is_missing;                   /* the search has failed because a table or the database does not exist */
+    bool is_found[RESTORE_TABLES_MAX]; /* in any database */
+    char nearest[RESTORE_TABLES_MAX][64];
+};
+
+static PGconn *connect_to(const struct search *search, const char *database, struct error *error) {
+    if (search->restored != NULL)
+        return restored_connect(search->restored, database, error);
+    PGconn *connection = sql_connect(&(struct sql_login){.role = SQL_SUPERUSER,
+                                                         .host = search->config->postgresql.socket_directory,
+                                                         .port = STR_FORMAT("%u", search->config->postgresql.port),
+                                                         .user = search->config->postgresql.superuser,
+                                                         .database = database});
+    if (PQstatus(connection) == CONNECTION_OK)
+        return connection;
+    error_set(error, "%s", PQerrorMessage(connection));
+    PQfinish(connection);
+    return NULL;
+}
+
+/* ---- one name ---- */
+
+/* True if the name has characters that the encoding lacks. */
+static bool is_untranslatable(const PGresult *result) {
+    const char *state = PQresultErrorField(result, PG_DIAG_SQLSTATE);
+    return state != NULL && (strcmp(state, "22P05") == 0 || strcmp(state, "22021") == 0);
+}
+
+/* Reads the name as UTF-8, or else in the database's encoding. Afterwards the session has the encoding that pg_dump
+ * will have. A name that SQL cannot read matches only a table that has exactly this text. */
+static PGresult *match(PGconn *connection, const char *text) {
+    struct table_name name = {.is_pattern = false};
+    (void)!table_name_parse(&name, text, NULL);
+    const char *const values[] = {text,
+                                  name.database.typed,
+                                  name.database.folded,
+                                  name.schema.typed,
+                                  name.schema.folded,
+                                  name.schema.pattern,
+                                  name.table.typed,
+                                  name.table.folded,
+                                  name.is_pattern ? name.table.pattern : ""};
+    PQclear(PQexec(connection, "SET client_encoding = 'UTF8'"));
+    PGresult *found = PQexecParams(connection, matches, 9, NULL, values, NULL, NULL, 0);
+    PQclear(PQexec(connection, "SELECT set_config('client_encoding', getdatabaseencoding(), false)"));
+    if (!is_untranslatable(found))
+        return found;
+    PQclear(found);
+    return PQexecParams(connection, matches, 9, NULL, values, NULL, NULL, 0);
+}
+
+static void find_nearest(PGconn *connection, const char *text, char ret_name[static 64]) {
+    struct table_name name;
+    if (table_name_parse(&name, text, NULL) != OK)
+        return;
+    PGresult *found = PQexec(connection, "SELECT relname " USERS_TABLES);
+    const char **names = calloc((size_t)PQntuples(found) + 1, sizeof *names);
+    require(names != NULL);
+    for (int i = 0; i < PQntuples(found); i++)
+        names[i] = row_text(found, i, ONLY_COLUMN);
+    const char *nearest = nearest_name(name.table.typed, names);
+    if (nearest != NULL)
+        snprintf(ret_name, 64, "%s", nearest);
+    free(names);
+    PQclear(found);
+}
+
+/* ---- which database ---- */
+
+static status look_into(struct search *search, PGconn *connection, const char *database, struct error *error) {
+    const char *const *names = search->words->tables;
+    char *chosen = search->tables->database;
+    bool has_all = true;
+    status result = OK;
+    for (unsigned i = 0; names[i] != NULL && result == OK; i++) {
+        PGresult *found = match(connection, names[i]);
+        if (PQresultStatus(found) != PGRES_TUPLES_OK && !is_untranslatable(found))
+            result = error_set(error, "%s: %s", database, PQresultErrorMessage(found));
+        has_all = has_all && PQntuples(found) > 0;
+        search->is_found[i] = search->is_found[i] || PQntuples(found) > 0;
+        PQclear(found);
+        if (!search->is_found[i] && search->nearest[i][0] == '\0')
+            find_nearest(connection, names[i], search->nearest[i]);
+    }
+    if (result != OK || !has_all)
+        return result;
+    if (*chosen != '\0') {
+        error_set(error, "the databases \"%s\" and \"%s\" had a table \"%s\"", chosen, database, names[0]);
+        return error_hint(error, "Name one of them: --database '%s'", database);
+    }
+    snprintf(chosen, sizeof search->tables->database, "%s", database);
+    return OK;
+}
+
+static status visit(struct search *search, const char *database, struct error *error) {
+    PGconn *connection = connect_to(search, database, error);
+    if (connection == NULL) {
+        search->is_incomplete = true;
+        (void)error_prefix(error, "database \"%s\"", database);
+        (void)error_hint(error, "If the table was in another database, name that one with --database.");
+        return search->restored != NULL ? FAILED : OK;
+    }
+    status result = look_into(search, connection, database, error);
+    PQfinish(connection);
+    return result;
+}
+
+static status tell_missing(struct search *search, struct error *error) {
+    const char *const *names = search->words->tables;
+    char missing[200] = "";
+    int first = -1;
+    for (int i = 0; names[i] != NULL; i++) {
+        if (search->is_found[i])
+            continue;
+        str_append(missing, sizeof missing, "%s\"%s\"", first >= 0 ? " or " : "", names[i]);
+        first = first >= 0 ? first : i;
+    }
+    if (first < 0)
+        return error_set_hint(error, "Restore the tables of each database into a file of their own.",
+                              "the tables are in different databases");
+    search->is_missing = strchr(names[first], ',') == NULL; /* a list is a mistake, and needs its hint */
+    if (search->restored != NULL && restored_check_databases(search->restored, search->words->database, error) != OK)
+        return error_prefix(error, "found no table %s", missing);
+    error_set(error, search->restored != NULL ? "no database had a table %s then" : "no database has a table %s now",
+              missing);
+    if (strchr(names[first], ',') != NULL)
+        return error_hint(error, "For several tables, repeat the option: --table orders --table items");
+    if (search->nearest[first][0] != '\0')
+        return error_hint(error, "Did you mean \"%s\"? If not, name a time at which the table existed.",
+                          search->nearest[first]);
+    return error_hint(error, "Name a time at which the table existed, or correct --table.");
+}
+
+/* A connection limit of -2 marks a database that was being dropped. */
+static status choose_database(struct search *search, PGconn *connection, struct error *error) {
+    const char *only = search->words->database;
+    PGresult *names =
+        PQexecParams(connection,
+                     "SELECT datname FROM pg_database WHERE datname <> 'template0' AND datconnlimit <> -2 "
+                     "AND datname = coalesce($1::text, datname) ORDER BY datname",
+                     1, NULL, &only, NULL, NULL, 0);
+    bool has_tables = search->words->tables[0] != NULL;
+    status result = PQresultStatus(names) == PGRES_TUPLES_OK ? OK : error_set(error, "%s", PQerrorMessage(connection));
+    search->is_incomplete = result != OK;
+    search->is_missing = result == OK && PQntuples(names) == 0;
+    if (search->is_missing &&
+        (search->restored == NULL || (result = restored_check_databases(search->restored, only, error)) == OK))
+        result = error_set_hint(
+            error, "Name a time at which the database existed, or correct --database.",
+            search->restored != NULL ? "there was no database \"%s\" then" : "there is no database \"%s\" now", only);
+    for (int i = 0; i < PQntuples(names) && result == OK && has_tables; i++)
+        result = visit(search, row_text(names, i, ONLY_COLUMN), error);
+    PQclear(names);
+    if (!has_tables)
+        snprintf(search->tables->database, sizeof search->tables->database, "%s", only);
+    return result == OK && search->tables->database[0] == '\0' ? tell_missing(search, error) : result;
+}
+
+/* ---- which tables ---- */
+
+static status add_matches(PGconn *connection, const char *text, FILE *oids, struct error *error) {
+    PGresult *found = match(connection, text);
+    status result = OK;
+    if (PQntuples(found) == 0) {
+        result = error_set(error, "could not find table \"%s\" again: %s", text, PQresultErrorMessage(found));
+    } else if (PQntuples(found) > 1 && !row_bool(found, 0, "by_pattern")) {
+        error_set(error, "several schemas had a table \"%s\"", text);
+        result = error_hint(error, "Name one of them: --table '%s' or --table '%s'", row_text(found, 0, "quoted"),
+                            row_text(found, 1, "quoted"));
+    } else if (!row_is_null(found, 0, "left_out")) {
+        error_set(error, "\"%s\" was %s, so a dump would not be complete", text, row_text(found, 0, "left_out"));
+        result = error_hint(error, SERVE_INSTEAD);
+    }
+    for (int i = 0; i < PQntuples(found); i++)
+        fprintf(oids, ",%s", row_text(found, i, "oid"));
+    PQclear(found);
+    return result;
+}
+
+static status list_tables(const struct search *search, PGconn *connection, struct error *error) {
+    char *text = NULL;
+    size_t length;
+    status result = OK;
+    FILE *oids = open_memstream(&text, &length);
+    require(oids != NULL);
+    fputs("{0", oids);
+    for (const char *const *name = search->words->tables; *name != NULL && result == OK; name++)
+        result = add_matches(connection, *name, oids, error);
+    fputs("}", oids);
+    fclose(oids);
+    if (result == OK)
+        search->tables->names =
+            PQexecParams(connection, with_partitions, 1, NULL, (const char *[]){text}, NULL, NULL, 0);
+    free(text);
+    return result == OK && PQntuples(search->tables->names) == 0
+               ? error_set(error, "could not list the tables: %s", PQerrorMessage(connection))
+               : result;
+}
+
+static status look_at_tables(const struct search *search, struct error *error) {
+    struct tables *tables = search->tables;
+    for (int row = 0; row < PQntuples(tables->names); row++) {
+        const char *name = row_text(tables->names, row, "name");
+        tables->has_large_objects |= row_bool(tables->names, row, "has_large_objects");
+        tables->lacks_parent |= row_bool(tables->names, row, "lacks_parent");
+        tables->refers_to_others |= row_bool(tables->names, row, "refers_to_others");
+        if (row_bool(tables->names, row, "is_chunk"))
+            return error_set_hint(error, SERVE_INSTEAD,
+                                  "%s is part of a TimescaleDB hypertable, whose dump would lack compressed rows",
+                                  name);
+        if (!row_bool(tables->names, row, "unlogged"))
+            continue;
+        if (PQntuples(tables->names) == 1)
+            return error_set(error, "%s was unlogged, so no backup has its rows", name);
+        fprintf(stderr,
+                search->restored != NULL
+                    ? "ttorch: warning: %s was unlogged, so the dump has it without its rows\n"
+                    : "ttorch: warning: %s is unlogged now; no backup has the rows of such a table\n",
+                name);
+    }
+    return OK;
+}
+
+static status search_all(struct search *search, PGconn *first, struct error *error) {
+    if (choose_database(search, first, error) != OK)
+        return FAILED;
+    if (search->words->tables[0] == NULL)
+        return OK;
+    PGconn *connection = connect_to(search, search->tables->database, error);
+    status result = connection != NULL ? list_tables(search, connection, error) : FAILED;
+    PQfinish(connection);
+    return result == OK ? look_at_tables(search, error) : FAILED;
+}
+
+status tables_find(struct tables *ret_tables, const struct restored *restored, const struct restore_words *words,
+                   struct error *error) {
+    struct search search = {.restored = restored, .words = words, .tables = ret_tables};
+    PGconn *connection = connect_to(&search, "postgres", error);
+    status result = connection != NULL ? search_all(&search, connection, error) : FAILED;
+    PQfinish(connection);
+    return result;
+}
+
+/* ---- before the restore ---- */
+
+/* Whether the restore will give the tables that this PostgreSQL has now. */
+static bool restores_present(PGconn *connection, const struct restore_plan *plan) {
+    if (plan->target.value != NULL || plan->target.follow != 0 || plan->target.backup != NULL)
+        return false;
+    PGresult *found = PQexec(connection, "SELECT WHERE NOT pg_is_in_recovery() AND NOT EXISTS "
+                                         "(SELECT FROM pg_ls_archive_statusdir() WHERE name LIKE '%.ready')");
+    bool is_archived = PQntuples(found) == 1;
+    PQclear(found);
+    return is_archived;
+}
+
+/* A missing table is the usual reason for a restore, so it gets no warning. */
+static void tell_present_fault(const struct search *search, const struct error *fault) {
+    if (!search->is_missing) {
+        fprintf(stderr,
+                "ttorch: warning: in the present data, %s\nhint: Press Ctrl-C, unless that has changed since the "
+                "target. %s\n",
+                fault->text, fault->hint);
+        return;
+    }
+    fprintf(stderr, "ttorch: %s; looking for it in the backup\n", fault->text);
+}
+
+status tables_check_early(const struct backups *backups, const struct restore_plan *plan,
+                          const struct restore_words *words, struct error *error) {
+    struct tables tables = {.names = NULL};
+    struct search search = {.config = backups->config, .words = words, .tables = &tables};
+    struct table_name unused;
+    struct error found = {""};
+    PGconn *connection =
+        plan->lineage->is_foreign || plan->lineage->is_former ? NULL : connect_to(&search, "postgres", NULL);
+    bool is_present = connection != NULL && restores_present(connection, plan);
+    bool has_fault = connection != NULL && search_all(&search, connection, &found) != OK;
+    PQclear(tables.names);
+    PQfinish(connection);
+    for (unsigned i = 0; words->tables[i] != NULL; i++)
+        if (!search.is_found[i] && table_name_parse(&unused, words->tables[i], error) != OK)
+            return FAILED;
+    if (has_fault && is_present && !search.is_incomplete) {
+        *error = found;
+        return FAILED;
+    }
+    if (has_fault && !search.is_incomplete)
+        tell_present_fault(&search, &found);
+    return OK;
+}

@@ -1,0 +1,21 @@
+/* Finds the tables of `--table` and the database of `--database`: in a restored copy, and before that in the cluster.
+ */
+#pragma once
+#include "backup/restore/backup_restore.h"
+#include "backup/restore/restored.h"
+
+struct tables {
+    char database[64];
+    PGresult *names;        /* a row for each table and partition, with "id", and "name" for pg_dump; NULL = all */
+    bool has_large_objects; /* a column may refer to some, and pg_dump leaves them out with a table */
+    bool lacks_parent;      /* there is a partition without its partitioned table */
+    bool refers_to_others;  /* a foreign key refers to a table that is not among them */
+};
+
+/* Warns of unlogged tables. The caller clears `names`, also after a failure. */
+status tables_find(struct tables *ret_tables, const struct restored *restored, const struct restore_words *words,
+                   struct error *error) must_check;
+/* Asks this host's PostgreSQL before the long part. It only warns of what can have been different at the target, as
+ * for a dropped table. FAILED: the restore cannot succeed. */
+status tables_check_early(const struct backups *backups, const struct restore_plan *plan,
+                          const struct restore_words *words, struct error *error) must_check;

@@ -1,0 +1,171 @@
+/* Nothing tells beforehand how much the WAL, a dump or a query adds, or what the cluster and other restores will write.
+ * A quota would need privileges, so the watcher measures again and again. */
+#include "backup/restore/watcher.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <poll.h>
+#include <signal.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "backup/restore/disks.h"
+#include "backup/restore/place.h"
+#include "base/file.h"
+#include "base/proc.h"
+#include "postgres/programs/run.h"
+
+#define LOOK_MS      20
+#define REMOVE_TRIES 10
+
+/* The command, the watcher and the keeper share this memory. Each path is written before its flag. */
+static struct shared {
+    struct subprocess_group work;
+    atomic_bool has_dump, is_full;
+    char dump[PATH_MAX], full[PATH_MAX];
+} * shared;
+
+static const char *copy, *copy_tablespaces;
+static pid_t command, watcher;
+static int to_watcher = -1; /* a pipe; a byte dismisses the watcher, and its end means that the command was killed */
+
+static bool find_full(char ret_place[static PATH_MAX]) {
+    if (disks_find_full(copy_tablespaces, ret_place))
+        return true;
+    bool fills_dump = shared->has_dump && disks_measure_room(shared->dump) == 0;
+    snprintf(ret_place, PATH_MAX, "%s", fills_dump ? shared->dump : copy);
+    return fills_dump || disks_measure_room(copy) == 0;
+}
+
+/* ---- the watcher's process ---- */
+
+/* The command may be suspended or blocked, and the cluster needs the room now. */
+static void guard_room(void) {
+    struct error error;
+    if (shared->is_full || !find_full(shared->full))
+        return;
+    shared->is_full = true;
+    subprocess_group_end(&shared->work);
+    (void)!disks_empty_copy(copy, copy_tablespaces, &error);
+}
+
+static bool is_command_suspended(void) {
+    char text[512];
+    proc_read(command, "stat", text, sizeof text);
+    const char *name_end = strrchr(text, ')'); /* "17 (ttorch) T 16 ..." */
+    return name_end != NULL && strncmp(name_end, ") T", 3) == 0;
+}
+
+/* Ctrl-Z does not reach the work's process group. */
+static void suspend_work(bool is_wanted) {
+    static bool is_suspended;
+    if (is_wanted || is_suspended)
+        subprocess_group_signal(&shared->work, is_wanted ? SIGSTOP : SIGCONT);
+    is_suspended = is_wanted;
+}
+
+static void remove_orphan(void) {
+    struct error error;
+    subprocess_group_end(&shared->work); /* pgBackRest's workers would keep their lock */
+    for (unsigned i = 0; i < REMOVE_TRIES && file_exists(copy); i++) {
+        sleep(1); /* the server ends now, too */
+        if (disks_remove_copy(copy, copy_tablespaces, &error) == OK)
+            place_leave();
+    }
+}
+
+static _Noreturn void watch(int from_command) {
+    struct pollfd told = {.fd = from_command, .events = POLLIN};
+    int nothing = open("/dev/null", O_RDWR);
+    setsid();
+    for (int fd = 0; fd <= 2; fd++)
+        dup2(nothing, fd);
+    while (poll(&told, 1, LOOK_MS) <= 0) {
+        guard_room();
+        suspend_work(is_command_suspended());
+    }
+    suspend_work(false);
+    if ((told.revents & POLLIN) == 0)
+        remove_orphan();
+    _exit(0);
+}
+
+/* ---- the command ---- */
+
+status watcher_start(const char *directory, const char *tablespaces, struct error *error) {
+    int ends[2];
+    if (shared == NULL) {
+        void *memory = mmap(NULL, sizeof *shared, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+        if (memory == MAP_FAILED)
+            return error_set(error, "out of memory");
+        shared = memory;
+    }
+    shared->work.has_ended = shared->has_dump = shared->is_full = false;
+    copy = directory;
+    copy_tablespaces = tablespaces;
+    command = getpid();
+    watcher = pipe2(ends, O_CLOEXEC) == 0 ? fork() : -1;
+    if (watcher < 0)
+        return error_set(error, "could not start a process: %s", strerror(errno));
+    if (watcher == 0) {
+        close(ends[1]);
+        watch(ends[0]);
+    }
+    close(ends[0]);
+    to_watcher = ends[1];
+    run_work_in(&shared->work);
+    return OK;
+}
+
+void watcher_stop(void) {
+    if (to_watcher < 0)
+        return;
+    run_work_in(NULL);
+    (void)!write(to_watcher, "x", 1);
+    close(to_watcher);
+    to_watcher = -1;
+    (void)TEMP_FAILURE_RETRY(waitpid(watcher, NULL, 0));
+}
+
+void watcher_add_dump(const char *path) {
+    snprintf(shared->dump, sizeof shared->dump, "%s", path);
+    shared->has_dump = true;
+}
+
+/* A forked child inherits the signal handler that calls this, but only the command itself may end the work. */
+void watcher_end_work(void) {
+    if (getpid() == command)
+        subprocess_group_end(&shared->work);
+}
+
+const atomic_bool *watcher_alarm(void) { return &shared->is_full; }
+
+/* A writer can fail on a full disk before the watcher has looked, so this measures, too. It does that first, because
+ * the watcher frees the room. */
+static bool find_lack(char ret_place[static PATH_MAX]) {
+    bool is_full = find_full(ret_place);
+    if (!shared->is_full)
+        return is_full;
+    snprintf(ret_place, PATH_MAX, "%s", shared->full);
+    return true;
+}
+
+status watcher_check(struct error *error) {
+    char place[PATH_MAX];
+    if (!find_lack(place))
+        return OK;
+    return error_set_hint(
+        error,
+        shared->has_dump && strcmp(place, shared->dump) == 0
+            ? "Free some space, or name a file on another disk with --into."
+            : "Free some space, or run this on another member. \"df -i\" shows if inodes are lacking.",
+        "not enough disk space: the restore would fill the disk of %s", place);
+}
+
+bool watcher_blames_other_disk(void) {
+    char place[PATH_MAX];
+    return find_lack(place) && strcmp(place, copy) != 0;
+}

@@ -1,0 +1,43 @@
+#include "backup/search/wal_record.h"
+
+#include <time.h>
+
+#include "base/str.h"
+
+bool wal_record_is(const struct wal_record *record, const char *manager, const char *start) {
+    return strcmp(record->manager, manager) == 0 && str_starts_with(record->description, start);
+}
+
+/* Reads "COMMIT 2027-01-01 18:02:06.228118 UTC", or "COMMIT_PREPARED 727: 2027-...", or the same with ABORT. */
+static void parse_end(struct wal_record *record) {
+    struct tm utc = {0};
+    int microseconds, skipped = 0;
+    unsigned prepared;
+    const char *rest = strchrnul(record->description, ' ');
+    if (sscanf(rest, " %u:%n", &prepared, &skipped) == 1 && skipped > 0)
+        record->xid = prepared;
+    if (record->is_abort || sscanf(rest + skipped, " %4d-%2d-%2d %2d:%2d:%2d.%6d", &utc.tm_year, &utc.tm_mon,
+                                   &utc.tm_mday, &utc.tm_hour, &utc.tm_min, &utc.tm_sec, &microseconds) != 7)
+        return;
+    utc.tm_year -= 1900;
+    utc.tm_mon -= 1;
+    record->commit_us = timegm(&utc) * USEC_PER_S + microseconds;
+}
+
+bool wal_record_parse(const char *line, struct wal_record *ret_record) {
+    struct wal_record record = {.description = strstr(line, "desc: ")};
+    unsigned high, low;
+    if (record.description == NULL || sscanf(line, "rmgr: %31s len (rec/tot): %*u/ %u, tx: %u, lsn: %X/%X,",
+                                             record.manager, &record.length, &record.xid, &high, &low) != 5)
+        return false;
+    record.description += strlen("desc: ");
+    record.lsn = (uint64_t)high << 32 | low;
+    const char *block = strstr(record.description, "blkref #0: rel ");
+    if (block != NULL)
+        (void)sscanf(block, "blkref #0: rel %*u/%u/%u", &record.database, &record.file);
+    record.is_abort = wal_record_is(&record, "Transaction", "ABORT");
+    if (record.is_abort || wal_record_is(&record, "Transaction", "COMMIT"))
+        parse_end(&record);
+    *ret_record = record;
+    return true;
+}

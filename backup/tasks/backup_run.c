@@ -1,0 +1,598 @@
+#include "backup/tasks/backup_run.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/syscall.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "backup/repository/archive_fill.h"
+#include "backup/repository/archive_gaps.h"
+#include "backup/repository/backup_damage.h"
+#include "backup/repository/backup_expiry.h"
+#include "backup/repository/backup_plan.h"
+#include "backup/repository/backup_primary.h"
+#include "backup/repository/backup_remote.h"
+#include "backup/repository/continuation.h"
+#include "backup/repository/label_zone.h"
+#include "backup/repository/rival.h"
+#include "backup/repository/versions.h"
+#include "backup/restore/restored.h"
+#include "backup/restore/watcher.h"
+#include "backup/tasks/backup_clone.h"
+#include "backup/tasks/backup_members.h"
+#include "base/companion.h"
+#include "base/file.h"
+#include "base/str.h"
+#include "base/time.h"
+#include "cli/common/cli.h"
+#include "client/text.h"
+#include "model/backup_access.h"
+#include "model/backup_remedy.h"
+#include "model/restore.h"
+#include "postgres/programs/run.h"
+
+/* Grows with each history file in the archive; 0 if the archive cannot be read. */
+static size_t measure_archive(const struct backups *backups) {
+    struct archive_index index;
+    struct error error;
+    if (archive_index_read(&index, backups, &error) != OK)
+        return 0;
+    size_t size = strlen(index.listing);
+    archive_index_free(&index);
+    return size;
+}
+
+/* After a restore, PostgreSQL archives hundreds of empty history files before any WAL. That can take longer than
+ * pgBackRest waits, so this tries again as long as such files arrive. */
+static status run_behind_histories(const struct backups *backups, const char *const options[], struct error *error) {
+    for (size_t before = measure_archive(backups), now;; before = now) {
+        if (backups_run(backups, "backup", options, error) == OK)
+            return OK;
+        if (strstr(error->text, "was not archived before") == NULL || (now = measure_archive(backups)) <= before)
+            return FAILED;
+    }
+}
+
+/* The zone stays for the rest of this process, which reads and prints no local time. */
+static bool move_past_latest_label(const char *failure) {
+    char zone[LABEL_ZONE_MAX];
+    struct tm local;
+    time_t now = (time_t)(time_wall_ms() / 1000);
+    return localtime_r(&now, &local) != NULL && label_zone_find(failure, local.tm_gmtoff, zone) &&
+           setenv("TZ", zone, 1) == 0;
+}
+
+/* A new primary has the old timeline in pg_control until its first checkpoint ends. pgBackRest reads that file, has
+ * PostgreSQL make a checkpoint, and then refuses the old timeline. So a second try succeeds. */
+static status run_backup(const struct backups *backups, const char *const options[], struct error *error) {
+    status result = run_behind_histories(backups, options, error);
+    if (result != OK && strstr(error->text, "does not match pg_control timeline") != NULL)
+        result = run_behind_histories(backups, options, error);
+    if (result != OK && move_past_latest_label(error->text))
+        result = run_behind_histories(backups, options, error);
+    return result;
+}
+
+/* pgBackRest takes a file's time from the primary, and its content from the standby, which may not have written all
+ * pages yet. A later or resumed backup would reuse that copy by its time, and lack the WAL that completes it. */
+#define BY_CONTENT "--delta"
+#define NO_EXPIRY  "--no-expire-auto" /* see backup/repository/backup_expiry.h */
+
+/* Only the first backup creates the stanza. A later one would begin a second repository below an empty mount point. */
+static bool is_first(const struct cluster_status *own) {
+    return !json_is_object(json_object_get(own->backup, "last")) ||
+           own->protocol < PROTOCOL_OF_GRANTS; /* which cannot forget the last one */
+}
+
+#define OPTIONS_MAX 15
+
+#define SHARE_REPOSITORY \
+    "All members must reach the primary and one repository, such as an NFS share. Then: ttorch backup now"
+#define REPAIR_SOURCE \
+    "\"ttorch status\" names the member that made the damaged backup. Repair its data, then run: ttorch backup now"
+
+/* What ttorchd must learn of a backup, besides whether it succeeded. */
+struct aftermath {
+    bool is_damaged;
+    char remedy[ERROR_HINT_MAX]; /* for a failure that ttorch has found itself; "" = none */
+    struct error unexpired;      /* why old backups have stayed */
+};
+
+/* The first `count` of `options` name the primary. There are none on the primary's own host. */
+static status make_backup_with(const struct backups *backups, const struct cluster_status *own, const char *kind,
+                               const char *options[static OPTIONS_MAX], unsigned count, struct aftermath *aftermath,
+                               struct error *error) {
+    bool needs_full, is_standby = count > 0;
+    if (versions_prepare_stanza(backups, own, is_first(own), options, error) != OK)
+        return FAILED;
+    if (is_standby && backup_compare_repository(backups, own, error) != OK) {
+        if (backup_remedy(error->text) == NULL)
+            strcpy(aftermath->remedy, SHARE_REPOSITORY);
+        return FAILED;
+    }
+    if (backup_damage_check_last(backups, &needs_full, error) != OK)
+        return FAILED;
+    if (is_standby)
+        options[count++] = "--backup-standby";
+    options[count++] = needs_full || strcmp(kind, "full") == 0 ? "--type=full" : "--type=incr";
+    options[count++] = BY_CONTENT;
+    options[count++] = FIRST_REPOSITORY;
+    options[count++] = is_standby ? "--process-max=2" : "--process-max=1";
+    options[count++] = NO_EXPIRY;
+    return run_backup(backups, options, error);
+}
+
+/* This host's PostgreSQL is a standby: pgBackRest reads its files, and asks the primary's for the rest. */
+static status make_backup_of_standby(const struct backups *backups, const struct cluster_status *own, const char *kind,
+                                     struct aftermath *aftermath, struct error *error) {
+    char place[BACKUP_REMOTE_PLACE_MAX], self[PATH_MAX], *rest = NULL;
+    if (backup_remote_ask_place(backups->config, own->primary, place, error) != OK ||
+        companion_find_ttorch(self, sizeof self, error) != OK)
+        return FAILED;
+    const char *options[OPTIONS_MAX] = {STR_FORMAT("--cmd-ssh=%s", self), STR_FORMAT("--pg2-host=%s", own->primary)};
+    unsigned count = 2;
+    for (char *line = strtok_r(place, "\n", &rest); line != NULL && count < 8; line = strtok_r(NULL, "\n", &rest))
+        if (str_starts_with(line, "--pg2-"))
+            options[count++] = line;
+    setenv(BACKUP_REMOTE_VARIABLE, cli_settings_file(), 1);
+    status result = make_backup_with(backups, own, kind, options, count, aftermath, error);
+    unsetenv(BACKUP_REMOTE_VARIABLE);
+    return result;
+}
+
+/* pgBackRest only warns of pages with wrong checksums, and exits with 0. */
+static status check_newest(const struct backups *backups, const char *primary, struct aftermath *aftermath,
+                           struct error *error) {
+    struct backup_set last = {.label = ""};
+    if (backups_find_last(backups, &last, error) != OK)
+        return FAILED;
+    if (last.label[0] == '\0')
+        return error_set(error, "pgBackRest does not list the backup that it has just made");
+    if (!last.is_damaged)
+        return OK;
+    aftermath->is_damaged = true;
+    const char *self = backups->config->member;
+    snprintf(aftermath->remedy, sizeof aftermath->remedy, "Check the disk of %s. Then%s: ttorch reclone %s", self,
+             strcmp(self, primary) == 0 ? " switch over to an intact standby, and run" : "", self);
+    return error_set(error, "the data of %s has pages with wrong checksums, so the backup %s is damaged", self,
+                     last.label);
+}
+
+/* A failed expiry fails no backup: each repetition of it would make another old backup expire. */
+static void expire(const struct backups *backups, const struct cluster_status *own, struct aftermath *aftermath) {
+    struct error error;
+    if (backup_expire(backups, own, &error) == OK)
+        return;
+    fprintf(stderr, "ttorch: warning: old backups were not removed: %s\n", error.text);
+    if (own->protocol >= PROTOCOL_OF_GRANTS) /* a ttorchd of release 0.3 would reject that field */
+        aftermath->unexpired = error;
+}
+
+/* A site that is cut off cannot hear of `ttorch recover` at the other one, but it finds that timeline in the archive.
+ * Its backups would be of a lost history, and would make those of the surviving one expire. */
+static status check_not_replaced(const struct backups *backups, const struct cluster_status *own,
+                                 struct aftermath *aftermath, struct error *error) {
+    struct archive_index index;
+    struct error unreadable; /* the backup itself reports that */
+    const json_t *site, *silent = NULL;
+    size_t i;
+    json_array_foreach(json_object_get(own->json, "sites"), i, site) silent = flag_of(site, "silent") ? site : silent;
+    if (silent == NULL || archive_index_read(&index, backups, &unreadable) != OK)
+        return OK;
+    uint32_t newest = archive_index_newest_wal(&index);
+    archive_index_free(&index);
+    if (newest < own->newest_timeline + TIMELINES_FREE)
+        return OK;
+    snprintf(aftermath->remedy, sizeof aftermath->remedy,
+             "If it was, stop ttorchd at this site. If not, restore the link, or remove the members of site %s.",
+             text_of(silent, "name"));
+    return error_set(error, "the archive has timeline %u, so site %s may have been recovered without this one", newest,
+                     text_of(silent, "name"));
+}
+
+static status make_backup(const struct client *client, const struct backups *backups, const char *kind,
+                          struct aftermath *aftermath, struct error *error) {
+    auto_status *own = NULL;
+    if (status_get(client, &own, error) != OK)
+        return FAILED;
+    const char *options[OPTIONS_MAX] = {NULL};
+    if (flag_of(own->backup, "read_only"))
+        return error_set(error, "the repository belongs to another cluster");
+    if (*own->primary == '\0')
+        return error_set(error, "there is no primary now");
+    if (backup_try_repository(backups, error) != OK || check_not_replaced(backups, own, aftermath, error) != OK)
+        return FAILED;
+    status made = strcmp(own->primary, backups->config->member) == 0
+                      ? make_backup_with(backups, own, kind, options, 0, aftermath, error)
+                      : make_backup_of_standby(backups, own, kind, aftermath, error);
+    if (made != OK || lineage_archive(backups, own, error) != OK ||
+        check_newest(backups, own->primary, aftermath, error) != OK)
+        return FAILED;
+    expire(backups, own, aftermath);
+    return OK;
+}
+
+/* ---- a restore test ---- */
+
+static status check_checksums(const struct restored *restored, struct error *error) {
+    char output[4096];
+    const char *const control[] = {STR_FORMAT("%s/pg_controldata", restored->programs), "-D", restored->directory,
+                                   NULL};
+    if (run_and_read(control, output, sizeof output, error) != OK)
+        return FAILED;
+    if (read_number_after(output, "Data page checksum version:") == 0)
+        return OK; /* it has none */
+    const char *const check[] = {STR_FORMAT("%s/pg_checksums", restored->programs), "--check", "-D",
+                                 restored->directory, NULL};
+    if (run_and_read_end(check, output, sizeof output, error) == OK)
+        return OK;
+    return error_set(error, "pg_checksums: %.300s", output);
+}
+
+/* Reads every table and index as far as amcheck does, in each database, and then every page. */
+static status check_contents(struct restored *restored, struct error *error) {
+    const char *const amcheck[] = {"pg_amcheck", "--all", "--install-missing", NULL};
+    if (restored_check_complete(restored, error) != OK || restored_roll_back_prepared(restored, error) != OK ||
+        restored_disable_event_triggers(restored, error) != OK || restored_run(restored, amcheck, -1, error) != OK ||
+        restored_stop(restored, error) != OK)
+        return FAILED;
+    return check_checksums(restored, error);
+}
+
+static status drill(const struct client *client, const struct backups *backups, struct aftermath *aftermath,
+                    struct error *error) {
+    struct restored restored;
+    struct restore_plan plan;
+    if (restored_lock(backups, "drill", error) != OK ||
+        restore_plan_make(&plan, backups, client, &(struct restore_target){.type = "latest", .is_test = true}, error) !=
+            OK)
+        return FAILED;
+    status result = restored_make(&restored, backups, "drill", &plan, error);
+    restore_plan_free(&plan);
+    struct error unmarked;
+    if ((result == OK ? plan.has_failed_before
+                      : restored.has_begun && !restored_is_interrupted() && plan.can_be_marked) &&
+        backup_damage_mark_unrestorable(backups, plan.label, result != OK, &unmarked) != OK) {
+        fprintf(stderr, "ttorch: warning: could not record the result with the backup %s: %s\n", plan.label,
+                unmarked.text);
+        if (result != OK)
+            error_prefix(error, "not marked as damaged");
+    }
+    if (result != OK)
+        return FAILED;
+    result = check_contents(&restored, error);
+    if (watcher_check(error) != OK)
+        result = FAILED;
+    if (result == OK && plan.avoided[0] != '\0') {
+        strcpy(aftermath->remedy, REPAIR_SOURCE); /* this member may have the only intact data */
+        result = error_set(error, "the latest backup %s has %s; the earlier backup %s passed", plan.avoided,
+                           plan.avoided_for, plan.label);
+    }
+    restored_remove(&restored);
+    return result;
+}
+
+/* ---- what came of it ---- */
+
+/* The repository, as the cluster's history sees it. */
+struct survey {
+    struct cluster_status *own;
+    struct lineage *lineage;
+    struct backup_set *sets;
+    unsigned count;
+};
+
+static void survey_free(struct survey *survey) {
+    status_free(survey->own);
+    lineage_free(survey->lineage);
+    free(survey->sets);
+}
+
+/* What could not be read stays empty. */
+static status survey_make(struct survey *survey, const struct client *client, const struct backups *backups,
+                          struct error *error) {
+    if (status_get(client, &survey->own, error) != OK) { /* first: its last backup must be in the list */
+        survey->own = status_decode(NULL);
+        return FAILED;
+    }
+    if (backups_list_to_judge(backups, &survey->sets, &survey->count, error) != OK)
+        return FAILED;
+    return lineage_find(&survey->lineage, backups, survey->own, 0, error);
+}
+
+static Position start_of(const struct backup_set *set) {
+    return (Position){.timeline = set->timeline, .lsn = set->start_lsn};
+}
+
+/* A restore avoids such a backup, and begins with an earlier one. */
+static bool is_passed_over(const struct survey *survey, const struct backup_set *set) {
+    return set->is_damaged || set->is_elsewhere || !backup_is_in_history(survey->lineage, set);
+}
+
+static Position read_trusted(const struct cluster_status *own) {
+    const json_t *known = json_object_get(own->backup, "trusted");
+    if (known == NULL) /* a ttorchd of release 0.3 does not say */
+        return (Position){0};
+    return (Position){.timeline = (uint32_t)number_of(known, "timeline"), .lsn = (uint64_t)number_of(known, "lsn")};
+}
+
+/* Just behind the beginning of the latest backup. If it is not listed although the run has succeeded, the cause is a
+ * temporary one, and this takes the backup that ttorchd knows. */
+static Position find_behind_backups(const struct survey *survey, bool is_done) {
+    for (unsigned i = survey->lineage != NULL ? survey->count : 0; i-- > 0;)
+        if (backup_is_in_history(survey->lineage, &survey->sets[i]))
+            return (Position){.timeline = survey->sets[i].timeline, .lsn = survey->sets[i].start_lsn + 1};
+    int64_t timeline = survey->own->timeline;
+    int64_t lsn = number_of(survey->own->backup, "last_stop_lsn");
+    return is_done && timeline > 0 && lsn > 0 ? (Position){.timeline = (uint32_t)timeline, .lsn = (uint64_t)lsn}
+                                              : (Position){0};
+}
+
+/* The first backup that begins at `trusted` or later, and from which the archive leads to the latest one. Returns NULL
+ * if there is none, or if the archive cannot be read. */
+static const struct backup_set *find_oldest(const struct survey *survey, const struct backups *backups,
+                                            Position trusted) {
+    struct error error;
+    unsigned complete;
+    char *settings = file_read(backups->settings);
+    unsigned kept = backup_plan_find_oldest(settings != NULL ? settings : "", survey->sets, survey->count);
+    free(settings);
+    if (survey->lineage == NULL ||
+        gaps_find_oldest(survey->lineage, survey->sets + kept, survey->count - kept, &complete, &error) != OK)
+        return NULL;
+    for (const struct backup_set *set = &survey->sets[kept + complete]; set < survey->sets + survey->count; set++)
+        if (position_compare(start_of(set), trusted) >= 0 && !is_passed_over(survey, set))
+            return set;
+    return NULL;
+}
+
+/* A test restores only the latest state, so one that passes does not show that an earlier failure was harmless. No
+ * backup counts that was made before a test has passed again. */
+static void add_oldest(const struct survey *survey, const struct backups *backups, bool is_done, json_t *report) {
+    bool is_in_doubt =
+        flag_of(survey->own->backup, "in_doubt") || (!is_done && strcmp(text_of(report, "kind"), "drill") == 0);
+    Position trusted = is_in_doubt ? find_behind_backups(survey, is_done) : read_trusted(survey->own);
+    const struct backup_set *oldest =
+        is_done && !is_in_doubt && survey->count > 0 ? find_oldest(survey, backups, trusted) : NULL;
+    if (is_done)
+        json_object_set_new(report, "oldest_ms",
+                            json_integer((json_int_t)(oldest != NULL ? oldest->ended_ms : time_wall_ms())));
+    if (oldest != NULL) /* so a gap stays known after a restore has left its timeline */
+        trusted = start_of(oldest);
+    if (survey->own->protocol >= PROTOCOL_OF_GRANTS)
+        json_object_set_new(
+            report, "trusted",
+            json_pack("{s:I, s:I}", "timeline", (json_int_t)trusted.timeline, "lsn", (json_int_t)trusted.lsn));
+}
+
+static void add_survey(const struct client *client, const struct backups *backups, bool is_done, json_t *report) {
+    struct error error;
+    struct survey survey = {0};
+    /* A ttorchd of release 0.3 would reject the fields that depend on the protocol. */
+    if (survey_make(&survey, client, backups, &error) == OK && survey.own->protocol >= PROTOCOL_OF_GRANTS)
+        json_object_set_new(report, "archive_timeline", json_integer(archive_index_newest_wal(&survey.lineage->index)));
+    unsigned last = survey.count;
+    while (last > 0 && survey.sets[last - 1].is_elsewhere)
+        last--;
+    if (last > 0 && survey.own->protocol >= PROTOCOL_OF_GRANTS)
+        json_object_set_new(report, "stop_lsn", json_integer((json_int_t)survey.sets[last - 1].stop_lsn));
+    if (survey.count > 0)
+        json_object_set_new(report, "bytes", json_integer((json_int_t)survey.sets[survey.count - 1].bytes));
+    add_oldest(&survey, backups, is_done, report);
+    survey_free(&survey);
+}
+
+/* ---- whether the archive has what PostgreSQL has given to it ---- */
+
+/* Whether the first repository has the last backup, or a later one of the user's. A wrong volume or an old snapshot
+ * lacks it. Only backups of the cluster's history count, because LSNs repeat after a restore. */
+static bool has_last_backup(const struct survey *survey, const struct backups *backups) {
+    int64_t lsn = number_of(survey->own->backup, "last_stop_lsn");
+    for (unsigned i = survey->count; i-- > 0;) {
+        const struct backup_set *set = &survey->sets[i];
+        if ((int64_t)set->stop_lsn >= lsn && !set->is_elsewhere && backup_is_in_history(survey->lineage, set) &&
+            backup_damage_has_manifests(backups, set))
+            return true;
+    }
+    return false;
+}
+
+/* The repository has the stanza's WAL, so it is mounted, but pgBackRest finds no catalogue of backups. */
+static bool has_lost_catalogue(const struct backups *backups) {
+    char state[BACKUP_STATE_MAX], names[4096];
+    struct error error;
+    const char *const options[] = {STR_FORMAT("archive/%s", backups->stanza), NULL};
+    return backups_read_state(backups, state, &error) == OK && strcmp(state, "none") == 0 &&
+           backups_read(backups, "repo-ls", options, names, sizeof names, &error) == OK && names[0] != '\0';
+}
+
+static int fill_archive(const struct client *client, const struct backups *backups, uint64_t limit) {
+    struct error error;
+    struct survey survey = {0};
+    status result = survey_make(&survey, client, backups, &error);
+    if (result != OK)
+        (void)cli_failed(&error);
+    else
+        result = survey.own->fresh ? archive_fill(survey.lineage, survey.sets, survey.count, limit) : FAILED;
+    survey_free(&survey);
+    return result == OK ? EXIT_DONE : EXIT_FAILED;
+}
+
+static void fill_from(const struct survey *survey, const char *member, uint64_t limit) {
+    const struct config *config = survey->lineage->backups->config;
+    struct error error;
+    char answer[ERROR_TEXT_MAX];
+    if (strcmp(member, config->member) == 0)
+        (void)archive_fill(survey->lineage, survey->sets, survey->count, limit);
+    else
+        printf("%s: %s\n", member,
+               backup_remote_ask_line(config, member, ARCHIVE_FILL, answer, &error) == OK ? answer : error.text);
+}
+
+/* `ret_gap`: as of gaps_find_recent, after the members have added what they have. */
+static status find_lasting_gap(struct survey *survey, const char *range, uint64_t *ret_gap, struct error *error) {
+    struct lineage *lineage = survey->lineage;
+    uint64_t from = read_lsn(range), to = read_lsn(range + strcspn(range, " "));
+    if (gaps_find_recent(lineage, survey->sets, survey->count, from, to, ret_gap, error) != OK)
+        return FAILED;
+    for (const struct member_status *member = survey->own->members; *ret_gap != 0 && member < survey->own->members_end;
+         member++) {
+        if (strcmp(member->name, survey->own->self) != 0 && strcmp(member->state, "streaming") != 0)
+            continue;
+        fill_from(survey, member->name, to);
+        archive_index_free(&lineage->index);
+        if (archive_index_read(&lineage->index, lineage->backups, error) != OK ||
+            gaps_find_recent(lineage, survey->sets, survey->count, from, to, ret_gap, error) != OK)
+            return FAILED;
+    }
+    return OK;
+}
+
+static int check_archive(const struct client *client, const struct backups *backups, const char *range) {
+    struct error error;
+    char lsn[LSN_TEXT_MAX];
+    uint64_t gap = 0;
+    struct survey survey = {0};
+    status result = survey_make(&survey, client, backups, &error);
+    if (result == OK && rival_has_taken_names(survey.lineage, client, read_lsn(range + strcspn(range, " ")))) {
+        survey_free(&survey);
+        return EXIT_ARCHIVE_MIXED;
+    }
+    if (result == OK)
+        result = find_lasting_gap(&survey, range, &gap, &error);
+    bool has_last = result == OK && has_last_backup(&survey, backups);
+    survey_free(&survey);
+    if (result != OK && !has_lost_catalogue(backups))
+        return cli_failed(&error);
+    if (!has_last)
+        puts("the repository lacks the last backup");
+    else if (gap != 0)
+        printf("no backup and WAL in the repository lead to %s\n", lsn_text(gap, lsn));
+    return gap != 0 || !has_last ? EXIT_ARCHIVE_GAP : EXIT_DONE;
+}
+
+/* See daemon/repository_watch.h. A remote standby that is cut off may not know the present timeline. That is no
+ * fault of the repository. */
+static int check_reach(const struct client *client, const struct backups *backups) {
+    struct error error;
+    struct survey survey = {0};
+    status result = backup_try_repository(backups, &error);
+    if (result == OK && survey_make(&survey, client, backups, &error) != OK)
+        result = survey.own->fresh ? FAILED : OK;
+    else if (result == OK && survey.own->fresh && !versions_await_backup(survey.own) &&
+             !has_last_backup(&survey, backups))
+        result = error_set(&error, "the repository that this host sees lacks the last backup");
+    survey_free(&survey);
+    if (result != OK)
+        printf("%.*s\n", (int)strcspn(error.text, "\n"), error.text);
+    return result == OK ? EXIT_DONE : EXIT_FAILED;
+}
+
+/* Leaves out the far timelines of restores and recoveries, and the empty history files that lead to them. */
+static int print_newest_timeline(const struct backups *backups) {
+    struct archive_index index;
+    struct error error;
+    if (backups->is_read_only)
+        return EXIT_DONE;
+    if (archive_index_read(&index, backups, &error) != OK) {
+        printf("%.*s\n", (int)strcspn(error.text, "\n"), error.text);
+        return EXIT_FAILED;
+    }
+    uint32_t newest = archive_index_newest(&index), far = lineage_find_local_timeline(backups) + TIMELINES_FREE - 1;
+    printf(UNARCHIVE_NEWEST "%u\n", newest < far ? newest : archive_index_find_wal_below(&index, far));
+    archive_index_free(&index);
+    return EXIT_DONE;
+}
+
+/* PostgreSQL on this host goes first, with the processor and with the disk. The programs that follow inherit this. */
+static void be_modest(void) {
+    enum { IOPRIO_WHO_PROCESS = 1, BEST_EFFORT = 2 << 13, LOWEST = 7 };
+    (void)!nice(10);
+    (void)!syscall(SYS_ioprio_set, IOPRIO_WHO_PROCESS, 0, BEST_EFFORT | LOWEST);
+}
+
+/* Small tasks of ttorchd, of which the cluster needs no report. */
+static int help(const struct client *client, const char *kind) {
+    struct backups backups;
+    struct error error;
+    bool cleans = strcmp(kind, "clean") == 0; /* also the copy of a rehearsal, which needs no repository */
+    if ((cleans ? backups_open_host(&backups, &error) : backups_open(&backups, &error)) != OK)
+        return cli_failed(&error);
+    int code = EXIT_DONE;
+    if (cleans)
+        restored_clean(&backups);
+    else if (strcmp(kind, REACH_CHECK) == 0)
+        code = check_reach(client, &backups);
+    else if (strcmp(kind, ARCHIVE_NEWEST) == 0)
+        code = print_newest_timeline(&backups);
+    else if (str_starts_with(kind, ARCHIVE_CHECK))
+        code = check_archive(client, &backups, kind + strlen(ARCHIVE_CHECK));
+    else if (str_starts_with(kind, ARCHIVE_FILL))
+        code = fill_archive(client, &backups, read_lsn(kind + strlen(ARCHIVE_FILL)));
+    else if (str_starts_with(kind, UNARCHIVE))
+        code = continuation_fetch(client, &backups, kind + strlen(UNARCHIVE));
+    else
+        code = backup_help_standby(&backups, kind);
+    backups_close(&backups);
+    return code;
+}
+
+/* A ttorchd of release 0.3 would reject the report. */
+static bool daemon_takes_remedy(const struct client *client) {
+    auto_status *own = NULL;
+    return status_get(client, &own, NULL) == OK && json_object_get(own->json, "own_archive") != NULL;
+}
+
+/* JSON takes only valid UTF-8, and ttorchd reads a report without "failure" as a success. So if the text is invalid,
+ * this replaces its bytes outside ASCII. */
+static void add_text(json_t *report, const char *name, const char *text, int most) {
+    char cut[ERROR_TEXT_MAX];
+    while (most > 0 && strlen(text) > (size_t)most && (text[most] & 0xC0) == 0x80) /* within a character */
+        most--;
+    snprintf(cut, sizeof cut, "%.*s", most, text);
+    if (json_object_set_new(report, name, json_string(cut)) == 0)
+        return;
+    for (char *at = cut; *at != '\0'; at++)
+        if ((unsigned char)*at > '~')
+            *at = '?';
+    json_object_set_new(report, name, json_string(cut));
+}
+
+int backup_run(const struct client *client, const char *kind) {
+    if (strcmp(kind, "clone") == 0)
+        return backup_clone(client);
+    if (str_starts_with(kind, HOST_CHECK))
+        return backup_members_answer(kind + strlen(HOST_CHECK));
+    struct backups backups;
+    struct error error = {""};
+    if (STR_IS_ONE_OF(kind, "archive", "clean", REACH_CHECK, ARCHIVE_NEWEST) || str_starts_with(kind, "try:") ||
+        str_starts_with(kind, REPOSITORY_CHECK) || str_starts_with(kind, ARCHIVE_CHECK) ||
+        str_starts_with(kind, ARCHIVE_FILL) || str_starts_with(kind, UNARCHIVE))
+        return help(client, kind);
+    struct aftermath aftermath = {0};
+    be_modest();
+    json_t *report = json_pack("{s:s, s:I}", "kind", kind, "began_ms", (json_int_t)time_wall_ms());
+    status result = backups_open(&backups, &error);
+    if (result == OK) {
+        result = strcmp(kind, "drill") == 0 ? drill(client, &backups, &aftermath, &error)
+                                            : make_backup(client, &backups, kind, &aftermath, &error);
+        add_survey(client, &backups, result == OK, report);
+        backups_close(&backups);
+    }
+    json_object_set_new(report, "ended_ms", json_integer((json_int_t)time_wall_ms()));
+    if (result != OK) {
+        add_text(report, "failure", error.text, 180);
+        const char *remedy = aftermath.remedy; /* the words that select a hint can lie behind the cut */
+        if (remedy[0] == '\0' && strlen(error.hint) <= 150)
+            remedy = error.hint;
+        if (remedy[0] != '\0' && daemon_takes_remedy(client))
+            add_text(report, "remedy", remedy, 150);
+        cli_failed(&error);
+    }
+    if (aftermath.unexpired.text[0] != '\0')
+        add_text(report, "unexpired", aftermath.unexpired.text, 150);
+    int code = cli_post(client, "/v1/backup/done", report);
+    return result == OK ? code : aftermath.is_damaged ? EXIT_DAMAGED : EXIT_FAILED;
+}

@@ -1,7 +1,0 @@
-/* Makes this member's data directory of a backup, for its ttorchd. */
-#pragma once
-#include "cli/common/client.h"
-
-/* If the archive has the WAL that the present data directory lacks, that is added to it. Else the latest backup is
- * restored beside it, into the directory where a clone is made. Returns the exit status. */
-int backup_clone(const struct client *client);

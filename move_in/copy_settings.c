@@ -1,0 +1,187 @@
+#include "move_in/copy_settings.h"
+
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/file.h"
+#include "base/panic.h"
+#include "base/path.h"
+#include "base/str.h"
+#include "cli/adopt/running.h"
+#include "cli/common/cli.h"
+#include "config/libraries.h"
+#include "config/needs.h"
+#include "net/row.h"
+
+/* ---- parameters ---- */
+
+bool copy_settings_inherits(const char *name) {
+    static const char *const starts[] = {"archive_", "primary_", "recovery_target", "unix_socket_", "ssl_passphrase"};
+    for (size_t i = 0; i < sizeof starts / sizeof *starts; i++)
+        if (str_starts_with(name, starts[i]))
+            return false;
+    return !STR_IS_ONE_OF(name, "restore_command", "recovery_end_command", "recovery_min_apply_delay",
+                          "promote_trigger_file", "synchronous_standby_names", "synchronized_standby_slots",
+                          "sync_replication_slots", "default_transaction_read_only", "cluster_name", "port",
+                          "listen_addresses", "data_directory", "config_file", "hba_file", "ident_file",
+                          "external_pid_file", "stats_temp_directory", "logging_collector", "log_destination",
+                          "log_directory", "ssl", "ssl_cert_file", "ssl_key_file");
+}
+
+/* PostgreSQL does not start with TLS if such a file is missing. */
+static bool names_missing_file(const char *directory, const char *name, const char *value) {
+    return STR_IS_ONE_OF(name, "ssl_ca_file", "ssl_crl_file", "ssl_crl_dir", "ssl_dh_params_file") &&
+           access(*value == '/' ? value : STR_FORMAT("%s/%s", directory, value), R_OK) != 0;
+}
+
+static status fail_with(const PGconn *connection, const char *what, struct error *error) {
+    char why[ERROR_TEXT_MAX];
+    return error_set(error, "could not read %s of the source: %s", what, address_error(connection, why, sizeof why));
+}
+
+static status write_parameters(PGconn *connection, const char *directory, struct error *error) {
+    PGresult *rows = address_ask(connection,
+                                 "SELECT DISTINCT ON (1) lower(name) AS name, setting FROM (SELECT name, setting, "
+                                 "seqno FROM pg_file_settings WHERE error IS NULL OR lower(name) IN (SELECT name FROM "
+                                 "pg_settings WHERE pending_restart) UNION ALL SELECT name, setting, NULL FROM "
+                                 "pg_settings WHERE source = 'command line') s ORDER BY 1, seqno DESC NULLS FIRST",
+                                 NULL);
+    if (rows == NULL)
+        return fail_with(connection, "the settings", error);
+    char *text = NULL;
+    size_t length;
+    FILE *out = open_memstream(&text, &length);
+    require(out != NULL);
+    fputs("# The settings of the server from which this one was cloned. Use \"ttorch config\" to change them.\n", out);
+    for (int row = 0; row < PQntuples(rows); row++) {
+        const char *name = row_text(rows, row, "name"), *value = row_text(rows, row, "setting");
+        if (copy_settings_inherits(name) && !names_missing_file(directory, name, value))
+            running_print_setting(out, name, value);
+    }
+    fclose(out);
+    PQclear(rows);
+    status result = file_write(STR_FORMAT("%s/postgresql.conf", directory), 0600, text, error);
+    free(text);
+    return result == OK ? file_write(STR_FORMAT("%s/postgresql.auto.conf", directory), 0600, "", error) : FAILED;
+}
+
+/* ---- access rules ---- */
+
+/* The clone has the file already if it lies in the source's data directory. */
+static status write_rules(PGconn *connection, const char *directory, const char *parameter, const char *file,
+                          struct error *error) {
+    const char *path = STR_FORMAT("%s/%s", directory, file);
+    PGresult *place = address_ask(connection, "SELECT " SOURCE_FILE_IS_USUAL("$1"), parameter);
+    bool is_copied = place != NULL && row_bool(place, 0, ONLY_COLUMN) && file_exists(path);
+    PQclear(place);
+    if (is_copied)
+        return OK;
+    PGresult *text = address_ask(connection, "SELECT pg_read_file(current_setting($1))", parameter);
+    status result = text != NULL ? file_write(path, 0600, row_text(text, 0, ONLY_COLUMN), error)
+                                 : fail_with(connection, file, error);
+    PQclear(text);
+    return result;
+}
+
+/* ---- what the databases need ---- */
+
+static void print_need(FILE *out, enum need_kind kind, const char *name, const char *state, const char *user) {
+    struct need need = {.kind = kind};
+    snprintf(need.name, sizeof need.name, "%s", name);
+    snprintf(need.state, sizeof need.state, "%s", state);
+    snprintf(need.user, sizeof need.user, "%s", user);
+    need_print(out, &need);
+}
+
+static bool print_libraries(FILE *out, const struct source_address *address, const char *database, const char *path) {
+    PGconn *connection = address_connect(address, NULL, database, false);
+    PGresult *rows = address_ask(connection,
+                                 "SELECT DISTINCT probin FROM pg_proc WHERE probin <> '' AND oid >= 16384 AND "
+                                 "prolang = (SELECT oid FROM pg_language WHERE lanname = 'c')",
+                                 NULL);
+    bool is_known = rows != NULL;
+    for (int row = 0; row < PQntuples(rows); row++)
+        print_need(out, NEED_LIBRARY, row_text(rows, row, ONLY_COLUMN), path, STR_FORMAT("the database %s", database));
+    PQclear(rows);
+    PQfinish(connection);
+    return is_known;
+}
+
+static const char databases_sql[] =
+    "SELECT datname, datcollate, datctype, datallowconn, current_setting('dynamic_library_path') AS path, "
+    "current_setting('shared_preload_libraries') AS preloads, substring(version() FROM ' on ([^-]+)-') AS processor, "
+    "(SELECT pg_collation_actual_version(c.oid) FROM pg_collation c WHERE collprovider = 'c' AND "
+    "lower(replace(collcollate, '-', '')) = lower(replace(datcollate, '-', '')) LIMIT 1) AS libc "
+    "FROM pg_database ORDER BY oid";
+
+unsigned copy_settings_print_needs(FILE *out, const struct source_address *address, PGconn *primary,
+                                   bool with_sort_order) {
+    char library[LIBRARY_NAME_MAX];
+    PGresult *rows = address_ask(primary, databases_sql, NULL);
+    if (rows == NULL)
+        return 1;
+    unsigned unknown = 0;
+    const char *path = row_text(rows, 0, "path"), *preloads = row_text(rows, 0, "preloads");
+    if (!row_is_null(rows, 0, "processor"))
+        print_need(out, NEED_PROCESSOR, "architecture", row_text(rows, 0, "processor"), "the data");
+    while ((preloads = library_read_name("shared_preload_libraries", preloads, library)) != NULL)
+        print_need(out, NEED_PRELOAD, library, path, "shared_preload_libraries");
+    for (int row = 0; row < PQntuples(rows); row++) {
+        const char *name = row_text(rows, row, "datname"), *user = STR_FORMAT("the database %s", name);
+        print_need(out, NEED_LOCALE, row_text(rows, row, "datcollate"), "", user);
+        if (strcmp(row_text(rows, row, "datcollate"), row_text(rows, row, "datctype")) != 0)
+            print_need(out, NEED_LOCALE, row_text(rows, row, "datctype"), "", user);
+        if (with_sort_order && !row_is_null(rows, row, "libc"))
+            print_need(out, NEED_LIBC, row_text(rows, row, "datcollate"),
+                       STR_FORMAT("%s ", row_text(rows, row, "libc")), user);
+        unknown += row_bool(rows, row, "datallowconn") && !print_libraries(out, address, name, path);
+    }
+    PQclear(rows);
+    return unknown;
+}
+
+/* Hosts that join get this list, and members try it. */
+static status write_needs(const struct source_address *address, PGconn *primary, const char *directory,
+                          struct error *error) {
+    char *text = NULL;
+    size_t length;
+    FILE *out = open_memstream(&text, &length);
+    require(out != NULL);
+    (void)copy_settings_print_needs(out, address, primary, false);
+    fclose(out);
+    status result = file_write(STR_FORMAT("%s/" NEEDS_FILE, directory), 0600, text, error);
+    free(text);
+    return result;
+}
+
+/* ---- all together ---- */
+
+static status remove_leftovers(const char *directory, struct error *error) {
+    static const char *const names[] = {"postgresql.base.conf", "postgresql.base.conf.backup", "postgresql.conf.backup",
+                                        "patroni.dynamic.json", "recovery.signal"};
+    for (size_t i = 0; i < sizeof names / sizeof *names; i++)
+        if (path_remove(STR_FORMAT("%s/%s", directory, names[i]), error) == FAILED)
+            return FAILED;
+    return OK;
+}
+
+int copy_settings_into(const char *directory) {
+    static struct source_address address;
+    char conninfo[sizeof address.source.conninfo + 1], passfile[PATH_MAX_LENGTH + 32];
+    struct error error;
+    if (fgets(conninfo, sizeof conninfo, stdin) == NULL || fgets(passfile, sizeof passfile, stdin) == NULL ||
+        !file_exists(STR_FORMAT("%s/backup_label", directory)))
+        return cli_fail("", "\"ttorch follow run\" is only for ttorchd");
+    if (address_read(&address, conninfo, &error) == FAILED)
+        return cli_failed(&error);
+    address.passfile = passfile;
+    PGconn *primary = address_connect(&address, NULL, NULL, false);
+    bool is_done = PQstatus(primary) == CONNECTION_OK || fail_with(primary, "the settings", &error) == OK;
+    is_done = is_done && write_parameters(primary, directory, &error) == OK &&
+              write_rules(primary, directory, "hba_file", "pg_hba.conf", &error) == OK &&
+              write_rules(primary, directory, "ident_file", "pg_ident.conf", &error) == OK &&
+              write_needs(&address, primary, directory, &error) == OK && remove_leftovers(directory, &error) == OK;
+    PQfinish(primary);
+    return is_done ? EXIT_DONE : cli_failed(&error);
+}
