@@ -16,8 +16,23 @@ __attribute__((format(printf, 3, 4))) static inline char *str_append(char *buffe
     return buffer;
 }
 
-/* Formats a path or another short text of at most 4095 bytes. It is valid until the end of the enclosing block. */
-#define STR_FORMAT(...) str_append((char[4096]){""}, 4096, __VA_ARGS__)
+/* More than PATH_MAX, so that the kernel refuses a path that was cut, and does not take it for another file. */
+#define STR_FORMAT_SIZE 4104
+
+/* Use STR_FORMAT. */
+__attribute__((format(printf, 2, 3))) static inline char *str_format(char *buffer, const char *format, ...) {
+    va_list arguments;
+    va_start(arguments, format);
+    int length = vsnprintf(buffer, STR_FORMAT_SIZE, format, arguments);
+    va_end(arguments);
+    if (length >= STR_FORMAT_SIZE)
+        memcpy(buffer + STR_FORMAT_SIZE - sizeof "...", "...", sizeof "...");
+    return buffer;
+}
+
+/* Formats a path or a message, but no SQL. The text is valid until the end of the enclosing block. If it is too long,
+ * it ends with "...", and as a path it fails with ENAMETOOLONG. */
+#define STR_FORMAT(...) str_format((char[STR_FORMAT_SIZE]){""}, __VA_ARGS__)
 
 /* Copies `text` into `buffer`, which has `size` bytes, at least 4. If it does not fit, the copy ends with "...", so
  * that nobody takes a part of a name for the whole. Returns `buffer`. */

@@ -7,6 +7,7 @@
 #include <cmocka.h>
 
 #include <errno.h>
+#include <limits.h>
 #include <stdlib.h>
 #include <sys/mman.h>
 #include <sys/prctl.h>
@@ -59,8 +60,20 @@ static void test_file_without_end(void **state) {
     assert_int_equal(errno, EFBIG);
 }
 
+/* The first PATH_MAX - 1 bytes of this path name a file that exists. */
+static void test_long_path_names_no_other_file(void **state) {
+    (void)state;
+    char slashes[PATH_MAX] = "";
+    memset(slashes, '/', PATH_MAX - sizeof "proc/self/comm");
+    const char *path = STR_FORMAT("%sproc/self/comm.of_another_process", slashes);
+    assert_null(file_read(path));
+    assert_int_equal(errno, ENAMETOOLONG);
+    assert_string_equal(path + strlen(path) - 3, "...");
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {cmocka_unit_test(test_file_of_proc), cmocka_unit_test(test_pipe),
-                                       cmocka_unit_test(test_limit), cmocka_unit_test(test_file_without_end)};
+                                       cmocka_unit_test(test_limit), cmocka_unit_test(test_file_without_end),
+                                       cmocka_unit_test(test_long_path_names_no_other_file)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
