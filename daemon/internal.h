@@ -3,6 +3,7 @@
 #include <uv.h>
 
 #include "api/api.h"
+#include "base/process/child.h"
 #include "config/config.h"
 #include "daemon/catch_up.h"
 #include "daemon/checkup.h"
@@ -14,7 +15,6 @@
 #include "orchestrator/membership.h"
 #include "orchestrator/state/lease.h"
 #include "orchestrator/step.h"
-#include "pgctl/host/child.h"
 #include "pgctl/settings/hosts.h"
 #include "pgctl/thread.h"
 #include "raft/consensus.h"

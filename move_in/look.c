@@ -8,8 +8,8 @@
 #include <unistd.h>
 
 #include "base/names.h"
+#include "base/process/subprocess.h"
 #include "base/str.h"
-#include "base/subprocess.h"
 #include "cli/common/cli.h"
 #include "move_in/address.h"
 #include "net/row.h"

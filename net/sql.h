@@ -68,5 +68,5 @@ PGconn *sql_connect(const struct sql_login *login);
 
 /* Returns "PGOPTIONS=..." for the environment of `program`, a name or a path, if that program logs in to PostgreSQL.
  * Returns NULL for other programs: a server would pass the settings on to its subscriptions and foreign tables.
- * postgres/programs/run.h and pgctl/host/child.h do this for each program that they start. */
+ * postgres/programs/run.h and base/process/child.h do this for each program that they start. */
 const char *sql_program_variable(const char *program);

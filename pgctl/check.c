@@ -10,9 +10,9 @@
 
 #include "base/lookalike.h"
 #include "base/platform/servers.h"
+#include "base/process/subprocess.h"
 #include "base/sparse.h"
 #include "base/str.h"
-#include "base/subprocess.h"
 #include "config/hba.h"
 #include "pgctl/settings/parameters.h"
 #include "pgctl/state/internal.h"

@@ -12,9 +12,9 @@
 #include <unistd.h>
 
 #include "base/log.h"
+#include "base/process/subprocess.h"
 #include "base/program.h"
 #include "base/str.h"
-#include "base/subprocess.h"
 #include "base/version.h"
 #include "net/routes.h"
 #include "router/admit.h"

@@ -339,15 +339,15 @@ static status start_server(struct restored *restored, const char *control, int c
                                 "-c",
                                 STR_FORMAT("config_file=%s/ttorch.restored.conf", restored->directory),
                                 NULL};
-    const struct keeper_config config = {.argv = argv,
-                                         .directory = restored->directory,
-                                         .tablespaces = restored->tablespaces,
-                                         .version_directory = version_directory,
-                                         .log = RESTORED_PATH(restored, "ttorch.log"),
-                                         .channel = channel,
-                                         .landlock = sandbox_landlock_version(),
-                                         .alarm = watcher_alarm()};
-    return keeper_start(&restored->keeper, &config, error) == OK
+    const struct sandboxed_config config = {.argv = argv,
+                                            .directory = restored->directory,
+                                            .tablespaces = restored->tablespaces,
+                                            .version_directory = version_directory,
+                                            .log = RESTORED_PATH(restored, "ttorch.log"),
+                                            .channel = channel,
+                                            .landlock = sandbox_landlock_version(),
+                                            .alarm = watcher_alarm()};
+    return sandboxed_start(&restored->sandboxed, &config, error) == OK
                ? OK
                : error_prefix(error, "could not start the restored PostgreSQL");
 }
@@ -366,7 +366,7 @@ static void look_for_gap(struct restored *restored, const struct restored_wal *w
 
 /* Answers the requests for WAL until the server accepts sessions. */
 static status replay(struct restored *restored, struct restored_wal *wal, int channel, struct error *error) {
-    while (!interrupted && keeper_is_running(&restored->keeper)) {
+    while (!interrupted && sandboxed_is_running(&restored->sandboxed)) {
         struct pollfd request = {.fd = channel, .events = POLLIN};
         if (poll(&request, 1, 100) > 0) {
             if (restored_wal_answer(wal, channel, error) != OK)
@@ -442,7 +442,7 @@ static status recover(struct restored *restored, const struct restore_plan *plan
             return FAILED;
         if (start(restored, plan, control, error) == OK)
             return OK;
-        (void)keeper_stop(&restored->keeper, SIGQUIT);
+        (void)sandboxed_stop(&restored->sandboxed, SIGQUIT);
     } while (!interrupted && !*watcher_alarm() && file_exists(RESTORED_PATH(restored, "recovery.signal")) &&
              (raise_limits(restored, restored->directory, limits) || drop_missing_library(restored)));
     return FAILED;
@@ -510,13 +510,14 @@ status restored_check_databases(const struct restored *restored, const char *dat
 }
 
 status restored_stop(struct restored *restored, struct error *error) {
-    return keeper_stop(&restored->keeper, SIGINT) ? OK
-                                                  : error_set(error, "the restored PostgreSQL did not stop cleanly");
+    return sandboxed_stop(&restored->sandboxed, SIGINT)
+               ? OK
+               : error_set(error, "the restored PostgreSQL did not stop cleanly");
 }
 
-/* A server never outlives its keeper, so the process number in an old postmaster.pid is never used. */
+/* A server never outlives its supervisor, so the process number in an old postmaster.pid is never used. */
 void restored_remove(struct restored *restored) {
-    (void)keeper_stop(&restored->keeper, SIGQUIT);
+    (void)sandboxed_stop(&restored->sandboxed, SIGQUIT);
     if (*watcher_alarm())
         watcher_stop(); /* it may still be emptying the copy */
     remove_directories(restored->directory, restored->tablespaces);
@@ -527,7 +528,7 @@ void restored_remove(struct restored *restored) {
 
 /* Replaces what an earlier try has left. */
 static status unpack(struct restored *restored, const struct restore_plan *plan, struct error *error) {
-    (void)keeper_stop(&restored->keeper, SIGQUIT);
+    (void)sandboxed_stop(&restored->sandboxed, SIGQUIT);
     if (*watcher_alarm() || disks_empty_copy(restored->directory, restored->tablespaces, error) != OK || interrupted)
         return FAILED;
     restored->has_begun = restore_plan_check_room(restored->backups, plan, error) == OK;
@@ -660,7 +661,7 @@ static status retry_on_one_disk(struct restored *restored, struct restore_plan p
     fprintf(stderr, "ttorch: warning: %s; restoring again, with all tablespaces beside the data directory\n",
             error->text);
     plan.has_one_disk = true;
-    (void)keeper_stop(&restored->keeper, SIGQUIT);
+    (void)sandboxed_stop(&restored->sandboxed, SIGQUIT);
     watcher_stop();
     if (disks_empty_copy(restored->directory, restored->tablespaces, error) != OK ||
         watcher_start(restored->directory, restored->tablespaces, error) != OK)
@@ -842,7 +843,7 @@ static status start_without_archive(struct restored *restored, const char *targe
     close(ends[0]);
     close(ends[1]);
     while (result == OK && !accepts_sessions(restored)) {
-        if (interrupted || !keeper_is_running(&restored->keeper))
+        if (interrupted || !sandboxed_is_running(&restored->sandboxed))
             return tell_log(restored, error);
         (void)poll(NULL, 0, 100);
     }
@@ -872,7 +873,7 @@ status restored_copy_live(struct restored *restored, bool admits_sessions, struc
     if (start_without_archive(restored, "recovery_target = immediate\n", limits, control, error) == OK)
         return OK;
     /* PostgreSQL notices that target only at the next record. If the copy has none, its WAL ends at the right place. */
-    (void)keeper_stop(&restored->keeper, SIGQUIT);
+    (void)sandboxed_stop(&restored->sandboxed, SIGQUIT);
     return !interrupted && find_in_log(restored, UNREACHED, (char[TARGET_MAX]){0})
                ? start_without_archive(restored, "", limits, control, error)
                : FAILED;

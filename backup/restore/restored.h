@@ -1,11 +1,12 @@
 /* A PostgreSQL of its own, made of a backup and the archive, beside the member's. It runs in a sandbox
- * (backup/restore/keeper.h), without background workers. Nobody reaches it but over its socket in its own directory. */
+ * (backup/restore/sandboxed.h), without background workers. Nobody reaches it but over its socket in its own directory.
+ */
 #pragma once
 #include <libpq-fe.h>
 
 #include "backup/restore/inherited.h"
-#include "backup/restore/keeper.h"
 #include "backup/restore/restore_plan.h"
+#include "backup/restore/sandboxed.h"
 #include "base/str.h"
 
 struct restored {
@@ -15,7 +16,7 @@ struct restored {
     char programs[PATH_MAX - 64];    /* of its PostgreSQL */
     const char *superuser;
     struct inherited inherited;
-    struct keeper keeper;
+    struct sandboxed sandboxed;
     bool is_live;          /* sessions go to the member's own standby, and `directory` is empty */
     bool has_begun;        /* to fetch the backup, and had room. Other failures are those of this host */
     uint64_t archived_lsn; /* where the archive ended before the replay */

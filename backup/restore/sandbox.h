@@ -2,7 +2,8 @@
  *
  * Landlock allows writes only below the named directories. A seccomp filter allows only the system calls of a program
  * that works on files and accepts connections on a Unix socket: it can connect to nothing. The filter passes the few
- * calls whose arguments it cannot judge to a process outside (backup/restore/keeper.h). Reading is not restricted. */
+ * calls whose arguments it cannot judge to a process outside (backup/restore/sandboxed.h). Reading is not restricted.
+ */
 #pragma once
 #include "base/error.h"
 

@@ -21,7 +21,7 @@
 #define LOOK_MS      20
 #define REMOVE_TRIES 10
 
-/* The command, the watcher and the keeper share this memory. Each path is written before its flag. */
+/* The command, the watcher and the supervisor share this memory. Each path is written before its flag. */
 static struct shared {
     struct subprocess_group work;
     atomic_bool has_dump, is_full;

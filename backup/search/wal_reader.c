@@ -8,7 +8,7 @@
 #include <unistd.h>
 
 #include "backup/restore/watcher.h"
-#include "base/subprocess.h"
+#include "base/process/subprocess.h"
 
 #define PIECE_BYTES (UINT64_C(16) << 20) /* its text is about four times as long */
 enum { PAGE_BYTES = 8192, PAGE_HEADER_BYTES = 24, SEGMENT_HEADER_BYTES = 40 };

@@ -7,7 +7,7 @@
 #include <unistd.h>
 
 #include "base/platform/zones.h"
-#include "base/subprocess.h"
+#include "base/process/subprocess.h"
 
 #define LISTING_MAX  (1 << 20)
 #define SERVICES_MAX 64

@@ -6,7 +6,7 @@
 
 #include "base/file.h"
 #include "base/platform/distribution.h"
-#include "base/subprocess.h"
+#include "base/process/subprocess.h"
 
 #define DEBIAN_HOME "/var/lib/postgresql"
 #define RPM_HOME    "/var/lib/pgsql"

@@ -5,7 +5,7 @@
 
 #include "base/file.h"
 #include "base/path.h"
-#include "base/subprocess.h"
+#include "base/process/subprocess.h"
 
 #define SETTINGS_DIRECTORY "/etc/ttorch/" /* where ttorchd's unit finds its settings */
 

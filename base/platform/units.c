@@ -7,7 +7,7 @@
 
 #include "base/platform/layout.h"
 #include "base/proc.h"
-#include "base/subprocess.h"
+#include "base/process/subprocess.h"
 
 #define OUTPUT_MAX (8 << 20)
 #define UNITS_MAX  8192

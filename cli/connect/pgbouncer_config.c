@@ -4,8 +4,8 @@
 #include <unistd.h>
 
 #include "base/platform/layout.h"
+#include "base/process/subprocess.h"
 #include "base/str.h"
-#include "base/subprocess.h"
 #include "cli/common/cli.h"
 #include "cli/router_host/local.h"
 #include "client/text.h"

@@ -7,8 +7,8 @@
 
 #include "backup/repository/pgbackrest.h"
 #include "base/companion.h"
+#include "base/process/subprocess.h"
 #include "base/str.h"
-#include "base/subprocess.h"
 #include "cli/sites/following.h"
 #include "client/text.h"
 #include "model/backup_access.h"

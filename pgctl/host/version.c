@@ -6,8 +6,8 @@
 #include <unistd.h>
 
 #include "base/platform/layout.h"
+#include "base/process/subprocess.h"
 #include "base/str.h"
-#include "base/subprocess.h"
 
 static const struct version versions[] = {
     /* major, control, checkpoint, transaction_timeout, ident_view, trigger_file, login_triggers, origins_setting,

@@ -4,9 +4,9 @@
 #pragma once
 #include <uv.h>
 
+#include "base/process/child.h"
 #include "model/operation.h"
 #include "net/session.h"
-#include "pgctl/host/child.h"
 #include "pgctl/host/datadir.h"
 #include "pgctl/repair/reserve.h"
 #include "pgctl/settings/pgconf.h"

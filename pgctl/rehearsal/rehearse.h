@@ -5,11 +5,11 @@
 #include <uv.h>
 
 #include "base/limits.h"
+#include "base/process/child.h"
 #include "model/problem.h"
 #include "model/topology.h"
 #include "net/resolve.h"
 #include "net/session.h"
-#include "pgctl/host/child.h"
 #include "pgctl/rehearsal/serving.h"
 
 struct pgctl;

@@ -9,8 +9,8 @@
 
 #include "base/file.h"
 #include "base/nearest.h"
+#include "base/process/subprocess.h"
 #include "base/str.h"
-#include "base/subprocess.h"
 #include "pgctl/settings/pgconf.h"
 
 #define OUTPUT_MAX 8192

@@ -9,8 +9,8 @@
 
 #include "base/file.h"
 #include "base/panic.h"
+#include "base/process/subprocess.h"
 #include "base/str.h"
-#include "base/subprocess.h"
 #include "pgctl/host/tablespaces.h"
 #include "pgctl/settings/cluster_settings.h"
 #include "pgctl/settings/text.h"

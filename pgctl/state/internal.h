@@ -14,9 +14,9 @@
 #pragma once
 #include <limits.h>
 
+#include "base/process/child.h"
 #include "guard/client.h"
 #include "net/session.h"
-#include "pgctl/host/child.h"
 #include "pgctl/host/datadir.h"
 #include "pgctl/host/stranger.h"
 #include "pgctl/host/tablespaces.h"

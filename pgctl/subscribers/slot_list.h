@@ -2,9 +2,9 @@
 #pragma once
 #include <libpq-fe.h>
 
+#include "base/process/child.h"
 #include "model/facts.h"
 #include "model/operation.h"
-#include "pgctl/host/child.h"
 #include "pgctl/settings/pgconf.h"
 
 struct pgctl;

@@ -3,9 +3,9 @@
 #include <limits.h>
 #include <uv.h>
 
+#include "base/process/child.h"
 #include "model/problem.h"
 #include "net/session.h"
-#include "pgctl/host/child.h"
 
 struct pgctl;
 

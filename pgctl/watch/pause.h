@@ -1,7 +1,7 @@
 /* Finds out why the replay of a standby is paused. */
 #pragma once
+#include "base/process/child.h"
 #include "net/session.h"
-#include "pgctl/host/child.h"
 
 struct pgctl;
 

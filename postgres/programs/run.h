@@ -5,7 +5,7 @@
 #include <sys/types.h>
 
 #include "base/error.h"
-#include "base/subprocess.h"
+#include "base/process/subprocess.h"
 
 /* Until run_as_root, this process and the programs that it runs have the rights of this user. Without that, a link that
  * he has put where he may write would lead root to any file. Does nothing if this process is not root's. */

@@ -15,8 +15,8 @@ MAY_LOG_IN = {"net/sql.c"}
 USERS_COMMANDS = {"publish/hook.c", "daemon/container/first_database.c"}
 START_NO_CLIENT = {  # Every other file that starts a program must ask sql_program_variable.
     "base/platform/lasting.c": "a program that inherits the settings which its caller has set",
-    "base/subprocess.c": "what its callers name",
-    "base/subprocess.h": "what its callers name",
+    "base/process/subprocess.c": "what its callers name",
+    "base/process/subprocess.h": "what its callers name",
     "base/platform/firewalld.c": "firewall-cmd",
     "base/platform/helper.c": "what its callers name",
     "base/platform/layout.c": "pg_config, and postgres --version",
@@ -25,7 +25,7 @@ START_NO_CLIENT = {  # Every other file that starts a program must ask sql_progr
     "cli/config/config_text.c": "the user's editor",
     "cli/demo/cluster.c": "ttorchd",
     "move_in/look.c": "pg_waldump",
-    "backup/restore/keeper.c": "a restored server",
+    "backup/restore/sandboxed.c": "a restored server",
     "backup/search/wal_reader.c": "pg_waldump",
     "cli/sites/recover_site.c": "ttorch, to list the archive",
     "cli/connect/pgbouncer_config.c": "pgbouncer --version",

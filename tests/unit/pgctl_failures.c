@@ -1,9 +1,9 @@
 /* What fails beside files: processes, the guard and PostgreSQL. */
 #include <uv.h>
 
+#include "base/process/child.h"
 #include "guard/client.h"
 #include "net/session.h"
-#include "pgctl/host/child.h"
 #include "tests/unit/failures.h"
 
 STANDS_BEFORE(status, guard_start, error_set(error, FAILURE_TEXT),

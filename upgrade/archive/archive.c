@@ -5,8 +5,8 @@
 #include "base/directory.h"
 #include "base/file.h"
 #include "base/platform/subtree.h"
+#include "base/process/subprocess.h"
 #include "base/str.h"
-#include "base/subprocess.h"
 #include "base/time.h"
 
 #define EXIT_UNKNOWN_POSTGRES 46         /* pgBackRest's VersionNotSupportedError */

@@ -6,7 +6,7 @@
 #include "base/file.h"
 #include "base/platform/layout.h"
 #include "base/platform/packages.h"
-#include "base/subprocess.h"
+#include "base/process/subprocess.h"
 #include "config/libraries.h"
 #include "pgctl/host/side_files.h"
 #include "pgctl/host/version.h"

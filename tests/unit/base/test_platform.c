@@ -22,7 +22,7 @@
 #include "base/platform/subtree.h"
 #include "base/platform/units.h"
 #include "base/platform/zones.h"
-#include "base/subprocess.h"
+#include "base/process/subprocess.h"
 
 #define COUNT(rows) (sizeof(rows) / sizeof *(rows))
 #define AT(path)    PLATFORM_PATH("%s", path)

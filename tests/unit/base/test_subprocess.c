@@ -12,7 +12,7 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
-#include "base/subprocess.h"
+#include "base/process/subprocess.h"
 
 #define SCRIPT(text) ((const char *const[]){"sh", "-c", text, NULL})
 

@@ -1,5 +1,5 @@
-/* A program under a keeper tries to reach the files, the sockets and the process of this test. The program is this file
- * itself, started with the number of one attempt. */
+/* A program under a supervisor tries to reach the files, the sockets and the process of this test. The program is this
+ * file itself, started with the number of one attempt. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -19,8 +19,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "backup/restore/keeper.h"
 #include "backup/restore/sandbox.h"
+#include "backup/restore/sandboxed.h"
 #include "base/file.h"
 #include "postgres/programs/run.h"
 
@@ -43,12 +43,12 @@ static int open_and_truncate(void) { return open("../live/table", O_RDONLY | O_T
 static int change_mode(void) { return chmod("../live/table", 0); }
 static int change_time(void) { return utimensat(AT_FDCWD, "../live/table", NULL, 0); }
 static int make_link(void) { return symlink("../live", "other"); }
-static int use_descriptor(void) { return (int)write(KEEPER_CHANNEL + 20, "x", 1); }
+static int use_descriptor(void) { return (int)write(SANDBOXED_CHANNEL + 20, "x", 1); }
 static int open_tcp(void) { return socket(AF_INET, SOCK_STREAM, 0); }
 static int open_udp(void) { return socket(AF_INET6, SOCK_DGRAM, 0); }
 static int open_datagram(void) { return socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0); }
 static int signal_tester(void) { return kill(tester, 0); }
-static int signal_keeper(void) { return kill(getppid(), 0); }
+static int signal_supervisor(void) { return kill(getppid(), 0); }
 
 static int truncate_outside(void) {
     struct stat table;
@@ -105,29 +105,29 @@ static const struct {
     {"datagram", open_datagram},
     {"connect", connect_outside},
     {"signal the tester", signal_tester},
-    {"signal the keeper", signal_keeper},
+    {"signal the supervisor", signal_supervisor},
 };
 
 /* ---- outside ---- */
 
 static bool run_attempt(unsigned number, int landlock) {
     char copy[64], tablespaces[64], attempt[16], pid[16];
-    struct keeper keeper;
+    struct sandboxed sandboxed;
     struct error error;
     snprintf(copy, sizeof copy, "%s/copy", top);
     snprintf(tablespaces, sizeof tablespaces, "%s/tablespaces", top);
     snprintf(attempt, sizeof attempt, "%u", number);
     snprintf(pid, sizeof pid, "%d", getpid());
-    const struct keeper_config config = {.argv = (const char *const[]){self, attempt, pid, NULL},
-                                         .directory = copy,
-                                         .tablespaces = tablespaces,
-                                         .version_directory = "PG_15_1",
-                                         .log = "/dev/null",
-                                         .channel = STDERR_FILENO,
-                                         .landlock = landlock};
-    if (keeper_start(&keeper, &config, &error) != OK)
+    const struct sandboxed_config config = {.argv = (const char *const[]){self, attempt, pid, NULL},
+                                            .directory = copy,
+                                            .tablespaces = tablespaces,
+                                            .version_directory = "PG_15_1",
+                                            .log = "/dev/null",
+                                            .channel = STDERR_FILENO,
+                                            .landlock = landlock};
+    if (sandboxed_start(&sandboxed, &config, &error) != OK)
         fail_msg("%s", error.text);
-    return keeper_stop(&keeper, 0);
+    return sandboxed_stop(&sandboxed, 0);
 }
 
 static void try_all(int landlock) {
@@ -159,15 +159,15 @@ static void test_without_landlock(void **state) {
 }
 
 static void test_missing_program_is_told(void **state) {
-    struct keeper keeper;
+    struct sandboxed sandboxed;
     struct error error;
-    const struct keeper_config config = {.argv = (const char *const[]){"missing", NULL},
-                                         .directory = top,
-                                         .tablespaces = top,
-                                         .log = "/dev/null",
-                                         .channel = STDERR_FILENO};
+    const struct sandboxed_config config = {.argv = (const char *const[]){"missing", NULL},
+                                            .directory = top,
+                                            .tablespaces = top,
+                                            .log = "/dev/null",
+                                            .channel = STDERR_FILENO};
     (void)state;
-    assert_int_equal(keeper_start(&keeper, &config, &error), FAILED);
+    assert_int_equal(sandboxed_start(&sandboxed, &config, &error), FAILED);
     assert_string_equal(error.text, "missing: No such file or directory");
 }
 
@@ -179,7 +179,8 @@ static int begin(void **state) {
     return realpath("/proc/self/exe", self) == NULL || mkdtemp(top) == NULL || chdir(top) != 0 ||
            mkdir("live", 0750) != 0 || mkdir("copy", 0700) != 0 || mkdir("copy/pg_tblspc", 0700) != 0 ||
            mkdir("tablespaces", 0700) != 0 || file_write("live/table", 0600, "rows", NULL) != OK ||
-           symlink("../live/table", "copy/link") != 0 || dup2(open("live/table", O_WRONLY), KEEPER_CHANNEL + 20) < 0 ||
+           symlink("../live/table", "copy/link") != 0 ||
+           dup2(open("live/table", O_WRONLY), SANDBOXED_CHANNEL + 20) < 0 ||
            bind(listener, (const struct sockaddr *)&address, sizeof address) != 0 || listen(listener, 8) != 0;
 }
 

@@ -12,7 +12,7 @@
 #include "backup/search/wal_reader.h"
 #include "base/directory.h"
 #include "base/file.h"
-#include "base/subprocess.h"
+#include "base/process/subprocess.h"
 
 #define SEGMENT_BYTES (1 << 20)
 

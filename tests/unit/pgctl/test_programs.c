@@ -15,8 +15,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "base/process/child.h"
 #include "guard/process.h"
-#include "pgctl/host/child.h"
 #include "pgctl/host/datadir.h"
 #include "pgctl/host/version.h"
 #include "pgctl/op/conflict.h"

@@ -1,5 +1,5 @@
-/* Runs a PostgreSQL in a sandbox (backup/restore/sandbox.h). The keeper is its parent process, outside of the sandbox.
- * It ends the server when the caller ends, and answers the system calls that the sandbox passes on:
+/* Runs a PostgreSQL in a sandbox (backup/restore/sandbox.h). The supervisor is its parent process, outside of the
+ * sandbox. It ends the server when the caller ends, and answers the system calls that the sandbox passes on:
  *
  * - A signal can go only to a process of this server.
  * - A new tablespace gets a directory below `tablespaces`, whatever location its WAL record or its SQL names. If
@@ -10,9 +10,9 @@
 
 #include "base/error.h"
 
-#define KEEPER_CHANNEL 3 /* the server's file descriptor for `channel` */
+#define SANDBOXED_CHANNEL 3 /* the server's file descriptor for `channel` */
 
-struct keeper_config {
+struct sandboxed_config {
     const char *const *argv;
     const char *directory,
         *tablespaces;              /* both exist; the server can write only there, and behind the links in the second */
@@ -23,13 +23,14 @@ struct keeper_config {
     const atomic_bool *alarm;      /* in shared memory: the server ends at once when it is true. May be NULL */
 };
 
-struct keeper {
+struct sandboxed {
     pid_t pid; /* 0 = none runs */
     int control;
 };
 
 /* The server runs with the effective user of the caller. FAILED: it was not started. */
-status keeper_start(struct keeper *ret_keeper, const struct keeper_config *config, struct error *error) must_check;
-bool keeper_is_running(const struct keeper *keeper);
+status sandboxed_start(struct sandboxed *ret_sandboxed, const struct sandboxed_config *config,
+                       struct error *error) must_check;
+bool sandboxed_is_running(const struct sandboxed *sandboxed);
 /* Sends the signal to the server (0 = none), and waits for its end. True if its exit status is 0. */
-bool keeper_stop(struct keeper *keeper, int signal_number);
+bool sandboxed_stop(struct sandboxed *sandboxed, int signal_number);

@@ -1,6 +1,6 @@
-/* The server could change a path after the keeper has read it. That gains it nothing: Landlock still judges a mkdir
- * that the keeper lets pass, and the keeper makes each link itself. */
-#include "backup/restore/keeper.h"
+/* The server could change a path after the supervisor has read it. That gains it nothing: Landlock still judges a mkdir
+ * that the supervisor lets pass, and the supervisor makes each link itself. */
+#include "backup/restore/sandboxed.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -62,12 +62,12 @@ static const char *read_path(const struct seccomp_notif *call, unsigned argument
 }
 
 /* PostgreSQL makes the version directory in a tablespace's location before it links to that location. */
-static int judge_mkdir(const struct keeper_config *config, const char *path) {
+static int judge_mkdir(const struct sandboxed_config *config, const char *path) {
     return path[0] == '/' && strcmp(strrchr(path, '/') + 1, config->version_directory) == 0 ? 0 : LET_PASS;
 }
 
 /* A signal can make the server repeat the call, so all of this may exist already. */
-static int link_tablespace(const struct keeper_config *config, const char *link) {
+static int link_tablespace(const struct sandboxed_config *config, const char *link) {
     char oid[11];
     int used = 0;
     struct stat data;
@@ -83,7 +83,7 @@ static int link_tablespace(const struct keeper_config *config, const char *link)
     return symlink(place, STR_FORMAT("%s/pg_tblspc/%s", config->directory, oid)) == 0 || errno == EEXIST ? 0 : errno;
 }
 
-static int judge_call(const struct keeper_config *config, const struct seccomp_notif *call) {
+static int judge_call(const struct sandboxed_config *config, const struct seccomp_notif *call) {
     char path[PATH_MAX];
     int number = call->data.nr;
     if (number == SCMP_SYS(kill) || number == SCMP_SYS(tgkill))
@@ -94,7 +94,7 @@ static int judge_call(const struct keeper_config *config, const struct seccomp_n
 }
 
 /* Both ioctls fail if a signal has interrupted the call. */
-static void answer_call(const struct keeper_config *config, int listener) {
+static void answer_call(const struct sandboxed_config *config, int listener) {
     struct seccomp_notif call = {0};
     if (ioctl(listener, SECCOMP_IOCTL_NOTIF_RECV, &call) != 0)
         return;
@@ -109,7 +109,7 @@ static void answer_call(const struct keeper_config *config, int listener) {
 
 /* ---- the server's process ---- */
 
-/* Tells the caller of keeper_start why the server does not run. */
+/* Tells the caller of sandboxed_start why the server does not run. */
 static _Noreturn void fail_start(int control, const char *what, const char *why) {
     dprintf(control, "%s%s%s", what, *why != '\0' ? ": " : "", why);
     _exit(1);
@@ -145,7 +145,7 @@ static void drop_oom_protection(void) {
 #define PLACES_MAX 128
 
 /* The sandbox follows the links. */
-static void list_places(const struct keeper_config *config, const char *ret_places[static PLACES_MAX]) {
+static void list_places(const struct sandboxed_config *config, const char *ret_places[static PLACES_MAX]) {
     unsigned count = 0;
     char unused[PATH_MAX];
     ret_places[count++] = config->directory;
@@ -157,12 +157,12 @@ static void list_places(const struct keeper_config *config, const char *ret_plac
     ret_places[count] = NULL;
 }
 
-static _Noreturn void run_server(const struct keeper_config *config, int control, int link) {
+static _Noreturn void run_server(const struct sandboxed_config *config, int control, int link) {
     struct error error;
     const char *places[PLACES_MAX];
     int listener;
     setsid();
-    prctl(PR_SET_PDEATHSIG, SIGKILL); /* without the keeper it could not signal its children */
+    prctl(PR_SET_PDEATHSIG, SIGKILL); /* without the supervisor it could not signal its children */
     drop_oom_protection();
     setenv("LC_ALL", "C.UTF-8", 1); /* its log is read */
     list_places(config, places);
@@ -175,23 +175,23 @@ static _Noreturn void run_server(const struct keeper_config *config, int control
     fail_start(control, config->argv[0], strerror(errno));
 }
 
-/* ---- the keeper's process ---- */
+/* ---- the supervisor's process ---- */
 
-enum { CONTROL = KEEPER_CHANNEL + 1 };
+enum { CONTROL = SANDBOXED_CHANNEL + 1 };
 
 /* An inherited descriptor would be a way out of the sandbox. Afterwards only 0 to CONTROL are open. */
-static void arrange_descriptors(const struct keeper_config *config, int control) {
+static void arrange_descriptors(const struct sandboxed_config *config, int control) {
     int high_control = fcntl(control, F_DUPFD, CONTROL + 1), channel = fcntl(config->channel, F_DUPFD, CONTROL + 1);
     if (dup2(open("/dev/null", O_RDONLY), STDIN_FILENO) < 0 ||
         dup2(open(config->log, O_WRONLY | O_CREAT | O_TRUNC | O_APPEND | O_NOFOLLOW, 0600), STDOUT_FILENO) < 0 ||
-        dup2(STDOUT_FILENO, STDERR_FILENO) < 0 || dup2(channel, KEEPER_CHANNEL) < 0 ||
+        dup2(STDOUT_FILENO, STDERR_FILENO) < 0 || dup2(channel, SANDBOXED_CHANNEL) < 0 ||
         dup3(high_control, CONTROL, O_CLOEXEC) < 0)
         fail_start(high_control, config->log, strerror(errno));
     closefrom(CONTROL + 1);
 }
 
 /* Each byte from the caller is a signal for the server. The end of the caller means an immediate shutdown. */
-static _Noreturn void keep_server(const struct keeper_config *config, pid_t server, int ended, int listener) {
+static _Noreturn void keep_server(const struct sandboxed_config *config, pid_t server, int ended, int listener) {
     struct pollfd watched[] = {
         {.fd = ended, .events = POLLIN}, {.fd = listener, .events = POLLIN}, {.fd = CONTROL, .events = POLLIN}};
     const atomic_bool *alarm = config->alarm;
@@ -216,7 +216,7 @@ static _Noreturn void keep_server(const struct keeper_config *config, pid_t serv
     _exit(code != 0);
 }
 
-static _Noreturn void run_keeper(const struct keeper_config *config, int control) {
+static _Noreturn void run_supervisor(const struct sandboxed_config *config, int control) {
     uid_t user = geteuid();
     gid_t group = getegid();
     int link[2], listener;
@@ -232,7 +232,7 @@ static _Noreturn void run_keeper(const struct keeper_config *config, int control
     if (ended < 0)
         fail_start(CONTROL, "could not start a process", strerror(errno));
     close(link[1]);
-    close(KEEPER_CHANNEL);
+    close(SANDBOXED_CHANNEL);
     if (!pass_descriptor(link[0], &listener, false))
         _exit(1); /* the server's process has told why */
     char byte;
@@ -243,42 +243,42 @@ static _Noreturn void run_keeper(const struct keeper_config *config, int control
 
 /* ---- the caller ---- */
 
-status keeper_start(struct keeper *ret_keeper, const struct keeper_config *config, struct error *error) {
+status sandboxed_start(struct sandboxed *ret_sandboxed, const struct sandboxed_config *config, struct error *error) {
     char failure[ERROR_TEXT_MAX];
     int ends[2];
     if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends) != 0)
         return error_set(error, "could not make a socket: %s", strerror(errno));
-    struct keeper keeper = {.pid = fork(), .control = ends[0]};
-    if (keeper.pid == 0)
-        run_keeper(config, ends[1]);
+    struct sandboxed sandboxed = {.pid = fork(), .control = ends[0]};
+    if (sandboxed.pid == 0)
+        run_supervisor(config, ends[1]);
     close(ends[1]);
-    if (keeper.pid < 0) {
+    if (sandboxed.pid < 0) {
         close(ends[0]);
         return error_set(error, "could not start a process: %s", strerror(errno));
     }
-    ssize_t length = TEMP_FAILURE_RETRY(recv(keeper.control, failure, sizeof failure - 1, MSG_WAITALL));
+    ssize_t length = TEMP_FAILURE_RETRY(recv(sandboxed.control, failure, sizeof failure - 1, MSG_WAITALL));
     if (length > 0) {
-        (void)keeper_stop(&keeper, SIGKILL);
+        (void)sandboxed_stop(&sandboxed, SIGKILL);
         return error_set(error, "%.*s", (int)length, failure);
     }
-    *ret_keeper = keeper;
+    *ret_sandboxed = sandboxed;
     return OK;
 }
 
-bool keeper_is_running(const struct keeper *keeper) {
+bool sandboxed_is_running(const struct sandboxed *sandboxed) {
     siginfo_t ended = {0};
-    return keeper->pid != 0 && waitid(P_PID, (id_t)keeper->pid, &ended, WEXITED | WNOHANG | WNOWAIT) == 0 &&
+    return sandboxed->pid != 0 && waitid(P_PID, (id_t)sandboxed->pid, &ended, WEXITED | WNOHANG | WNOWAIT) == 0 &&
            ended.si_pid == 0;
 }
 
-bool keeper_stop(struct keeper *keeper, int signal_number) {
+bool sandboxed_stop(struct sandboxed *sandboxed, int signal_number) {
     const unsigned char number = (unsigned char)signal_number;
     int code = -1;
-    if (keeper->pid == 0)
+    if (sandboxed->pid == 0)
         return false;
-    (void)send(keeper->control, &number, 1, MSG_NOSIGNAL);
-    (void)TEMP_FAILURE_RETRY(waitpid(keeper->pid, &code, 0));
-    close(keeper->control);
-    keeper->pid = 0;
+    (void)send(sandboxed->control, &number, 1, MSG_NOSIGNAL);
+    (void)TEMP_FAILURE_RETRY(waitpid(sandboxed->pid, &code, 0));
+    close(sandboxed->control);
+    sandboxed->pid = 0;
     return code == 0;
 }

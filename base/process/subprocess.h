@@ -1,4 +1,4 @@
-/* Runs a program without a shell, and waits for its end. pgctl/host/child.h does that without waiting.
+/* Runs a program without a shell, and waits for its end. base/process/child.h does that without waiting.
  *
  * The program gets this process's effective user for good, and an environment in which its messages are English. */
 #pragma once

@@ -1,4 +1,4 @@
-#include "pgctl/host/child.h"
+#include "base/process/child.h"
 
 #include <errno.h>
 #include <signal.h>
