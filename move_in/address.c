@@ -132,11 +132,3 @@ const char *address_error(const PGconn *connection, char *buffer, size_t size) {
     text_clean(buffer);
     return buffer;
 }
-
-PGresult *address_ask(PGconn *connection, const char *sql, const char *parameter) {
-    PGresult *result = PQexecParams(connection, sql, parameter != NULL, NULL, &parameter, NULL, NULL, 0);
-    if (PQresultStatus(result) == PGRES_TUPLES_OK)
-        return result;
-    PQclear(result);
-    return NULL;
-}

@@ -26,5 +26,3 @@ PGconn *address_connect(const struct source_address *address, const struct sourc
                         bool for_replication);
 /* The last error of this connection in one line, without libpq's introduction. Returns `buffer`. */
 const char *address_error(const PGconn *connection, char *buffer, size_t size);
-/* The rows of a query with at most one parameter, to be cleared; NULL if it failed. */
-PGresult *address_ask(PGconn *connection, const char *sql, const char *parameter);

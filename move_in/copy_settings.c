@@ -13,6 +13,7 @@
 #include "config/libraries.h"
 #include "config/needs.h"
 #include "net/row.h"
+#include "postgres/db.h"
 
 /* ---- parameters ---- */
 
@@ -41,12 +42,12 @@ static status fail_with(const PGconn *connection, const char *what, struct error
 }
 
 static status write_parameters(PGconn *connection, const char *directory, struct error *error) {
-    PGresult *rows = address_ask(connection,
-                                 "SELECT DISTINCT ON (1) lower(name) AS name, setting FROM (SELECT name, setting, "
-                                 "seqno FROM pg_file_settings WHERE error IS NULL OR lower(name) IN (SELECT name FROM "
-                                 "pg_settings WHERE pending_restart) UNION ALL SELECT name, setting, NULL FROM "
-                                 "pg_settings WHERE source = 'command line') s ORDER BY 1, seqno DESC NULLS FIRST",
-                                 NULL);
+    PGresult *rows = db_ask(connection,
+                            "SELECT DISTINCT ON (1) lower(name) AS name, setting FROM (SELECT name, setting, "
+                            "seqno FROM pg_file_settings WHERE error IS NULL OR lower(name) IN (SELECT name FROM "
+                            "pg_settings WHERE pending_restart) UNION ALL SELECT name, setting, NULL FROM "
+                            "pg_settings WHERE source = 'command line') s ORDER BY 1, seqno DESC NULLS FIRST",
+                            NULL, NULL);
     if (rows == NULL)
         return fail_with(connection, "the settings", error);
     char *text = NULL;
@@ -72,12 +73,12 @@ static status write_parameters(PGconn *connection, const char *directory, struct
 static status write_rules(PGconn *connection, const char *directory, const char *parameter, const char *file,
                           struct error *error) {
     const char *path = STR_FORMAT("%s/%s", directory, file);
-    PGresult *place = address_ask(connection, "SELECT " SOURCE_FILE_IS_USUAL("$1"), parameter);
+    PGresult *place = db_ask(connection, "SELECT " SOURCE_FILE_IS_USUAL("$1"), DB_PARAMETERS(parameter), NULL);
     bool is_copied = place != NULL && row_bool(place, 0, ONLY_COLUMN) && file_exists(path);
     PQclear(place);
     if (is_copied)
         return OK;
-    PGresult *text = address_ask(connection, "SELECT pg_read_file(current_setting($1))", parameter);
+    PGresult *text = db_ask(connection, "SELECT pg_read_file(current_setting($1))", DB_PARAMETERS(parameter), NULL);
     status result = text != NULL ? file_write(path, 0600, row_text(text, 0, ONLY_COLUMN), error)
                                  : fail_with(connection, file, error);
     PQclear(text);
@@ -96,10 +97,10 @@ static void print_need(FILE *out, enum need_kind kind, const char *name, const c
 
 static bool print_libraries(FILE *out, const struct source_address *address, const char *database, const char *path) {
     PGconn *connection = address_connect(address, NULL, database, false);
-    PGresult *rows = address_ask(connection,
-                                 "SELECT DISTINCT probin FROM pg_proc WHERE probin <> '' AND oid >= 16384 AND "
-                                 "prolang = (SELECT oid FROM pg_language WHERE lanname = 'c')",
-                                 NULL);
+    PGresult *rows = db_ask(connection,
+                            "SELECT DISTINCT probin FROM pg_proc WHERE probin <> '' AND oid >= 16384 AND "
+                            "prolang = (SELECT oid FROM pg_language WHERE lanname = 'c')",
+                            NULL, NULL);
     bool is_known = rows != NULL;
     for (int row = 0; row < PQntuples(rows); row++)
         print_need(out, NEED_LIBRARY, row_text(rows, row, ONLY_COLUMN), path, STR_FORMAT("the database %s", database));
@@ -118,7 +119,7 @@ static const char databases_sql[] =
 unsigned copy_settings_print_needs(FILE *out, const struct source_address *address, PGconn *primary,
                                    bool with_sort_order) {
     char library[LIBRARY_NAME_MAX];
-    PGresult *rows = address_ask(primary, databases_sql, NULL);
+    PGresult *rows = db_ask(primary, databases_sql, NULL, NULL);
     if (rows == NULL)
         return 1;
     unsigned unknown = 0;

@@ -4,11 +4,13 @@
 #include "base/str.h"
 #include "cli/common/cli.h"
 #include "move_in/address.h"
+#include "postgres/db.h"
 
 bool danger_takes_any_standby(PGconn *connection) {
-    PGresult *found = address_ask(
-        connection,
-        "SELECT WHERE NOT pg_is_in_recovery() AND strpos(current_setting('synchronous_standby_names'), '*') > 0", NULL);
+    PGresult *found =
+        db_ask(connection,
+               "SELECT WHERE NOT pg_is_in_recovery() AND strpos(current_setting('synchronous_standby_names'), '*') > 0",
+               NULL, NULL);
     bool takes_any = PQntuples(found) > 0;
     PQclear(found);
     return takes_any;

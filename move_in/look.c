@@ -13,6 +13,7 @@
 #include "cli/common/cli.h"
 #include "move_in/address.h"
 #include "net/row.h"
+#include "postgres/db.h"
 
 #define WAL_PAGE          8192
 #define CHECKPOINT_FITS   160 /* bytes of a page that hold its header and a checkpoint record */
@@ -83,15 +84,16 @@ static void note_failed_login(struct look *look, const struct source_host *host,
 
 /* Removes the slots of former members, and on the primary a slot that has lost its WAL. */
 static void drop_slots(struct look *look, PGconn *connection) {
-    PGresult *slots = address_ask(connection,
-                                  "SELECT slot_name, wal_status = 'lost' AS is_lost FROM pg_replication_slots "
-                                  "WHERE starts_with(slot_name, $1)",
-                                  look->slot_prefix);
+    PGresult *slots = db_ask(connection,
+                             "SELECT slot_name, wal_status = 'lost' AS is_lost FROM pg_replication_slots "
+                             "WHERE starts_with(slot_name, $1)",
+                             DB_PARAMETERS(look->slot_prefix), NULL);
     look->found.has_slots |= slots == NULL;
     for (int row = 0; row < PQntuples(slots); row++) {
         const char *name = row_text(slots, row, "slot_name");
         bool stays = texts_have(look->kept, name) && !(row_bool(slots, row, "is_lost") && !strcmp(name, look->slot));
-        PGresult *dropped = stays ? NULL : address_ask(connection, "SELECT pg_drop_replication_slot($1)", name);
+        PGresult *dropped =
+            stays ? NULL : db_ask(connection, "SELECT pg_drop_replication_slot($1)", DB_PARAMETERS(name), NULL);
         look->found.has_slots |= dropped == NULL;
         PQclear(dropped);
     }
@@ -104,10 +106,10 @@ static void look_at_primary(struct look *look, const struct source_host *host, P
         note_state(look, SOURCE_RUNS, host, "is its primary");
         return;
     }
-    PGresult *made = address_ask(connection,
-                                 "SELECT pg_create_physical_replication_slot($1, true) WHERE NOT EXISTS "
-                                 "(SELECT FROM pg_replication_slots WHERE slot_name = $1)",
-                                 look->slot);
+    PGresult *made = db_ask(connection,
+                            "SELECT pg_create_physical_replication_slot($1, true) WHERE NOT EXISTS "
+                            "(SELECT FROM pg_replication_slots WHERE slot_name = $1)",
+                            DB_PARAMETERS(look->slot), NULL);
     if (made != NULL) {
         note_state(look, SOURCE_WRITES, host, "is its primary");
     } else if (look->found.state != SOURCE_WRITES) {
@@ -127,7 +129,8 @@ static const char position_sql[] =
 static void look_at_host(struct look *look, const struct source_host *host) {
     PGconn *connection = address_connect(&look->address, host, NULL, false);
     PGresult *row = PQstatus(connection) == CONNECTION_OK
-                        ? address_ask(connection, position_sql, STR_FORMAT("%lld", (long long)look->system_identifier))
+                        ? db_ask(connection, position_sql,
+                                 DB_PARAMETERS(STR_FORMAT("%lld", (long long)look->system_identifier)), NULL)
                         : NULL;
     if (row == NULL) {
         note_failed_login(look, host, connection);

@@ -7,16 +7,6 @@
 #include "base/str.h"
 #include "net/sql.h"
 
-static status fail(PGconn *connection, const PGresult *result, struct error *error) {
-    const char *text = PQresultErrorField(result, PG_DIAG_MESSAGE_PRIMARY);
-    text = text != NULL ? text : PQerrorMessage(connection);
-    const char *state = PQresultErrorField(result, PG_DIAG_SQLSTATE);
-    error_set(error, "database %s: %.*s", PQdb(connection), (int)strcspn(text, "\n"), text);
-    if (error != NULL)
-        error->is_timeout = state != NULL && strcmp(state, LOCK_NOT_AVAILABLE) == 0;
-    return FAILED;
-}
-
 static void ignore_notice(void *user, const char *text) { (void)user, (void)text; }
 
 PGconn *db_connect(const struct pg_server *server, const char *database, struct error *error) {
@@ -32,7 +22,7 @@ PGconn *db_connect(const struct pg_server *server, const char *database, struct 
                                                          .major = server->major});
     require(connection != NULL);
     if (PQstatus(connection) != CONNECTION_OK) {
-        (void)fail(connection, NULL, error);
+        (void)db_fail(connection, NULL, error);
         PQfinish(connection);
         return NULL;
     }
@@ -42,48 +32,6 @@ PGconn *db_connect(const struct pg_server *server, const char *database, struct 
     if (strcmp(pg_encoding_to_char(PQclientEncoding(connection)), wanted) != 0)
         (void)PQsetClientEncoding(connection, wanted);
     return connection;
-}
-
-static PGresult *check(PGconn *connection, PGresult *result, struct error *error) {
-    if (PQresultStatus(result) == PGRES_COMMAND_OK || PQresultStatus(result) == PGRES_TUPLES_OK)
-        return result;
-    (void)fail(connection, result, error);
-    PQclear(result);
-    return NULL;
-}
-
-status db_run(PGconn *connection, const char *sql, struct error *error) {
-    PGresult *result = check(connection, PQexec(connection, sql), error);
-    if (result == NULL)
-        return FAILED;
-    PQclear(result);
-    return OK;
-}
-
-PGresult *db_ask(PGconn *connection, const char *sql, const char *const *parameters, struct error *error) {
-    int count = 0;
-    while (parameters != NULL && parameters[count] != NULL)
-        count++;
-    return check(connection, PQexecParams(connection, sql, count, NULL, parameters, NULL, NULL, 0), error);
-}
-
-status db_ask_number(PGconn *connection, const char *sql, const char *const *parameters, uint64_t *ret_number,
-                     struct error *error) {
-    PGresult *result = db_ask(connection, sql, parameters, error);
-    if (result == NULL)
-        return FAILED;
-    *ret_number = PQntuples(result) > 0 ? row_number(result, 0, ONLY_COLUMN) : 0;
-    PQclear(result);
-    return OK;
-}
-
-status db_run_each(PGconn *connection, const char *sql, const char *const *parameters, struct error *error) {
-    PGresult *statements = db_ask(connection, sql, parameters, error);
-    status result = statements != NULL ? OK : FAILED;
-    for (int i = 0; result == OK && i < PQntuples(statements); i++)
-        result = db_run(connection, row_text(statements, i, ONLY_COLUMN), error);
-    PQclear(statements);
-    return result;
 }
 
 static status list_databases(struct databases *databases, const struct pg_server *live, struct error *error) {

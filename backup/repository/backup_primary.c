@@ -17,6 +17,7 @@
 #include "model/backup_access.h"
 #include "net/row.h"
 #include "net/sql.h"
+#include "postgres/db.h"
 
 #define ARCHIVE_TRIES 150 /* of cli_wait() */
 
@@ -78,14 +79,6 @@ PGconn *backup_connect_here(const struct config *config) {
                                            .major = layout_read_major(config->postgresql.data_directory)});
 }
 
-static PGresult *ask(PGconn *connection, const char *sql) {
-    PGresult *result = PQexec(connection, sql);
-    if (PQntuples(result) == 1)
-        return result;
-    PQclear(result);
-    return NULL;
-}
-
 /* PostgreSQL also takes a command that keeps nothing for a success. A copy has such a one until it is claimed. */
 static status check_archived(const struct backups *backups, const char *segment, struct error *error) {
     bool is_there = false;
@@ -100,8 +93,8 @@ static status check_archived(const struct backups *backups, const char *segment,
 /* A restore to a time ends at the first commit after it. So there must be one. */
 static status switch_and_wait(const struct backups *backups, PGconn *connection, struct error *error) {
     char name[25];
-    PQclear(PQexec(connection, "SELECT pg_current_xact_id()"));
-    PGresult *segment = ask(connection, "SELECT pg_walfile_name(pg_switch_wal())");
+    db_run_unchecked(connection, "SELECT pg_current_xact_id()");
+    PGresult *segment = db_ask(connection, "SELECT pg_walfile_name(pg_switch_wal())", NULL, NULL);
     if (segment == NULL)
         return error_set(error, "%s", PQerrorMessage(connection));
     snprintf(name, sizeof name, "%s", row_text(segment, 0, ONLY_COLUMN));
@@ -113,7 +106,7 @@ static status switch_and_wait(const struct backups *backups, PGconn *connection,
     bool waits = true;
     int histories = 0; /* they go first, and a restore leaves hundreds: the time counts only while none is archived */
     for (unsigned i = 0; waits && i < ARCHIVE_TRIES; i++) {
-        PGresult *count = ask(connection, sql);
+        PGresult *count = db_ask(connection, sql, NULL, NULL);
         waits = count != NULL && row_number(count, 0, "segments") > 0;
         int left = waits ? (int)row_number(count, 0, "histories") : 0;
         i = left < histories ? 0 : i;

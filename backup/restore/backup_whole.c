@@ -43,6 +43,7 @@
 #include "model/saved_settings.h"
 #include "model/topology.h"
 #include "net/row.h"
+#include "postgres/db.h"
 #include "postgres/programs/run.h"
 
 #define PREPARE_TRIES  3 /* after a failover, the new primary has to archive its WAL, too */
@@ -292,7 +293,7 @@ static status ask_identity(const struct restored *restored, uint32_t *ret_timeli
     PGconn *connection = restored_connect(restored, "postgres", error);
     if (connection == NULL)
         return FAILED;
-    PGresult *result = PQexec(connection, "SELECT timeline_id, system_identifier FROM pg_control_checkpoint(), "
+    PGresult *result = db_try(connection, "SELECT timeline_id, system_identifier FROM pg_control_checkpoint(), "
                                           "pg_control_system()");
     *ret_timeline = PQntuples(result) == 1 ? (uint32_t)row_number(result, 0, "timeline_id") : 0;
     *ret_system_identifier = PQntuples(result) == 1 ? strtoll(row_text(result, 0, "system_identifier"), NULL, 10) : 0;

@@ -5,6 +5,7 @@
 
 #include "base/panic.h"
 #include "net/row.h"
+#include "postgres/db.h"
 
 /* In each query, $1 has the tables of the dump. A row has a statement in `sql`, an object's name in `label`, or both.
  * The session's search_path makes PostgreSQL qualify all names. */
@@ -163,8 +164,8 @@ static PGresult *ask_for_statements(PGconn *connection, const char *query, const
         fprintf(oids, "%s%s", i == 0 ? "" : ",", row_text(tables->names, i, "id"));
     fputc('}', oids);
     fclose(oids);
-    PQclear(PQexec(connection, settings));
-    PGresult *found = PQexecParams(connection, query, 1, NULL, (const char *[]){text}, NULL, NULL, 0);
+    db_run_unchecked(connection, settings);
+    PGresult *found = db_try_values(connection, query, 1, (const char *[]){text});
     free(text);
     return found;
 }

@@ -13,6 +13,7 @@
 #include "cli/common/saved.h"
 #include "model/saved_settings.h"
 #include "net/row.h"
+#include "postgres/db.h"
 #include "postgres/programs/run.h"
 
 #define LIBRARIES    "shared_preload_libraries"
@@ -22,7 +23,7 @@
 static bool read_live(const struct config *config, PGconn *connection, const char *programs, const char *name,
                       char *ret_value, size_t size) {
     PGresult *found =
-        PQexecParams(connection, "SELECT reset_val FROM pg_settings WHERE name = $1", 1, NULL, &name, NULL, NULL, 0);
+        db_ask(connection, "SELECT reset_val FROM pg_settings WHERE name = $1", DB_PARAMETERS(name), NULL);
     const char *live = config->postgresql.data_directory, *file = STR_FORMAT("config_file=%s/ttorch_main.conf", live);
     const char *const argv[] = {STR_FORMAT("%s/postgres", programs), "-C", name, "-D", live, "-c", file, NULL};
     struct error ignored;

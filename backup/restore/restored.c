@@ -28,6 +28,7 @@
 #include "model/topology.h"
 #include "net/row.h"
 #include "net/sql.h"
+#include "postgres/db.h"
 #include "postgres/programs/run.h"
 #include "upgrade/link/objects.h"
 
@@ -319,8 +320,8 @@ PGresult *restored_ask(const struct restored *restored, const char *database, co
     PGconn *connection = restored_connect(restored, database, error);
     if (connection == NULL)
         return NULL;
-    PGresult *result = PQexec(connection, sql);
-    if (PQresultStatus(result) != PGRES_TUPLES_OK && PQresultStatus(result) != PGRES_COMMAND_OK) {
+    PGresult *result = db_try(connection, sql);
+    if (!db_has_succeeded(result)) {
         error_set(error, "database %s%s: %s", database, restored->is_live ? "" : " of the copy",
                   PQerrorMessage(connection));
         PQclear(result);
@@ -452,11 +453,11 @@ static status roll_back(const struct restored *restored, const char *database, c
     PGconn *connection = restored_connect(restored, database, error);
     if (connection == NULL)
         return FAILED;
-    PGresult *sql = PQexecParams(connection,
-                                 "SELECT format('ROLLBACK PREPARED %L', gid) FROM pg_prepared_xacts "
-                                 "WHERE transaction = $1::xid",
-                                 1, NULL, &xid, NULL, NULL, 0);
-    PGresult *done = PQntuples(sql) == 1 ? PQexec(connection, row_text(sql, 0, ONLY_COLUMN)) : NULL;
+    PGresult *sql = db_ask(connection,
+                           "SELECT format('ROLLBACK PREPARED %L', gid) FROM pg_prepared_xacts "
+                           "WHERE transaction = $1::xid",
+                           DB_PARAMETERS(xid), NULL);
+    PGresult *done = PQntuples(sql) == 1 ? db_try(connection, row_text(sql, 0, ONLY_COLUMN)) : NULL;
     status result = PQresultStatus(done) == PGRES_COMMAND_OK
                         ? OK
                         : error_set(error, "could not roll back the prepared transaction %s in the copy: %s", xid,
@@ -471,7 +472,7 @@ status restored_roll_back_prepared(const struct restored *restored, struct error
     PGconn *connection = restored_connect(restored, "postgres", error);
     if (connection == NULL)
         return FAILED;
-    PGresult *found = PQexec(connection, "SELECT database, transaction FROM pg_prepared_xacts "
+    PGresult *found = db_try(connection, "SELECT database, transaction FROM pg_prepared_xacts "
                                          "JOIN pg_database ON datname = database WHERE datallowconn");
     status result = PQresultStatus(found) == PGRES_TUPLES_OK ? OK : error_set(error, "%s", PQerrorMessage(connection));
     for (int i = 0; result == OK && i < PQntuples(found); i++)

@@ -9,6 +9,7 @@
 #include "base/panic.h"
 #include "net/row.h"
 #include "net/sql.h"
+#include "postgres/db.h"
 
 #define SERVE_INSTEAD "Restore with --serve instead of --table and --into, and copy the rows from there."
 
@@ -96,20 +97,20 @@ static PGresult *match(PGconn *connection, const char *text) {
                                   name.table.typed,
                                   name.table.folded,
                                   name.is_pattern ? name.table.pattern : ""};
-    PQclear(PQexec(connection, "SET client_encoding = 'UTF8'"));
-    PGresult *found = PQexecParams(connection, matches, 9, NULL, values, NULL, NULL, 0);
-    PQclear(PQexec(connection, "SELECT set_config('client_encoding', getdatabaseencoding(), false)"));
+    db_run_unchecked(connection, "SET client_encoding = 'UTF8'");
+    PGresult *found = db_try_values(connection, matches, 9, values);
+    db_run_unchecked(connection, "SELECT set_config('client_encoding', getdatabaseencoding(), false)");
     if (!is_untranslatable(found))
         return found;
     PQclear(found);
-    return PQexecParams(connection, matches, 9, NULL, values, NULL, NULL, 0);
+    return db_try_values(connection, matches, 9, values);
 }
 
 static void find_nearest(PGconn *connection, const char *text, char ret_name[static 64]) {
     struct table_name name;
     if (table_name_parse(&name, text, NULL) != OK)
         return;
-    PGresult *found = PQexec(connection, "SELECT relname " USERS_TABLES);
+    PGresult *found = db_try(connection, "SELECT relname " USERS_TABLES);
     const char **names = calloc((size_t)PQntuples(found) + 1, sizeof *names);
     require(names != NULL);
     for (int i = 0; i < PQntuples(found); i++)
@@ -191,10 +192,10 @@ static status tell_missing(struct search *search, struct error *error) {
 static status choose_database(struct search *search, PGconn *connection, struct error *error) {
     const char *only = search->words->database;
     PGresult *names =
-        PQexecParams(connection,
-                     "SELECT datname FROM pg_database WHERE datname <> 'template0' AND datconnlimit <> -2 "
-                     "AND datname = coalesce($1::text, datname) ORDER BY datname",
-                     1, NULL, &only, NULL, NULL, 0);
+        db_try_values(connection,
+                      "SELECT datname FROM pg_database WHERE datname <> 'template0' AND datconnlimit <> -2 "
+                      "AND datname = coalesce($1::text, datname) ORDER BY datname",
+                      1, &only);
     bool has_tables = search->words->tables[0] != NULL;
     status result = PQresultStatus(names) == PGRES_TUPLES_OK ? OK : error_set(error, "%s", PQerrorMessage(connection));
     search->is_incomplete = result != OK;
@@ -245,8 +246,7 @@ static status list_tables(const struct search *search, PGconn *connection, struc
     fputs("}", oids);
     fclose(oids);
     if (result == OK)
-        search->tables->names =
-            PQexecParams(connection, with_partitions, 1, NULL, (const char *[]){text}, NULL, NULL, 0);
+        search->tables->names = db_ask(connection, with_partitions, DB_PARAMETERS(text), NULL);
     free(text);
     return result == OK && PQntuples(search->tables->names) == 0
                ? error_set(error, "could not list the tables: %s", PQerrorMessage(connection))
@@ -303,7 +303,7 @@ status tables_find(struct tables *ret_tables, const struct restored *restored, c
 static bool restores_present(PGconn *connection, const struct restore_plan *plan) {
     if (plan->target.value != NULL || plan->target.follow != 0 || plan->target.backup != NULL)
         return false;
-    PGresult *found = PQexec(connection, "SELECT WHERE NOT pg_is_in_recovery() AND NOT EXISTS "
+    PGresult *found = db_try(connection, "SELECT WHERE NOT pg_is_in_recovery() AND NOT EXISTS "
                                          "(SELECT FROM pg_ls_archive_statusdir() WHERE name LIKE '%.ready')");
     bool is_archived = PQntuples(found) == 1;
     PQclear(found);

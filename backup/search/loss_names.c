@@ -4,6 +4,7 @@
 
 #include "base/panic.h"
 #include "net/row.h"
+#include "postgres/db.h"
 
 #define RELATION                                                                                                       \
     "SELECT relname, relnamespace, relkind IN ('r', 'p') AND relpersistence <> 't' AND oid >= 16384 AS is_table FROM " \
@@ -22,16 +23,10 @@ struct naming {
     PGconn *connection;    /* NULL: the database is gone, or does not answer */
 };
 
-/* libpq takes a NULL result for one without rows. */
-static PGresult *ask_about(PGconn *connection, const char *sql, uint32_t number) {
-    const char *value = STR_FORMAT("%u", number);
-    return connection != NULL ? PQexecParams(connection, sql, 1, NULL, &value, NULL, NULL, 0) : NULL;
-}
-
 /* Returns true if the object still exists. */
 static bool find_name(PGconn *connection, const char *sql, uint32_t oid, const struct old_name *old,
                       char ret_name[static OLD_NAME_BYTES]) {
-    PGresult *found = ask_about(connection, sql, oid);
+    PGresult *found = db_ask(connection, sql, DB_PARAMETERS(STR_FORMAT("%u", oid)), NULL);
     bool exists = PQntuples(found) == 1;
     snprintf(ret_name, OLD_NAME_BYTES, "%s", exists ? row_text(found, 0, ONLY_COLUMN) : old != NULL ? old->name : "");
     PQclear(found);
@@ -58,7 +53,8 @@ static void name_table(const struct naming *naming, const struct loss *loss, str
     bool has_oid = loss->kind == LOSS_DROP || loss->kind == LOSS_LOCK;
     const struct old_name *old = undo_renames(
         old_names_find(names, has_oid ? RELATION_BY_OID : RELATION_BY_FILE, loss->database, loss->number), loss);
-    PGresult *found = ask_about(naming->connection, has_oid ? by_oid : by_file, loss->number);
+    PGresult *found =
+        db_ask(naming->connection, has_oid ? by_oid : by_file, DB_PARAMETERS(STR_FORMAT("%u", loss->number)), NULL);
     bool exists = PQntuples(found) == 1;
     if (exists || old != NULL) {
         uint32_t schema = exists ? (uint32_t)row_number(found, 0, "relnamespace") : old->schema;
@@ -79,7 +75,7 @@ static void name_table(const struct naming *naming, const struct loss *loss, str
 static PGconn *connect_with_timeout(const struct restored *live, const char *database, struct error *error) {
     PGconn *connection = restored_connect(live, database, error);
     if (connection != NULL)
-        PQclear(PQexec(connection, "SET lock_timeout = '2s'"));
+        db_run_unchecked(connection, "SET lock_timeout = '2s'");
     return connection;
 }
 
@@ -94,7 +90,7 @@ static PGconn *connect_or_warn(const struct restored *live, const char *database
 
 static PGresult *ask_database(const struct restored *live, const char *database, const char *sql) {
     PGconn *connection = connect_with_timeout(live, database, NULL);
-    PGresult *found = connection != NULL ? PQexec(connection, sql) : NULL;
+    PGresult *found = db_try(connection, sql);
     PQfinish(connection);
     return found;
 }
@@ -114,8 +110,7 @@ void loss_names_locate_catalogs(struct old_names *names, const struct restored *
 }
 
 static uint64_t find_replayed(PGconn *connection) {
-    PGresult *found =
-        connection != NULL ? PQexec(connection, "SELECT pg_last_wal_replay_lsn() WHERE pg_is_in_recovery()") : NULL;
+    PGresult *found = db_try(connection, "SELECT pg_last_wal_replay_lsn() WHERE pg_is_in_recovery()");
     uint64_t lsn = PQntuples(found) == 1 ? read_lsn(row_text(found, 0, ONLY_COLUMN)) : UINT64_MAX;
     PQclear(found);
     return lsn;

@@ -20,6 +20,7 @@
 #include "guard/process.h"
 #include "net/row.h"
 #include "net/sql.h"
+#include "postgres/db.h"
 
 /* ---- which one ---- */
 
@@ -105,7 +106,7 @@ static status ask(const struct running *running, const char *user, const char *s
         PQfinish(connection);
         return FAILED;
     }
-    PGresult *result = PQexec(connection, sql);
+    PGresult *result = db_try(connection, sql);
     bool done = PQresultStatus(result) == PGRES_TUPLES_OK && PQntuples(result) > 0;
     if (done) {
         *ret_result = result;
@@ -166,10 +167,9 @@ status running_set(const struct running *running, const char *user, const char *
     PGconn *connection = connect_as_owner(running, user);
     char *literal = PQescapeLiteral(connection, value, strlen(value));
     snprintf(sql, sizeof sql, "ALTER SYSTEM SET %s = %s", name, literal != NULL ? literal : "''");
-    PGresult *result = PQexec(connection, sql);
-    const char *refusal = PQresultErrorField(result, PG_DIAG_SQLSTATE);
+    PGresult *result = db_try(connection, sql);
     bool done = PQresultStatus(result) == PGRES_COMMAND_OK;
-    bool is_disallowed = refusal != NULL && strcmp(refusal, "0A000") == 0;
+    bool is_disallowed = strcmp(db_state(result), "0A000") == 0;
     if (!done)
         (void)error_set(error, "%s: %.400s", name, PQerrorMessage(connection));
     PQclear(result);

@@ -22,6 +22,7 @@
 #include "config/marks.h"
 #include "guard/permit.h"
 #include "net/sql.h"
+#include "postgres/db.h"
 
 /* ---- settings ---- */
 
@@ -198,9 +199,8 @@ static bool drop(PGconn *primary, const char *slot) {
     for (unsigned tries = 0; !done && PQstatus(primary) == CONNECTION_OK && tries < SLOT_TRIES; tries++) {
         if (tries > 0)
             cli_wait();
-        PGresult *result = PQexec(primary, command);
-        const char *state = PQresultErrorField(result, PG_DIAG_SQLSTATE);
-        done = PQresultStatus(result) == PGRES_COMMAND_OK || (state != NULL && strcmp(state, "42704") == 0);
+        PGresult *result = db_try(primary, command);
+        done = PQresultStatus(result) == PGRES_COMMAND_OK || strcmp(db_state(result), "42704") == 0;
         PQclear(result);
     }
     return done;

@@ -13,6 +13,7 @@
 #include "cli/config/config_request.h"
 #include "cli/config/machine.h"
 #include "net/row.h"
+#include "postgres/db.h"
 #include "postgres/programs/run.h"
 
 #define MB            UINT64_C(1048576)
@@ -67,7 +68,7 @@ static status read_present(const struct config *own, const struct stat *data, co
     char *values = print_cluster_values(config);
     PGresult *present = NULL;
     if (PQstatus(connection) == CONNECTION_OK)
-        present = PQexecParams(connection, present_sql, 1, NULL, (const char *const[]){values}, NULL, NULL, 0);
+        present = db_ask(connection, present_sql, DB_PARAMETERS(values), NULL);
     const char *reason = PQerrorMessage(connection);
     status result =
         PQresultStatus(present) == PGRES_TUPLES_OK ? OK : error_set(error, "%.*s", (int)strcspn(reason, "\n"), reason);

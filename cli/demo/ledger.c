@@ -13,6 +13,7 @@
 #include "base/str.h"
 #include "net/row.h"
 #include "net/sql.h"
+#include "postgres/db.h"
 
 #define WRITE_PERIOD    msec(5)   /* 200 rows a second at most */
 #define HANG            msec(100) /* no answer to a write for so long: look for another primary meanwhile */
@@ -101,8 +102,7 @@ static void line_send(struct ledger *ledger, struct line *line, enum line_state 
     line->yes = false;
     line->warned = false;
     line_enter(line, state);
-    if (!PQsendQueryParams(line->connection, sql, argument ? 1 : 0, NULL, &argument, NULL, NULL, 0) ||
-        PQflush(line->connection) != 0)
+    if (!db_send(line->connection, sql, DB_PARAMETERS(argument)) || PQflush(line->connection) != 0)
         line_close(ledger, line);
 }
 
@@ -345,7 +345,7 @@ static status ask_once(const char *conninfo, const char *sql, ExecStatusType exp
     PGresult *result = NULL;
     PGconn *connection = log_in(conninfo, false);
     if (PQstatus(connection) == CONNECTION_OK)
-        result = PQexec(connection, sql);
+        result = db_try(connection, sql);
     if (result && PQresultStatus(result) == expected) {
         *ret_result = result;
         outcome = OK;

@@ -21,6 +21,7 @@
 #include "move_in/copy_settings.h"
 #include "move_in/danger.h"
 #include "net/row.h"
+#include "postgres/db.h"
 #include "postgres/programs/run.h"
 
 #define OLDEST_SERVER 140000
@@ -101,15 +102,15 @@ static void check_rights(struct survey *survey, const PGresult *row) {
               "the role %s may not read the source's settings", role);
         return;
     }
-    PGresult *files = address_ask(survey->primary,
-                                  "SELECT count(*) FROM pg_settings WHERE name IN ('hba_file', "
-                                  "'ident_file') AND NOT " SOURCE_FILE_IS_USUAL("name"),
-                                  NULL);
+    PGresult *files = db_ask(survey->primary,
+                             "SELECT count(*) FROM pg_settings WHERE name IN ('hba_file', "
+                             "'ident_file') AND NOT " SOURCE_FILE_IS_USUAL("name"),
+                             NULL, NULL);
     bool are_outside = files == NULL || row_number(files, 0, ONLY_COLUMN) > 0;
-    PGresult *text = are_outside ? address_ask(survey->primary,
-                                               "SELECT pg_read_file(current_setting('hba_file')) = '' OR "
-                                               "pg_read_file(current_setting('ident_file')) = ''",
-                                               NULL)
+    PGresult *text = are_outside ? db_ask(survey->primary,
+                                          "SELECT pg_read_file(current_setting('hba_file')) = '' OR "
+                                          "pg_read_file(current_setting('ident_file')) = ''",
+                                          NULL, NULL)
                                  : NULL;
     if (are_outside && text == NULL)
         FAULT(
@@ -134,7 +135,7 @@ static void check_host(struct survey *survey, const struct source_host *host) {
     Source *source = &survey->address.source;
     PGconn *connection = log_in(&survey->address, host);
     bool is_old = PQstatus(connection) == CONNECTION_OK && PQserverVersion(connection) < OLDEST_SERVER;
-    PGresult *row = PQstatus(connection) == CONNECTION_OK && !is_old ? address_ask(connection, role_sql, NULL) : NULL;
+    PGresult *row = PQstatus(connection) == CONNECTION_OK && !is_old ? db_ask(connection, role_sql, NULL, NULL) : NULL;
     uint64_t identifier = row != NULL ? row_number(row, 0, "system_identifier") : 0;
     if (is_old) {
         FAULT(survey, "Upgrade it, or " SUBSCRIBE ".", "%s is older than PostgreSQL 14", host->text);
@@ -194,7 +195,7 @@ static const char room_sql[] =
 
 static void check_room(struct survey *survey) {
     char why[ERROR_TEXT_MAX];
-    PGresult *row = address_ask(survey->primary, room_sql, NULL);
+    PGresult *row = db_ask(survey->primary, room_sql, NULL, NULL);
     if (row == NULL) {
         FAULT(survey, "Repeat this command.", "the source: %s", address_error(survey->primary, why, sizeof why));
         return;
@@ -214,10 +215,10 @@ static void check_room(struct survey *survey) {
 
 /* The copy replays CREATE TABLESPACE, and is cloned, with the source's paths. */
 static void check_tablespaces(struct survey *survey) {
-    PGresult *rows = address_ask(survey->primary,
-                                 "SELECT spcname, pg_tablespace_location(oid) AS place FROM pg_tablespace "
-                                 "WHERE pg_tablespace_location(oid) LIKE '/%'",
-                                 NULL);
+    PGresult *rows = db_ask(survey->primary,
+                            "SELECT spcname, pg_tablespace_location(oid) AS place FROM pg_tablespace "
+                            "WHERE pg_tablespace_location(oid) LIKE '/%'",
+                            NULL, NULL);
     for (int row = 0; row < PQntuples(rows); row++) {
         const char *place = row_text(rows, row, "place");
         if (!daemon_can(place, W_OK))
@@ -291,7 +292,7 @@ void survey_print_plan(const struct survey *survey, const char *member) {
     printf("It follows PostgreSQL %u on %s, and takes no writes before \"ttorch switchover\".\nOn the source, ttorch "
            "creates one replication slot for each member, first %s, and nothing else.\n",
            source->server_version / 10000, survey->primary_host, source_slot_name(source, member, slot));
-    PGresult *notes = address_ask(survey->primary, notes_sql, NULL);
+    PGresult *notes = db_ask(survey->primary, notes_sql, NULL, NULL);
     for (int row = 0; row < PQntuples(notes); row++)
         puts(row_text(notes, row, ONLY_COLUMN));
     PQclear(notes);
