@@ -9,7 +9,7 @@
 #include "base/redact.h"
 #include "base/str.h"
 #include "base/time.h"
-#include "pgctl/watch/log_tail.h"
+#include "postgres/log/log_tail.h"
 
 #define COPY_MS 200
 

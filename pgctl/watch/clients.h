@@ -8,9 +8,9 @@
 
 #include "base/time.h"
 #include "model/problem.h"
-#include "pgctl/watch/log_records.h"
-#include "pgctl/watch/log_tail.h"
 #include "pgctl/watch/refusals.h"
+#include "postgres/log/log_records.h"
+#include "postgres/log/log_tail.h"
 
 struct pgctl;
 

@@ -1,4 +1,4 @@
-#include "pgctl/watch/log_records.h"
+#include "postgres/log/log_records.h"
 
 #include <ctype.h>
 

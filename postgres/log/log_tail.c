@@ -1,4 +1,4 @@
-#include "pgctl/watch/log_tail.h"
+#include "postgres/log/log_tail.h"
 
 #include <fcntl.h>
 #include <stdio.h>

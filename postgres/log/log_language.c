@@ -1,4 +1,4 @@
-#include "pgctl/watch/log_language.h"
+#include "postgres/log/log_language.h"
 
 #include <langinfo.h>
 #include <libintl.h>
