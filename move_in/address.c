@@ -6,6 +6,7 @@
 #include "base/names.h"
 #include "base/str.h"
 #include "net/sql.h"
+#include "postgres/log/log_text.h"
 
 #define NO_FILE "/dev/null/none" /* else libpq would use what the home directory has, which differs between users */
 #define EXAMPLE "Write it like this: \"host=db1,db2 port=5432 user=mover sslmode=require\"."
@@ -125,9 +126,7 @@ PGconn *address_connect(const struct source_address *address, const struct sourc
 }
 
 const char *address_error(const PGconn *connection, char *buffer, size_t size) {
-    const char *text = PQerrorMessage(connection), *cause = strstr(text, " failed: ");
-    if (str_starts_with(text, "connection to server") && cause != NULL)
-        text = cause + strlen(" failed: ");
+    const char *text = log_skip_introduction(PQerrorMessage(connection));
     snprintf(buffer, size, "%.*s", (int)strcspn(text, "\n"), text);
     text_clean(buffer);
     return buffer;

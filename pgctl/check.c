@@ -16,6 +16,7 @@
 #include "config/hba.h"
 #include "pgctl/settings/parameters.h"
 #include "pgctl/state/internal.h"
+#include "postgres/log/log_text.h"
 
 struct checker {
     const struct config *config;
@@ -94,9 +95,9 @@ static void check_settings_files(const struct checker *checker) {
         (const char *const[]){program, "-C", "data_directory", "-D", checker->config->postgresql.data_directory, NULL},
         STREAM_KEPT, text, sizeof text, NULL);
     for (const char *line; (line = strsep(&rest, "\n")) != NULL;) {
-        const char *words = strstr(line, "LOG:  ");
+        const char *words = log_find_message(line, LABEL_LOG);
         if (words != NULL && strstr(words, "skipping missing") == NULL)
-            complain(checker, "%s", words + 6);
+            complain(checker, "%s", words);
     }
 }
 

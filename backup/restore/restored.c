@@ -29,6 +29,9 @@
 #include "net/row.h"
 #include "net/sql.h"
 #include "postgres/db.h"
+#include "postgres/log/log_cause.h"
+#include "postgres/log/log_file.h"
+#include "postgres/log/log_text.h"
 #include "postgres/programs/run.h"
 #include "upgrade/link/objects.h"
 
@@ -217,56 +220,9 @@ static status prepare_files(const struct restored *restored, struct error *error
 
 /* ---- its server ---- */
 
-/* The server's log can be longer than file_read takes. */
-static void read_log_end(const struct restored *restored, char *ret_text, size_t size) {
-    int fd = open(RESTORED_PATH(restored, "ttorch.log"), O_RDONLY | O_CLOEXEC);
-    off_t begin = lseek(fd, 0, SEEK_END) - (off_t)size + 1;
-    ssize_t length = pread(fd, ret_text, size - 1, begin > 0 ? begin : 0);
-    ret_text[length > 0 ? length : 0] = '\0';
-    if (fd >= 0)
-        close(fd);
-}
-
 /* Copies the rest of the last line of the log that has `words`. Returns false if no line has them. */
 static bool find_in_log(const struct restored *restored, const char *words, char ret_rest[static TARGET_MAX]) {
-    char *line = NULL;
-    size_t size = 0;
-    bool found = false;
-    FILE *log = fopen(RESTORED_PATH(restored, "ttorch.log"), "re");
-    while (log != NULL && getline(&line, &size, log) > 0) {
-        const char *at = strstr(line, words);
-        if (at == NULL)
-            continue;
-        at += strlen(words);
-        snprintf(ret_rest, TARGET_MAX, "%.*s", (int)strcspn(at, "\n"), at);
-        found = true;
-    }
-    free(line);
-    if (log != NULL)
-        fclose(log);
-    return found;
-}
-
-/* Returns the last error that is about the server itself; else the line about a crash; else the last line. The lines
- * of `log` become strings. `ret_detail` is set if the line after that error explains it. */
-static const char *find_reason(char *log, const char **ret_detail) {
-    const char *fatal = NULL, *crash = NULL, *last = "its log is empty";
-    for (char *line; (line = strsep(&log, "\n")) != NULL;) {
-        const char *text = strstr(line, ":  ");
-        text = text != NULL ? text + strlen(":  ") : line;
-        if (*line == '\0' || strstr(line, "FATAL:  the database system is") != NULL)
-            continue; /* its answer to us, who ask whether it is up */
-        if (strstr(line, "FATAL:  ") != NULL || strstr(line, "PANIC:  ") != NULL) {
-            fatal = text;
-            *ret_detail = "";
-        } else if (last == fatal && (strstr(line, "DETAIL:  ") != NULL || strstr(line, "HINT:  ") != NULL)) {
-            *ret_detail = text;
-        }
-        if (strstr(line, "was terminated by signal") != NULL)
-            crash = text;
-        last = text;
-    }
-    return fatal != NULL ? fatal : crash != NULL ? crash : last;
+    return log_file_find(RESTORED_PATH(restored, "ttorch.log"), words, ret_rest, TARGET_MAX);
 }
 
 status restored_check_complete(const struct restored *restored, struct error *error) {
@@ -281,8 +237,8 @@ status restored_check_complete(const struct restored *restored, struct error *er
 
 static status tell_log(const struct restored *restored, struct error *error) {
     char text[16384];
-    read_log_end(restored, text, sizeof text);
-    const char *detail = "", *found = find_reason(text, &detail);
+    (void)log_file_read_end(RESTORED_PATH(restored, "ttorch.log"), 0, text, sizeof text);
+    const char *detail = "", *found = log_find_last_cause(text, &detail);
     bool is_unreached = strstr(found, UNREACHED) != NULL;
     if (is_unreached && restored_check_complete(restored, error) != OK)
         return error_hint(error, "Name a time before the gap, or after a later backup: see \"ttorch backup list\".");
@@ -412,7 +368,8 @@ static status start(struct restored *restored, const struct restore_plan *plan, 
 /* On a new host, the rows are worth more than a library that they may not need. */
 static bool drop_missing_library(struct restored *restored) {
     char name[TARGET_MAX];
-    if (!restored->inherited.are_of_backup || !find_in_log(restored, "FATAL:  could not access file \"", name))
+    if (!restored->inherited.are_of_backup ||
+        !find_in_log(restored, STR_FORMAT("%scould not access file \"", log_label_text(LABEL_FATAL)), name))
         return false;
     name[strcspn(name, "\"")] = '\0';
     if (!inherited_drop_library(&restored->inherited, name))

@@ -20,6 +20,7 @@
 #include "pgctl/repair/running_copy.h"
 #include "pgctl/state/internal.h"
 #include "pgctl/watch/files.h"
+#include "postgres/log/log_text.h"
 
 /* Both ends wait ten minutes for a network or a disk. A source that has rebooted answers the next keepalive with a
  * reset. */
@@ -121,7 +122,7 @@ static void clone_progress(void *user, const char *line) {
         note_skipped(pgctl, line);
         if (pgctl->op.state == CLONE_TRY) /* it ends only when its WAL is archived, and warns while it waits */
             op_progress(pgctl, "clone, checking the source: %.120s", line);
-        if (state(pgctl)->first_error[0] == '\0' && strstr(line, "error: ") != NULL)
+        if (state(pgctl)->first_error[0] == '\0' && log_has_label(line, LABEL_PROGRAM_ERROR))
             (void)str_shorten(state(pgctl)->first_error, sizeof state(pgctl)->first_error, line);
         return;
     }
@@ -340,7 +341,7 @@ static void clone_ended(struct pgctl *pgctl, const struct child_result *result) 
             cause = state(pgctl)->first_error;
             (void)error_set(&error, "%s", cause);
         }
-        bool is_from_source = strstr(cause, "ERROR:") != NULL || strstr(cause, "PANIC:") != NULL;
+        bool is_from_source = log_has_label(cause, LABEL_ERROR) || log_has_label(cause, LABEL_PANIC);
         told->lacked_space = !is_from_source && strstr(cause, strerror(ENOSPC)) != NULL;
         told->lacked_wal_space = told->lacked_space && pgctl->facts.wal_disk_left != 0 &&
                                  (strstr(cause, "WAL") != NULL || strstr(cause, "write-ahead log") != NULL);

@@ -23,6 +23,7 @@
 #include "pgctl/settings/main_conf.h"
 #include "pgctl/state/internal.h"
 #include "pgctl/watch/files.h"
+#include "postgres/log/log_text.h"
 
 enum { MAKE_CLEAN, MAKE_RUN };
 
@@ -132,7 +133,8 @@ static void initdb(struct pgctl *pgctl) {
 
 /* psql quotes a statement that has failed, and that can have a password. */
 static void log_script_line(void *user, const char *line) {
-    static const char *const before_secrets[] = {"ERROR:  ", "DETAIL:  ", "CONTEXT:  ", "QUERY:  ", "PASSWORD"};
+    const char *const before_secrets[] = {log_label_text(LABEL_ERROR), log_label_text(LABEL_DETAIL),
+                                          log_label_text(LABEL_CONTEXT), log_label_text(LABEL_QUERY), "PASSWORD"};
     char *text = STR_FORMAT("%s", line);
     if (str_starts_with(text, "LINE "))
         text[strcspn(text, ":")] = '\0';

@@ -31,6 +31,7 @@
 #include "pgctl/watch/login.h"
 #include "pgctl/watch/oldest_wal.h"
 #include "pgctl/watch/rehearse_reach.h"
+#include "postgres/log/log_text.h"
 
 #define LOGIN_MS    3000 /* for an answer to a new session */
 #define AGAIN_MS    1000 /* a login that fails is tried once more before anybody is told */
@@ -467,13 +468,12 @@ static void check_disks(struct pgctl *pgctl) {
 /* ---- the standbys' login, at the server of another member ---- */
 
 static void refuse_peer(struct pgctl *pgctl, const struct slot *peer, const char *why, bool refused) {
-    const char *words = strstr(why, "FATAL:  ");
     const char *remedy = refused
                              ? STR_FORMAT("on %s: %s", peer->member, service_advise("reload", pgctl->config->file).text)
                              : STR_FORMAT("let this host reach TCP port %u of %.80s", peer->port, peer->host);
     problem_add(found(pgctl), "standby_login", PROBLEM_CRITICAL, remedy,
                 "it cannot log in to %s as %.30s, so it could not follow it as primary: %.90s", peer->member,
-                pgctl->config->replication.user, words != NULL ? words + 8 : why);
+                pgctl->config->replication.user, log_skip_to_fatal(why));
 }
 
 static unsigned count_running_peers(const struct slots *slots) {

@@ -14,6 +14,7 @@
 #include "config/named_files.h"
 #include "net/row.h"
 #include "pgctl/state/internal.h"
+#include "postgres/log/log_text.h"
 
 #define ASK_MS 5000
 
@@ -243,12 +244,11 @@ static void on_client_answer(void *user, const PGresult *result, const struct er
         on_answer(user, result, error);
         return;
     }
-    const char *words = strstr(error->text, "FATAL:  ");
     if (*refusal != '\0' && !str_starts_with(refusal, "53") && !str_starts_with(refusal, "57") &&
         !str_starts_with(refusal, "40") && session_connection(pgctl->rehearsal.session) == NULL)
         problem_add(&pgctl->rehearsal.serving.found, "client_login", PROBLEM_UNFIT,
                     "correct session_preload_libraries and local_preload_libraries, or install the library",
-                    "PostgreSQL rejects the sessions of clients: %.140s", words != NULL ? words + 8 : error->text);
+                    "PostgreSQL rejects the sessions of clients: %.140s", log_skip_to_fatal(error->text));
     end_session(pgctl);
     pgctl->rehearsal.session = pgctl_session(pgctl, false);
     if (pgctl->rehearsal.session != NULL)

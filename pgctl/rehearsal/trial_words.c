@@ -5,6 +5,7 @@
 
 #include "base/nearest.h"
 #include "pgctl/rehearsal/trial.h"
+#include "postgres/log/log_text.h"
 
 #define KNOWN_MAX 1000
 
@@ -32,22 +33,15 @@ static bool find_nearest(const struct trial *trial, const char *name, char *ret_
     return nearest != NULL;
 }
 
-/* The text behind a word such as "FATAL:  ", up to the end of its line. */
-static bool find_text(const char *output, const char *word, char *ret_text, size_t size) {
-    const char *at = strstr(output, word);
-    if (at != NULL)
-        snprintf(ret_text, size, "%.*s", (int)strcspn(at + strlen(word), "\r\n"), at + strlen(word));
-    return at != NULL;
-}
-
 bool trial_explain(const struct trial *trial, const char *output, char *ret_text, size_t size) {
     char fact[160], hint[160] = "", name[64], nearest[64];
-    if (!find_text(output, "FATAL:  ", fact, sizeof fact) && !find_text(output, "ERROR:  ", fact, sizeof fact))
+    if (!log_copy_message(output, LABEL_FATAL, fact, sizeof fact) &&
+        !log_copy_message(output, LABEL_ERROR, fact, sizeof fact))
         return false;
     if (sscanf(fact, "unrecognized configuration parameter \"%63[^\"]", name) == 1 &&
         find_nearest(trial, name, nearest, sizeof nearest))
         snprintf(ret_text, size, "there is no parameter \"%s\": did you mean %s?", name, nearest);
-    else if (find_text(output, "HINT:  ", hint, sizeof hint))
+    else if (log_copy_message(output, LABEL_HINT, hint, sizeof hint))
         snprintf(ret_text, size, "%s. %s", fact, hint);
     else
         snprintf(ret_text, size, "%s", fact);

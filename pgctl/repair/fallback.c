@@ -15,6 +15,7 @@
 #include "net/row.h"
 #include "pgctl/host/listens.h"
 #include "pgctl/state/internal.h"
+#include "postgres/log/log_text.h"
 
 #define LISTENS "listen_addresses"
 #define ASK_MS  3000
@@ -129,14 +130,9 @@ bool fallback_kept_setting(const struct pgctl *pgctl, unsigned index, struct kep
     return found;
 }
 
-static const char *fatal_message(const struct error *reason) {
-    const char *fatal = strstr(reason->text, "FATAL:  ");
-    return fatal != NULL ? fatal + strlen("FATAL:  ") : reason->text;
-}
-
 static void keep_reason(struct fallback *fallback, const struct error *reason) {
     snprintf(fallback->reason, sizeof fallback->reason, "%.*s", (int)sizeof fallback->reason - 1,
-             fatal_message(reason));
+             log_skip_to_fatal(reason->text));
 }
 
 static void use_setting(struct fallback *fallback, const char *setting) {
@@ -164,7 +160,7 @@ static const struct {
 
 /* PostgreSQL sets up TLS before it starts its log collector, so the complaint is never CSV or JSON. */
 static bool is_complained_of(const char *setting, const struct error *reason) {
-    const char *words = fatal_message(reason);
+    const char *words = log_skip_to_fatal(reason->text);
     for (size_t i = 0; i < sizeof tls_complaints / sizeof *tls_complaints; i++) {
         const char *found = strstr(words, tls_complaints[i].words), *names = tls_complaints[i].names;
         if (found != NULL && found < words + strcspn(words, "\"") &&

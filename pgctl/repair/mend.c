@@ -15,6 +15,7 @@
 #include "base/path.h"
 #include "base/str.h"
 #include "pgctl/repair/forked_wal.h"
+#include "postgres/log/log_text.h"
 
 void mend_tell(struct pgctl *pgctl, const char *format, ...) {
     struct facts *facts = &pgctl->facts;
@@ -177,7 +178,7 @@ status mend_directory(struct pgctl *pgctl, struct error *error) {
 bool mend_slot(struct pgctl *pgctl, const char *log) {
     static const char before[] = "\"pg_replslot/";
     char name[SLOT_NAME_MAX];
-    const char *line = strstr(log, "PANIC:"), *at = line != NULL ? strstr(line, before) : NULL;
+    const char *line = log_find_message(log, LABEL_PANIC), *at = line != NULL ? strstr(line, before) : NULL;
     if (at == NULL || at > line + strcspn(line, "\n") || sscanf(at + strlen(before), "%63[a-z0-9_]/state\"", name) != 1)
         return false;
     const char *path = STR_FORMAT("%s/pg_replslot/%s", pgctl->config->postgresql.data_directory, name);

@@ -12,6 +12,9 @@
 #include "base/platform/subtree.h"
 #include "base/redact.h"
 #include "base/str.h"
+#include "postgres/log/log_cause.h"
+#include "postgres/log/log_file.h"
+#include "postgres/log/log_text.h"
 
 #define NEWEST        8192
 #define RELOAD_WITHIN (1 << 20) /* bytes of the log */
@@ -62,29 +65,9 @@ void server_log_begin(struct pgctl *pgctl) {
     pgctl->op.logs_at = find_list(pgctl, list, &log) ? log.st_mtim : (struct timespec){0};
 }
 
-/* The end of a file, but nothing before `begin`. A crash or logrotate's copytruncate can leave zeros in a log. */
-static size_t read_end(const char *path, long begin, char *ret_text, size_t size) {
-    struct stat at;
-    size_t length = 0;
-    FILE *log = fopen(path, "re");
-    if (log != NULL) {
-        long room = (long)size - 1;
-        if (fstat(fileno(log), &at) == 0 && (long)at.st_size - room > begin)
-            begin = (long)at.st_size - room;
-        if (fseek(log, begin, SEEK_SET) == 0)
-            length = fread(ret_text, 1, size - 1, log);
-        fclose(log);
-    }
-    for (size_t i = 0; i < length; i++)
-        if (ret_text[i] == '\0')
-            ret_text[i] = '\n';
-    ret_text[length] = '\0';
-    return length;
-}
-
 bool server_log_has(const struct pgctl *pgctl, const char *text) {
     char newest[NEWEST];
-    (void)read_end(pgctl->log_path, pgctl->op.log_offset, newest, sizeof newest);
+    (void)log_file_read_end(pgctl->log_path, pgctl->op.log_offset, newest, sizeof newest);
     return strstr(newest, text) != NULL;
 }
 
@@ -107,7 +90,7 @@ static void read_collected(const struct pgctl *pgctl, char *ret_text, size_t siz
         return; /* PostgreSQL has ended before it had a collector */
     if (!server_log_find_collected(pgctl, "", path))
         return;
-    (void)read_end(path, 0, ret_text, size);
+    (void)log_file_read_end(path, 0, ret_text, size);
     const char *start = find_last(ret_text, "starting PostgreSQL");
     if (start != NULL)
         memmove(ret_text, start, strlen(start) + 1);
@@ -116,7 +99,7 @@ static void read_collected(const struct pgctl *pgctl, char *ret_text, size_t siz
 void server_log_read(const struct pgctl *pgctl, char *ret_text, size_t size) {
     read_collected(pgctl, ret_text, size / 2);
     size_t length = strlen(ret_text);
-    (void)read_end(pgctl->log_path, pgctl->op.log_offset, ret_text + length, size - length);
+    (void)log_file_read_end(pgctl->log_path, pgctl->op.log_offset, ret_text + length, size - length);
 }
 
 /* The guard's log may have been shortened since the start, so its offset says nothing. */
@@ -128,7 +111,7 @@ void server_log_judge_tls(const struct pgctl *pgctl, bool *ret_has_failed) {
     if (find_list(pgctl, list, &at))
         read_collected(pgctl, text, RELOAD_WITHIN);
     else
-        (void)read_end(pgctl->log_path, 0, text, RELOAD_WITHIN);
+        (void)log_file_read_end(pgctl->log_path, 0, text, RELOAD_WITHIN);
     const char *start = find_last(text, "starting PostgreSQL");
     const char *reload = find_last(start != NULL ? start : text, "received SIGHUP, reloading configuration files");
     if (reload != NULL)
@@ -137,14 +120,6 @@ void server_log_judge_tls(const struct pgctl *pgctl, bool *ret_has_failed) {
 }
 
 /* ---- why it has ended ---- */
-
-/* A client that comes too early gets a FATAL, too: that does not say why the server has ended. */
-static bool tells_why(const char *line) {
-    bool is_last = strstr(line, "FATAL:") != NULL || strstr(line, ",FATAL,") != NULL; /* as text, or in a table */
-    return strstr(line, "PANIC:") != NULL || strstr(line, ",PANIC,") != NULL ||
-           str_starts_with(line, "postgres: ") || /* before it has read how its lines begin */
-           (is_last && strstr(line, "the database system is") == NULL);
-}
 
 /* Before and after a path in quotation marks; PostgreSQL's user and the path follow the command. */
 static const struct cause {
@@ -175,14 +150,14 @@ static void take_cause(struct pgctl *pgctl, const char *line) {
     memset(&pgctl->start_problems, 0, sizeof pgctl->start_problems);
     if (server_log_remedy(line, remedy, sizeof remedy))
         problem_add(&pgctl->start_problems, "start", PROBLEM_NO_TAKEOVER, remedy, "PostgreSQL cannot start: %.150s",
-                    strstr(line, "FATAL:  ") + strlen("FATAL:  "));
+                    log_skip_to_fatal(line));
 }
 
 void server_log_reason(struct pgctl *pgctl, struct error *ret_error) {
     char text[NEWEST], last[400] = "", *rest = NULL;
     server_log_read(pgctl, text, sizeof text);
     for (const char *line = strtok_r(text, "\n", &rest); line != NULL; line = strtok_r(NULL, "\n", &rest))
-        if (tells_why(line) || last[0] == '\0')
+        if (log_tells_why_ended(line) || last[0] == '\0')
             snprintf(last, sizeof last, "%s", line);
     redact_server_log(last);
     take_cause(pgctl, last);

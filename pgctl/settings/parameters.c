@@ -12,6 +12,7 @@
 #include "base/process/subprocess.h"
 #include "base/str.h"
 #include "pgctl/settings/pgconf.h"
+#include "postgres/log/log_text.h"
 
 #define OUTPUT_MAX 8192
 
@@ -58,14 +59,14 @@ static bool read_fault(const char *text, struct parameter_fault *ret_fault) {
         return false;
     while (line > text && line[-1] != '\n')
         line--;
-    const char *words = strstr(line, ":  "), *hint = strstr(at, "HINT:  ");
-    words = words != NULL && words < at ? words + 3 : at;
+    const char *words = log_skip_label(line), *hint = log_find_message(at, LABEL_HINT);
+    words = words > line && words <= at ? words : at;
     int length = (int)strcspn(words, "\n");
     const char *file = strstr(words, " in file \"");
     if (file != NULL && file < words + length)
         length = (int)(file - words);
     snprintf(ret_fault->what, sizeof ret_fault->what, "%.*s%s%.*s", length, words, hint != NULL ? ". " : "",
-             hint != NULL ? (int)strcspn(hint + 7, "\n") : 0, hint != NULL ? hint + 7 : "");
+             hint != NULL ? (int)strcspn(hint, "\n") : 0, hint != NULL ? hint : "");
     return true;
 }
 

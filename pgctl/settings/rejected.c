@@ -14,6 +14,7 @@
 #include "pgctl/host/tablespaces.h"
 #include "pgctl/settings/cluster_settings.h"
 #include "pgctl/settings/text.h"
+#include "postgres/log/log_text.h"
 
 #define INCLUDES_MAX 10 /* levels, as in PostgreSQL */
 #define OUTPUT_MAX   32768
@@ -146,14 +147,14 @@ static void read_complaints(struct rejected *rejected, char *output, const char 
     static const char mark[] = "parameter \"";
     for (char *line; (line = strsep(&output, "\n")) != NULL && rejected->count < REJECTED_MAX;) {
         struct rejected_parameter found = {.name = ""};
-        char *words = strstr(line, "LOG:  "), *name = words != NULL ? strstr(words, mark) : NULL;
+        const char *words = log_find_message(line, LABEL_LOG), *name = words != NULL ? strstr(words, mark) : NULL;
         if (name == NULL || sscanf(name + strlen(mark), "%63[^\"]", found.name) != 1 ||
             rejected_has(rejected, found.name))
             continue;
-        char *file = strstr(words, " in file \"");
+        char *file = strstr(line + (words - line), " in file \"");
         if (file != NULL)
             *file = '\0';
-        snprintf(found.what, sizeof found.what, "%s", words + strlen("LOG:  "));
+        snprintf(found.what, sizeof found.what, "%s", words);
         find_origin(&found, text);
         rejected->list[rejected->count++] = found;
     }

@@ -5,6 +5,7 @@
 
 #include "base/str.h"
 #include "pgctl/state/internal.h"
+#include "postgres/log/log_text.h"
 
 void login_tell_refusal(const struct pgctl *pgctl, struct problems *problems, const char *kind,
                         enum problem_weight weight, const struct session *session, const struct error *error) {
@@ -20,9 +21,8 @@ void login_tell_refusal(const struct pgctl *pgctl, struct problems *problems, co
         snprintf(remedy, sizeof remedy, "on the primary, as another superuser: ALTER ROLE \"%s\" LOGIN", user);
     else
         snprintf(remedy, sizeof remedy, "tail %.140s", pgctl->log_path);
-    const char *words = strstr(error->text, "FATAL:  ");
     problem_add(problems, kind, weight, remedy, "PostgreSQL rejects new sessions of ttorchd: %.120s",
-                words != NULL ? words + 8 : error->text);
+                log_skip_to_fatal(error->text));
 }
 
 void login_tell_rights(const struct pgctl *pgctl, struct problems *problems, enum problem_weight weight) {

@@ -1,12 +1,14 @@
 #include "upgrade/link/subscription.h"
 
-#include <fcntl.h>
 #include <inttypes.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/str.h"
 #include "net/sql.h"
 #include "pgctl/host/side_files.h"
+#include "postgres/log/log_file.h"
+#include "postgres/log/log_text.h"
 
 #define CONNINFO_MAX 4096
 #define LOG_END      32768 /* bytes of the side's log that are searched for an error */
@@ -183,42 +185,22 @@ status link_check_tables(struct database *database, struct error *error) {
 
 /* ---- errors ---- */
 
-/* Returns the message of the last error in `text`, which is cut there; NULL if there is none. */
-static const char *find_last_error(char *text) {
-    char *last = NULL;
-    for (char *at = text; (at = strstr(at, "ERROR:  ")) != NULL;)
-        last = at += strlen("ERROR:  ");
-    if (last != NULL)
-        last[strcspn(last, "\n")] = '\0';
-    return last;
-}
-
-/* Returns the end of the side's log, but nothing before `*offset`, which then is the size of the log. */
-static char *read_log(const char *path, off_t *offset) {
-    static char text[LOG_END + 1];
-    ssize_t length = 0;
-    int fd = open(path, O_RDONLY | O_CLOEXEC);
-    if (fd >= 0) {
-        off_t size = lseek(fd, 0, SEEK_END), from = *offset <= size ? *offset : 0;
-        length = pread(fd, text, LOG_END, size - from > LOG_END ? size - LOG_END : from);
-        *offset = size;
-        close(fd);
-    }
-    text[length > 0 ? length : 0] = '\0';
-    return text;
-}
-
 bool link_has_new_error(const struct task *task, off_t *offset) {
-    char path[PATH_MAX];
-    const char *text = read_log(side_path(task->config, SIDE_LOG, path), offset);
-    return strstr(text, "ERROR:  ") != NULL || strstr(text, "FATAL:  ") != NULL;
+    char path[PATH_MAX], text[LOG_END + 1];
+    struct stat log;
+    if (stat(side_path(task->config, SIDE_LOG, path), &log) != 0)
+        return false;
+    *offset = log_file_read_end(path, *offset <= log.st_size ? *offset : 0, text, sizeof text);
+    return log_has_label(text, LABEL_ERROR) || log_has_label(text, LABEL_FATAL);
 }
 
 status link_explain_stop(const struct task *task, const char *database, struct error *error) {
-    char path[PATH_MAX];
-    const char *cause = find_last_error(read_log(side_path(task->config, SIDE_LOG, path), &(off_t){0}));
+    char path[PATH_MAX], text[LOG_END + 1];
+    (void)log_file_read_end(side_path(task->config, SIDE_LOG, path), 0, text, sizeof text);
+    const char *cause = log_find_last_message(text, LABEL_ERROR);
     error_set(error, "the copy does not apply the changes of database %s%s%s", database,
-              cause != NULL ? "; its last error: " : "", cause != NULL ? cause : "");
+              cause != NULL ? "; its last error: " : "",
+              cause != NULL ? STR_FORMAT("%.*s", (int)strcspn(cause, "\n"), cause) : "");
     return error_hint(error, "See %s, and \"Failures\" and \"Restrictions until finish\" in UPGRADE.md.", path);
 }
 

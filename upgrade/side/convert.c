@@ -14,6 +14,8 @@
 #include "base/str.h"
 #include "pgctl/host/side_files.h"
 #include "pgctl/host/tablespaces.h"
+#include "postgres/log/log_cause.h"
+#include "postgres/log/log_text.h"
 #include "upgrade/side/clone.h"
 #include "upgrade/side/refresh.h"
 #include "upgrade/side/server.h"
@@ -143,7 +145,7 @@ static const char *find_failed_entry(const char *log) {
     const char *first = strstr(log, FAILED_ENTRY);
     for (const char *entry = first; entry != NULL; entry = strstr(entry + 1, FAILED_ENTRY)) {
         const char *cause = str_next_line(entry);
-        if (memmem(cause, strcspn(cause, "\n"), "ERROR:  ", strlen("ERROR:  ")) != NULL)
+        if (log_line_has_label(cause, LABEL_ERROR))
             return entry;
     }
     return first;
@@ -153,7 +155,7 @@ static const char *find_failed_entry(const char *log) {
 static void quote_entry(const char *entry, struct error *error) {
     const char *object = entry + strspn(entry, "0123456789; "), *cause = str_next_line(entry);
     const char *owner = memrchr(object, ' ', strcspn(object, "\n"));
-    (void)tool_explain(STR_FORMAT("%.*s", (int)strcspn(cause, "\n"), cause), error);
+    (void)log_explain(STR_FORMAT("%.*s", (int)strcspn(cause, "\n"), cause), error);
     (void)error_prefix(error, "pg_upgrade could not create %.*s", owner != NULL ? (int)(owner - object) : 0, object);
 }
 
@@ -183,7 +185,7 @@ status convert_explain_failure(const struct task *task, const char *output, stru
         quote_entry(entry + strlen(FAILED_ENTRY), error);
     } else if (strstr(output, "*failure*") != NULL) {
         const char *dump = strstr(log, "pg_dump: error: query failed: ERROR"); /* its other jobs are then ended */
-        (void)tool_explain(dump != NULL ? STR_FORMAT("%.*s", (int)strcspn(dump, "\n"), dump) : log, error);
+        (void)log_explain(dump != NULL ? STR_FORMAT("%.*s", (int)strcspn(dump, "\n"), dump) : log, error);
         (void)error_prefix(error, "pg_upgrade");
     } else if (strstr(output, "\nFailure, exiting") != NULL) {
         quote_cause(output, error);

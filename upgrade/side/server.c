@@ -19,6 +19,8 @@
 #include "pgctl/host/tablespaces.h"
 #include "pgctl/settings/pgconf.h"
 #include "pgctl/settings/text.h"
+#include "postgres/log/log_cause.h"
+#include "postgres/log/log_file.h"
 #include "upgrade/side/settings.h"
 #include "upgrade/side/tool.h"
 
@@ -230,14 +232,7 @@ enum server_state server_look(const struct pg_server *server) {
 
 /* Reads the end of the log, and returns the part since the last start. */
 static const char *read_log(const struct pg_server *server, char ret_text[static LOG_TAIL_BYTES + 1]) {
-    FILE *in = fopen(BESIDE(server, "log"), "re");
-    size_t length = 0;
-    if (in != NULL) {
-        (void)fseek(in, -LOG_TAIL_BYTES, SEEK_END); /* a shorter file is read from its start */
-        length = fread(ret_text, 1, LOG_TAIL_BYTES, in);
-        fclose(in);
-    }
-    ret_text[length] = '\0';
+    (void)log_file_read_end(BESIDE(server, "log"), 0, ret_text, LOG_TAIL_BYTES + 1);
     const char *last = ret_text;
     for (const char *at = last; (at = strstr(at, START_LINE)) != NULL; last = at)
         at += strlen(START_LINE);
@@ -251,13 +246,7 @@ bool server_has_logged(const struct pg_server *server, const char *words) {
 
 status server_explain_end(const struct pg_server *server, struct error *error) {
     char text[LOG_TAIL_BYTES + 1];
-    const char *log = read_log(server, text), *killed = strstr(log, "was terminated by signal");
-    if (strstr(log, "FATAL:  ") != NULL || strstr(log, "PANIC:  ") != NULL)
-        (void)tool_explain(log, error);
-    else if (killed != NULL)
-        (void)error_set(error, "a process %.*s", (int)strcspn(killed, "\n"), killed);
-    else
-        (void)error_set(error, "it has logged no error");
+    (void)log_explain_end(read_log(server, text), error);
     (void)error_prefix(error, "the copy's PostgreSQL %u has stopped", server->major);
     return error_hint(error, "See %s.", BESIDE(server, "log"));
 }

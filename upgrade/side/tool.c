@@ -9,9 +9,9 @@
 #include <unistd.h>
 
 #include "base/panic.h"
-#include "base/redact.h"
 #include "base/str.h"
 #include "net/sql.h"
+#include "postgres/log/log_cause.h"
 
 #define EXIT_NOT_FOUND 127
 
@@ -45,22 +45,6 @@ status tool_check(const struct pg_server *of, struct error *error) {
         return OK;
     return error_set_hint(error, "Install it, or name its programs in postgresql.other_bin_directories.",
                           "PostgreSQL %u is not installed", of->major);
-}
-
-status tool_explain(const char *output, struct error *error) {
-    static const char *const marks[] = {
-        "PANIC:  ", "unrecognized configuration parameter", "invalid value for parameter", "FATAL:  ", "ERROR:  ",
-        "error: "};
-    const char *cause = NULL;
-    for (size_t i = 0; cause == NULL && i < sizeof marks / sizeof *marks; i++)
-        cause = strstr(output, marks[i]);
-    for (const char *line = output; cause == NULL && *line != '\0'; line = str_next_line(line))
-        if (*str_next_line(line) == '\0')
-            cause = line;
-    char *text = cause != NULL ? STR_FORMAT("%.*s", (int)strcspn(cause, "\n"), cause) : NULL;
-    if (text != NULL)
-        redact_server_log(text);
-    return error_set(error, "%s", text != NULL ? text : "it has ended without a message");
 }
 
 static void read_output(struct tool *tool, int fd) {
@@ -107,7 +91,7 @@ status tool_run(struct tool *tool, struct error *error) {
         return OK;
     if (WIFSIGNALED(how))
         return error_set(error, "%s was ended by signal %d", tool->argv[0], WTERMSIG(how));
-    (void)tool_explain(tool->output, error);
+    (void)log_explain(tool->output, error);
     return error_prefix(error, "%s", tool->argv[0]);
 }
 

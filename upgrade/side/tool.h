@@ -23,6 +23,3 @@ status tool_do(const struct pg_server *of, const char *const argv[], struct erro
 
 /* Starts a program that outlives the task, and appends its output to the file `log`. */
 status tool_detach(const struct tool *tool, const char *log, pid_t *ret_pid, struct error *error) must_check;
-
-/* Puts the line of `output` that names the cause of a failure into `error`. Returns FAILED. */
-status tool_explain(const char *output, struct error *error);

@@ -1,0 +1,59 @@
+#include "postgres/log/log_cause.h"
+
+#include <string.h>
+
+#include "base/redact.h"
+#include "base/str.h"
+#include "postgres/log/log_text.h"
+
+/* A client that comes too early gets a FATAL, too: that does not say why the server has ended. */
+bool log_tells_why_ended(const char *line) {
+    bool is_last = strstr(line, "FATAL:") != NULL || strstr(line, ",FATAL,") != NULL; /* as text, or in a table */
+    return strstr(line, "PANIC:") != NULL || strstr(line, ",PANIC,") != NULL ||
+           str_starts_with(line, "postgres: ") || /* before it has read how its lines begin */
+           (is_last && strstr(line, "the database system is") == NULL);
+}
+
+const char *log_find_last_cause(char *log, const char **ret_detail) {
+    const char *fatal = NULL, *crash = NULL, *last = "its log is empty";
+    for (char *line; (line = strsep(&log, "\n")) != NULL;) {
+        const char *text = log_skip_label(line);
+        if (*line == '\0' || strstr(line, "FATAL:  the database system is") != NULL)
+            continue; /* the answer to a client that came too early */
+        if (log_has_label(line, LABEL_FATAL) || log_has_label(line, LABEL_PANIC)) {
+            fatal = text;
+            *ret_detail = "";
+        } else if (last == fatal && (log_has_label(line, LABEL_DETAIL) || log_has_label(line, LABEL_HINT))) {
+            *ret_detail = text;
+        }
+        if (strstr(line, LOG_KILLED) != NULL)
+            crash = text;
+        last = text;
+    }
+    return fatal != NULL ? fatal : crash != NULL ? crash : last;
+}
+
+status log_explain(const char *output, struct error *error) {
+    static const char *const marks[] = {
+        "PANIC:  ", "unrecognized configuration parameter", "invalid value for parameter", "FATAL:  ", "ERROR:  ",
+        "error: "};
+    const char *cause = NULL;
+    for (size_t i = 0; cause == NULL && i < sizeof marks / sizeof *marks; i++)
+        cause = strstr(output, marks[i]);
+    for (const char *line = output; cause == NULL && *line != '\0'; line = str_next_line(line))
+        if (*str_next_line(line) == '\0')
+            cause = line;
+    char *text = cause != NULL ? STR_FORMAT("%.*s", (int)strcspn(cause, "\n"), cause) : NULL;
+    if (text != NULL)
+        redact_server_log(text);
+    return error_set(error, "%s", text != NULL ? text : "it has ended without a message");
+}
+
+status log_explain_end(const char *log, struct error *error) {
+    const char *killed = strstr(log, LOG_KILLED);
+    if (log_has_label(log, LABEL_FATAL) || log_has_label(log, LABEL_PANIC))
+        return log_explain(log, error);
+    if (killed != NULL)
+        return error_set(error, "a process %.*s", (int)strcspn(killed, "\n"), killed);
+    return error_set(error, "it has logged no error");
+}
