@@ -1,9 +1,20 @@
 #include "base/path.h"
 
 #include <errno.h>
+#include <stdarg.h>
+#include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
+
+void path_format(char *ret_path, size_t size, const char *format, ...) {
+    va_list arguments;
+    va_start(arguments, format);
+    int length = vsnprintf(ret_path, size, format, arguments);
+    va_end(arguments);
+    if (length < 0 || (size_t)length >= size)
+        snprintf(ret_path, size, "%s", PATH_TOO_LONG);
+}
 
 bool path_is_same(const char *one, const char *other) {
     struct stat a, b;

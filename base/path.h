@@ -4,6 +4,12 @@
 
 #include "base/error.h"
 
+/* No file can exist at or below this path, so every use of it fails. */
+#define PATH_TOO_LONG "/dev/null/path/too/long"
+
+/* Formats a path into a buffer that has room for PATH_TOO_LONG, and writes that in place of a path that does not fit.
+ * A path that was cut could name another file. */
+__attribute__((format(printf, 3, 4))) void path_format(char *ret_path, size_t size, const char *format, ...);
 /* Whether both paths lead to the same existing file or directory. */
 bool path_is_same(const char *one, const char *other);
 /* Reads the target of a symbolic link. On failure it returns false with errno, and leaves `ret_target` unchanged. */

@@ -19,6 +19,7 @@
 #include "model/backup_access.h"
 #include "model/backup_remedy.h"
 #include "net/sql.h"
+#include "postgres/files/wal_names.h"
 #include "postgres/programs/run.h"
 
 #define INFO_MAX     (256 << 20) /* each backup lists those that it refers to; unused memory costs nothing */
@@ -276,11 +277,6 @@ bool backups_are_set(const char *stanza, const char *settings) {
 
 /* ---- what there is ---- */
 
-uint64_t read_lsn(const char *text) {
-    unsigned high, low;
-    return sscanf(text, " %X/%X", &high, &low) == 2 ? (uint64_t)high << 32 | low : 0;
-}
-
 const char *text_after(const char *text, const char *label) {
     const char *at = strstr(text, label);
     return at != NULL ? at + strlen(label) : "";
@@ -330,12 +326,13 @@ static void read_set(const json_t *stanza, const json_t *json, struct backup_set
     ret_set->has_bad_pages = flag_of(json, "error");
     ret_set->is_damaged = ret_set->is_unrestorable || ret_set->has_bad_pages;
     ret_set->is_repaired = *text_of(json_object_get(json, "annotation"), BACKUP_REPAIRED) != '\0';
-    unsigned segment = 0;
-    (void)sscanf(text_of(json_object_get(json, "archive"), "stop"), "%8X%*8X%8X", &ret_set->timeline, &segment);
+    struct wal_name last = {0};
+    if (wal_name_parse(text_of(json_object_get(json, "archive"), "stop"), &last))
+        ret_set->timeline = last.timeline;
     ret_set->start_lsn = read_lsn(text_of(json_object_get(json, "lsn"), "start"));
     ret_set->stop_lsn = read_lsn(text_of(json_object_get(json, "lsn"), "stop"));
-    for (uint64_t size = 1 << 20; size <= 1 << 30 && segment != 0; size *= 2)
-        if (((ret_set->stop_lsn - 1) & UINT32_MAX) / size == segment)
+    for (uint64_t size = 1 << 20; size <= 1 << 30 && last.low != 0; size *= 2)
+        if (((ret_set->stop_lsn - 1) & UINT32_MAX) / size == last.low)
             ret_set->segment_size = size;
     ret_set->stored_bytes = (uint64_t)number_of(json_object_get(info, "repository"), "delta");
 }

@@ -6,6 +6,7 @@
 #include <sys/types.h>
 
 #include "config/config.h"
+#include "postgres/files/wal_names.h"
 
 struct backups {
     struct config *config; /* of this host's member */
@@ -114,8 +115,6 @@ status backups_find_last(const struct backups *backups, struct backup_set *ret_l
 status backups_look_for_tablespaces(const struct backups *backups, const char *label, bool *ret_found,
                                     struct error *error) must_check;
 
-/* "0/4019868"; 0 if it is none. */
-uint64_t read_lsn(const char *text);
 /* What follows the first `label` in a program's output; "" and 0 if it has no such label. */
 const char *text_after(const char *text, const char *label);
 uint64_t read_number_after(const char *text, const char *label);

@@ -15,32 +15,12 @@
 #include "base/file.h"
 #include "base/path.h"
 #include "base/str.h"
+#include "postgres/files/control.h"
+#include "postgres/files/names.h"
+#include "postgres/files/wal_names.h"
 
 #define LABEL     "ttorch.label"
 #define REWINDING "ttorch.rewinding"
-
-/* ---- control file ---- */
-
-status control_read(struct control *ret_control, const char *data_directory, struct error *error) {
-    struct { /* the beginning of ControlFileData, the same in every version that we know */
-        uint64_t system_identifier;
-        uint32_t version, catalog_version, state;
-        int64_t time;
-        uint64_t checkpoint, redo;
-        uint32_t timeline;
-    } raw;
-    char path[PATH_MAX];
-    snprintf(path, sizeof path, "%s/global/pg_control", data_directory);
-    int fd = open(path, O_RDONLY | O_CLOEXEC);
-    if (fd < 0)
-        return error_set(error, "%s: %s", path, strerror(errno));
-    ssize_t length = read(fd, &raw, sizeof raw);
-    close(fd);
-    if (length != (ssize_t)sizeof raw)
-        return error_set(error, "%s: %s", path, length < 0 ? strerror(errno) : "too short");
-    *ret_control = (struct control){raw.system_identifier, raw.version, raw.state, raw.timeline, raw.checkpoint};
-    return OK;
-}
 
 /* ---- label ---- */
 
@@ -140,16 +120,14 @@ static bool is_unreadable(struct datadir *datadir, const char *path, const char 
 
 /* Refuses a directory with which the installed PostgreSQL could not run. */
 static void check_version(struct datadir *datadir, const char *path, const struct version *version) {
-    char *text = file_read(STR_FORMAT("%s/PG_VERSION", path));
-    if (text == NULL && is_unreadable(datadir, path, "PG_VERSION"))
+    unsigned major = version_file_read(path);
+    if (major == 0 && is_unreadable(datadir, path, "PG_VERSION"))
         return;
-    unsigned long major = text != NULL ? strtoul(text, NULL, 10) : 0;
-    free(text);
     if (major == 0)
         refuse(datadir, path, "is not empty, but not a data directory of PostgreSQL");
     else if (major != version->major)
         refuse(datadir, path,
-               STR_FORMAT("belongs to PostgreSQL %lu, but the programs to PostgreSQL %u", major, version->major));
+               STR_FORMAT("belongs to PostgreSQL %u, but the programs to PostgreSQL %u", major, version->major));
 }
 
 static void check_control(struct datadir *datadir, const char *path, const struct version *version) {
@@ -258,24 +236,9 @@ status pledge_write(const char *path, uint32_t epoch, struct error *error) {
 
 /* ---- WAL ---- */
 
-#define SEGMENT_NAME_LENGTH 24
-status backup_label_read(uint64_t *ret_lsn, const char *data_directory, struct error *error) {
-    const char *path = STR_FORMAT("%s/backup_label", data_directory);
-    unsigned high, low;
-    char *text = file_read(path);
-    if (text == NULL)
-        return error_set(error, "%s: %s", path, strerror(errno));
-    bool found = sscanf(text, "START WAL LOCATION: %X/%X", &high, &low) == 2;
-    free(text);
-    if (!found)
-        return error_set(error, "%s is malformed", path);
-    *ret_lsn = (uint64_t)high << 32 | low;
-    return OK;
-}
-
-static bool has_segment(const char *wal, const char *name) {
+static bool has_segment(const char *wal, uint64_t segment_size, uint64_t lsn) {
     DIRECTORY_FOREACH(entry, wal) {
-        if (strlen(entry.name) == 24 && strcmp(entry.name + 8, name) == 0)
+        if (wal_is_segment_at(entry.name, segment_size, lsn))
             return true;
     }
     return false;
@@ -284,20 +247,9 @@ static bool has_segment(const char *wal, const char *name) {
 uint64_t wal_ends(const char *data_directory, uint64_t lsn, uint64_t segment_size) {
     const char *wal = STR_FORMAT("%s/pg_wal", data_directory);
     for (uint64_t at = lsn - lsn % segment_size;; at += segment_size) {
-        const char *name = STR_FORMAT("%08X%08X", (unsigned)(at >> 32), (unsigned)((at & UINT32_MAX) / segment_size));
-        if (!has_segment(wal, name))
+        if (!has_segment(wal, segment_size, at))
             return at > lsn ? at : lsn;
     }
-}
-
-bool wal_is_segment(const char *name, uint64_t size, uint32_t *ret_timeline, uint64_t *ret_number) {
-    unsigned timeline, high, low;
-    if (strlen(name) != SEGMENT_NAME_LENGTH || strspn(name, "0123456789ABCDEF") != SEGMENT_NAME_LENGTH ||
-        sscanf(name, "%8X%8X%8X", &timeline, &high, &low) != 3)
-        return false;
-    *ret_timeline = timeline;
-    *ret_number = high * (((uint64_t)1 << 32) / size) + low;
-    return true;
 }
 
 static uint64_t segment_size(DIR *directory) {
@@ -375,12 +327,7 @@ status wal_segment_look(bool *ret_written, const char *path, uint64_t start, str
 
 /* ---- timelines ---- */
 
-#define HISTORY_PATH(data_directory, timeline) STR_FORMAT("%s/pg_wal/%08" PRIX32 ".history", data_directory, timeline)
-
-bool wal_is_history(const char *name, uint32_t *timeline) {
-    int length = 0;
-    return sscanf(name, "%8" SCNx32 ".history%n", timeline, &length) == 1 && length == 16 && name[length] == '\0';
-}
+#define HISTORY_PATH(data_directory, timeline) STR_FORMAT("%s/pg_wal/" PG_HISTORY_FORMAT, data_directory, timeline)
 
 /* Calls `each` for the history files with ids above `above`. */
 static status histories(const char *data_directory, uint32_t above,

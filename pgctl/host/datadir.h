@@ -4,6 +4,8 @@
 #include "model/facts.h"
 #include "model/timelines.h"
 #include "pgctl/host/version.h"
+#include "postgres/files/control.h"
+#include "postgres/files/wal_names.h"
 
 /* What ttorch has let a data directory do (custody.h). Labels store these numbers. */
 enum custody_kind {
@@ -26,21 +28,6 @@ struct label {
     uint64_t ticket;        /* of the daemon that wrote it */
     uint64_t former_ticket; /* the one that was recorded before: if that is still so, it is the same data directory */
     struct custody custody;
-};
-
-/* global/pg_control. */
-enum control_state {
-    CONTROL_SHUT_DOWN = 1,
-    CONTROL_SHUT_DOWN_IN_RECOVERY = 2,
-    CONTROL_SHUTTING_DOWN = 3,
-    CONTROL_IN_ARCHIVE_RECOVERY = 5
-};
-struct control {
-    uint64_t system_identifier;
-    uint32_t version;
-    uint32_t state;
-    uint32_t timeline;
-    uint64_t checkpoint; /* where its record begins */
 };
 
 /* Identifies the file global/pg_control and its last change. It differs after each run of PostgreSQL, and in each copy.
@@ -76,9 +63,6 @@ bool datadir_was_removed(const char *path);
 #define DATADIR_LACKS_SETTINGS \
     "has no postgresql.conf or pg_hba.conf: copy all its settings files from where they are into it"
 bool datadir_has_settings(const char *path);
-status control_read(struct control *ret_control, const char *data_directory, struct error *error) must_check;
-/* Where recovery of a copied or rewound data directory begins. */
-status backup_label_read(uint64_t *ret_lsn, const char *data_directory, struct error *error) must_check;
 /* Up to where there is WAL without a gap from `lsn` on, of any timeline; `lsn` if there is none. */
 uint64_t wal_ends(const char *data_directory, uint64_t lsn, uint64_t segment_size);
 
@@ -111,9 +95,6 @@ struct wal_files {
     uint64_t first; /* where the oldest segment of that timeline begins */
     uint64_t segment_size;
 };
-/* Whether a file in pg_wal is a segment; `ret_number` counts segments of `size` from the beginning of WAL. */
-bool wal_is_segment(const char *name, uint64_t size, uint32_t *ret_timeline, uint64_t *ret_number);
-bool wal_is_history(const char *name, uint32_t *ret_timeline);
 /* By the first segment that is there; 0 = there is none. */
 uint64_t wal_segment_size(const char *data_directory);
 /* If there is no WAL, errno is ENOENT; other failures, as of a disk, leave it unknown. */

@@ -41,6 +41,9 @@ LIBRARIES = {  # header: the folders that may know it
     r"systemd/.*": {"base", "systemd"},
     r"uv\.h|sys/socket\.h|pthread\.h|unistd\.h|time\.h": set(ARROWS) - {"model", "orchestrator"},
 }
+# postgres/files/ is a layer of its own: above the rest of base/, and below base/platform/ and net/.
+FILES = "postgres/files/"
+USE_FILES = ("base/platform/", "net/")  # in addition to the folders that may include all of postgres/
 GENERATED = {"ttorch.pb.h": "model", "peer.pb.h": "net", "router.pb.h": "net", "consensus.pb.h": "raft",
              "handover.pb.h": "router"}
 INCLUDE = re.compile(r'^\s*#\s*include\s+(?:"([^"]+)"|<([^>]+)>)', re.MULTILINE)
@@ -65,7 +68,16 @@ def wrong_arrows(found, folder):
     allowed = ARROWS[folder] | {folder}
     return [f"{file}:{line}: {folder}/ may not include {header}"
             for file, line, quoted, header in found
-            if quoted and folder_of(header, folder) not in allowed]
+            if quoted and folder_of(header, folder) not in allowed
+            and not (header.startswith(FILES) and str(file).startswith(USE_FILES))]
+
+
+def wrong_in_files(root):
+    """The guard and the router link postgres/files/, so it needs no library and no higher layer."""
+    return [f"{file}:{line}: {FILES} may not include {header}"
+            for file, line, quoted, header in includes(root, FILES)
+            if header in ("libpq-fe.h", "uv.h") or header.startswith("base/platform/")
+            or (quoted and not header.startswith(("base/", FILES)))]
 
 
 def wrong_libraries(found, folder, pattern):
@@ -81,6 +93,7 @@ def main(root):
     cases = [(f"{folder} includes only what it may", wrong_arrows(found[folder], folder)) for folder in ARROWS]
     cases += [(f"who knows {pattern}", [line for folder in ARROWS for line in wrong_libraries(found[folder], folder, pattern)])
               for pattern in LIBRARIES]
+    cases.append((f"{FILES} needs only base/", wrong_in_files(root)))
     unknown = sorted(path.parent.name for path in root.glob("*/meson.build") if path.parent.name not in {*ARROWS, "docs", "tests"})
     cases.append(("every folder is in the table", unknown))
     return report(cases)
