@@ -8,9 +8,9 @@
 #include "base/panic.h"
 #include "base/platform/layout.h"
 #include "base/platform/packages.h"
-#include "cli/setup/join_needs.h"
 #include "config/libraries.h"
 #include "config/needs.h"
+#include "config/server/join_needs.h"
 #include "net/row.h"
 #include "postgres/programs/run.h"
 

@@ -9,7 +9,7 @@
 #include "backup/repository/backup_remote.h"
 #include "base/file.h"
 #include "base/str.h"
-#include "cli/common/conf_files.h"
+#include "config/server/conf_files.h"
 
 static status fetch_file(const struct backups *backups, const char *primary, const char *directory, const char *name,
                          struct error *error) {

@@ -4,7 +4,7 @@
  * Call these functions with the operator's own rights, so that the history has that name. */
 #pragma once
 #include "backup/repository/pgbackrest.h"
-#include "cli/common/saved.h"
+#include "backup/restore/saved.h"
 
 #define RESTORE_SETTINGS_FILE "restore.settings"
 /* It ends the two access rules that reject everybody while the backup's rules wait. */

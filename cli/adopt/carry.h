@@ -2,7 +2,7 @@
 #pragma once
 #include <stdio.h>
 
-#include "cli/common/saved.h"
+#include "backup/restore/saved.h"
 #include "config/config.h"
 
 struct carry {

@@ -17,9 +17,9 @@
 #include "cli/adopt/carry.h"
 #include "cli/adopt/patroni.h"
 #include "cli/common/conf_append.h"
-#include "cli/common/conf_files.h"
 #include "config/needs.h"
 #include "config/programs.h"
+#include "config/server/conf_files.h"
 #include "model/backup_access.h"
 #include "postgres/programs/run.h"
 

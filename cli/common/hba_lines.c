@@ -4,9 +4,9 @@
 #include <string.h>
 
 #include "base/str.h"
-#include "cli/common/conf_files.h"
 #include "config/config.h"
 #include "config/hba.h"
+#include "config/server/conf_files.h"
 #include "config/tree.h"
 
 /* Whether a list with commas has the word, just so. */

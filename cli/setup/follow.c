@@ -3,11 +3,11 @@
 
 #include "base/str.h"
 #include "cli/common/ask.h"
-#include "cli/setup/survey.h"
 #include "client/text.h"
 #include "move_in/copy_settings.h"
 #include "move_in/danger.h"
 #include "move_in/look.h"
+#include "move_in/source_check.h"
 
 static struct {
     const char *action, *word;

@@ -16,9 +16,9 @@
 #include "cli/common/cli.h"
 #include "cli/setup/former.h"
 #include "cli/setup/invite.h"
-#include "cli/setup/survey.h"
 #include "config/edit.h"
 #include "model/sites.h"
+#include "move_in/source_check.h"
 #include "net/keys.h"
 
 #define OTHERS_MAX 2

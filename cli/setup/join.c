@@ -17,9 +17,9 @@
 #include "cli/common/cli.h"
 #include "cli/common/reach.h"
 #include "cli/router_host/set_up.h"
-#include "cli/setup/join_needs.h"
 #include "cli/setup/join_settings.h"
 #include "config/edit.h"
+#include "config/server/join_needs.h"
 
 /* A member and a router have different defaults, so each sets its own. */
 static struct {

@@ -39,7 +39,7 @@ ALLOWED = {
     "backup/repository/lineage.c": "when a restore gave up a timeline, to compare with a later restore's target",
     "backup/restore/restore_settings.c": "how long a restored token is still valid",
     "backup/restore/sandbox.c": "it only names the system calls that a restored PostgreSQL may use",
-    "backup/search/search.c": "which hour of the WAL to search",
+    "cli/backup/search.c": "which hour of the WAL to search",
     "daemon/view.c": "what people read",
     "systemd/notify.c": "what systemd compares with its own",
     "api/rights.c": "whether a token has expired",

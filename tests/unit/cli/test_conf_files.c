@@ -13,7 +13,7 @@
 #include <unistd.h>
 
 #include "base/file.h"
-#include "cli/common/conf_files.h"
+#include "config/server/conf_files.h"
 
 static char top[] = "/tmp/ttorch-conf-XXXXXX";
 

@@ -10,9 +10,9 @@
 #include "backup/restore/inherited.h"
 #include "base/str.h"
 #include "cli/adopt/carry.h"
-#include "cli/setup/join_needs.h"
 #include "config/hba.h"
 #include "config/needs.h"
+#include "config/server/join_needs.h"
 
 static void test_only_what_was_in_force_is_restored(void **state) {
     struct saved saved;

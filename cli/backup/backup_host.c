@@ -1,4 +1,4 @@
-#include "backup/tasks/backup_host.h"
+#include "cli/backup/backup_host.h"
 
 #include <limits.h>
 #include <stdio.h>

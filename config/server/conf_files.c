@@ -1,4 +1,4 @@
-#include "cli/common/conf_files.h"
+#include "config/server/conf_files.h"
 
 #include <dirent.h>
 #include <errno.h>

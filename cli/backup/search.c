@@ -1,13 +1,13 @@
 /* wal_source.c gets the segments, and wal_reader.c their records. losses.c picks the transactions, loss_names.c names
  * their tables, and loss_print.c prints them. This file chooses the range, and reports how much of it was read. */
-#include "backup/search/search.h"
+#include "cli/backup/search.h"
 
 #include <stdlib.h>
 
-#include "backup/search/loss_print.h"
 #include "backup/search/wal_reader.h"
 #include "base/platform/layout.h"
 #include "base/time.h"
+#include "cli/backup/loss_print.h"
 #include "cli/common/cli.h"
 #include "client/text.h"
 

@@ -1,4 +1,4 @@
-#include "cli/common/saved.h"
+#include "backup/restore/saved.h"
 
 #include <ctype.h>
 #include <stdio.h>

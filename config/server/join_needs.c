@@ -1,6 +1,6 @@
 /* No PostgreSQL of the cluster runs here yet, so this process looks by itself. ICU, dictionaries, time zones and
  * settings such as lc_time are left to the member's first rehearsal. */
-#include "cli/setup/join_needs.h"
+#include "config/server/join_needs.h"
 
 #include <ctype.h>
 #include <gnu/libc-version.h>

@@ -1,4 +1,4 @@
-#include "backup/search/loss_print.h"
+#include "cli/backup/loss_print.h"
 
 #include <ctype.h>
 #include <time.h>

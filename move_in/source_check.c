@@ -1,4 +1,4 @@
-#include "cli/setup/survey.h"
+#include "move_in/source_check.h"
 
 #include <errno.h>
 #include <gnu/libc-version.h>
@@ -16,7 +16,7 @@
 #include "base/str.h"
 #include "cli/adopt/host.h"
 #include "cli/common/cli.h"
-#include "cli/setup/join_needs.h"
+#include "config/server/join_needs.h"
 #include "model/follow/source.h"
 #include "move_in/copy_settings.h"
 #include "move_in/danger.h"
