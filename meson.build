@@ -78,6 +78,12 @@ endif
 root = include_directories('.')
 list_sources = find_program('tools/list_sources')
 
+# The headers of the .sql files are written now, because a target's outputs cannot lie in several folders. Meson configures
+# again when one of these files changes.
+embed_sql = [system_python, files('tools/embed_sql.py'), meson.project_source_root()]
+sql_files = files(run_command(embed_sql, check: true).stdout().split())
+run_command(embed_sql, meson.project_build_root(), sql_files, check: true)
+
 subdir('base')
 subdir('model')
 subdir('orchestrator')

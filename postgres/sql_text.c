@@ -1,0 +1,53 @@
+#include "postgres/sql_text.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/panic.h"
+
+#define HOLE '\001'
+
+void sql_free(char **sql) { free(*sql); }
+
+char *sql_format(const char *format, ...) {
+    char *sql;
+    va_list arguments;
+    va_start(arguments, format);
+    int length = vasprintf(&sql, format, arguments);
+    va_end(arguments);
+    require(length >= 0);
+    return sql;
+}
+
+/* An E string means the same with each value of standard_conforming_strings. */
+static void write_quoted(FILE *stream, const char *value, char quote) {
+    bool has_escapes = quote == '\'' && strchr(value, '\\') != NULL;
+    fprintf(stream, "%s%c", has_escapes ? " E" : "", quote);
+    for (const char *at = value; *at != '\0'; at++) {
+        if (*at == quote || (has_escapes && *at == '\\'))
+            fputc(*at, stream);
+        fputc(*at, stream);
+    }
+    fputc(quote, stream);
+}
+
+char *sql_fill(const char *text, const char *const *values) {
+    char *sql = NULL;
+    size_t size;
+    FILE *stream = open_memstream(&sql, &size);
+    require(stream != NULL);
+    for (const char *hole; (hole = strchr(text, HOLE)) != NULL; text = hole + 3) {
+        const char *value = values[hole[2] - 'a'];
+        fwrite(text, 1, (size_t)(hole - text), stream);
+        if (hole[1] == 's')
+            fputs(value, stream);
+        else
+            write_quoted(stream, value, hole[1] == 'L' ? '\'' : '"');
+    }
+    fputs(text, stream);
+    bool is_whole = ferror(stream) == 0 && fclose(stream) == 0;
+    require(is_whole && sql != NULL);
+    return sql;
+}

@@ -1,0 +1,16 @@
+/* Builds SQL of any length. Statements live in .sql files, which tools/embed_sql.py describes. Prefer bind parameters
+ * where PostgreSQL takes them. These functions cannot fail; the caller frees their results. */
+#pragma once
+#include "base/error.h"
+
+/* Frees a text at the end of its block: `sql_owned char *sql = MOMENT_LOCK_SQL(timeout, table);` */
+#define sql_owned __attribute__((cleanup(sql_free)))
+void sql_free(char **sql);
+
+/* Formats a short command, such as "VACUUM %s". It quotes nothing. */
+__attribute__((format(printf, 1, 2))) char *sql_format(const char *format, ...) must_check;
+
+/* The macro of a statement with "-- fill:" calls this function. A hole in `text` has three bytes: \001; L for a
+ * literal, I for an identifier or s for SQL; and a for the first value, b for the second... No value can be NULL. The
+ * session's client_encoding must be one that a server can have, such as UTF8 or SQL_ASCII, and not SJIS. */
+char *sql_fill(const char *text, const char *const *values) must_check;
