@@ -6,12 +6,12 @@
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/prctl.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include "backup/restore/place.h"
 #include "backup/restore/restored.h"
+#include "base/process/fork.h"
 #include "base/str.h"
 #include "cli/common/cli.h"
 #include "cli/common/job.h"
@@ -66,12 +66,11 @@ bool restore_job_end(const struct client *client, const struct error *error) {
 static void start_listener(const struct client *client) {
     pid_t parent = getpid();
     struct error reason;
-    if (number == 0 || fork() != 0)
+    if (number == 0 || fork_process((struct fork_options){.death_signal = SIGKILL}) != 0)
         return;
     place_unlock();
     close(STDOUT_FILENO);
     close(STDERR_FILENO);
-    prctl(PR_SET_PDEATHSIG, SIGKILL);
     while (getppid() == parent && !is_cancelled(client, &reason))
         sleep(1);
     if (getppid() == parent)
@@ -126,7 +125,6 @@ static void interrupt_all(int signal_number) {
 static void become_worker(const struct client *client, int pipes[2][2]) {
     static const int descriptors[] = {STDOUT_FILENO, STDERR_FILENO};
     int nothing = open("/dev/null", O_RDONLY | O_CLOEXEC);
-    setsid();
     dup2(nothing, STDIN_FILENO);
     close(nothing);
     for (int i = 0; i < 2; i++) {
@@ -152,7 +150,6 @@ static void pass_on(int signal_number) {
 
 /* ^Z would stop only this process, and the restore would go on unseen. */
 static _Noreturn void wait_for_worker(const sigset_t *mask, int pipes[2][2]) {
-    int how = SIGKILL; /* if the wait fails */
     place_unlock();
     signal(SIGINT, pass_on);
     signal(SIGTERM, pass_on);
@@ -160,7 +157,7 @@ static _Noreturn void wait_for_worker(const sigset_t *mask, int pipes[2][2]) {
     signal(SIGTSTP, SIG_IGN);
     sigprocmask(SIG_SETMASK, mask, NULL);
     copy_output(pipes);
-    (void)TEMP_FAILURE_RETRY(waitpid(worker, &how, 0));
+    int how = fork_wait(worker);
     if (!WIFEXITED(how))
         (void)cli_fail("\"ttorch status\" and \"ttorch history\" show how far it came.",
                        "the process of the restore was killed");
@@ -185,7 +182,7 @@ status restore_job_begin(const struct client *client, const struct backups *back
     sigfillset(&all);
     sigprocmask(SIG_BLOCK, &all, &former);
     command = getpid();
-    worker = fork();
+    worker = fork_process((struct fork_options){.has_own_session = true});
     if (worker > 0)
         wait_for_worker(&former, pipes);
     if (worker == 0)

@@ -323,7 +323,7 @@ static void look_for_gap(struct restored *restored, const struct restored_wal *w
 
 /* Answers the requests for WAL until the server accepts sessions. */
 static status replay(struct restored *restored, struct restored_wal *wal, int channel, struct error *error) {
-    while (!interrupted && sandboxed_is_running(&restored->sandboxed)) {
+    while (!interrupted && supervisor_is_running(&restored->sandboxed)) {
         struct pollfd request = {.fd = channel, .events = POLLIN};
         if (poll(&request, 1, 100) > 0) {
             if (restored_wal_answer(wal, channel, error) != OK)
@@ -400,7 +400,7 @@ static status recover(struct restored *restored, const struct restore_plan *plan
             return FAILED;
         if (start(restored, plan, control, error) == OK)
             return OK;
-        (void)sandboxed_stop(&restored->sandboxed, SIGQUIT);
+        (void)supervisor_stop(&restored->sandboxed, SIGQUIT);
     } while (!interrupted && !*watcher_alarm() && file_exists(RESTORED_PATH(restored, "recovery.signal")) &&
              (raise_limits(restored, restored->directory, limits) || drop_missing_library(restored)));
     return FAILED;
@@ -468,14 +468,14 @@ status restored_check_databases(const struct restored *restored, const char *dat
 }
 
 status restored_stop(struct restored *restored, struct error *error) {
-    return sandboxed_stop(&restored->sandboxed, SIGINT)
+    return supervisor_stop(&restored->sandboxed, SIGINT)
                ? OK
                : error_set(error, "the restored PostgreSQL did not stop cleanly");
 }
 
 /* A server never outlives its supervisor, so the process number in an old postmaster.pid is never used. */
 void restored_remove(struct restored *restored) {
-    (void)sandboxed_stop(&restored->sandboxed, SIGQUIT);
+    (void)supervisor_stop(&restored->sandboxed, SIGQUIT);
     if (*watcher_alarm())
         watcher_stop(); /* it may still be emptying the copy */
     remove_directories(restored->directory, restored->tablespaces);
@@ -486,7 +486,7 @@ void restored_remove(struct restored *restored) {
 
 /* Replaces what an earlier try has left. */
 static status unpack(struct restored *restored, const struct restore_plan *plan, struct error *error) {
-    (void)sandboxed_stop(&restored->sandboxed, SIGQUIT);
+    (void)supervisor_stop(&restored->sandboxed, SIGQUIT);
     if (*watcher_alarm() || disks_empty_copy(restored->directory, restored->tablespaces, error) != OK || interrupted)
         return FAILED;
     restored->has_begun = restore_plan_check_room(restored->backups, plan, error) == OK;
@@ -619,7 +619,7 @@ static status retry_on_one_disk(struct restored *restored, struct restore_plan p
     fprintf(stderr, "ttorch: warning: %s; restoring again, with all tablespaces beside the data directory\n",
             error->text);
     plan.has_one_disk = true;
-    (void)sandboxed_stop(&restored->sandboxed, SIGQUIT);
+    (void)supervisor_stop(&restored->sandboxed, SIGQUIT);
     watcher_stop();
     if (disks_empty_copy(restored->directory, restored->tablespaces, error) != OK ||
         watcher_start(restored->directory, restored->tablespaces, error) != OK)
@@ -801,7 +801,7 @@ static status start_without_archive(struct restored *restored, const char *targe
     close(ends[0]);
     close(ends[1]);
     while (result == OK && !accepts_sessions(restored)) {
-        if (interrupted || !sandboxed_is_running(&restored->sandboxed))
+        if (interrupted || !supervisor_is_running(&restored->sandboxed))
             return tell_log(restored, error);
         (void)poll(NULL, 0, 100);
     }
@@ -831,7 +831,7 @@ status restored_copy_live(struct restored *restored, bool admits_sessions, struc
     if (start_without_archive(restored, "recovery_target = immediate\n", limits, control, error) == OK)
         return OK;
     /* PostgreSQL notices that target only at the next record. If the copy has none, its WAL ends at the right place. */
-    (void)sandboxed_stop(&restored->sandboxed, SIGQUIT);
+    (void)supervisor_stop(&restored->sandboxed, SIGQUIT);
     return !interrupted && find_in_log(restored, UNREACHED, (char[TARGET_MAX]){0})
                ? start_without_archive(restored, "", limits, control, error)
                : FAILED;

@@ -16,7 +16,7 @@ struct restored {
     char programs[PATH_MAX - 64];    /* of its PostgreSQL */
     const char *superuser;
     struct inherited inherited;
-    struct sandboxed sandboxed;
+    struct supervisor sandboxed;
     bool is_live;          /* sessions go to the member's own standby, and `directory` is empty */
     bool has_begun;        /* to fetch the backup, and had room. Other failures are those of this host */
     uint64_t archived_lsn; /* where the archive ended before the replay */

@@ -1,6 +1,7 @@
 /* The filter names what is allowed, so that the system calls of later kernels are refused. It also closes what Landlock
  * leaves open: sockets, modes and times of files, and truncation before Landlock's version 3 (Linux 6.2). */
 #include "backup/restore/sandbox.h"
+#include "base/process/fork.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -12,7 +13,6 @@
 #include <sys/prctl.h>
 #include <sys/socket.h>
 #include <sys/syscall.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 /* ---- Landlock ---- */
@@ -165,11 +165,11 @@ status sandbox_enter(const char *const directories[], int landlock, int *ret_lis
 }
 
 status sandbox_check(struct error *error) {
-    int code = -1, listener;
-    pid_t child = fork();
+    int listener;
+    pid_t child = fork_process((struct fork_options){0});
     if (child == 0)
         _exit(sandbox_enter((const char *const[]){NULL}, sandbox_landlock_version(), &listener, NULL) != OK);
-    if (child > 0 && TEMP_FAILURE_RETRY(waitpid(child, &code, 0)) == child && code == 0)
+    if (child > 0 && fork_wait(child) == 0)
         return OK;
     error_set(error, "a restored PostgreSQL cannot be isolated here, because this process cannot use seccomp");
     return error_hint(error, "ttorch needs Linux 5.5 or later with seccomp filters. A systemd unit or a container must "

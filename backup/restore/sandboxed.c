@@ -6,37 +6,25 @@
 #include <fcntl.h>
 #include <limits.h>
 #include <linux/seccomp.h>
-#include <poll.h>
 #include <seccomp.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/ioctl.h>
-#include <sys/prctl.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include "backup/restore/sandbox.h"
 #include "base/directory.h"
 #include "base/path.h"
-#include "base/proc.h"
+#include "base/process/fork.h"
 #include "base/str.h"
 
-#define ALARM_MS 20
 #define LET_PASS (-1) /* an answer besides 0 and an errno: the kernel makes the call */
 
 /* ---- the calls that the sandbox passes on ---- */
-
-/* Returns 0 if there is no such process. */
-static pid_t find_parent(pid_t pid) {
-    char text[512];
-    proc_read(pid, "stat", text, sizeof text);
-    const char *name_end = strrchr(text, ')'); /* "17 (postgres) S 16 ..." */
-    return name_end != NULL && strlen(name_end) > 4 ? (pid_t)strtol(name_end + 4, NULL, 10) : 0;
-}
 
 /* A negative target is the group of that process, and 0 is the sender's own group. */
 static int judge_signal(pid_t target) {
@@ -44,9 +32,8 @@ static int judge_signal(pid_t target) {
         return LET_PASS;
     if (target == INT_MIN)
         return ESRCH;
-    for (pid_t parent = find_parent(abs(target)); parent > 0; parent = find_parent(parent))
-        if (parent == getpid())
-            return LET_PASS;
+    if (supervisor_owns(abs(target)))
+        return LET_PASS;
     return kill(target, 0) != 0 ? errno : EPERM;
 }
 
@@ -93,18 +80,24 @@ static int judge_call(const struct sandboxed_config *config, const struct seccom
     return link_tablespace(config, read_path(call, number == SCMP_SYS(symlink) ? 1 : 2, path));
 }
 
+struct sandbox_watch {
+    const struct sandboxed_config *config;
+    int listener;
+};
+
 /* Both ioctls fail if a signal has interrupted the call. */
-static void answer_call(const struct sandboxed_config *config, int listener) {
+static void answer_call(void *user) {
+    const struct sandbox_watch *watch = user;
     struct seccomp_notif call = {0};
-    if (ioctl(listener, SECCOMP_IOCTL_NOTIF_RECV, &call) != 0)
+    if (ioctl(watch->listener, SECCOMP_IOCTL_NOTIF_RECV, &call) != 0)
         return;
-    int verdict = judge_call(config, &call);
+    int verdict = judge_call(watch->config, &call);
     struct seccomp_notif_resp answer = {.id = call.id};
     if (verdict == LET_PASS)
         answer.flags = SECCOMP_USER_NOTIF_FLAG_CONTINUE;
     else
         answer.error = -verdict;
-    (void)ioctl(listener, SECCOMP_IOCTL_NOTIF_SEND, &answer);
+    (void)ioctl(watch->listener, SECCOMP_IOCTL_NOTIF_SEND, &answer);
 }
 
 /* ---- the server's process ---- */
@@ -161,8 +154,6 @@ static _Noreturn void run_server(const struct sandboxed_config *config, int cont
     struct error error;
     const char *places[PLACES_MAX];
     int listener;
-    setsid();
-    prctl(PR_SET_PDEATHSIG, SIGKILL); /* without the supervisor it could not signal its children */
     drop_oom_protection();
     setenv("LC_ALL", "C.UTF-8", 1); /* its log is read */
     list_places(config, places);
@@ -190,46 +181,34 @@ static void arrange_descriptors(const struct sandboxed_config *config, int contr
     closefrom(CONTROL + 1);
 }
 
-/* Each byte from the caller is a signal for the server. The end of the caller means an immediate shutdown. */
-static _Noreturn void keep_server(const struct sandboxed_config *config, pid_t server, int ended, int listener) {
-    struct pollfd watched[] = {
-        {.fd = ended, .events = POLLIN}, {.fd = listener, .events = POLLIN}, {.fd = CONTROL, .events = POLLIN}};
-    const atomic_bool *alarm = config->alarm;
-    int code = -1;
-    while (watched[0].revents == 0) {
-        unsigned char number = SIGQUIT;
-        if (alarm != NULL && *alarm) {
-            kill(server, SIGQUIT);
-            alarm = NULL;
-        }
-        if (poll(watched, 3, alarm != NULL ? ALARM_MS : -1) < 0)
-            continue;
-        if ((watched[1].revents & POLLIN) != 0)
-            answer_call(config, listener);
-        if (watched[2].revents == 0)
-            continue;
-        if (read(CONTROL, &number, 1) != 1)
-            watched[2].fd = -1;
-        kill(server, number);
-    }
-    waitpid(server, &code, 0);
-    _exit(code != 0);
+static int check_alarm(void *user) {
+    const struct sandbox_watch *watch = user;
+    return *watch->config->alarm ? SIGQUIT : 0;
+}
+
+/* The end of the caller means an immediate shutdown. */
+static _Noreturn void watch_server(const struct sandboxed_config *config, pid_t server, int listener) {
+    struct sandbox_watch watch = {.config = config, .listener = listener};
+    const struct supervision supervision = {.link = CONTROL,
+                                            .work = server,
+                                            .orphan_signal = SIGQUIT,
+                                            .look = config->alarm != NULL ? check_alarm : NULL,
+                                            .serve = answer_call,
+                                            .requests = listener,
+                                            .user = &watch};
+    _exit(supervisor_watch(supervision) != 0);
 }
 
 static _Noreturn void run_supervisor(const struct sandboxed_config *config, int control) {
-    uid_t user = geteuid();
-    gid_t group = getegid();
     int link[2], listener;
-    setsid(); /* ^C is for the caller */
     arrange_descriptors(config, control);
-    if (setresgid(group, group, group) != 0 || setresuid(user, user, user) != 0 || chdir(config->directory) != 0 ||
-        socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, link) != 0)
+    if (chdir(config->directory) != 0 || socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, link) != 0)
         fail_start(CONTROL, config->directory, strerror(errno));
-    pid_t server = fork();
+    /* Without the supervisor, the server could not signal its children. */
+    pid_t server = fork_process((struct fork_options){.death_signal = SIGKILL, .has_own_session = true});
     if (server == 0)
         run_server(config, CONTROL, link[1]);
-    int ended = server > 0 ? proc_open_pidfd(server) : -1;
-    if (ended < 0)
+    if (server < 0)
         fail_start(CONTROL, "could not start a process", strerror(errno));
     close(link[1]);
     close(SANDBOXED_CHANNEL);
@@ -238,47 +217,23 @@ static _Noreturn void run_supervisor(const struct sandboxed_config *config, int 
     char byte;
     (void)TEMP_FAILURE_RETRY(read(link[0], &byte, 1)); /* until execv has closed the other end */
     shutdown(CONTROL, SHUT_WR);
-    keep_server(config, server, ended, listener);
+    watch_server(config, server, listener);
 }
 
 /* ---- the caller ---- */
 
-status sandboxed_start(struct sandboxed *ret_sandboxed, const struct sandboxed_config *config, struct error *error) {
+status sandboxed_start(struct supervisor *ret_supervisor, const struct sandboxed_config *config, struct error *error) {
     char failure[ERROR_TEXT_MAX];
-    int ends[2];
-    if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends) != 0)
-        return error_set(error, "could not make a socket: %s", strerror(errno));
-    struct sandboxed sandboxed = {.pid = fork(), .control = ends[0]};
-    if (sandboxed.pid == 0)
-        run_supervisor(config, ends[1]);
-    close(ends[1]);
-    if (sandboxed.pid < 0) {
-        close(ends[0]);
+    struct supervisor supervisor;
+    if (supervisor_fork(&supervisor, true) < 0)
         return error_set(error, "could not start a process: %s", strerror(errno));
-    }
-    ssize_t length = TEMP_FAILURE_RETRY(recv(sandboxed.control, failure, sizeof failure - 1, MSG_WAITALL));
+    if (supervisor.pid == 0)
+        run_supervisor(config, supervisor.link);
+    ssize_t length = TEMP_FAILURE_RETRY(recv(supervisor.link, failure, sizeof failure - 1, MSG_WAITALL));
     if (length > 0) {
-        (void)sandboxed_stop(&sandboxed, SIGKILL);
+        (void)supervisor_stop(&supervisor, SIGKILL);
         return error_set(error, "%.*s", (int)length, failure);
     }
-    *ret_sandboxed = sandboxed;
+    *ret_supervisor = supervisor;
     return OK;
-}
-
-bool sandboxed_is_running(const struct sandboxed *sandboxed) {
-    siginfo_t ended = {0};
-    return sandboxed->pid != 0 && waitid(P_PID, (id_t)sandboxed->pid, &ended, WEXITED | WNOHANG | WNOWAIT) == 0 &&
-           ended.si_pid == 0;
-}
-
-bool sandboxed_stop(struct sandboxed *sandboxed, int signal_number) {
-    const unsigned char number = (unsigned char)signal_number;
-    int code = -1;
-    if (sandboxed->pid == 0)
-        return false;
-    (void)send(sandboxed->control, &number, 1, MSG_NOSIGNAL);
-    (void)TEMP_FAILURE_RETRY(waitpid(sandboxed->pid, &code, 0));
-    close(sandboxed->control);
-    sandboxed->pid = 0;
-    return code == 0;
 }

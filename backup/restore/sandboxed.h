@@ -9,6 +9,7 @@
 #include <sys/types.h>
 
 #include "base/error.h"
+#include "base/process/supervisor.h"
 
 #define SANDBOXED_CHANNEL 3 /* the server's file descriptor for `channel` */
 
@@ -23,14 +24,7 @@ struct sandboxed_config {
     const atomic_bool *alarm;      /* in shared memory: the server ends at once when it is true. May be NULL */
 };
 
-struct sandboxed {
-    pid_t pid; /* 0 = none runs */
-    int control;
-};
-
-/* The server runs with the effective user of the caller. FAILED: it was not started. */
-status sandboxed_start(struct sandboxed *ret_sandboxed, const struct sandboxed_config *config,
+/* The server runs with the effective user of the caller. supervisor_stop ends it, and returns true if the server's exit
+ * status is 0. FAILED: the server was not started. */
+status sandboxed_start(struct supervisor *ret_supervisor, const struct sandboxed_config *config,
                        struct error *error) must_check;
-bool sandboxed_is_running(const struct sandboxed *sandboxed);
-/* Sends the signal to the server (0 = none), and waits for its end. True if its exit status is 0. */
-bool sandboxed_stop(struct sandboxed *sandboxed, int signal_number);

@@ -4,21 +4,19 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <poll.h>
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/mman.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include "backup/restore/disks.h"
 #include "backup/restore/place.h"
 #include "base/file.h"
 #include "base/proc.h"
+#include "base/process/supervisor.h"
 #include "postgres/programs/run.h"
 
-#define LOOK_MS      20
 #define REMOVE_TRIES 10
 
 /* The command, the watcher and the supervisor share this memory. Each path is written before its flag. */
@@ -29,8 +27,8 @@ static struct shared {
 } * shared;
 
 static const char *copy, *copy_tablespaces;
-static pid_t command, watcher;
-static int to_watcher = -1; /* a pipe; a byte dismisses the watcher, and its end means that the command was killed */
+static pid_t command;
+static struct supervisor watcher;
 
 static bool find_full(char ret_place[static PATH_MAX]) {
     if (disks_find_full(copy_tablespaces, ret_place))
@@ -77,18 +75,20 @@ static void remove_orphan(void) {
     }
 }
 
-static _Noreturn void watch(int from_command) {
-    struct pollfd told = {.fd = from_command, .events = POLLIN};
+static int look(void *unused) {
+    (void)unused;
+    guard_room();
+    suspend_work(is_command_suspended());
+    return 0;
+}
+
+static _Noreturn void watch(void) {
     int nothing = open("/dev/null", O_RDWR);
-    setsid();
     for (int fd = 0; fd <= 2; fd++)
         dup2(nothing, fd);
-    while (poll(&told, 1, LOOK_MS) <= 0) {
-        guard_room();
-        suspend_work(is_command_suspended());
-    }
+    bool is_dismissed = supervisor_watch((struct supervision){.link = watcher.link, .look = look}) == 0;
     suspend_work(false);
-    if ((told.revents & POLLIN) == 0)
+    if (!is_dismissed)
         remove_orphan();
     _exit(0);
 }
@@ -96,7 +96,6 @@ static _Noreturn void watch(int from_command) {
 /* ---- the command ---- */
 
 status watcher_start(const char *directory, const char *tablespaces, struct error *error) {
-    int ends[2];
     if (shared == NULL) {
         void *memory = mmap(NULL, sizeof *shared, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
         if (memory == MAP_FAILED)
@@ -107,27 +106,19 @@ status watcher_start(const char *directory, const char *tablespaces, struct erro
     copy = directory;
     copy_tablespaces = tablespaces;
     command = getpid();
-    watcher = pipe2(ends, O_CLOEXEC) == 0 ? fork() : -1;
-    if (watcher < 0)
+    if (supervisor_fork(&watcher, false) < 0)
         return error_set(error, "could not start a process: %s", strerror(errno));
-    if (watcher == 0) {
-        close(ends[1]);
-        watch(ends[0]);
-    }
-    close(ends[0]);
-    to_watcher = ends[1];
+    if (watcher.pid == 0)
+        watch();
     run_work_in(&shared->work);
     return OK;
 }
 
 void watcher_stop(void) {
-    if (to_watcher < 0)
+    if (watcher.pid == 0)
         return;
     run_work_in(NULL);
-    (void)!write(to_watcher, "x", 1);
-    close(to_watcher);
-    to_watcher = -1;
-    (void)TEMP_FAILURE_RETRY(waitpid(watcher, NULL, 0));
+    (void)supervisor_stop(&watcher, 0);
 }
 
 void watcher_add_dump(const char *path) {

@@ -12,6 +12,9 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "base/process/subprocess.h"
+#include "base/process/supervisor.h"
+
 #define LOOK_MS     20
 #define OUTPUT_ROOM (256 << 10) /* the program may fill this very disk, and must be able to say so */
 
@@ -45,39 +48,47 @@ bool lasting_is_usable(const char *path) {
     return is_usable;
 }
 
-/* Runs the program until it ends or the file is removed. Then kills the whole process group, itself included. */
-_Noreturn static void supervise(int locked, int output, char **argv) {
+static int kill_group_if_removed(void *locked) {
     struct stat file;
-    int wait_status;
-    if (setsid() < 0 || dup2(output, STDOUT_FILENO) < 0 || dup2(output, STDERR_FILENO) < 0)
+    if (fstat(*(const int *)locked, &file) != 0 || file.st_nlink == 0)
+        (void)kill(0, SIGKILL);
+    return 0;
+}
+
+/* Runs the program until it ends or the file is removed. Then kills the whole process group, itself included. */
+_Noreturn static void supervise(int link, int locked, int output, char **argv) {
+    const struct subprocess program = {.argv = (const char *const *)argv,
+                                       .output = output,
+                                       .errors = output,
+                                       .deadline_ms = NO_DEADLINE_CALLER_CANCELS,
+                                       .inherits = INHERIT_ALL};
+    struct supervision supervision = {.link = link, .look = kill_group_if_removed, .user = &locked};
+    int wait_status = W_EXITCODE(EXIT_FAILURE, 0);
+    if (dup2(output, STDOUT_FILENO) < 0 || dup2(output, STDERR_FILENO) < 0)
         _exit(EXIT_FAILURE);
-    pid_t program = fork(), ended = 0;
-    if (program == 0) {
-        execv(argv[0], argv);
+    if (subprocess_start(&program, &supervision.work, NULL) == OK)
+        wait_status = supervisor_watch(supervision);
+    else
         fprintf(stderr, "could not run %s: %s\n", argv[0], strerror(errno));
-        _exit(EXIT_FAILURE);
-    }
-    while (program > 0 && (ended = waitpid(program, &wait_status, WNOHANG)) == 0 && fstat(locked, &file) == 0 &&
-           file.st_nlink > 0)
-        (void)poll(NULL, 0, LOOK_MS);
-    if (ended > 0 && WIFEXITED(wait_status))
+    if (WIFEXITED(wait_status))
         (void)!pwrite(locked, &(unsigned char){(unsigned char)WEXITSTATUS(wait_status)}, 1, 0);
     (void)kill(0, SIGKILL);
     _exit(EXIT_FAILURE);
 }
 
-static bool start(const char *path, char **argv) {
+static bool start(struct supervisor *supervisor, const char *path, char **argv) {
     int locked = open(path, O_WRONLY | O_CLOEXEC), output = open(path, O_WRONLY | O_APPEND | O_CLOEXEC);
-    pid_t pid = locked >= 0 && output >= 0 && flock(locked, LOCK_EX) == 0 ? fork() : -1;
+    pid_t pid = locked >= 0 && output >= 0 && flock(locked, LOCK_EX) == 0 ? supervisor_fork(supervisor, false) : -1;
     if (pid == 0)
-        supervise(locked, output, argv);
+        supervise(supervisor->link, locked, output, argv);
     return pid > 0 && close(locked) == 0 && close(output) == 0;
 }
 
 int lasting_follow(const char *path, char **argv) {
     char bytes[4096];
+    struct supervisor supervisor = {0};
     int fd = open(path, O_RDONLY | O_CLOEXEC);
-    if (fd < 0 || lseek(fd, 1, SEEK_SET) != 1 || (argv[0] != NULL && !start(path, argv))) {
+    if (fd < 0 || lseek(fd, 1, SEEK_SET) != 1 || (argv[0] != NULL && !start(&supervisor, path, argv))) {
         fprintf(stderr, "%s: %s\n", path, strerror(errno));
         return LASTING_INTERRUPTED;
     }
@@ -86,6 +97,6 @@ int lasting_follow(const char *path, char **argv) {
         for (ssize_t length; (length = read(fd, bytes, sizeof bytes)) > 0;)
             (void)!write(STDOUT_FILENO, bytes, (size_t)length);
     }
-    (void)wait(NULL);
+    (void)supervisor_stop(&supervisor, 0);
     return read_ending(fd);
 }

@@ -6,14 +6,12 @@
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/prctl.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include "base/proc.h"
+#include "base/process/fork.h"
 #include "base/time.h"
-
-enum { EXIT_NO_RIGHTS = 126, EXIT_NOT_FOUND = 127 };
 
 /* ---- the group ---- */
 
@@ -46,40 +44,48 @@ static void leave_group(struct subprocess_group *group, pid_t child) {
 
 /* ---- the start ---- */
 
-/* pgBackRest's variables would overrule its settings file. */
-static bool is_replaced(const char *variable, const char *added) {
-    static const char *const prefixes[] = {"LC_ALL=", "LANGUAGE=", "PGBACKREST_"};
-    for (size_t i = 0; i < sizeof prefixes / sizeof *prefixes; i++)
-        if (strncmp(variable, prefixes[i], strlen(prefixes[i])) == 0)
-            return true;
-    return added != NULL && strncmp(variable, added, strcspn(added, "=") + 1) == 0;
+/* The new process sends this through a pipe if the start fails, or if the caller cannot know the program's number. */
+struct start_report {
+    pid_t pid;
+    int problem; /* an errno, or 0 */
+};
+
+static void send_report(int reports, int problem) {
+    const struct start_report report = {.pid = getpid(), .problem = problem};
+    (void)!write(reports, &report, sizeof report);
 }
 
-/* It is made before the fork, because the child of a process with threads must not allocate. */
-static const char **make_environment(const char *added) {
-    size_t count = 0, used = 0;
-    while (environ[count] != NULL)
-        count++;
-    const char **list = calloc(count + 3, sizeof *list);
-    if (list == NULL)
-        return NULL;
-    for (size_t i = 0; i < count; i++)
-        if (!is_replaced(environ[i], added))
-            list[used++] = environ[i];
-    list[used++] = "LC_ALL=C.UTF-8";
-    list[used] = added;
-    return list;
+/* Returns the last report, and closes the pipe. */
+static struct start_report read_reports(int reports) {
+    struct start_report report = {0};
+    while (TEMP_FAILURE_RETRY(read(reports, &report, sizeof report)) > 0)
+        continue;
+    close(reports);
+    return report;
 }
 
-/* A shell would take back the rights of its real user. */
-static bool keep_rights(void) {
-    uid_t user = geteuid();
-    gid_t group = getegid();
-    return user == getuid() || (setresgid(group, group, group) == 0 && setresuid(user, user, user) == 0);
+static _Noreturn void fail_start(int reports) {
+    int problem = errno;
+    send_report(reports, problem);
+    _exit(problem == ENOENT ? EXIT_NOT_FOUND : EXIT_NO_RIGHTS);
 }
 
 /* PostgreSQL's programs fail in a working directory that their user cannot enter, such as /root. */
-static bool leave_directory(void) { return access(".", X_OK) == 0 || chdir("/") == 0; }
+static bool enter_directory(const struct subprocess *subprocess) {
+    if (subprocess->directory != NULL)
+        return chdir(subprocess->directory) == 0;
+    return subprocess->is_interactive || access(".", X_OK) == 0 || chdir("/") == 0;
+}
+
+/* Returns only in a second new process, whose parent has exited. */
+static void detach(int reports) {
+    pid_t program = fork_process((struct fork_options){.has_own_session = true});
+    if (program < 0)
+        fail_start(reports);
+    if (program > 0)
+        _exit(EXIT_SUCCESS);
+    send_report(reports, 0);
+}
 
 static int descriptor_of(int stream, int kept, int nothing) {
     if (stream == STREAM_KEPT)
@@ -87,20 +93,65 @@ static int descriptor_of(int stream, int kept, int nothing) {
     return stream == STREAM_DROPPED ? nothing : stream;
 }
 
-static _Noreturn void become_program(const struct subprocess *subprocess, const char **environment, int kept) {
+static _Noreturn void become_program(const struct subprocess *subprocess, const char **environment, int kept,
+                                     int reports) {
     int nothing = open("/dev/null", O_RDWR | O_CLOEXEC);
     dup2(descriptor_of(subprocess->output, kept, nothing), STDOUT_FILENO);
     dup2(descriptor_of(subprocess->errors, kept, nothing), STDERR_FILENO);
-    if (!keep_rights() || !leave_directory())
-        _exit(EXIT_NO_RIGHTS);
+    if (subprocess->is_bound || subprocess->has_own_session || subprocess->is_detached)
+        dup2(nothing, STDIN_FILENO);
+    if (subprocess->is_detached)
+        detach(reports);
     if (subprocess->group != NULL)
         enter_group(subprocess->group);
-    if (subprocess->is_bound) {
-        dup2(nothing, STDIN_FILENO);
-        prctl(PR_SET_PDEATHSIG, SIGTERM);
-    }
-    execvpe(subprocess->argv[0], (char *const *)subprocess->argv, (char *const *)environment);
-    _exit(errno == ENOENT ? EXIT_NOT_FOUND : EXIT_NO_RIGHTS);
+    if (enter_directory(subprocess))
+        execvpe(subprocess->argv[0], (char *const *)subprocess->argv, (char *const *)environment);
+    fail_start(reports);
+}
+
+/* Returns the child, or -1 with errno. The environment is made first, because the child of a process with threads must
+ * not allocate. */
+static pid_t start_child(const struct subprocess *subprocess, int kept, int *ret_reports) {
+    int reports[2], death_signal = subprocess->death_signal != 0 ? subprocess->death_signal : SIGTERM;
+    const struct fork_options options = {.death_signal = subprocess->is_bound ? death_signal : 0,
+                                         .has_own_session = subprocess->has_own_session,
+                                         .drops_real_user = !subprocess->is_interactive,
+                                         .resets_signals = subprocess->resets_signals};
+    if (pipe2(reports, O_CLOEXEC) != 0)
+        return -1;
+    const char **environment = inherit_environment(subprocess->inherits, subprocess->variable);
+    pid_t child = environment != NULL ? fork_process(options) : -1;
+    if (child == 0)
+        become_program(subprocess, environment, kept, reports[1]);
+    free(environment);
+    close(reports[1]);
+    if (child < 0)
+        close(reports[0]);
+    else
+        *ret_reports = reports[0];
+    return child;
+}
+
+static status explain_start(const struct subprocess *subprocess, int problem, struct error *error) {
+    error_set(error, "could not start %s: %s", subprocess->argv[0], strerror(problem));
+    errno = problem;
+    return FAILED;
+}
+
+status subprocess_start(const struct subprocess *subprocess, pid_t *ret_pid, struct error *error) {
+    int reports = -1;
+    pid_t child = start_child(subprocess, -1, &reports);
+    if (child < 0)
+        return explain_start(subprocess, errno, error);
+    struct start_report report = read_reports(reports);
+    if (subprocess->is_detached || report.problem != 0)
+        (void)fork_wait(child);
+    if (report.problem != 0)
+        return explain_start(subprocess, report.problem, error);
+    if (subprocess->is_detached && report.pid == 0)
+        return explain_start(subprocess, ESRCH, error);
+    *ret_pid = subprocess->is_detached ? report.pid : child;
+    return OK;
 }
 
 /* ---- the wait ---- */
@@ -134,6 +185,30 @@ static bool keep_text(const struct subprocess *subprocess, int fd, nsec deadline
     return is_in_time;
 }
 
+static void end_line(const struct subprocess *subprocess, char *line, size_t *length) {
+    line[*length] = '\0';
+    if (*length > 0)
+        subprocess->line(subprocess->user, line);
+    *length = 0;
+}
+
+static bool offer_lines(const struct subprocess *subprocess, int fd, nsec deadline) {
+    char chunk[4096], line[1024];
+    size_t length = 0;
+    bool is_in_time;
+    ssize_t more;
+    while ((is_in_time = becomes_readable(fd, deadline)) &&
+           (more = TEMP_FAILURE_RETRY(read(fd, chunk, sizeof chunk))) > 0)
+        for (ssize_t i = 0; i < more; i++) {
+            if (chunk[i] == '\n' || chunk[i] == '\r')
+                end_line(subprocess, line, &length);
+            else if (length < sizeof line - 1)
+                line[length++] = chunk[i];
+        }
+    end_line(subprocess, line, &length);
+    return is_in_time;
+}
+
 /* Without pidfd_open, which old kernels and some sandboxes lack, the deadline covers only the output. */
 static bool ends_in_time(pid_t child, nsec deadline) {
     int fd = deadline != 0 ? proc_open_pidfd(child) : -1;
@@ -144,14 +219,34 @@ static bool ends_in_time(pid_t child, nsec deadline) {
     return is_in_time;
 }
 
-static int reap(const struct subprocess *subprocess, pid_t child, bool is_in_time, struct error *error) {
-    const char *program = subprocess->argv[0], *verb = subprocess->argv[1] != NULL ? subprocess->argv[1] : "";
-    int how = 0;
+static int wait_without_interrupts(pid_t child) {
+    const struct sigaction ignore = {.sa_handler = SIG_IGN};
+    struct sigaction interrupt, quit;
+    sigaction(SIGINT, &ignore, &interrupt);
+    sigaction(SIGQUIT, &ignore, &quit);
+    int how = fork_wait(child);
+    sigaction(SIGINT, &interrupt, NULL);
+    sigaction(SIGQUIT, &quit, NULL);
+    return how;
+}
+
+/* Returns the wait status, or -1 if a signal has ended the wait. */
+static int reap(const struct subprocess *subprocess, pid_t child, bool is_in_time) {
+    int how = -1;
     if (!is_in_time)
         kill(child, SIGKILL);
     if (subprocess->group != NULL)
         leave_group(subprocess->group, child);
-    int code = waitpid(child, &how, 0) == child && WIFEXITED(how) ? WEXITSTATUS(how) : -1;
+    if (subprocess->is_interactive)
+        return wait_without_interrupts(child);
+    if (subprocess->line != NULL)
+        return fork_wait(child);
+    return waitpid(child, &how, 0) == child ? how : -1;
+}
+
+static int explain_end(const struct subprocess *subprocess, int how, bool is_in_time, struct error *error) {
+    const char *program = subprocess->argv[0], *verb = subprocess->argv[1] != NULL ? subprocess->argv[1] : "";
+    int code = how >= 0 && WIFEXITED(how) ? WEXITSTATUS(how) : -1;
     if (code == EXIT_NOT_FOUND)
         error_set(error, "%s is not installed", program);
     else if (code < 0 && !is_in_time)
@@ -163,26 +258,31 @@ static int reap(const struct subprocess *subprocess, pid_t child, bool is_in_tim
 
 int subprocess_run(const struct subprocess *subprocess, struct error *error) {
     nsec deadline = subprocess->deadline_ms != 0 ? time_now() + msec(subprocess->deadline_ms) : 0;
-    int ends[2] = {-1, -1};
-    bool keeps = subprocess->kept != NULL;
+    int ends[2] = {-1, -1}, reports = -1;
+    struct subprocess_failure unused, *failure = subprocess->ret_failure != NULL ? subprocess->ret_failure : &unused;
+    bool keeps = subprocess->kept != NULL, reads = keeps || subprocess->line != NULL;
     if (keeps)
         subprocess->kept[0] = '\0';
-    const char **environment = make_environment(subprocess->variable);
     /* With O_CLOEXEC, the pipe is open in the program only as its output. A server that it starts in the background
      * would otherwise keep this process reading. */
-    pid_t child = environment != NULL && (!keeps || pipe2(ends, O_CLOEXEC) == 0) ? fork() : -1;
-    if (child == 0)
-        become_program(subprocess, environment, ends[1]);
-    if (child < 0)
-        error_set(error, "could not start %s: %s", subprocess->argv[0], strerror(errno));
-    free(environment);
+    pid_t child = !reads || pipe2(ends, O_CLOEXEC) == 0 ? start_child(subprocess, ends[1], &reports) : -1;
+    *failure = (struct subprocess_failure){.start_errno = child < 0 ? errno : 0};
     bool is_in_time = true;
     if (ends[0] >= 0) {
         close(ends[1]);
-        is_in_time = keep_text(subprocess, ends[0], deadline);
+        is_in_time = keeps ? keep_text(subprocess, ends[0], deadline) : offer_lines(subprocess, ends[0], deadline);
         close(ends[0]);
     }
-    return child < 0 ? -1 : reap(subprocess, child, is_in_time && ends_in_time(child, deadline), error);
+    if (child < 0) {
+        (void)explain_start(subprocess, failure->start_errno, error);
+        return -1;
+    }
+    is_in_time = is_in_time && ends_in_time(child, deadline);
+    int how = reap(subprocess, child, is_in_time);
+    (void)fcntl(reports, F_SETFL, O_NONBLOCK); /* the child still runs if a signal has ended the wait */
+    failure->start_errno = read_reports(reports).problem;
+    failure->signal = how >= 0 && WIFSIGNALED(how) ? WTERMSIG(how) : 0;
+    return explain_end(subprocess, how, is_in_time, error);
 }
 
 int subprocess_ask(const char *const argv[], int errors, char *ret_text, size_t size, struct error *error) {

@@ -1,12 +1,14 @@
 /* Runs a program without a shell, and waits for its end. base/process/child.h does that without waiting.
  *
- * The program gets this process's effective user for good, and an environment in which its messages are English. */
+ * The program gets this process's effective user for good. By default its messages are English. */
 #pragma once
 #include <stdatomic.h>
 #include <stddef.h>
 #include <sys/types.h>
 
 #include "base/error.h"
+#include "base/process/deadline.h"
+#include "base/process/inherit.h"
 
 enum { SUBPROCESS_QUESTION_MS = 60000 }; /* a deadline for programs that only look something up */
 
@@ -25,20 +27,42 @@ void subprocess_group_signal(const struct subprocess_group *group, int number);
 /* Kills the program. Later ones fail before they start. */
 void subprocess_group_end(struct subprocess_group *group);
 
+/* Tells why a program has no exit status of its own. */
+struct subprocess_failure {
+    int start_errno; /* 0 = the program has started */
+    int signal;      /* that has ended the program; 0 = none */
+};
+
 struct subprocess {
     const char *const *argv; /* ends with NULL; argv[0] is searched in PATH unless it has a slash */
     int output, errors;      /* a descriptor, STREAM_KEPT or STREAM_DROPPED */
     char *kept;              /* gets the text of the streams that are STREAM_KEPT */
     size_t kept_size;
     bool keeps_end;       /* of a longer text. Otherwise such a text ends the program, which then has failed */
-    unsigned deadline_ms; /* 0 = none, for work that grows with the data. Without one, a signal can end the wait */
+    unsigned deadline_ms; /* see deadline.h. Without a deadline, a signal can end the wait */
     bool is_bound;        /* it has no input, and gets SIGTERM when the calling thread ends */
     const char *variable; /* "NAME=value", added to the environment; may be NULL */
     struct subprocess_group *group; /* may be NULL */
+
+    enum inherit inherits;
+    const char *directory; /* in which it runs; NULL = that of the caller */
+    int death_signal;      /* replaces the SIGTERM of `is_bound` */
+    bool resets_signals;   /* it does not inherit which signals are blocked or ignored */
+    bool has_own_session;  /* it has no input, and signals from the terminal do not reach it */
+    bool is_detached;      /* for subprocess_start: it is no child of the caller, which need not reap it */
+    bool is_interactive;   /* it has the caller's rights and directory, and Ctrl-C is for the program alone */
+
+    /* Gets the text in the place of `kept`; may be NULL. A line ends with \n or \r, and is never empty. */
+    void (*line)(void *user, const char *line);
+    void *user;
+    struct subprocess_failure *ret_failure; /* for subprocess_run; may be NULL */
 };
 
 /* Returns the exit status. -1: it could not be started, a signal has ended it, or it was killed at the deadline.
  * `error` is set unless the result is 0, and may be NULL. */
 int subprocess_run(const struct subprocess *subprocess, struct error *error);
+/* Starts a program, such as a server, and does not wait for its end. No stream can be STREAM_KEPT. The caller reaps the
+ * program with base/process/fork.h, unless it is detached. FAILED also sets errno. */
+status subprocess_start(const struct subprocess *subprocess, pid_t *ret_pid, struct error *error) must_check;
 /* Asks a question: keeps the output, and also the errors if they are STREAM_KEPT. Returns as subprocess_run does. */
 int subprocess_ask(const char *const argv[], int errors, char *ret_text, size_t size, struct error *error);

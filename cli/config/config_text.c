@@ -8,6 +8,7 @@
 
 #include "base/file.h"
 #include "base/platform/service.h"
+#include "base/process/subprocess.h"
 #include "base/str.h"
 #include "cli/common/ask.h"
 #include "cli/config/config_compare.h"
@@ -157,6 +158,17 @@ static int record_edit(const struct config_request *began, const char *path, boo
     return code;
 }
 
+static bool run_editor(const char *path) {
+    const char *const argv[] = {"/bin/sh", "-c", STR_FORMAT("%.900s '%s'", editor_name(), path), NULL};
+    const struct subprocess editor = {.argv = argv,
+                                      .output = STDOUT_FILENO,
+                                      .errors = STDERR_FILENO,
+                                      .deadline_ms = NO_DEADLINE_USER_WATCHES,
+                                      .inherits = INHERIT_ALL,
+                                      .is_interactive = true};
+    return subprocess_run(&editor, NULL) == 0;
+}
+
 /* The text stays if it could not be used. */
 int config_edit(const struct config_request *request) {
     bool is_outdated = false;
@@ -170,7 +182,7 @@ int config_edit(const struct config_request *request) {
     config_file_print(out, request->config);
     fclose(out);
     for (;;) {
-        if (system(STR_FORMAT("%.900s '%s'", editor_name(), path)) != 0) {
+        if (!run_editor(path)) {
             fprintf(stderr, "ttorch: the editor (%s) failed, and nothing was changed\n", editor_name());
             code = EXIT_FAILED;
             break;

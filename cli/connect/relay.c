@@ -9,6 +9,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/process/fork.h"
 #include "base/str.h"
 #include "base/unix_socket.h"
 #include "cli/common/cli.h"
@@ -56,7 +57,7 @@ static status serve_locally(int client, struct error *error) {
     if (server < 0 || lstat(address.sun_path, &info) != 0 || run_as(info.st_uid, info.st_gid, error) != OK ||
         connect(server, (struct sockaddr *)&address, sizeof address) != 0)
         return error_set(error, "could not connect to %s: %s", address.sun_path, strerror(errno));
-    pid_t child = fork();
+    pid_t child = fork_process((struct fork_options){0});
     if (child < 0)
         return error_set(error, "could not start a process: %s", strerror(errno));
     copy_bytes(child == 0 ? client : server, child == 0 ? server : client);
@@ -165,17 +166,15 @@ static int await_client(int listener, int lifeline) {
     return poll(polled, 2, -1) > 0 && polled[1].revents == 0 ? accept(listener, NULL, NULL) : -1;
 }
 
-/* It leaves the terminal's session, because Ctrl-C is meant for psql alone. */
+/* This process has left the terminal's session, because Ctrl-C is meant for psql alone. */
 static _Noreturn void accept_sessions(int listener, int lifeline, pid_t psql) {
     sigset_t none;
-    if (setsid() < 0)
-        _exit(EXIT_FAILED);
     sigemptyset(&none);
     sigprocmask(SIG_SETMASK, &none, NULL);
     signal(SIGCHLD, SIG_IGN);
     signal(SIGTERM, end_relay);
     for (int client; (client = await_client(listener, lifeline)) >= 0; close(client))
-        if (is_admitted(client, psql) && fork() == 0) {
+        if (is_admitted(client, psql) && fork_process((struct fork_options){0}) == 0) {
             close(listener);
             serve_session(client);
         }
@@ -206,7 +205,7 @@ static status fork_listener(unsigned port, uid_t psql_user, struct error *error)
     bool listens = listener >= 0 && unix_socket_address(relay.directory, port, &relay.address) &&
                    bind(listener, (struct sockaddr *)&relay.address, sizeof relay.address) == 0 &&
                    listen(listener, SOMAXCONN) == 0 && give_socket_to(psql_user) && pipe(lifeline) == 0;
-    pid_t parent = getpid(), child = listens ? fork() : -1;
+    pid_t parent = getpid(), child = listens ? fork_process((struct fork_options){.has_own_session = true}) : -1;
     if (listens)
         close(lifeline[child == 0 ? 1 : 0]);
     if (child == 0)

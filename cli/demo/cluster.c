@@ -6,53 +6,39 @@
 #include <limits.h>
 #include <poll.h>
 #include <signal.h>
-#include <spawn.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/shm.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include "base/proc.h"
+#include "base/process/fork.h"
+#include "base/process/subprocess.h"
 #include "base/str.h"
-
-extern char **environ;
 
 /* ---- daemons ---- */
 
-static int spawn_daemon(const struct cluster *cluster, struct cluster_member *member) {
-    posix_spawn_file_actions_t files;
-    posix_spawnattr_t attributes;
-    sigset_t none, all;
-    char *argv[] = {(char *)(uintptr_t)cluster->ttorchd, (char *)(uintptr_t) "--config", member->config, NULL};
-
-    sigemptyset(&none);
-    sigfillset(&all);
-    posix_spawn_file_actions_init(&files);
-    posix_spawn_file_actions_addopen(&files, STDIN_FILENO, "/dev/null", O_RDONLY, 0);
-    posix_spawn_file_actions_addopen(&files, STDOUT_FILENO, member->log, O_WRONLY | O_CREAT | O_APPEND, 0600);
-    posix_spawn_file_actions_adddup2(&files, STDOUT_FILENO, STDERR_FILENO);
-    posix_spawnattr_init(&attributes);
-    /* A session of its own: Ctrl-C on the terminal is for the demo alone. */
-    posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETSID | POSIX_SPAWN_SETSIGMASK | POSIX_SPAWN_SETSIGDEF);
-    posix_spawnattr_setsigmask(&attributes, &none);
-    posix_spawnattr_setsigdefault(&attributes, &all);
-    int problem = posix_spawn(&member->daemon, cluster->ttorchd, &files, &attributes, argv, environ);
-    posix_spawnattr_destroy(&attributes);
-    posix_spawn_file_actions_destroy(&files);
-    return problem;
-}
-
 status cluster_start(struct cluster *cluster, unsigned index, struct error *error) {
     struct cluster_member *member = &cluster->members[index];
-    setenv(DEMO_ENVIRONMENT, cluster->directory, 1);
-    int problem = spawn_daemon(cluster, member);
-    unsetenv(DEMO_ENVIRONMENT);
-    if (problem != 0) {
-        member->daemon = 0;
-        return error_set(error, "could not start %s: %s", cluster->ttorchd, strerror(problem));
-    }
+    member->daemon = 0;
+    int log = open(member->log, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600);
+    if (log < 0)
+        return error_set(error, "could not start %s: %s", cluster->ttorchd, strerror(errno));
+    const char *const argv[] = {cluster->ttorchd, "--config", member->config, NULL};
+    /* A session of its own: Ctrl-C on the terminal is for the demo alone. */
+    const struct subprocess daemon = {.argv = argv,
+                                      .output = log,
+                                      .errors = log,
+                                      .deadline_ms = NO_DEADLINE_SERVER,
+                                      .variable = STR_FORMAT(DEMO_ENVIRONMENT "=%s", cluster->directory),
+                                      .inherits = INHERIT_ALL,
+                                      .resets_signals = true,
+                                      .has_own_session = true};
+    status result = subprocess_start(&daemon, &member->daemon, error);
+    close(log);
+    if (result != OK)
+        return FAILED;
     member->down = false;
     return OK;
 }
@@ -66,7 +52,7 @@ static int member_of_daemon(const struct cluster *cluster, pid_t pid) {
 
 status cluster_reap(struct cluster *cluster, int *ret_ended, struct error *error) {
     *ret_ended = -1;
-    for (pid_t pid; (pid = waitpid(-1, NULL, WNOHANG)) > 0;) {
+    for (pid_t pid; (pid = fork_reap(FORK_ANY_CHILD, NULL)) > 0;) {
         int member = member_of_daemon(cluster, pid);
         if (member < 0) /* a guard, or what a guard left behind */
             continue;
@@ -87,9 +73,9 @@ void cluster_kill(struct cluster *cluster) {
         struct processes ours = {0};
         processes_add_ours(&ours);
         processes_signal(&ours, SIGKILL);
-        if (waitpid(-1, NULL, 0) < 0 && errno == ECHILD)
+        if (fork_wait(FORK_ANY_CHILD) < 0)
             break;
-        while (waitpid(-1, NULL, WNOHANG) > 0)
+        while (fork_reap(FORK_ANY_CHILD, NULL) > 0)
             ;
     }
     for (unsigned i = 0; i < cluster->count; i++)

@@ -8,13 +8,12 @@
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/prctl.h>
 #include <sys/random.h>
 #include <sys/socket.h>
 #include <sys/un.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
+#include "base/process/fork.h"
 #include "cli/common/ask.h"
 
 #define SECRET_BYTES 16
@@ -126,11 +125,11 @@ static status make_secret(char ret_secret[static 2 * SECRET_BYTES + 1], struct e
 static int accept_browsers(int listener, const char *socket_path, const char *secret) {
     unsigned children = 0;
     for (int browser; (browser = accept4(listener, NULL, NULL, SOCK_CLOEXEC)) >= 0 || errno == ECONNABORTED;) {
-        while (waitpid(-1, NULL, WNOHANG) > 0)
+        while (fork_reap(FORK_ANY_CHILD, NULL) > 0)
             children--;
-        pid_t child = browser >= 0 && children < CHILDREN_MAX ? fork() : -1;
+        pid_t child =
+            browser >= 0 && children < CHILDREN_MAX ? fork_process((struct fork_options){.death_signal = SIGKILL}) : -1;
         if (child == 0) {
-            prctl(PR_SET_PDEATHSIG, SIGKILL);
             close(listener);
             serve(browser, socket_path, secret);
             _exit(0);

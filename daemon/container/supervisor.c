@@ -17,6 +17,7 @@
 #include "base/log.h"
 #include "base/panic.h"
 #include "base/proc.h"
+#include "base/process/fork.h"
 #include "daemon/container/log_copy.h"
 #include "pgctl/host/unfinished.h"
 
@@ -40,14 +41,10 @@ void supervisor_note_life(void) {
 }
 
 static pid_t start_daemon(const struct supervisor *supervisor, int (*daemon)(void)) {
-    pid_t parent = getpid();
     *signs = 0;
-    pid_t child = fork();
+    pid_t child = fork_process((struct fork_options){.death_signal = SIGKILL});
     if (child != 0)
         return child;
-    prctl(PR_SET_PDEATHSIG, SIGKILL);
-    if (getppid() != parent)
-        _exit(EXIT_FAILURE);
     sigprocmask(SIG_UNBLOCK, &supervisor->taken, NULL);
     exit(daemon());
 }
@@ -77,7 +74,7 @@ static void watch_signs(struct supervisor *supervisor) {
 static bool reap_children(const struct supervisor *supervisor, int *ret_how) {
     bool has_ended = false;
     int how;
-    for (pid_t child; (child = waitpid(-1, &how, WNOHANG)) > 0;)
+    for (pid_t child; (child = fork_reap(FORK_ANY_CHILD, &how)) > 0;)
         if (child == supervisor->daemon) {
             *ret_how = how;
             has_ended = true;
@@ -160,7 +157,7 @@ static void stop_guard(void) {
     if (guard == 0 || kill(guard, SIGTERM) != 0)
         return;
     log_notice("the container ends, so the guard stops PostgreSQL if it still runs");
-    (void)TEMP_FAILURE_RETRY(waitpid(guard, NULL, 0));
+    (void)fork_wait(guard);
 }
 
 int supervisor_run(int (*daemon)(void), const char *data_directory) {

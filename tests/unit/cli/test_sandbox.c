@@ -112,7 +112,7 @@ static const struct {
 
 static bool run_attempt(unsigned number, int landlock) {
     char copy[64], tablespaces[64], attempt[16], pid[16];
-    struct sandboxed sandboxed;
+    struct supervisor sandboxed;
     struct error error;
     snprintf(copy, sizeof copy, "%s/copy", top);
     snprintf(tablespaces, sizeof tablespaces, "%s/tablespaces", top);
@@ -127,7 +127,7 @@ static bool run_attempt(unsigned number, int landlock) {
                                             .landlock = landlock};
     if (sandboxed_start(&sandboxed, &config, &error) != OK)
         fail_msg("%s", error.text);
-    return sandboxed_stop(&sandboxed, 0);
+    return supervisor_stop(&sandboxed, 0);
 }
 
 static void try_all(int landlock) {
@@ -159,7 +159,7 @@ static void test_without_landlock(void **state) {
 }
 
 static void test_missing_program_is_told(void **state) {
-    struct sandboxed sandboxed;
+    struct supervisor sandboxed;
     struct error error;
     const struct sandboxed_config config = {.argv = (const char *const[]){"missing", NULL},
                                             .directory = top,
