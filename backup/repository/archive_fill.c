@@ -16,8 +16,8 @@
 #include "base/file.h"
 #include "base/path.h"
 #include "base/str.h"
-#include "base/wal_pages.h"
 #include "net/sha1.h"
+#include "postgres/files/wal_pages.h"
 
 #define DIRECTORY_NAME  16 /* the archive has a directory for the segments whose names begin alike */
 #define POSITION_OFFSET 8  /* in the header of a page */

@@ -12,8 +12,8 @@
 #include "base/file.h"
 #include "base/path.h"
 #include "base/str.h"
-#include "base/wal_pages.h"
 #include "model/restore.h"
+#include "postgres/files/wal_pages.h"
 #include "postgres/programs/run.h"
 
 const char *archive_name_segment(uint32_t timeline, uint64_t lsn, uint64_t segment_size,

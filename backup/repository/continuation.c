@@ -15,11 +15,11 @@
 #include "base/file.h"
 #include "base/path.h"
 #include "base/str.h"
-#include "base/wal_pages.h"
 #include "cli/common/cli.h"
 #include "client/text.h"
 #include "model/backup_access.h"
 #include "model/restore.h"
+#include "postgres/files/wal_pages.h"
 
 #define WAL_PAGE  8192
 #define TRIES_MAX 4

@@ -8,7 +8,7 @@
 #pragma once
 #include <stddef.h>
 
-#include "backup/search/wal_record.h"
+#include "postgres/files/waldump.h"
 
 #define OLD_NAME_BYTES 64 /* NAMEDATALEN */
 

@@ -2,8 +2,8 @@
  * and the text of one piece. */
 #pragma once
 #include "backup/restore/restored.h"
-#include "backup/search/wal_record.h"
 #include "backup/search/wal_source.h"
+#include "postgres/files/waldump.h"
 
 struct wal_reader {
     const struct wal_source *source;

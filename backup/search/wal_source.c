@@ -8,7 +8,7 @@
 
 #include "base/directory.h"
 #include "base/str.h"
-#include "base/wal_pages.h"
+#include "postgres/files/wal_pages.h"
 #include "postgres/programs/run.h"
 
 #define PAGE_POSITION_AT 8 /* xlp_pageaddr in the header of a page */

@@ -16,11 +16,11 @@
 #include "base/str.h"
 #include "cli/adopt/carry.h"
 #include "cli/adopt/patroni.h"
-#include "cli/common/conf_append.h"
 #include "config/needs.h"
 #include "config/programs.h"
 #include "config/server/conf_files.h"
 #include "model/backup_access.h"
+#include "postgres/files/conf_append.h"
 #include "postgres/programs/run.h"
 
 #define PATH_SIZE (PATH_MAX_LENGTH + 256)

@@ -13,8 +13,8 @@
 #include "base/file.h"
 #include "base/path.h"
 #include "base/str.h"
-#include "base/wal_pages.h"
 #include "pgctl/state/internal.h"
+#include "postgres/files/wal_pages.h"
 
 #define LOOK_EVERY     msec(1000)
 #define WAITS_TOO_LONG msec(60000) /* archive_timeout and a slow repository need less */

@@ -7,7 +7,7 @@
 #include <cmocka.h>
 #include <stdlib.h>
 
-#include "cli/common/conf_append.h"
+#include "postgres/files/conf_append.h"
 
 static void test_each_added_setting_is_set_once(void **state) {
     static const char more[] = "\n# released\ndata_directory = '/a'\nport = 1\nport = 2\n";

@@ -1,4 +1,4 @@
-#include "cli/common/conf_append.h"
+#include "postgres/files/conf_append.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,4 +1,4 @@
-#include "backup/search/wal_record.h"
+#include "postgres/files/waldump.h"
 
 #include <time.h>
 

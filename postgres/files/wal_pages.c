@@ -1,4 +1,4 @@
-#include "base/wal_pages.h"
+#include "postgres/files/wal_pages.h"
 
 #include <errno.h>
 #include <fcntl.h>
