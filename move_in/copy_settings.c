@@ -14,6 +14,7 @@
 #include "config/needs.h"
 #include "net/row.h"
 #include "postgres/db.h"
+#include "postgres/files/conf_line.h"
 
 /* ---- parameters ---- */
 
@@ -58,7 +59,7 @@ static status write_parameters(PGconn *connection, const char *directory, struct
     for (int row = 0; row < PQntuples(rows); row++) {
         const char *name = row_text(rows, row, "name"), *value = row_text(rows, row, "setting");
         if (copy_settings_inherits(name) && !names_missing_file(directory, name, value))
-            running_print_setting(out, name, value);
+            conf_print(out, name, value);
     }
     fclose(out);
     PQclear(rows);

@@ -6,6 +6,7 @@
 
 #include "base/panic.h"
 #include "base/str.h"
+#include "postgres/files/features.h"
 
 #define KEYWORDS_MAX              32
 #define OPTIONS_MAX               2048
@@ -13,7 +14,7 @@
 
 static bool is_17_or_later;
 
-void sql_set_major(unsigned major) { is_17_or_later = major >= 17; }
+void sql_set_major(unsigned major) { is_17_or_later = pg_has(major, PG_TRANSACTION_TIMEOUT); }
 
 struct keywords {
     const char *names[KEYWORDS_MAX + 1], *values[KEYWORDS_MAX + 1];
@@ -32,7 +33,7 @@ static void add_keyword(struct keywords *keywords, const char *name, const char 
 PGconn *sql_connect(const struct sql_login *login) {
     struct keywords keywords = {0};
     char options[OPTIONS_MAX];
-    bool is_new = login->major != 0 ? login->major >= 17 : is_17_or_later;
+    bool is_new = login->major != 0 ? pg_has(login->major, PG_TRANSACTION_TIMEOUT) : is_17_or_later;
     int length = snprintf(options, sizeof options, "%s%s %s",
                           login->role == SQL_SUPERUSER ? SESSION_OPTIONS_OF_SUPERUSER
                           : login->role == SQL_CLIENT  ? SESSION_OPTIONS_WITH_PRELOADS

@@ -17,6 +17,7 @@
 #include "base/path.h"
 #include "base/str.h"
 #include "net/sha1.h"
+#include "postgres/files/wal_names.h"
 #include "postgres/files/wal_pages.h"
 
 #define DIRECTORY_NAME  16 /* the archive has a directory for the segments whose names begin alike */
@@ -142,10 +143,11 @@ static status push_segment(struct filling *filling, const char *path, uint64_t l
 /* A segment in which a timeline ends is archived under the next one. */
 static status offer_segment(struct filling *filling, const char *path, struct error *error) {
     const char *name = strrchr(path, '/') + 1;
-    unsigned timeline, high, low;
-    if (sscanf(name, "%8X%8X%8X", &timeline, &high, &low) != 3)
+    struct wal_name segment;
+    if (!wal_name_parse(name, &segment))
         return OK;
-    uint64_t lsn = ((uint64_t)high << 32) + low * filling->segment_size, end = lsn + filling->segment_size;
+    uint32_t timeline = segment.timeline;
+    uint64_t lsn = wal_name_start(segment, filling->segment_size), end = lsn + filling->segment_size;
     if (end <= filling->from || end > filling->limit || timelines_find(&filling->lineage->line, end - 1) != timeline ||
         lineage_is_own_restore(filling->lineage, timeline))
         return OK;

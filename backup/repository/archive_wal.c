@@ -13,15 +13,9 @@
 #include "base/path.h"
 #include "base/str.h"
 #include "model/restore.h"
+#include "postgres/files/wal_names.h"
 #include "postgres/files/wal_pages.h"
 #include "postgres/programs/run.h"
-
-const char *archive_name_segment(uint32_t timeline, uint64_t lsn, uint64_t segment_size,
-                                 char ret_name[static SEGMENT_NAME_MAX]) {
-    snprintf(ret_name, SEGMENT_NAME_MAX, "%08X%08X%08X", timeline, (unsigned)(lsn >> 32),
-             (unsigned)((lsn & UINT32_MAX) / segment_size));
-    return ret_name;
-}
 
 /* pgBackRest exits with 1 if the archive has no such file. No other end, such as by a signal, may pass for that. */
 status archive_get(const struct backups *backups, const char *data_directory, const char *name, const char *path,
@@ -92,8 +86,8 @@ status archive_fetch(const struct timelines *line, const struct backups *backups
         return FAILED;
     for (uint64_t segment = lsn / segment_size; is_there; segment++) {
         char name[SEGMENT_NAME_MAX]; /* a segment in which a timeline begins has the end of its parent, too */
-        archive_name_segment(timelines_find(line, (segment + 1) * segment_size - 1), segment * segment_size,
-                             segment_size, name);
+        wal_name_segment(timelines_find(line, (segment + 1) * segment_size - 1), segment * segment_size, segment_size,
+                         name);
         if (archive_get(backups, data_directory, name, STR_FORMAT("%s/%s", fetched, name), &is_there, error) != OK)
             return FAILED;
         *ret_segments += is_there;

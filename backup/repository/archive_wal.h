@@ -4,11 +4,6 @@
 #include "backup/repository/pgbackrest.h"
 #include "model/timelines.h"
 
-#define SEGMENT_NAME_MAX 25
-/* The name of the segment that has the byte at `lsn`. Returns `ret_name`. */
-const char *archive_name_segment(uint32_t timeline, uint64_t lsn, uint64_t segment_size,
-                                 char ret_name[static SEGMENT_NAME_MAX]);
-
 /* Copies one file of the archive to `path`. pgBackRest reads pg_control in `data_directory`. */
 status archive_get(const struct backups *backups, const char *data_directory, const char *name, const char *path,
                    bool *ret_is_there, struct error *error) must_check;

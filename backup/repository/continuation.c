@@ -19,6 +19,7 @@
 #include "client/text.h"
 #include "model/backup_access.h"
 #include "model/restore.h"
+#include "postgres/files/wal_names.h"
 #include "postgres/files/wal_pages.h"
 
 #define WAL_PAGE  8192
@@ -50,7 +51,7 @@ static bool may_retry(unsigned *failures) {
 static status get_segment(const struct fetch *fetch, uint32_t timeline, uint64_t lsn, bool *ret_is_there,
                           struct error *error) {
     char name[SEGMENT_NAME_MAX];
-    printf("asking for %s\n", archive_name_segment(timeline, lsn, fetch->segment_size, name));
+    printf("asking for %s\n", wal_name_segment(timeline, lsn, fetch->segment_size, name));
     return archive_get(fetch->backups, fetch->data_directory, name, fetch->temporary, ret_is_there, error);
 }
 
@@ -78,7 +79,7 @@ static void unmap_pages(struct pages pages) {
  */
 static bool begins_with_own_wal(const struct fetch *fetch) {
     char name[SEGMENT_NAME_MAX];
-    archive_name_segment(fetch->from.timeline, fetch->from.lsn - 1, fetch->segment_size, name);
+    wal_name_segment(fetch->from.timeline, fetch->from.lsn - 1, fetch->segment_size, name);
     struct pages own = map_pages(STR_FORMAT("%s/pg_wal/%s", fetch->data_directory, name));
     struct pages archived = map_pages(fetch->temporary);
     size_t offset = fetch->from.lsn % fetch->segment_size, length = offset != 0 ? offset : own.length - WAL_PAGE;
@@ -179,7 +180,7 @@ static status keep_segment(const struct fetch *fetch, uint32_t before, uint32_t 
                            struct error *error) {
     char name[SEGMENT_NAME_MAX];
     const char *path =
-        STR_FORMAT("%s/%s", fetch->directory, archive_name_segment(timeline, lsn, fetch->segment_size, name));
+        STR_FORMAT("%s/%s", fetch->directory, wal_name_segment(timeline, lsn, fetch->segment_size, name));
     if (!path_create_directory(fetch->directory, 0700))
         return error_set(error, "%s: %s", fetch->directory, strerror(errno));
     if (write_histories(fetch, before, timeline, error) != OK)

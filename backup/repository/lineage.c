@@ -10,6 +10,8 @@
 #include "base/str.h"
 #include "base/time.h"
 #include "client/text.h"
+#include "postgres/files/control.h"
+#include "postgres/files/wal_names.h"
 
 #define ANSWER_MAX  (1 << 20)
 #define NAME_LENGTH 16 /* of both "00000002.history" and the directory "0000000200000000" */
@@ -118,17 +120,8 @@ uint32_t lineage_find_local_timeline(const struct backups *backups) {
     return newest;
 }
 
-/* pg_control begins with it. */
 bool lineage_read_identifier(const struct backups *backups, uint64_t *ret_identifier) {
-    uint64_t identifier;
-    FILE *control = fopen(STR_FORMAT("%s/global/pg_control", backups->config->postgresql.data_directory), "re");
-    if (control == NULL)
-        return false;
-    bool is_read = fread(&identifier, sizeof identifier, 1, control) == 1;
-    fclose(control);
-    if (is_read)
-        *ret_identifier = identifier;
-    return is_read;
+    return control_read_identifier(ret_identifier, backups->config->postgresql.data_directory);
 }
 
 /* Returns 0 if the cluster has no primary, or ttorchd does not answer. */
@@ -313,12 +306,11 @@ static status find_end_in(const struct lineage *lineage, const char *directory, 
         return FAILED;
     *ret_lsn = 0;
     for (const char *name = strtok_r(names, "\n", &rest); name != NULL; name = strtok_r(NULL, "\n", &rest)) {
-        unsigned timeline, high, low;
-        char dash;
-        if (sscanf(name, "%8X%8X%8X%c", &timeline, &high, &low, &dash) != 4 || dash != '-')
+        struct wal_name segment;
+        if (!wal_name_parse(name, &segment) || *segment.suffix != '-')
             continue;
-        uint64_t begin = ((uint64_t)high << 32) + low * segment_size;
-        if (timelines_have(&lineage->line, timeline, begin + 1) && begin >= *ret_lsn)
+        uint64_t begin = wal_name_start(segment, segment_size);
+        if (timelines_have(&lineage->line, segment.timeline, begin + 1) && begin >= *ret_lsn)
             *ret_lsn = begin + segment_size;
     }
     free(names);

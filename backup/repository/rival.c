@@ -9,6 +9,7 @@
 #include "base/str.h"
 #include "client/text.h"
 #include "model/restore.h"
+#include "postgres/files/wal_names.h"
 
 #define USUAL_SEGMENT  (16 << 20)
 #define DIRECTORY_NAME 16 /* "0000000200000000": a timeline, and the upper half of an LSN */
@@ -65,15 +66,15 @@ enum wal_author rival_find_author(const struct backups *tried, const struct clus
     bool is_copy = text != NULL && lineage_text_is_of_copy(text);
     free(text);
     json_array_foreach(json_object_get(info, "archive"), i, archive) {
-        unsigned archived, high, low;
-        if (sscanf(text_of(archive, "max"), "%8X%8X%8X", &archived, &high, &low) != 3)
+        struct wal_name last;
+        if (!wal_name_parse(text_of(archive, "max"), &last))
             continue;
         if (segment_size == 0 || timeline == 0 || !lineage_read_identifier(tried, &identifier))
             return WAL_AUTHOR_UNKNOWN;
         if (identifier != (uint64_t)find_identifier(info, json_object_get(archive, "database")))
             continue;
-        uint64_t begin = ((uint64_t)high << 32) + low * segment_size;
-        if (!timelines_have(&line, archived, begin + 1) || find_restored_above(&line, archived) != 0)
+        uint64_t begin = wal_name_start(last, segment_size);
+        if (!timelines_have(&line, last.timeline, begin + 1) || find_restored_above(&line, last.timeline) != 0)
             return WAL_AUTHOR_OTHER;
         enum wal_author found = compare_segment(tried, own, text_of(archive, "max"), begin + segment_size);
         if (found == WAL_AUTHOR_OTHER || (found == WAL_AUTHOR_UNKNOWN && is_copy))
@@ -88,7 +89,9 @@ uint32_t rival_find_timeline(const json_t *info) {
     size_t i;
     unsigned timeline = 0;
     json_array_foreach(json_object_get(info, "archive"), i, archive) { /* the last one is of the present PostgreSQL */
-        (void)sscanf(text_of(archive, "max"), "%8X", &timeline);
+        struct wal_name last;
+        if (wal_name_parse(text_of(archive, "max"), &last))
+            timeline = last.timeline;
     }
     return timeline;
 }
@@ -109,11 +112,10 @@ static status find_end(uint64_t *ret_end, const struct lineage *lineage, uint32_
     if (lineage_list_segments(lineage, last, &names, error) != OK)
         return FAILED;
     for (const char *name = strtok_r(names, "\n", &rest); name != NULL; name = strtok_r(NULL, "\n", &rest)) {
-        unsigned high, low;
-        char dash;
-        if (sscanf(name, "%*8X%8X%8X%c", &high, &low, &dash) != 3 || dash != '-')
+        struct wal_name segment;
+        if (!wal_name_parse(name, &segment) || *segment.suffix != '-')
             continue;
-        uint64_t place = (uint64_t)high << 32 | low;
+        uint64_t place = (uint64_t)segment.high << 32 | segment.low;
         *ret_end = place >= *ret_end ? place + 1 : *ret_end;
     }
     free(names);
@@ -176,12 +178,12 @@ bool rival_has_taken_names(const struct lineage *lineage, const struct client *c
     /* The cluster has gone back behind a restore or a recovery. A new cluster would restore that timeline. */
     if (archive_index_find_wal_below(&lineage->index, UINT32_MAX) >= own->newest_timeline + TIMELINES_FREE)
         return true;
-    archive_name_segment(timelines_find(&lineage->line, archived + size - 1), archived, size, name);
+    wal_name_segment(timelines_find(&lineage->line, archived + size - 1), archived, size, name);
     if (file_exists(
             STR_FORMAT("%s/pg_wal/archive_status/%s.ready", backups->config->postgresql.data_directory, name)) &&
         compare_segment(backups, own, name, 0) == WAL_AUTHOR_OTHER)
         return true;
     uint64_t end = (place >> 32 << 32) + (place & UINT32_MAX) * size;
     return end > archived &&
-           compare_segment(backups, own, archive_name_segment(timeline, end - 1, size, name), end) == WAL_AUTHOR_OTHER;
+           compare_segment(backups, own, wal_name_segment(timeline, end - 1, size, name), end) == WAL_AUTHOR_OTHER;
 }

@@ -18,6 +18,7 @@
 #include "base/platform/layout.h"
 #include "cli/common/cli.h"
 #include "net/row.h"
+#include "postgres/files/features.h"
 #include "postgres/programs/run.h"
 
 /* ---- what the dump has ---- */
@@ -268,7 +269,10 @@ static void warn_of_newer_version(const struct restored *restored) {
         fprintf(stderr,
                 "ttorch: warning: the dump is of PostgreSQL %u, and this member's PostgreSQL %u can reject it\n"
                 "hint: Restore into an .sql file, and delete what PostgreSQL %u lacks%s.\n",
-                major, live, live, major >= 17 && live < 17 ? ", such as the line \"SET transaction_timeout\"" : "");
+                major, live, live,
+                pg_has(major, PG_TRANSACTION_TIMEOUT) && !pg_has(live, PG_TRANSACTION_TIMEOUT)
+                    ? ", such as the line \"SET transaction_timeout\""
+                    : "");
 }
 
 static void describe_dump(const struct restored *restored, const struct restore_words *words,

@@ -44,6 +44,7 @@
 #include "model/topology.h"
 #include "net/row.h"
 #include "postgres/db.h"
+#include "postgres/files/features.h"
 #include "postgres/programs/run.h"
 
 #define PREPARE_TRIES  3 /* after a failover, the new primary has to archive its WAL, too */
@@ -221,12 +222,15 @@ static status end_archiving(const struct restored *restored, struct error *error
     if (text == NULL)
         return errno == ENOENT ? OK : error_set(error, "%s: %s", path, strerror(errno));
     const struct file_options options = file_options_of(path);
-    status result = asprintf(&changed,
-                             "%s\n# ttorch restored this data from another cluster, whose archive it must not use.\n"
-                             "archive_command = '" ARCHIVE_NOOP "'\n%s",
-                             text, layout_read_major(restored->directory) >= 15 ? "archive_library = ''\n" : "") >= 0
-                        ? file_replace(path, &options, changed, error)
-                        : error_set(error, "out of memory");
+    status result =
+        asprintf(&changed,
+                 "%s\n# ttorch restored this data from another cluster, whose archive it must not use.\n"
+                 "archive_command = '" ARCHIVE_NOOP "'\n%s",
+                 text,
+                 pg_has(layout_read_major(restored->directory), PG_ARCHIVE_LIBRARY) ? "archive_library = ''\n" : "") >=
+                0
+            ? file_replace(path, &options, changed, error)
+            : error_set(error, "out of memory");
     free(changed);
     free(text);
     return result;

@@ -10,18 +10,9 @@
 
 #include "base/directory.h"
 #include "base/str.h"
+#include "postgres/files/control.h"
 
 #define CONTROL_BYTES 512 /* PostgreSQL uses no more of the file */
-
-static status read_control(const char *directory, char ret_bytes[static CONTROL_BYTES], struct error *error) {
-    const char *path = STR_FORMAT("%s/global/pg_control", directory);
-    int fd = open(path, O_RDONLY | O_CLOEXEC);
-    if (fd < 0)
-        return error_set(error, "%s: %s", path, strerror(errno));
-    ssize_t length = read(fd, ret_bytes, CONTROL_BYTES);
-    close(fd);
-    return length == CONTROL_BYTES ? OK : error_set(error, "could not read %s", path);
-}
 
 static status make_directory(const char *path, struct error *error) {
     return mkdir(path, 0700) == 0 || errno == EEXIST ? OK : error_set(error, "%s: %s", path, strerror(errno));
@@ -77,7 +68,7 @@ static status copy_tablespace(const char *from, const char *to, const char *link
 status cold_copy(const char *data_directory, const char *directory, const char *tablespaces, bool (*must_end)(void),
                  struct error *error) {
     char before[CONTROL_BYTES], after[CONTROL_BYTES];
-    status result = read_control(data_directory, before, error);
+    status result = control_read_bytes(before, CONTROL_BYTES, data_directory, error);
     DIRECTORY_FOREACH(entry, data_directory) {
         const char *to = STR_FORMAT("%s/%s", directory, entry.name);
         if (result != OK || str_starts_with(entry.name, "postmaster."))
@@ -93,7 +84,7 @@ status cold_copy(const char *data_directory, const char *directory, const char *
             result = copy_tablespace(link.path, STR_FORMAT("%s/%s", tablespaces, link.name),
                                      STR_FORMAT("%s/pg_tblspc/%s", directory, link.name), must_end, error);
     }
-    if (result != OK || read_control(data_directory, after, error) != OK)
+    if (result != OK || control_read_bytes(after, CONTROL_BYTES, data_directory, error) != OK)
         return FAILED;
     return memcmp(before, after, CONTROL_BYTES) == 0
                ? OK

@@ -14,6 +14,7 @@
 #include "model/saved_settings.h"
 #include "net/row.h"
 #include "postgres/db.h"
+#include "postgres/files/conf_line.h"
 #include "postgres/programs/run.h"
 
 #define LIBRARIES    "shared_preload_libraries"
@@ -76,10 +77,10 @@ void inherited_find(struct inherited *ret_inherited, const struct config *config
 
 void inherited_print(FILE *out, const struct inherited *inherited) {
     if (inherited->monetary[0] != '\0')
-        running_print_setting(out, "lc_monetary", inherited->monetary);
+        conf_print(out, "lc_monetary", inherited->monetary);
     if (inherited->library_path[0] != '\0')
-        running_print_setting(out, LIBRARY_PATH, inherited->library_path);
-    running_print_setting(out, LIBRARIES, inherited->libraries);
+        conf_print(out, LIBRARY_PATH, inherited->library_path);
+    conf_print(out, LIBRARIES, inherited->libraries);
 }
 
 bool inherited_drop_library(struct inherited *inherited, const char *name) {

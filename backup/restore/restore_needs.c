@@ -12,6 +12,7 @@
 #include "config/needs.h"
 #include "config/server/join_needs.h"
 #include "net/row.h"
+#include "postgres/files/features.h"
 #include "postgres/programs/run.h"
 
 /* ---- the running copy ---- */
@@ -102,7 +103,8 @@ static bool list_libraries(const struct restored *restored, const char *database
 /* A database without its locale admits nobody. The list of locales covers that. */
 static status search_databases(const struct restored *restored, struct kept *kept, struct error *error) {
     const char *sql =
-        STR_FORMAT("%s%s", of_indexes_sql, layout_read_major(restored->directory) >= 15 ? of_default_sql : "");
+        STR_FORMAT("%s%s", of_indexes_sql,
+                   pg_has(layout_read_major(restored->directory), PG_DATABASE_COLLATION_VERSION) ? of_default_sql : "");
     PGresult *names = restored_ask(restored, "postgres", "SELECT datname FROM pg_database " OPEN_DATABASES, error);
     struct error refusal;
     if (names == NULL)

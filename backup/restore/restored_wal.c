@@ -8,10 +8,10 @@
 
 #include "base/file.h"
 #include "base/str.h"
+#include "postgres/files/wal_names.h"
 #include "postgres/programs/run.h"
 
-#define FETCH_TRIES  5 /* a second apart: hours of replay must not end with one lost connection */
-#define SEGMENT_NAME 24
+#define FETCH_TRIES 5 /* a second apart: hours of replay must not end with one lost connection */
 
 static status fetch_file(const struct restored_wal *wal, const char *name, const char *path, bool *ret_found,
                          struct error *error) {
@@ -60,12 +60,6 @@ static status give_history(struct restored_wal *wal, const char *name, uint32_t 
     return result;
 }
 
-static uint32_t read_part(const char *name, size_t part) {
-    char digits[9];
-    snprintf(digits, sizeof digits, "%.8s", name + 8 * part);
-    return (uint32_t)strtoul(digits, NULL, 16);
-}
-
 /* PostgreSQL takes the parent's segment if the archive lacks the first one of a timeline, and would replay it past the
  * switch point: commits that a failover or a restore has given up. Zeros from there on end the replay. */
 static status cut_at_switch_point(struct restored_wal *wal, const char *path, uint32_t timeline, uint64_t begin,
@@ -80,10 +74,11 @@ static status cut_at_switch_point(struct restored_wal *wal, const char *path, ui
     return OK;
 }
 
-static status give_segment(struct restored_wal *wal, const char *name, uint32_t timeline, bool *ret_found,
+static status give_segment(struct restored_wal *wal, const char *name, struct wal_name parsed, bool *ret_found,
                            struct error *error) {
     bool agrees = true;
-    uint64_t begin = ((uint64_t)read_part(name, 1) << 32) + read_part(name, 2) * wal->segment_size;
+    uint32_t timeline = parsed.timeline;
+    uint64_t begin = wal_name_start(parsed, wal->segment_size);
     *ret_found = false;
     wal->asked_lsn = begin > wal->asked_lsn ? begin : wal->asked_lsn;
     if (!timelines_have(&wal->lineage->line, timeline, begin + 1))
@@ -114,12 +109,13 @@ status restored_wal_answer(struct restored_wal *wal, int channel, struct error *
     if (length <= 0)
         return OK; /* the server has ended */
     name[length - 1] = '\0';
-    size_t digits = strspn(name, "0123456789ABCDEF");
+    struct wal_name segment;
+    uint32_t timeline;
     status result;
-    if (digits == SEGMENT_NAME && name[digits] == '\0')
-        result = give_segment(wal, name, read_part(name, 0), &found, error);
-    else if (digits == 8 && strcmp(name + digits, ".history") == 0)
-        result = give_history(wal, name, read_part(name, 0), &found, error);
+    if (wal_name_parse(name, &segment) && *segment.suffix == '\0')
+        result = give_segment(wal, name, segment, &found, error);
+    else if (wal_is_history(name, &timeline))
+        result = give_history(wal, name, timeline, &found, error);
     else
         result = error_set(error, "the restored PostgreSQL asked for a file that is not WAL");
     const char *answer = result != OK ? "126\n" : found ? "0\n" : "1\n";

@@ -13,6 +13,7 @@
 
 #include "base/panic.h"
 #include "base/str.h"
+#include "postgres/files/features.h"
 
 /* Changes of rows get only half of each limit, so that they cannot crowd out a DROP. */
 #define STEPS_MAX 1000000 /* about 100 MB, if each is a subtransaction */
@@ -168,7 +169,8 @@ static void add_removals(struct losses *losses, const struct transaction *whole,
         if (kind == RELATION_STATISTICS && find_step(whole, LOSS_TRUNCATE, oid) == NULL)
             add_loss(losses, (struct loss){LOSS_DROP, database, oid}, commit);
     for (const struct step *step = whole->steps; step != NULL; step = step->next) {
-        bool may_be_dropped = losses->names.major < 15 && step->loss.kind == LOSS_LOCK &&
+        bool may_be_dropped = !pg_has(losses->names.major, PG_DROPPED_STATISTICS_IN_WAL) &&
+                              step->loss.kind == LOSS_LOCK &&
                               find_step(whole, LOSS_TRUNCATE, step->loss.number) == NULL;
         if (may_be_dropped || is_truncation(whole, step))
             add_loss(losses, step->loss, commit);

@@ -8,6 +8,7 @@
 
 #include "base/panic.h"
 #include "base/str.h"
+#include "postgres/files/features.h"
 
 #define NAMES_MAX 400000 /* 60 MB; further objects stay without a name */
 
@@ -81,7 +82,7 @@ static bool is_padded_name(const char *bytes) {
 }
 
 static void learn_relation(struct old_names *names, struct old_name *name, const char *row, size_t length) {
-    size_t at = names->major >= 18 ? PERSISTENCE_AT_SINCE_18 : PERSISTENCE_AT;
+    size_t at = pg_has(names->major, PG_RELALLFROZEN) ? PERSISTENCE_AT_SINCE_18 : PERSISTENCE_AT;
     if (at + 1 >= length)
         return;
     char persistence = row[at], kind = row[at + 1];

@@ -9,6 +9,7 @@
 
 #include "backup/restore/watcher.h"
 #include "base/process/subprocess.h"
+#include "postgres/files/wal_names.h"
 
 #define PIECE_BYTES (UINT64_C(16) << 20) /* its text is about four times as long */
 enum { PAGE_BYTES = 8192, PAGE_HEADER_BYTES = 24, SEGMENT_HEADER_BYTES = 40 };
@@ -21,10 +22,10 @@ struct reading {
     char fault[512];      /* why the present segment could not be read to its end; "" = it could */
 };
 
-#define SEGMENT_PATH(reader, segment)                                                                             \
-    RESTORED_PATH((reader)->place,                                                                                \
-                  archive_name_segment((reader)->source->line.newest, (segment) * (reader)->source->segment_size, \
-                                       (reader)->source->segment_size, (char[SEGMENT_NAME_MAX]){0}))
+#define SEGMENT_PATH(reader, segment)                                                                         \
+    RESTORED_PATH((reader)->place,                                                                            \
+                  wal_name_segment((reader)->source->line.newest, (segment) * (reader)->source->segment_size, \
+                                   (reader)->source->segment_size, (char[SEGMENT_NAME_MAX]){0}))
 
 size_t wal_reader_copy(const struct wal_reader *reader, const struct wal_record *record, char *ret_bytes, size_t size) {
     uint64_t lsn = record->lsn, segment_size = reader->source->segment_size;

@@ -8,6 +8,7 @@
 
 #include "base/directory.h"
 #include "base/str.h"
+#include "postgres/files/wal_names.h"
 #include "postgres/files/wal_pages.h"
 #include "postgres/programs/run.h"
 
@@ -17,8 +18,7 @@
 static const char *name_segment(const struct wal_source *source, uint64_t segment,
                                 char ret_name[static SEGMENT_NAME_MAX]) {
     uint64_t size = source->segment_size;
-    return archive_name_segment(timelines_find(&source->line, (segment + 1) * size - 1), segment * size, size,
-                                ret_name);
+    return wal_name_segment(timelines_find(&source->line, (segment + 1) * size - 1), segment * size, size, ret_name);
 }
 
 /* Returns -1 also for an old file that PostgreSQL has renamed for later use. */
@@ -123,10 +123,10 @@ status wal_source_open(struct wal_source *ret_source, const struct backups *back
         free(history);
     }
     DIRECTORY_FOREACH(file, directory) {
-        unsigned high, low;
-        if (sscanf(file.name, "%*8X%8X%8X", &high, &low) != 2)
+        struct wal_name name;
+        if (!wal_name_parse(file.name, &name))
             continue;
-        uint64_t segment = ((uint64_t)high << 32) / source.segment_size + low;
+        uint64_t segment = wal_name_start(name, source.segment_size) / source.segment_size;
         if (is_local(&source, segment))
             include_segment(&source, segment);
     }

@@ -15,6 +15,9 @@
 #include "base/file.h"
 #include "base/str.h"
 #include "cli/common/cli.h"
+#include "postgres/files/control.h"
+#include "postgres/files/controldata.h"
+#include "postgres/files/names.h"
 #include "postgres/programs/run.h"
 
 /* ---- what a data directory has ---- */
@@ -32,12 +35,11 @@ static status look_at(struct contents *ret_contents, const struct config *config
     const char *const argv[] = {STR_FORMAT("%s/pg_controldata", programs), "-D", directory, NULL};
     if (run_and_read(argv, output, sizeof output, error) != OK)
         return FAILED;
-    uint64_t least = read_lsn(text_after(output, "Minimum recovery ending location:")),
-             redo = read_lsn(text_after(output, "Latest checkpoint's REDO location:"));
+    struct controldata control = controldata_parse(output);
     *ret_contents =
-        (struct contents){.timeline = (uint32_t)read_number_after(output, "Latest checkpoint's TimeLineID:"),
-                          .lsn = least > redo ? least : redo,
-                          .segment_size = read_number_after(output, "Bytes per WAL segment:")};
+        (struct contents){.timeline = control.checkpoint_timeline,
+                          .lsn = control.minimum_lsn > control.redo_lsn ? control.minimum_lsn : control.redo_lsn,
+                          .segment_size = control.segment_size};
     return ret_contents->segment_size != 0 ? OK : error_set(error, "%s has no readable pg_control", directory);
 }
 
@@ -117,12 +119,9 @@ static status restore(const struct backups *backups, const char *primary, struct
         return FAILED;
     if (!timelines_have(line, chosen.timeline, chosen.stop_lsn))
         return error_set(error, "the latest backup is not part of timeline %u", timeline);
-    const char *label = STR_FORMAT("%s/backup_label", fresh);
-    char *text = file_read(label);
-    uint64_t start = text != NULL ? read_lsn(text_after(text, "START WAL LOCATION:")) : 0;
-    free(text);
-    if (start == 0)
-        return error_set(error, "%s has no start of its WAL", label);
+    uint64_t start = 0;
+    if (backup_label_read(&start, fresh, NULL) != OK || start == 0)
+        return error_set(error, "%s/" PG_BACKUP_LABEL " has no start of its WAL", fresh);
     if (look_at(&contents, backups->config, fresh, error) != OK ||
         restore_rules_fetch(backups, primary, fresh, error) != OK)
         return FAILED;

@@ -31,6 +31,8 @@
 #include "model/backup_access.h"
 #include "model/backup_remedy.h"
 #include "model/restore.h"
+#include "postgres/files/controldata.h"
+#include "postgres/files/wal_names.h"
 #include "postgres/programs/run.h"
 
 /* Grows with each history file in the archive; 0 if the archive cannot be read. */
@@ -222,7 +224,7 @@ static status check_checksums(const struct restored *restored, struct error *err
                                    NULL};
     if (run_and_read(control, output, sizeof output, error) != OK)
         return FAILED;
-    if (read_number_after(output, "Data page checksum version:") == 0)
+    if (!controldata_parse(output).has_checksums)
         return OK; /* it has none */
     const char *const check[] = {STR_FORMAT("%s/pg_checksums", restored->programs), "--check", "-D",
                                  restored->directory, NULL};

@@ -7,6 +7,7 @@
 #include "base/file.h"
 #include "base/platform/distribution.h"
 #include "base/process/subprocess.h"
+#include "postgres/files/control.h"
 
 #define DEBIAN_HOME "/var/lib/postgresql"
 #define RPM_HOME    "/var/lib/pgsql"
@@ -27,10 +28,7 @@ enum layout layout_of(const char *programs) {
 bool layout_supports(unsigned major) { return major >= LAYOUT_OLDEST_MAJOR && major <= LAYOUT_NEWEST_MAJOR; }
 
 unsigned layout_read_major(const char *data_directory) {
-    char *text = data_directory[0] == '/' ? file_read(STR_FORMAT("%s/PG_VERSION", data_directory)) : NULL;
-    unsigned major = text != NULL ? (unsigned)strtoul(text, NULL, 10) : 0;
-    free(text);
-    return major;
+    return data_directory[0] == '/' ? version_file_read(data_directory) : 0;
 }
 
 /* Returns the first line that the program prints for that option; "" if it is missing or fails. */

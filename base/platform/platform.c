@@ -5,6 +5,7 @@
 #include <strings.h>
 
 #include "base/file.h"
+#include "postgres/files/conf_line.h"
 
 #define INCLUDES_MAX 100 /* files that one search reads; a file can include itself */
 
@@ -22,10 +23,10 @@ struct words words_format(const char *format, ...) {
     return words;
 }
 
-/* Copies a value without its quotes. A value without quotes ends at one of `ends`. */
-static void copy_value(const char *at, const char *ends, char *ret_value, size_t size) {
+/* Copies a value without its quotes. A value without quotes ends at the end of its line. */
+static void copy_value(const char *at, char *ret_value, size_t size) {
     bool is_quoted = *at == '"' || *at == '\'';
-    size_t length = strcspn(at + is_quoted, !is_quoted ? ends : *at == '"' ? "\"\n" : "'\n");
+    size_t length = strcspn(at + is_quoted, !is_quoted ? "\r\n" : *at == '"' ? "\"\n" : "'\n");
     while (!is_quoted && length > 0 && strchr(" \t", at[length - 1]) != NULL)
         length--;
     snprintf(ret_value, size, "%.*s", (int)length, at + is_quoted);
@@ -40,7 +41,7 @@ void platform_read_variable(const char *path, const char *name, char *ret_value,
         at += strlen(name);
         at += strspn(at, " \t");
         if (*at == '=')
-            copy_value(at + 1 + strspn(at + 1, " \t"), "\r\n", ret_value, size);
+            copy_value(at + 1 + strspn(at + 1, " \t"), ret_value, size);
     }
     free(text);
 }
@@ -57,10 +58,10 @@ static void search_file(struct search *search, const char *path) {
     const char *slash = strrchr(path, '/');
     for (const char *line = text != NULL ? text : ""; *line != '\0'; line = str_next_line(line)) {
         char name[64], value[1024];
-        const char *at = line + strspn(line, " \t");
-        size_t length = strcspn(at, " \t='#\r\n");
-        STR_SET(name, "%.*s", (int)length, at);
-        copy_value(at + length + strspn(at + length, " \t="), " \t#\r\n", value, sizeof value);
+        const char *at = conf_read_name(line, name, sizeof name);
+        if (at == NULL)
+            continue;
+        conf_read_value(at, value, sizeof value);
         if (strcasecmp(name, search->name) == 0)
             snprintf(search->value, search->size, "%s", value);
         if (strncasecmp(name, "include", strlen("include")) != 0 || slash == NULL ||

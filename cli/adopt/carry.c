@@ -15,6 +15,7 @@
 #include "config/marks.h"
 #include "config/programs.h"
 #include "model/saved_settings.h"
+#include "postgres/files/conf_line.h"
 
 #define RELEASED_FILE "ttorch.released"
 
@@ -50,7 +51,7 @@ static void print_parameter(FILE *out, const struct carry *carry, const char *na
     if (is_left_out(carry->config, name))
         fprintf(out, "# This version of PostgreSQL does not accept the setting of %s.\n", name);
     else if (!mark_is_set(carry->config, MARK_COPY) || strncasecmp(name, "archive_", strlen("archive_")) != 0)
-        running_print_setting(out, name, value);
+        conf_print(out, name, value);
 }
 
 void carry_print_parameters(FILE *out, const struct carry *carry) {

@@ -21,6 +21,7 @@
 #include "config/server/conf_files.h"
 #include "model/backup_access.h"
 #include "postgres/files/conf_append.h"
+#include "postgres/files/conf_line.h"
 #include "postgres/programs/run.h"
 
 #define PATH_SIZE (PATH_MAX_LENGTH + 256)
@@ -165,24 +166,24 @@ static char *settings_in_force(const struct running *running, const struct carry
         return NULL;
     fputs("\n# As they were when ttorch released this PostgreSQL.\n", out);
     if (strcmp(home->directory, running->data_directory) != 0) { /* otherwise they would mislead a copy of the data */
-        running_print_setting(out, "data_directory", running->data_directory);
-        running_print_setting(out, "hba_file", STR_FORMAT("%s/pg_hba.conf", home->directory));
-        running_print_setting(out, "ident_file", STR_FORMAT("%s/pg_ident.conf", home->directory));
+        conf_print(out, "data_directory", running->data_directory);
+        conf_print(out, "hba_file", STR_FORMAT("%s/pg_hba.conf", home->directory));
+        conf_print(out, "ident_file", STR_FORMAT("%s/pg_ident.conf", home->directory));
     }
     if (home->heir.pid_file[0] != '\0')
-        running_print_setting(out, "external_pid_file", home->heir.pid_file);
-    running_print_setting(out, "port", STR_FORMAT("%u", running->port));
+        conf_print(out, "external_pid_file", home->heir.pid_file);
+    conf_print(out, "port", STR_FORMAT("%u", running->port));
     const char *more = config->postgresql.more_socket_directories;
-    running_print_setting(out, "unix_socket_directories",
-                          STR_FORMAT("%s%s%s", running->socket_directory, more[0] != '\0' ? ", " : "", more));
-    running_print_setting(out, "listen_addresses", config->postgresql.listen_addresses);
+    conf_print(out, "unix_socket_directories",
+               STR_FORMAT("%s%s%s", running->socket_directory, more[0] != '\0' ? ", " : "", more));
+    conf_print(out, "listen_addresses", config->postgresql.listen_addresses);
     carry_print_parameters(out, carry);
     fputs(limits, out);
     if (running->tls)
-        running_print_setting(out, "ssl", "on");
+        conf_print(out, "ssl", "on");
     if (certificate[0] != '\0') {
-        running_print_setting(out, "ssl_cert_file", certificate);
-        running_print_setting(out, "ssl_key_file", certificate);
+        conf_print(out, "ssl_cert_file", certificate);
+        conf_print(out, "ssl_key_file", certificate);
     }
     fclose(out);
     return text;

@@ -21,6 +21,9 @@
 #include "net/row.h"
 #include "net/sql.h"
 #include "postgres/db.h"
+#include "postgres/files/conf_line.h"
+#include "postgres/files/names.h"
+#include "postgres/files/pid_file.h"
 
 /* ---- which one ---- */
 
@@ -34,21 +37,15 @@ static void resolve_socket(const struct running *running, const char *directory,
         ret_path[0] = '\0';
 }
 
-/* Its lines: process id, data directory, start, port, socket directory, ... Some may be empty. */
 static status lock_file_read(struct running *running, struct error *error) {
-    const char *path = STR_FORMAT("%s/postmaster.pid", running->data_directory);
-    char *text = file_read(path), *rest = text, *line;
-    if (text == NULL && errno != ENOENT)
-        return error_set(error, "%s: %s", path, strerror(errno));
-    for (unsigned number = 1; (line = strsep(&rest, "\n")) != NULL; number++) {
-        if (number == 1)
-            running->pid = (pid_t)strtol(line, NULL, 10);
-        else if (number == 4)
-            running->port = (uint16_t)strtoul(line, NULL, 10);
-        else if (number == 5)
-            resolve_socket(running, line, running->socket_directory, sizeof running->socket_directory);
+    struct pid_file file = pid_file_read(running->data_directory);
+    if (file.read_errno != 0 && file.read_errno != ENOENT)
+        return error_set(error, "%s/" PG_PID_FILE ": %s", running->data_directory, strerror(file.read_errno));
+    if (file.read_errno == 0) {
+        running->pid = file.is_single_user ? 0 : file.pid;
+        running->port = file.port;
+        resolve_socket(running, file.socket_directory, running->socket_directory, sizeof running->socket_directory);
     }
-    free(text);
     if (running->pid <= 1 || !process_is_postgres(running->pid))
         return error_set_hint(error, "Start it, or create a new one with \"ttorch init --new\".",
                               "no PostgreSQL is running in %s", running->data_directory);
@@ -128,13 +125,6 @@ status running_ask(const struct running *running, const char *user, const char *
     return OK;
 }
 
-void running_print_setting(FILE *out, const char *name, const char *value) {
-    fprintf(out, "%s = '", name);
-    for (; *value != '\0'; value++)
-        fprintf(out, "%s%c", *value == '\'' ? "'" : *value == '\\' ? "\\" : "", *value);
-    fputs("'\n", out);
-}
-
 /* With allow_alter_system = off PostgreSQL refuses the statement, but still reads the file. Then nobody else writes it.
  */
 static status add_to_auto_conf(const struct running *running, const char *name, const char *value,
@@ -152,7 +142,7 @@ static status add_to_auto_conf(const struct running *running, const char *name, 
         return error_set(error, "out of memory");
     }
     fputs(text != NULL ? text : "", out);
-    running_print_setting(out, name, value);
+    conf_print(out, name, value);
     fclose(out);
     status result = file_replace(path, &options, whole, error);
     explicit_bzero(whole, size);

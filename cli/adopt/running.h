@@ -50,8 +50,6 @@ status running_find(struct running *ret_running, const char *wanted, const char 
 bool running_listens(const struct running *running);
 /* "PostgreSQL 15 "main" runs on port 5432: 42 GB, since 12 October, 10.0.0.2 streams from it." */
 void running_print(const struct running *running, const char *name);
-/* Prints a line of postgresql.conf: name = 'value'. */
-void running_print_setting(FILE *out, const char *name, const char *value);
 /* ALTER SYSTEM: the server writes it into postgresql.auto.conf. */
 status running_set(const struct running *running, const char *user, const char *name, const char *value,
                    struct error *error) must_check;

@@ -6,6 +6,7 @@
 #include "base/file.h"
 #include "base/platform/firewalld.h"
 #include "base/platform/selinux.h"
+#include "postgres/files/pid_file.h"
 
 /* One command often opens a port for all members. */
 static void add_finding(struct host_findings *findings, const struct words *text, const struct words *remedy) {
@@ -56,11 +57,10 @@ static void check_selinux(struct host_findings *findings, const struct config *c
     if (!selinux_is_enforcing())
         return;
     str_append(findings->notes, sizeof findings->notes, "%s\n", SELINUX_NOTE);
-    char *lock = file_read(STR_FORMAT("%s/postmaster.pid", directories[0]));
-    for (unsigned i = 0; lock != NULL && i < 2; i++)
-        if (selinux_find_wrong_label((pid_t)strtol(lock, NULL, 10), directories[i], &text, &remedy))
+    pid_t postmaster = pid_file_read_postmaster(directories[0]);
+    for (unsigned i = 0; postmaster != 0 && i < 2; i++)
+        if (selinux_find_wrong_label(postmaster, directories[i], &text, &remedy))
             add_finding(findings, &text, &remedy);
-    free(lock);
 }
 
 static void ignore(void *user, const char *line, const char *hint) { (void)user, (void)line, (void)hint; }

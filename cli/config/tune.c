@@ -14,6 +14,7 @@
 #include "cli/config/machine.h"
 #include "net/row.h"
 #include "postgres/db.h"
+#include "postgres/files/pid_file.h"
 #include "postgres/programs/run.h"
 
 #define MB            UINT64_C(1048576)
@@ -149,11 +150,10 @@ static void make_proposal(const struct proposal *proposal, const struct machine 
 /* The limits of this command stand for those of a container; PostgreSQL's unit can have lower ones. */
 static struct machine read_machine(const char *data_directory) {
     struct machine machine = machine_read();
-    char *text = file_read(STR_FORMAT("%s/postmaster.pid", data_directory));
+    pid_t postmaster = pid_file_read_postmaster(data_directory);
     machine_limit(&machine, "", getpid());
-    if (text != NULL)
-        machine_limit(&machine, "", (pid_t)strtol(text, NULL, 10));
-    free(text);
+    if (postmaster != 0)
+        machine_limit(&machine, "", postmaster);
     return machine;
 }
 

@@ -16,6 +16,7 @@
 #include "base/process/fork.h"
 #include "base/process/subprocess.h"
 #include "base/str.h"
+#include "postgres/files/pid_file.h"
 
 /* ---- daemons ---- */
 
@@ -92,8 +93,8 @@ int cluster_find(const struct cluster *cluster, const char *name) {
 }
 
 pid_t cluster_postmaster(const struct cluster *cluster, unsigned member) {
-    pid_t pid = process_from_file(cluster->members[member].pid_file);
-    return pid > 0 && process_parent(pid) > 0 ? pid : 0;
+    struct pid_file file = pid_file_read_path(cluster->members[member].pid_file);
+    return file.pid > 0 && !file.is_single_user && process_parent(file.pid) > 0 ? file.pid : 0;
 }
 
 void cluster_add_postgres(const struct cluster *cluster, unsigned member, struct processes *set) {
@@ -106,17 +107,10 @@ void cluster_add_postgres(const struct cluster *cluster, unsigned member, struct
 /* A killed PostgreSQL leaves an empty System V segment, which it would find again at its next start by line 7 of its
  * pid file, "key id". */
 static void remove_segment(const char *pid_file) {
-    char line[128];
-    int id;
+    int id = pid_file_read_path(pid_file).shared_memory_id;
     struct shmid_ds segment;
-    FILE *file = fopen(pid_file, "re");
-    if (!file)
-        return;
-    for (unsigned i = 0; i < 7 && fgets(line, sizeof line, file); i++)
-        if (i == 6 && sscanf(line, "%*u %d", &id) == 1 && shmctl(id, IPC_STAT, &segment) == 0 &&
-            segment.shm_nattch == 0)
-            shmctl(id, IPC_RMID, NULL);
-    fclose(file);
+    if (id >= 0 && shmctl(id, IPC_STAT, &segment) == 0 && segment.shm_nattch == 0)
+        shmctl(id, IPC_RMID, NULL);
 }
 
 static int remove_entry(const char *path, const struct stat *stat, int kind, struct FTW *walk) {

@@ -23,13 +23,6 @@ void processes_add(struct processes *set, pid_t pid) {
         set->list[set->count++] = pid;
 }
 
-pid_t process_from_file(const char *path) {
-    char *text = file_read(path);
-    pid_t pid = text != NULL ? (pid_t)strtol(text, NULL, 10) : 0;
-    free(text);
-    return pid;
-}
-
 static void add_child(void *user, pid_t pid) {
     struct processes *set = user;
     if (processes_have(set, process_parent(pid)))

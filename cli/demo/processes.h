@@ -24,6 +24,3 @@ void processes_add_ours(struct processes *set);
  * that run inside the directory `value`: PostgreSQL writes its title over its environment. */
 void processes_add_marked(struct processes *set, const char *name, const char *value);
 void processes_signal(const struct processes *set, int signal);
-
-/* From the first line of a pid file, 0 if there is none. */
-pid_t process_from_file(const char *path);

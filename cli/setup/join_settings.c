@@ -17,6 +17,7 @@
 #include "cli/adopt/takeover.h"
 #include "config/edit.h"
 #include "model/restore.h"
+#include "postgres/files/control.h"
 
 void join_password_path(const char *key_file, char *ret_path, size_t size) {
     snprintf(ret_path, size, "%.*sreplication.password", (int)(strrchr(key_file, '/') + 1 - key_file), key_file);
@@ -92,10 +93,7 @@ static status set_listening(char **text, const struct newcomer *newcomer, const 
  * have the same system identifier; but Debian keeps the settings elsewhere, and ttorch in the data directory. */
 static bool is_occupied(const char *directory, uint64_t system_identifier) {
     uint64_t found = 0;
-    int file = open(STR_FORMAT("%s/global/pg_control", directory), O_RDONLY | O_CLOEXEC);
-    bool is_there = file >= 0 && read(file, &found, sizeof found) == (ssize_t)sizeof found;
-    if (file >= 0)
-        close(file);
+    bool is_there = control_read_identifier(&found, directory);
     return is_there && (found != system_identifier || !file_exists(STR_FORMAT("%s/postgresql.conf", directory)));
 }
 

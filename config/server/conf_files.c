@@ -9,8 +9,10 @@
 #include <strings.h>
 
 #include "base/file.h"
+#include "base/path.h"
 #include "base/str.h"
 #include "config/config.h"
+#include "postgres/files/conf_line.h"
 
 #define DEPTH_MAX 10 /* as in PostgreSQL */
 
@@ -30,9 +32,9 @@ static status gather(struct gathering *gathering, const char *path);
 static void find_path(char ret_path[static PATH_MAX], const char *name, const char *from) {
     const char *slash = strrchr(from, '/');
     if (name[0] == '/' || slash == NULL)
-        snprintf(ret_path, PATH_MAX, "%s", name);
+        path_format(ret_path, PATH_MAX, "%s", name);
     else
-        snprintf(ret_path, PATH_MAX, "%.*s/%s", (int)(slash - from), from, name);
+        path_format(ret_path, PATH_MAX, "%.*s/%s", (int)(slash - from), from, name);
 }
 
 static bool lies_below(const char *path, const char *directory) {
@@ -48,23 +50,10 @@ enum directive { NO_DIRECTIVE, INCLUDE, INCLUDE_IF_EXISTS, INCLUDE_DIR };
 
 /* Reads "name = 'value'" in all its forms; a line of pg_hba.conf has double quotes. */
 static bool read_pair(const char *line, char *ret_name, size_t name_size, char *ret_value, size_t value_size) {
-    line += strspn(line, " \t");
-    size_t length = strspn(line, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_."), used = 0;
-    if (length == 0 || length >= name_size)
-        return false;
-    snprintf(ret_name, name_size, "%.*s", (int)length, line);
-    line += length + strspn(line + length, " \t");
-    line += *line == '=';
-    line += strspn(line, " \t");
-    char quote = *line == '\'' || *line == '"' ? *line++ : '\0';
-    for (; *line != '\0' && *line != '\n' && *line != '\r' && used + 1 < value_size; line++) {
-        if (quote == '\0' ? strchr(" \t#;", *line) != NULL : *line == quote && line[1] != quote)
-            break;
-        line += quote != '\0' && (*line == quote || (*line == '\\' && quote == '\''));
-        ret_value[used++] = *line;
-    }
-    ret_value[used] = '\0';
-    return true;
+    const char *at = conf_read_name(line, ret_name, name_size);
+    if (at != NULL)
+        conf_read_value(at, ret_value, value_size);
+    return at != NULL;
 }
 
 static enum directive find_directive(const char *line, char ret_value[static PATH_MAX]) {

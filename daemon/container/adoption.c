@@ -8,6 +8,8 @@
 #include "base/str.h"
 #include "config/settings.h"
 #include "pgctl/host/datadir.h"
+#include "postgres/files/control.h"
+#include "postgres/files/pid_file.h"
 
 #define USE_PRIMARY \
     "Use the primary's volume. If that primary is gone for good, promote this server in its old image, and stop it."
@@ -37,22 +39,19 @@ status adoption_read_wish(bool *ret_is_wished, struct error *error) {
 
 /* The check of the settings reports programs that do not run. */
 status adoption_check_version(const struct config *config, const char *directory, struct error *error) {
-    char *text = file_read(STR_FORMAT("%s/PG_VERSION", directory));
-    unsigned long major = text != NULL ? strtoul(text, NULL, 10) : 0;
-    unsigned number;
+    unsigned major = version_file_read(directory), number;
     struct error ignored;
-    free(text);
     if (major == 0 || version_of_programs(&number, config->postgresql.bin_directory, &ignored) != OK ||
         major == number / 10000)
         return OK;
-    (void)error_set(error, "%s has data of PostgreSQL %lu, but this image has PostgreSQL %u", directory, major,
+    (void)error_set(error, "%s has data of PostgreSQL %u, but this image has PostgreSQL %u", directory, major,
                     number / 10000);
-    return error_hint(error, "Use an image of PostgreSQL %lu, or restore a dump into an empty volume.", major);
+    return error_hint(error, "Use an image of PostgreSQL %u, or restore a dump into an empty volume.", major);
 }
 
 /* PostgreSQL's lock file does not protect against a server in another container. */
 status adoption_check_stopped(const char *directory, struct error *error) {
-    if (!datadir_has(directory, "postmaster.pid"))
+    if (!pid_file_exists(directory))
         return OK;
     return error_set_hint(
         error, "Stop that container. If it was killed, start it with that directory as PGDATA, and stop it cleanly.",

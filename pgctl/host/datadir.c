@@ -302,9 +302,9 @@ status wal_files_find(struct wal_files *ret_files, const char *data_directory, s
 }
 
 void wal_segment_path(char *ret_path, const char *data_directory, const struct wal_files *files, uint64_t lsn) {
-    uint64_t number = lsn / files->segment_size, in_name = ((uint64_t)1 << 32) / files->segment_size;
-    snprintf(ret_path, PATH_MAX, "%s/pg_wal/%08" PRIX32 "%08" PRIX64 "%08" PRIX64, data_directory, files->timeline,
-             number / in_name, number % in_name);
+    char name[SEGMENT_NAME_MAX];
+    path_format(ret_path, PATH_MAX, "%s/pg_wal/%s", data_directory,
+                wal_name_segment(files->timeline, lsn, files->segment_size, name));
 }
 
 status wal_segment_look(bool *ret_written, const char *path, uint64_t start, struct error *error) {

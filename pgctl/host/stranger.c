@@ -19,6 +19,7 @@
 #include "base/str.h"
 #include "guard/process.h"
 #include "pgctl/host/listens.h"
+#include "postgres/files/pid_file.h"
 
 #define NEEDS_QUOTES " \t\n\"'\\$`&|;<>()*?[]{}!#~"
 
@@ -55,10 +56,8 @@ static void describe(struct stranger *stranger, pid_t pid, const char *data_dire
 /* The process that a lock file of PostgreSQL names; 0 if there is none. A server without a postmaster writes it
  * negative. */
 static pid_t lock_file_pid(const char *path) {
-    char *text = file_read(path);
-    long pid = text != NULL ? labs(strtol(text, NULL, 10)) : 0;
-    free(text);
-    return pid > 1 && pid < INT_MAX ? (pid_t)pid : 0;
+    pid_t pid = pid_file_read_path(path).pid;
+    return pid > 1 ? pid : 0;
 }
 
 /* `hidden`: the answer for a process with more rights than this one, whose directory cannot be seen. */
@@ -80,14 +79,11 @@ static bool is_server_in(pid_t pid, const struct stat *directory, bool hidden) {
 /* Notes whether the lock file is that of a postmaster, and when that started. Its lines are the process, the data
  * directory and the time. */
 static void read_lock_file(struct stranger *stranger, const char *path) {
-    char *text = file_read(path);
-    const char *second = text != NULL && text[0] != '-' ? strchr(text, '\n') : NULL;
-    const char *third = second != NULL ? strchr(second + 1, '\n') : NULL;
-    if (third != NULL) {
+    struct pid_file file = pid_file_read_path(path);
+    if (!file.is_single_user && file.started_ms != 0) {
         stranger->hand = HAND_SERVER;
-        stranger->started_ms = strtoull(third + 1, NULL, 10) * 1000;
+        stranger->started_ms = file.started_ms;
     }
-    free(text);
 }
 
 static bool has_open_below(pid_t pid, const char *directory) {
@@ -176,10 +172,9 @@ static void lock_file_clear(const char *path, bool of_nobody, struct error *ret_
 
 /* PostgreSQL is process 1 in its official container, which can share the socket's directory. */
 static void clear_lock_of_first_process(const char *path, struct error *ret_removed) {
-    char *text = file_read(path);
-    if (text != NULL && str_starts_with(text, "1\n") && !process_is_postgres(1) && unlink(path) == 0)
+    struct pid_file file = pid_file_read_path(path);
+    if (file.pid == 1 && !file.is_single_user && !process_is_postgres(1) && unlink(path) == 0)
         (void)error_set(ret_removed, "removed %s, which the PostgreSQL of another container had left", path);
-    free(text);
 }
 
 void lock_files_clear(const char *data_directory, const char *socket_directory, uint16_t port,

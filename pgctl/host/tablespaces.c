@@ -107,7 +107,7 @@ static char *mapping(const char *from, struct paths *chosen, const char *data_di
     size_t size;
     snprintf(location, sizeof location, "%.*s", location_length(from), from);
     if (place_is_inside(location, data_directory, rest))
-        snprintf(location, sizeof location, "%.1000s.tablespaces%.3000s", data_directory, rest);
+        path_format(location, sizeof location, "%s.tablespaces%s", data_directory, rest);
     FILE *out = place_choose(place, chosen, location, member, data_id) ? open_memstream(&text, &size) : NULL;
     if (out == NULL)
         return NULL;
@@ -351,7 +351,7 @@ static status move_files(const char *location, const char *aside, unsigned major
         return error_set(error, "%s: %s", aside, strerror(errno));
     entries_of(&found, location, STR_FORMAT("PG_%u_", major), NULL);
     for (unsigned i = 0; result == OK && i < found.count; i++) {
-        snprintf(to, sizeof to, "%s/%.255s", aside, last_name(found.list[i]));
+        snprintf(to, sizeof to, "%s/%s", aside, last_name(found.list[i]));
         if (rename(found.list[i], to) != 0)
             result = error_set(error, "rename %s to %s: %s", found.list[i], to, strerror(errno));
     }

@@ -8,6 +8,7 @@
 #include "base/path.h"
 #include "base/str.h"
 #include "pgctl/host/tablespaces.h"
+#include "postgres/files/control.h"
 
 #define MARK_IN(directory) STR_FORMAT("%s/" UNFINISHED_MARK, directory)
 
@@ -41,13 +42,6 @@ static bool has_run_elsewhere(const struct config *config) {
     return is_foreign;
 }
 
-static unsigned read_major(const char *directory) {
-    char *text = file_read(STR_FORMAT("%s/PG_VERSION", directory));
-    unsigned major = text != NULL ? (unsigned)strtoul(text, NULL, 10) : 0;
-    free(text);
-    return major;
-}
-
 /* The user can have removed an earlier attempt's directory, and left the files of its tablespaces. */
 static bool is_number_taken(const char *data, unsigned number) {
     const char *links = STR_FORMAT("%s/pg_tblspc", data);
@@ -65,7 +59,7 @@ status unfinished_set_aside(const struct config *config, char ret_path[static PA
     if (has_run_elsewhere(config))
         return error_set(error, "a PostgreSQL has run in it after unfinished init scripts; to use it, remove %s",
                          MARK_IN(data));
-    unsigned number = 0, major = read_major(data);
+    unsigned number = 0, major = version_file_read(data);
     do
         snprintf(ret_path, PATH_MAX, "%s.unfinished-%u", data, ++number);
     while (file_exists(ret_path) || is_number_taken(data, number));

@@ -10,13 +10,8 @@
 #include "base/str.h"
 
 static const struct version versions[] = {
-    /* major, control, checkpoint, transaction_timeout, ident_view, trigger_file, login_triggers, origins_setting,
-     * logical_minor, dump_minor, greedy_minor */
-    {14, 1300, true, false, false, true, false, false, 13, 0, 18},
-    {15, 1300, true, false, true, true, false, false, 8, 0, 13},
-    {16, 1300, false, false, true, false, false, false, 4, 5, 9},
-    {17, 1700, false, true, true, false, true, false, 0, 0, 5},
-    {18, 1800, false, true, true, false, true, true, 0, 0, 0},
+    /* major, control, logical_minor, dump_minor, greedy_minor */
+    {14, 1300, 13, 0, 18}, {15, 1300, 8, 0, 13}, {16, 1300, 4, 5, 9}, {17, 1700, 0, 0, 5}, {18, 1800, 0, 0, 0},
 };
 
 const struct version *version_find(unsigned major) {

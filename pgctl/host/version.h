@@ -1,20 +1,14 @@
-/* The versions of PostgreSQL that we know, and all that differs between them for us. Everything that depends on a
- * version is a column here; no other file compares version numbers. */
+/* The versions of PostgreSQL that we know, and the numbers that belong to each. postgres/files/features.h names
+ * all other differences between them. */
 #pragma once
 #include <stdint.h>
 
 #include "base/error.h"
 
 struct version {
-    unsigned major;               /* 15 */
-    uint32_t control_version;     /* pg_control_version in global/pg_control */
-    bool rewind_needs_checkpoint; /* pg_rewind takes the source's timeline from its last checkpoint */
-    bool transaction_timeout;     /* the setting exists */
-    bool ident_view;              /* pg_ident_file_mappings */
-    bool trigger_file;            /* the setting promote_trigger_file exists */
-    bool login_triggers;          /* people can have code run at each login, and event_triggers ends that */
-    bool origins_setting;   /* max_active_replication_origins, and not max_replication_slots, limits the origins */
-    unsigned logical_minor; /* logical replication of earlier releases can skip changes */
+    unsigned major;           /* 15 */
+    uint32_t control_version; /* pg_control_version in global/pg_control */
+    unsigned logical_minor;   /* logical replication of earlier releases can skip changes */
     unsigned dump_minor;   /* earlier releases print some ORDER BY of views so that a restore sorts by another column */
     unsigned greedy_minor; /* logical decoding of this one release grows exponentially with overlapping DDL; 0 = none */
 };

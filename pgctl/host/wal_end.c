@@ -11,6 +11,7 @@
 
 #include "base/directory.h"
 #include "base/str.h"
+#include "postgres/files/wal_names.h"
 
 #define PAGE              8192
 #define SHORT_HEADER      24
@@ -65,17 +66,17 @@ struct reader {
 /* A file that PostgreSQL has renamed for later use still has the header of its former position. */
 static struct segment read_segment(const struct directory_entry *entry) {
     struct page_header header;
-    unsigned timeline, high, low;
-    if (strlen(entry->name) != 24 || sscanf(entry->name, "%8X%8X%8X", &timeline, &high, &low) != 3)
+    struct wal_name name;
+    if (!wal_name_parse(entry->name, &name) || *name.suffix != '\0')
         return (struct segment){0};
     int fd = open(entry->path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
     bool is_read = fd >= 0 && pread(fd, &header, sizeof header, 0) == (ssize_t)sizeof header;
     if (fd >= 0)
         close(fd);
     if (!is_read || header.page_size != PAGE || header.segment_size < PAGE || header.segment_size % PAGE != 0 ||
-        header.position == 0 || header.position != ((uint64_t)high << 32) + (uint64_t)low * header.segment_size)
+        header.position == 0 || header.position != wal_name_start(name, header.segment_size))
         return (struct segment){0};
-    return (struct segment){timeline, header.position, header.segment_size};
+    return (struct segment){name.timeline, header.position, header.segment_size};
 }
 
 /* The segment of the newest timeline that begins at `start`; with 0, the last segment of the newest timeline. */
@@ -97,9 +98,10 @@ static bool open_segment(struct reader *reader, uint64_t start) {
         close(reader->fd);
     reader->fd = -1;
     reader->open = start <= reader->newest.start ? find_segment(reader->directory, start) : (struct segment){0};
+    char name[SEGMENT_NAME_MAX];
     if (reader->open.timeline != 0)
-        reader->fd = open(STR_FORMAT("%s/%08X%08X%08X", reader->directory, reader->open.timeline,
-                                     (unsigned)(start >> 32), (unsigned)((uint32_t)start / reader->open.size)),
+        reader->fd = open(STR_FORMAT("%s/%s", reader->directory,
+                                     wal_name_segment(reader->open.timeline, start, reader->open.size, name)),
                           O_RDONLY | O_CLOEXEC);
     return reader->fd >= 0;
 }

@@ -12,6 +12,7 @@
 #include "base/mounted.h"
 #include "base/str.h"
 #include "pgctl/host/datadir.h"
+#include "postgres/files/wal_names.h"
 
 #define OURS "ttorch-"
 
@@ -31,12 +32,7 @@ bool waldir_of_clone(char *ret_path, struct paths *chosen, const char *current, 
     return place_choose(ret_path, chosen, wal, member, data_id);
 }
 
-static bool is_of_postgresql(const char *name) {
-    return strspn(name, "0123456789ABCDEF") == 24 ||
-           (strspn(name, "0123456789ABCDEF") == 8 && str_starts_with(name + 8, ".history")) ||
-           STR_IS_ONE_OF(name, "archive_status", "summaries", RESERVE_IN_WAL) || str_starts_with(name, "xlogtemp.") ||
-           str_starts_with(name, "RECOVERY");
-}
+static bool is_of_postgresql(const char *name) { return wal_is_known_entry(name) || strcmp(name, RESERVE_IN_WAL) == 0; }
 
 static bool wal_mount(char *ret_path, const char *data_directory) {
     return mounted_find_below(MOUNTED_TABLE, data_directory, NULL, ret_path) &&
@@ -61,7 +57,7 @@ bool waldir_is_shared(const char *data_directory, char *ret_other) {
  * in it. PostgreSQL's go into a directory that can be removed. */
 static void set_content_aside(const char *wal, char *ret_path) {
     char to[PATH_MAX + 300];
-    snprintf(ret_path, PATH_MAX, "%.*s/" OURS "old", PATH_MAX - 20, wal);
+    snprintf(ret_path, PATH_MAX, "%s/" OURS "old", wal);
     if (mkdir(ret_path, 0700) != 0 && access(ret_path, W_OK) != 0)
         return;
     DIRECTORY_FOREACH(entry, wal) {

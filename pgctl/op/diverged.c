@@ -17,11 +17,11 @@
 #include "model/topology.h"
 #include "pgctl/op/op_programs.h"
 #include "pgctl/state/internal.h"
+#include "postgres/files/wal_names.h"
 
-#define SEGMENTS_MAX  1024
-#define PRUNED_MAX    32 /* in one operation; the next one goes on */
-#define WAL_NAME_SIZE 24
-#define LIST_NAME     "transactions.txt"
+#define SEGMENTS_MAX 1024
+#define PRUNED_MAX   32 /* in one operation; the next one goes on */
+#define LIST_NAME    "transactions.txt"
 
 /* ---- segments ---- */
 
@@ -38,24 +38,22 @@ struct segments {
 
 /* A segment that cannot be read counts as one of them: the copy will say what is wrong with it. */
 static bool segment_of(struct segment *ret_segment, const char *wal, const char *name, Position from) {
-    unsigned timeline, high, low;
+    struct wal_name parsed;
     struct stat at;
     bool written;
     struct segment segment = {.start = 0};
     snprintf(segment.name, sizeof segment.name, "%.63s", name);
-    if (sscanf(name, "%8X", &timeline) != 1)
-        return false;
-    segment.timeline = timeline;
-    if (strlen(name) == 16 && strcmp(name + 8, ".history") == 0) {
+    if (wal_is_history(name, &segment.timeline)) {
         *ret_segment = segment;
         return true;
     }
     const char *path = STR_FORMAT("%s/%s", wal, name);
-    if (strlen(name) != WAL_NAME_SIZE || sscanf(name + 8, "%8X%8X", &high, &low) != 2 || timeline < from.timeline ||
+    if (!wal_name_parse(name, &parsed) || *parsed.suffix != '\0' || parsed.timeline < from.timeline ||
         stat(path, &at) != 0 || at.st_size == 0)
         return false;
     segment.size = (uint64_t)at.st_size;
-    segment.start = ((uint64_t)high << 32) + (uint64_t)low * segment.size;
+    segment.timeline = parsed.timeline;
+    segment.start = wal_name_start(parsed, segment.size);
     if (segment.start + segment.size <= from.lsn ||
         (wal_segment_look(&written, path, segment.start, NULL) == OK && !written))
         return false;

@@ -19,6 +19,7 @@
 #include "pgctl/settings/main_conf.h"
 #include "pgctl/state/internal.h"
 #include "pgctl/watch/files.h"
+#include "postgres/files/controldata.h"
 
 #define QUESTION_MS      5000
 #define LONG_QUESTION_MS 86400000 /* the operation's own deadline comes first */
@@ -538,7 +539,7 @@ void op_control(struct pgctl *pgctl) {
 
 /* Of a damaged pg_control it prints that the CRC is wrong, and then the numbers all the same. */
 void op_control_read(struct pgctl *pgctl, const struct child_result *result) {
-    bool damaged = strstr(result->output, "CRC") != NULL;
+    bool damaged = controldata_parse(result->output).is_damaged;
     minimums_read(&pgctl->minimums, damaged ? "" : result->output);
 }
 

@@ -20,6 +20,7 @@
 #include "pgctl/repair/running_copy.h"
 #include "pgctl/state/internal.h"
 #include "pgctl/watch/files.h"
+#include "postgres/files/features.h"
 #include "postgres/log/log_text.h"
 
 /* Both ends wait ten minutes for a network or a disk. A source that has rebooted answers the next keepalive with a
@@ -216,7 +217,8 @@ static void clone_try(struct pgctl *pgctl) {
                                 "--no-password",
                                 clone_rate_kb(pgctl) > 0 ? STR_FORMAT("--max-rate=%uk", clone_rate_kb(pgctl)) : NULL,
                                 NULL};
-    if (pgctl->version->major >= 15 && (pgctl->op.operation.has_checksums || pgctl->op.operation.is_asked)) {
+    if (pg_has(pgctl->version->major, PG_BACKUP_TARGETS) &&
+        (pgctl->op.operation.has_checksums || pgctl->op.operation.is_asked)) {
         op_spawn(pgctl, argv, clone_progress);
     } else if (pgctl->op.operation.is_asked) {
         op_enter(pgctl, CLONE_DISCARD);

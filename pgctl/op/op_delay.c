@@ -11,6 +11,7 @@
 #include "pgctl/host/wal_trim.h"
 #include "pgctl/op/op_verify.h"
 #include "pgctl/state/internal.h"
+#include "postgres/files/controldata.h"
 
 static struct wal_trim *state(const struct pgctl *pgctl) { return pgctl->op.own; }
 
@@ -37,14 +38,10 @@ static void trim_control(struct pgctl *pgctl) {
 }
 
 static bool read_minimum(const char *control, Position *ret_minimum) {
-    const char *lsn = strstr(control, "Minimum recovery ending location:");
-    const char *timeline = strstr(control, "Min recovery ending loc's timeline:");
-    unsigned high, low, number;
-    if (lsn == NULL || timeline == NULL || strstr(control, "CRC") != NULL ||
-        sscanf(strchr(lsn, ':') + 1, "%X/%X", &high, &low) != 2 ||
-        sscanf(strchr(timeline, ':') + 1, "%u", &number) != 1)
+    struct controldata data = controldata_parse(control);
+    if (!data.has_minimum || data.is_damaged)
         return false;
-    *ret_minimum = (Position){.timeline = number, .lsn = (uint64_t)high << 32 | low};
+    *ret_minimum = (Position){.timeline = data.minimum_timeline, .lsn = data.minimum_lsn};
     return true;
 }
 

@@ -12,6 +12,7 @@
 #include "pgctl/op/unblock.h"
 #include "pgctl/state/internal.h"
 #include "pgctl/watch/oldest_wal.h"
+#include "postgres/files/waldump.h"
 
 struct detach_state {
     uint64_t replayed;        /* at the last look, without a receiver */
@@ -55,10 +56,8 @@ enum {
 #define REPLAY_LONG    (16u << 20) /* bytes; less than that is replayed sooner than its end could be found otherwise */
 #define REPLAY_LOOK_MS 10          /* how often to look at a long replay */
 #define WAL_END_BYTES  (1u << 20)  /* the last complete record begins in the last so many bytes */
-#define WAL_PAGE       8192
-#define PAGE_HEADER    40
-#define CERTAIN_MOVES  3  /* after replay has moved on so often, PostgreSQL knows that it has no upstream */
-#define CANCEL_LOOKS   20 /* after so many cancelled queries the session of a reader is ended */
+#define CERTAIN_MOVES  3           /* after replay has moved on so often, PostgreSQL knows that it has no upstream */
+#define CANCEL_LOOKS   20          /* after so many cancelled queries the session of a reader is ended */
 
 /* The steps that follow write settings of a standby. A primary must not get them. */
 static void need_standby(struct pgctl *pgctl) {
@@ -218,22 +217,8 @@ static void detach_newest_known(struct pgctl *pgctl, const PGresult *result) {
     op_enter(pgctl, row_bool(result, 0, ONLY_COLUMN) ? DETACH_WAL_END : DETACH_RECEIVER);
 }
 
-/* PostgreSQL 15 and newer print "WAL statistics between 0/2000060 and 0/2154A28:". PostgreSQL 14 says only why it ends:
- * "error in WAL record at 0/172DE08: invalid record length at 0/172DFA0: wanted 24, got 0". The first of these places
- * is where the last record begins, the second where it ends. */
 static void wal_end_line(void *user, const char *line) {
-    uint64_t *end = &((struct pgctl *)user)->op.result.position.lsn;
-    const char *error = strstr(line, "error in WAL record at ");
-    unsigned high, low;
-    if (sscanf(line, "WAL statistics between %*X/%*X and %X/%X", &high, &low) == 2)
-        *end = (uint64_t)high << 32 | low;
-    if (error == NULL || *end != 0 || (error = strstr(error, ": ")) == NULL)
-        return;
-    for (const char *at = error; (at = strstr(at, " at ")) != NULL; at++)
-        if (sscanf(at, " at %X/%X", &high, &low) == 2)
-            *end = (uint64_t)high << 32 | low;
-    if (*end % WAL_PAGE <= PAGE_HEADER)
-        *end = 0; /* or the page before, if only a page header follows: the replay will tell */
+    waldump_find_end(line, &((struct pgctl *)user)->op.result.position.lsn);
 }
 
 static void detach_wal_end(struct pgctl *pgctl) {

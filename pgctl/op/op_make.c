@@ -23,6 +23,7 @@
 #include "pgctl/settings/main_conf.h"
 #include "pgctl/state/internal.h"
 #include "pgctl/watch/files.h"
+#include "postgres/files/pid_file.h"
 #include "postgres/log/log_text.h"
 
 enum { MAKE_CLEAN, MAKE_RUN };
@@ -249,8 +250,7 @@ static void adopt_running(struct pgctl *pgctl) {
 
 /* The former container can start again while this one waits for the other members. Its processes are invisible here. */
 static bool other_container_may_run(const char *data_directory) {
-    return variables_in_container() && !main_conf_is_in_use(data_directory) &&
-           file_exists(STR_FORMAT("%s/postmaster.pid", data_directory));
+    return variables_in_container() && !main_conf_is_in_use(data_directory) && pid_file_exists(data_directory);
 }
 
 static void adopt(struct pgctl *pgctl) {

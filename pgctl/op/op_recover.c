@@ -14,6 +14,7 @@
 #include "pgctl/host/custody.h"
 #include "pgctl/op/op_programs.h"
 #include "pgctl/watch/files.h"
+#include "postgres/files/controldata.h"
 
 struct recover_state {
     struct minimums former_minimums;
@@ -35,26 +36,10 @@ bool recover_wrote_newest_timeline(const struct pgctl *pgctl) {
 
 /* ---- what pg_controldata prints ---- */
 
-/* "name:   value" */
-static const char *control_value(const char *output, const char *name) {
-    const char *at = strstr(output, name);
-    return at != NULL ? at + strlen(name) + strspn(at + strlen(name), " ") : "";
-}
-
-static uint64_t control_lsn(const char *output, const char *name) {
-    unsigned high = 0, low = 0;
-    (void)sscanf(control_value(output, name), "%X/%X", &high, &low);
-    return (uint64_t)high << 32 | low;
-}
-
-static uint32_t control_number(const char *output, const char *name) {
-    return (uint32_t)strtoul(control_value(output, name), NULL, 10);
-}
-
 /* How far a standby had replayed at least. */
 static Position replayed(const char *output) {
-    return (Position){.lsn = control_lsn(output, "Minimum recovery ending location:"),
-                      .timeline = control_number(output, "Min recovery ending loc's timeline:")};
+    struct controldata data = controldata_parse(output);
+    return (Position){.lsn = data.minimum_lsn, .timeline = data.minimum_timeline};
 }
 
 /* Where its WAL ends at least, after it was stopped cleanly. pg_control has the beginning of the checkpoint's record.
@@ -62,18 +47,17 @@ static Position replayed(const char *output) {
 #define CHECKPOINT_BYTES 120 /* of that record, from PostgreSQL 14 to 18 */
 
 static Position wal_end(const char *output) {
-    Position checkpoint = {.lsn = control_lsn(output, "Latest checkpoint location:") + CHECKPOINT_BYTES,
-                           .timeline = control_number(output, "Latest checkpoint's TimeLineID:")};
+    struct controldata data = controldata_parse(output);
+    Position checkpoint = {.lsn = data.checkpoint_lsn + CHECKPOINT_BYTES, .timeline = data.checkpoint_timeline};
     return position_compare(replayed(output), checkpoint) > 0 ? replayed(output) : checkpoint;
 }
 
 bool recover_read_wal(struct pgctl *pgctl, const char *control) {
     char text[LSN_TEXT_MAX];
     Position end = replayed(control);
-    uint64_t redo = control_lsn(control, "Latest checkpoint's REDO location:");
-    bool is_backup = control_lsn(control, "Backup start location:") != 0 ||
-                     control_value(control, "End-of-backup record required:")[0] == 'y';
-    if (is_backup || redo == 0 || end.lsn < redo)
+    struct controldata data = controldata_parse(control);
+    uint64_t redo = data.redo_lsn;
+    if (data.is_in_backup || redo == 0 || end.lsn < redo)
         return false;
     const char *wal = STR_FORMAT("%s/pg_wal", pgctl->config->postgresql.data_directory);
     const char *to = STR_FORMAT("--end=%s", lsn_text(end.lsn, text));

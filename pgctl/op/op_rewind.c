@@ -33,6 +33,10 @@
 #include "pgctl/repair/server_log.h"
 #include "pgctl/settings/password.h"
 #include "pgctl/state/internal.h"
+#include "postgres/files/control.h"
+#include "postgres/files/controldata.h"
+#include "postgres/files/features.h"
+#include "postgres/files/wal_names.h"
 
 struct rewind_state {
     Position diverged;      /* where the histories part */
@@ -115,9 +119,7 @@ static void rewind_recovered(struct pgctl *pgctl, const struct child_result *res
 }
 
 static void rewind_checksums_read(struct pgctl *pgctl, const struct child_result *result) {
-    static const char name[] = "Data page checksum version:";
-    const char *at = strstr(result->output, name);
-    state(pgctl)->has_checksums = at != NULL && strtol(at + strlen(name), NULL, 10) != 0;
+    state(pgctl)->has_checksums = controldata_parse(result->output).has_checksums;
     op_enter(pgctl, REWIND_SOURCE);
 }
 
@@ -140,7 +142,7 @@ static bool has_former_location(const struct pgctl *pgctl, const char *oids) {
 /* Finds the database that lets pg_rewind in. Up to PostgreSQL 15, pg_rewind also takes the source's timeline from its
  * last checkpoint. So it would find nothing to do before the first checkpoint after the promotion. */
 static void rewind_source(struct pgctl *pgctl) {
-    if (!pgctl->version->rewind_needs_checkpoint) {
+    if (!pg_has(pgctl->version->major, PG_REWIND_NEEDS_CHECKPOINT)) {
         op_ask_upstream(pgctl, "SELECT " READY);
         return;
     }
@@ -189,9 +191,11 @@ static void pg_rewind(struct pgctl *pgctl, const char *option, void (*line)(void
 static void divergence_seen(void *user, const char *line) {
     struct pgctl *pgctl = user;
     const char *at = strstr(line, "diverged at WAL location ");
-    unsigned high, low, timeline;
-    if (at != NULL && sscanf(at, "diverged at WAL location %X/%X on timeline %u", &high, &low, &timeline) == 3)
-        state(pgctl)->diverged = (Position){.timeline = timeline, .lsn = (uint64_t)high << 32 | low};
+    uint64_t lsn = 0;
+    unsigned timeline;
+    const char *rest = at != NULL ? scan_lsn(at + strlen("diverged at WAL location "), &lsn) : NULL;
+    if (rest != NULL && sscanf(rest, " on timeline %u", &timeline) == 1)
+        state(pgctl)->diverged = (Position){.timeline = timeline, .lsn = lsn};
 }
 
 static void rewind_compare(struct pgctl *pgctl) { pg_rewind(pgctl, "--dry-run", divergence_seen); }
@@ -336,12 +340,13 @@ static void rewind_oldest(struct pgctl *pgctl) {
 
 /* If the source does not answer, it is asked again until the server is up. */
 static void rewind_oldest_seen(struct pgctl *pgctl, const struct child_result *result) {
-    unsigned high, low;
+    struct wal_name oldest;
     unsigned long long segment;
     bool runs = pgctl_server_running(pgctl);
-    if (result->exit_status == 0 && sscanf(result->output, "%8X%8X|%llu", &high, &low, &segment) == 3 &&
+    if (result->exit_status == 0 && wal_name_parse_position(result->output, &oldest) &&
+        sscanf(oldest.suffix, "|%llu", &segment) == 1 &&
         wal_ends(pgctl->config->postgresql.data_directory, state(pgctl)->recovers_from, segment) <
-            ((uint64_t)high << 32) + low * segment) {
+            wal_name_start(oldest, segment)) {
         if (runs)
             op_enter(pgctl, REWIND_END);
         else

@@ -29,6 +29,7 @@
 #include "pgctl/repair/seek.h"
 #include "pgctl/repair/server_log.h"
 #include "pgctl/state/internal.h"
+#include "postgres/files/controldata.h"
 
 struct start_state {
     unsigned asked;           /* parameters that this step has asked PostgreSQL's program for */
@@ -135,12 +136,6 @@ static void start_setting_found(struct pgctl *pgctl, const struct child_result *
     op_enter(pgctl, START_FALLBACK);
 }
 
-static bool is_of_minimal_level(const char *control) {
-    char level[16] = "";
-    const char *at = strstr(control, "wal_level setting:");
-    return at != NULL && sscanf(at, "wal_level setting: %15s", level) == 1 && strcmp(level, "minimal") == 0;
-}
-
 /* After a start that failed, pg_control is read once more. If it says the same as before, the next start would fail,
  * too. */
 static void start_control_read(struct pgctl *pgctl, const struct child_result *result) {
@@ -148,12 +143,12 @@ static void start_control_read(struct pgctl *pgctl, const struct child_result *r
     struct minimums before = pgctl->minimums;
     bool may_recover = state(pgctl)->may_recover;
     op_control_read(pgctl, result);
-    if (state(pgctl)->restarted && is_of_minimal_level(result->output))
+    if (state(pgctl)->restarted && controldata_parse(result->output).has_minimal_wal_level)
         op_fail(pgctl, WAS_RESET, pgctl->config->member);
     else if (state(pgctl)->restarted && memcmp(&before, &pgctl->minimums, sizeof before) == 0 &&
              op_start_failed(pgctl, &error))
         start_fall_back(pgctl, &error);
-    else if (may_recover && is_of_minimal_level(result->output))
+    else if (may_recover && controldata_parse(result->output).has_minimal_wal_level)
         must_recover(pgctl);
     else if (may_recover && pgctl->data.shut_down && !state(pgctl)->restarted)
         op_enter(pgctl, START_WANTED);

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/str.h"
+#include "postgres/files/waldump.h"
 
 #define OPEN_MAX           4096      /* transactions under way; of further ones only the commit is listed */
 #define RELATIONS_MAX      6         /* listed by name; the others are counted */
@@ -197,19 +198,17 @@ static void take_transaction_record(struct transactions *transactions, uint32_t 
 }
 
 void transactions_take(struct transactions *transactions, const char *line) {
-    char rmgr[32];
-    unsigned own, total, xid, high, low;
-    const char *description = strstr(line, "desc: ");
-    if (description == NULL || sscanf(line, "rmgr: %31s len (rec/tot): %u/ %u, tx: %u, lsn: %X/%X,", rmgr, &own, &total,
-                                      &xid, &high, &low) != 6)
+    struct wal_record record;
+    if (!wal_record_parse(line, &record))
         return;
-    uint64_t lsn = (uint64_t)high << 32 | low;
+    const char *rmgr = record.manager, *description = record.description;
+    uint32_t total = record.length, xid = record.xid;
+    uint64_t lsn = record.lsn;
     if (lsn <= transactions->last)
         return;
     transactions->last = lsn;
     transactions->sum.records++;
     transactions->sum.end = (lsn + total + 7) & ~(uint64_t)7;
-    description += strlen("desc: ");
     if (transactions->sum.records == 1)
         transactions->sum.begins_with_promotion = str_starts_with(description, "END_OF_RECOVERY");
     transactions->sum.changes_parameters |= str_starts_with(description, "PARAMETER_CHANGE");

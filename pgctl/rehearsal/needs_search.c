@@ -8,6 +8,7 @@
 #include "net/row.h"
 #include "pgctl/rehearsal/serving.h"
 #include "pgctl/state/internal.h"
+#include "postgres/files/features.h"
 
 #define SEARCH_MS     4000
 #define ROUND_TIME    msec(1000)
@@ -166,7 +167,9 @@ static void search_next(struct pgctl *pgctl) {
         return;
     }
     serving->at = (unsigned)(next - serving->databases);
-    const char *version = pgctl->server_version >= 150000 ? "pg_database_collation_actual_version(oid)" : "NULL";
+    const char *version = pg_has(pgctl->server_version / 10000, PG_DATABASE_COLLATION_VERSION)
+                              ? "pg_database_collation_actual_version(oid)"
+                              : "NULL";
     session_ask(rehearsal->session, STR_FORMAT(search_sql, version), SEARCH_MS, on_searched, pgctl);
 }
 

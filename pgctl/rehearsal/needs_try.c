@@ -14,6 +14,7 @@
 #include "net/row.h"
 #include "pgctl/rehearsal/serving.h"
 #include "pgctl/state/internal.h"
+#include "postgres/files/features.h"
 
 #define TRY_MS       4000
 #define EVERY_ROUNDS 5
@@ -293,7 +294,8 @@ static void on_statement(void *user, const PGresult *result, const struct error 
 static void ask(struct pgctl *pgctl, const struct need *need) {
     struct session *session = pgctl->rehearsal.session;
     const char *libc = STR_FORMAT("'%s'", gnu_get_libc_version());
-    const char *version = pgctl->server_version >= 150000 ? default_version_sql : libc;
+    const char *version =
+        pg_has(pgctl->server_version / 10000, PG_DATABASE_COLLATION_VERSION) ? default_version_sql : libc;
     if (is_sort_order(need))
         session_ask(session, STR_FORMAT(collation_sql, version, need->object), TRY_MS, on_statement, pgctl);
     else if (need->kind == NEED_DICTIONARY)

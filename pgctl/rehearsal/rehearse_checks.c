@@ -31,6 +31,7 @@
 #include "pgctl/watch/login.h"
 #include "pgctl/watch/oldest_wal.h"
 #include "pgctl/watch/rehearse_reach.h"
+#include "postgres/files/features.h"
 #include "postgres/log/log_text.h"
 
 #define LOGIN_MS    3000 /* for an answer to a new session */
@@ -302,7 +303,7 @@ static void on_summarizer(void *user, const PGresult *result, const struct error
 }
 
 static void check_summarizer(struct pgctl *pgctl) {
-    if (pgctl->server_version < 170000 || !reserve_has(pgctl, RESERVE_SQL)) {
+    if (!pg_has(pgctl->server_version / 10000, PG_WAL_SUMMARIZER) || !reserve_has(pgctl, RESERVE_SQL)) {
         next(pgctl);
         return;
     }

@@ -14,6 +14,7 @@
 #include "config/named_files.h"
 #include "net/row.h"
 #include "pgctl/state/internal.h"
+#include "postgres/files/features.h"
 #include "postgres/log/log_text.h"
 
 #define ASK_MS 5000
@@ -259,7 +260,8 @@ static void on_client_answer(void *user, const PGresult *result, const struct er
 
 void serving_check(struct pgctl *pgctl) {
     struct rehearsal *rehearsal = &pgctl->rehearsal;
-    const char *options = pgctl->version->login_triggers ? CLIENT_OPTIONS CLIENT_OPTIONS_SINCE_17 : CLIENT_OPTIONS;
+    const char *options =
+        pg_has(pgctl->version->major, PG_LOGIN_TRIGGERS) ? CLIENT_OPTIONS CLIENT_OPTIONS_SINCE_17 : CLIENT_OPTIONS;
     struct session_config login = pgctl_session_config(pgctl);
     login.options = options;
     login.as_client = true;

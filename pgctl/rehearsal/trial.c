@@ -15,6 +15,8 @@
 #include "pgctl/settings/text.h"
 #include "pgctl/state/internal.h"
 #include "pgctl/watch/files.h"
+#include "postgres/files/conf_line.h"
+#include "postgres/files/features.h"
 
 #define TRIAL_MS       20000
 #define PARAMETERS_MAX 1000
@@ -99,7 +101,9 @@ static bool placeholder_fault(struct collector *collector, const char *name, con
                     {"restore_command", "%rpf"},
                     {"archive_cleanup_command", "%r"},
                     {"recovery_end_command", "%r"}};
-    for (size_t i = 0; i < sizeof commands / sizeof *commands && collector->pgctl->server_version >= 160000; i++) {
+    for (size_t i = 0; i < sizeof commands / sizeof *commands &&
+                       pg_has(collector->pgctl->server_version / 10000, PG_STRICT_PLACEHOLDERS);
+         i++) {
         const char *at = strcasecmp(name, commands[i].name) == 0 ? strchr(value, '%') : NULL;
         while (at != NULL && at[1] != '\0' && strchr(commands[i].letters, at[1]) != NULL)
             at = strchr(at + 2, '%');
@@ -153,7 +157,7 @@ static void add_word(struct collector *collector, const char *text) {
 /* With E'' backslashes mean the same whatever the server's settings say. */
 static void print_quoted(FILE *out, const char *text, size_t length) {
     fputc('E', out);
-    text_print_quoted(out, text, length);
+    conf_print_quoted(out, text, length);
 }
 
 /* "max_lag" in quotes is a setting of the same section as the one that was named. */

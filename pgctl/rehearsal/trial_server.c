@@ -14,6 +14,7 @@
 #include "pgctl/settings/hba.h"
 #include "pgctl/settings/text.h"
 #include "pgctl/state/internal.h"
+#include "postgres/files/features.h"
 
 #define ASK_MS 5000
 
@@ -192,7 +193,7 @@ static void try_next_file(struct pgctl *pgctl) {
     for (; trial->file < TRIAL_FILES; trial->file++) {
         if (trial->lines[trial->file][0] == '\0')
             continue;
-        if (trial->session != NULL && (trial->file != TRIAL_IDENT || pgctl->version->ident_view)) {
+        if (trial->session != NULL && (trial->file != TRIAL_IDENT || pg_has(pgctl->version->major, PG_IDENT_VIEW))) {
             try_file(pgctl);
             return;
         }

@@ -14,6 +14,7 @@
 #include "pgctl/settings/cluster_settings.h"
 #include "pgctl/settings/text.h"
 #include "pgctl/state/internal.h"
+#include "postgres/files/conf_line.h"
 
 struct line {
     char name[64];
@@ -26,7 +27,7 @@ static bool read_line(const char *text, struct line *ret_line) {
     if (sscanf(text, "%63[A-Za-z_0-9.$] = '%n", ret_line->name, &at) != 1 || at == 0 ||
         pgconf_is_forced(ret_line->name) || config_parameter_fault(ret_line->name, "") != NULL)
         return false;
-    text_read_quoted(ret_line->value, sizeof ret_line->value, text + at);
+    conf_read_value(text + at - 1, ret_line->value, sizeof ret_line->value);
     return true;
 }
 

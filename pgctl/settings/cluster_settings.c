@@ -9,6 +9,7 @@
 #include "config/variable_values.h"
 #include "model/document.h"
 #include "pgctl/settings/text.h"
+#include "postgres/files/conf_line.h"
 
 /* What is said for one member counts more than what is said for its role, and that more than what is said for all. */
 enum rank { OF_EVERYBODY, OF_ROLE, OF_MEMBER, RANKS };
@@ -33,7 +34,7 @@ void cluster_settings_parameters(FILE *out, const struct config *config, bool is
                 config_parameter_fault(line.name, "") != NULL)
                 continue;
             fprintf(out, "%s = ", line.name);
-            text_print_quoted(out, line.value, line.length);
+            conf_print_quoted(out, line.value, line.length);
             fputc('\n', out);
         }
     free(text);

@@ -15,6 +15,7 @@
 #include "pgctl/settings/hba_versions.h"
 #include "pgctl/settings/parameters.h"
 #include "pgctl/state/internal.h"
+#include "postgres/files/features.h"
 
 #define LOOK_EVERY  msec(1000)
 #define RETRY_AFTER msec(5000) /* a search for missing programs starts several processes */
@@ -120,8 +121,8 @@ static void use_next(struct pgctl *pgctl) {
     sql_set_major(pgctl->version->major);
     snprintf(pgctl->session_options, sizeof pgctl->session_options,
              SESSION_OPTIONS_OF_SUPERUSER " -c pgaudit.log=none%s%s",
-             pgctl->version->transaction_timeout ? " -c transaction_timeout=0" : "",
-             pgctl->version->login_triggers ? " -c event_triggers=off" : "");
+             pg_has(pgctl->version->major, PG_TRANSACTION_TIMEOUT) ? " -c transaction_timeout=0" : "",
+             pg_has(pgctl->version->major, PG_LOGIN_TRIGGERS) ? " -c event_triggers=off" : "");
 }
 
 status editions_load(struct pgctl *pgctl, struct config *given, struct error *error) {

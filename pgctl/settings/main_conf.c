@@ -13,6 +13,7 @@
 #include "model/backup_options.h"
 #include "pgctl/settings/archiving.h"
 #include "pgctl/settings/text.h"
+#include "postgres/files/conf_line.h"
 
 /* PostgreSQL uses server.crt in its data directory, if no setting names another file. */
 static bool has_certificate(const char *data_directory) {
@@ -43,7 +44,7 @@ status pgconf_write_main(const struct config *config, const char *pgconf_path, s
           "postgresql.conf.\n" LOST_CLIENT_LINES "include_if_exists 'postgresql.conf'\n",
           out);
     fprintf(out, "include '%s'\n", pgconf_path);
-    pgconf_print(out, "data_directory", config->postgresql.data_directory);
+    conf_print(out, "data_directory", config->postgresql.data_directory);
     fclose(out);
     char *before = text_read(path);
     const char *const parts[3] = {text, "", ""};

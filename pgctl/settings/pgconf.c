@@ -17,6 +17,8 @@
 #include "pgctl/settings/cluster_settings.h"
 #include "pgctl/settings/rejected.h"
 #include "pgctl/settings/text.h"
+#include "postgres/files/conf_line.h"
+#include "postgres/files/controldata.h"
 
 #define REPLAY_FIRST ", and replay goes before queries"
 
@@ -179,16 +181,10 @@ void pgconf_rule(char *ret_names, size_t size, const struct rule_setting *rule) 
 
 /* ---- ttorch.conf ---- */
 
-void pgconf_print(FILE *out, const char *name, const char *value) {
-    fprintf(out, "%s = ", name);
-    text_print_quoted(out, value, strlen(value));
-    fputc('\n', out);
-}
-
 void pgconf_print_list(FILE *out, const struct config_parameters *parameters) {
     for (unsigned i = 0; i < parameters->count; i++)
         if (!pgconf_is_forced(parameters->list[i].name))
-            pgconf_print(out, parameters->list[i].name, parameters->list[i].value);
+            conf_print(out, parameters->list[i].name, parameters->list[i].value);
 }
 
 #define SOCKET_PATH_MAX 107
@@ -208,7 +204,7 @@ static void socket_directories(FILE *out, const struct config *config) {
     struct room room = room_of(spare);
     if (spare[0] != '\0' && (room.size == 0 || room.left > 0)) /* PostgreSQL does not start without its lock file */
         str_append(all, sizeof all, ", \"%s\"", spare);
-    pgconf_print(out, "unix_socket_directories", all);
+    conf_print(out, "unix_socket_directories", all);
 }
 
 /* Backups that were made before 0.3.0 include ttorch.conf: they must not start this data directory. PostgreSQL prints
@@ -234,7 +230,7 @@ static void synchronized_slots(FILE *out, const char *names) {
         slot_name(slot, member);
         str_append(list, sizeof list, "%s%s", list[0] != '\0' ? ", " : "", slot);
     }
-    pgconf_print(out, "synchronized_standby_slots", list);
+    conf_print(out, "synchronized_standby_slots", list);
 }
 
 /* The feedback keeps rows of the catalog that a subscriber needs, whatever the user has set. */
@@ -242,13 +238,13 @@ static void subscribers_parameters(FILE *out, const struct pgconf *pgconf) {
     if (pgconf->copies == COPY_NONE)
         return;
     fputs(pgconf->copies == COPY_BY_TTORCH ? BY_TTORCH : BY_THEM, out);
-    pgconf_print(out, "wal_level", "logical");
+    conf_print(out, "wal_level", "logical");
     if (!pgconf->primary)
-        pgconf_print(out, "hot_standby_feedback", "on");
+        conf_print(out, "hot_standby_feedback", "on");
     if (pgconf->copies == COPY_BY_POSTGRESQL && pgconf->primary)
         synchronized_slots(out, pgconf->synchronous_standby_names);
     else if (pgconf->copies == COPY_BY_POSTGRESQL && pgconf->primary_conninfo[0] != '\0')
-        pgconf_print(out, "sync_replication_slots", "on");
+        conf_print(out, "sync_replication_slots", "on");
 }
 
 #define PASSES_FEEDBACK "# This relay passes the feedback of its standbys on.\n"
@@ -258,7 +254,7 @@ static void relay_parameters(FILE *out, const struct pgconf *pgconf) {
     if (!pgconf->passes_feedback || pgconf->primary)
         return;
     fputs(PASSES_FEEDBACK, out);
-    pgconf_print(out, "hot_standby_feedback", "on");
+    conf_print(out, "hot_standby_feedback", "on");
 }
 
 /* A silent standby is given up soon. Backups and subscribers keep the server's own timeout, as their disks may stall.
@@ -278,7 +274,7 @@ static void upstream_parameter(FILE *out, const struct pgconf *pgconf, const str
         follows && pgconf->copies == COPY_BY_POSTGRESQL && strstr(pgconf->primary_conninfo, "dbname=") == NULL;
     const char *database = lacks_database ? " dbname='postgres'" : "";
     const char *timeout = follows && !has_users_timeout(config) ? SHORT_TIMEOUT : "";
-    pgconf_print(out, "primary_conninfo", STR_FORMAT("%s%s%s", pgconf->primary_conninfo, database, timeout));
+    conf_print(out, "primary_conninfo", STR_FORMAT("%s%s%s", pgconf->primary_conninfo, database, timeout));
 }
 
 /* PostgreSQL waits for the end of these commands, at a takeover and when it stops. Those that an older setup has left
@@ -295,30 +291,30 @@ static void limited_command(FILE *out, const struct pgconf *pgconf, const struct
         fputs("'", text);
         fclose(text);
     }
-    pgconf_print(out, name, limited != NULL ? limited : "");
+    conf_print(out, name, limited != NULL ? limited : "");
     free(limited);
 }
 
 static void forced_parameters(FILE *out, const struct pgconf *pgconf, const struct config *config) {
     unsigned long long keep_mb = config->postgresql.slot_keep_bytes >> 20;
-    pgconf_print(out, "data_directory", pgconf->by_main ? OF_A_COPY : config->postgresql.data_directory);
-    pgconf_print(out, "hba_file", STR_FORMAT("%s/pg_hba.conf", config->postgresql.data_directory));
-    pgconf_print(out, "ident_file", STR_FORMAT("%s/pg_ident.conf", config->postgresql.data_directory));
-    pgconf_print(out, "listen_addresses", config->postgresql.listen_addresses);
-    pgconf_print(out, "port", STR_FORMAT("%u", config->postgresql.port));
+    conf_print(out, "data_directory", pgconf->by_main ? OF_A_COPY : config->postgresql.data_directory);
+    conf_print(out, "hba_file", STR_FORMAT("%s/pg_hba.conf", config->postgresql.data_directory));
+    conf_print(out, "ident_file", STR_FORMAT("%s/pg_ident.conf", config->postgresql.data_directory));
+    conf_print(out, "listen_addresses", config->postgresql.listen_addresses);
+    conf_print(out, "port", STR_FORMAT("%u", config->postgresql.port));
     socket_directories(out, config);
-    pgconf_print(out, "max_slot_wal_keep_size",
-                 config->postgresql.slot_keep_bytes > 0 ? STR_FORMAT("%lluMB", keep_mb) : "-1");
+    conf_print(out, "max_slot_wal_keep_size",
+               config->postgresql.slot_keep_bytes > 0 ? STR_FORMAT("%lluMB", keep_mb) : "-1");
     upstream_parameter(out, pgconf, config);
-    pgconf_print(out, "primary_slot_name", pgconf->primary_slot_name);
-    pgconf_print(out, "synchronous_standby_names", pgconf->synchronous_standby_names);
+    conf_print(out, "primary_slot_name", pgconf->primary_slot_name);
+    conf_print(out, "synchronous_standby_names", pgconf->synchronous_standby_names);
     if (config->replication.tls)
-        pgconf_print(out, "ssl", "on");
+        conf_print(out, "ssl", "on");
     if (pgconf->has_trigger_file)
-        pgconf_print(out, "promote_trigger_file", "");
+        conf_print(out, "promote_trigger_file", "");
     for (size_t i = 0; i < sizeof forced / sizeof *forced; i++)
         if (forced[i].value != NULL)
-            pgconf_print(out, forced[i].name, forced[i].value);
+            conf_print(out, forced[i].name, forced[i].value);
     limited_command(out, pgconf, config, "recovery_end_command");
     limited_command(out, pgconf, config, "archive_cleanup_command");
 }
@@ -327,25 +323,17 @@ static void forced_parameters(FILE *out, const struct pgconf *pgconf, const stru
  * a standby that follows nobody, would remove that WAL. Then the whole data directory would have to be cloned. */
 static void kept_wal(FILE *out, const struct pgconf *pgconf) {
     if (pgconf->ending || (!pgconf->primary && pgconf->primary_conninfo[0] == '\0'))
-        pgconf_print(out, "wal_keep_size", "1TB");
+        conf_print(out, "wal_keep_size", "1TB");
 }
 
-static const char *const minimum_names[MINIMUMS][2] = {
-    /* parameter, as pg_controldata calls it */
-    {"max_connections", "max_connections setting:"},
-    {"max_worker_processes", "max_worker_processes setting:"},
-    {"max_wal_senders", "max_wal_senders setting:"},
-    {"max_prepared_transactions", "max_prepared_xacts setting:"},
-    {"max_locks_per_transaction", "max_locks_per_xact setting:"},
-};
+static const char *const minimum_names[MINIMUMS] = {"max_connections", "max_worker_processes", "max_wal_senders",
+                                                    "max_prepared_transactions", "max_locks_per_transaction"};
 
-const char *minimum_name(unsigned index) { return minimum_names[index][0]; }
+const char *minimum_name(unsigned index) { return minimum_names[index]; }
 
 void minimums_read(struct minimums *ret_minimums, const char *text) {
-    for (unsigned i = 0; i < MINIMUMS; i++) {
-        const char *at = strstr(text, minimum_names[i][1]);
-        ret_minimums->values[i] = at != NULL ? (unsigned)strtoul(at + strlen(minimum_names[i][1]), NULL, 10) : 0;
-    }
+    for (unsigned i = 0; i < MINIMUMS; i++)
+        ret_minimums->values[i] = controldata_parse_limit(text, minimum_names[i]);
 }
 
 void minimums_question(char *ret_sql, size_t size, const struct minimums *minimums) {
@@ -353,7 +341,7 @@ void minimums_question(char *ret_sql, size_t size, const struct minimums *minimu
              "SELECT coalesce(string_agg(format('%%s is %%s here, and %%s on the primary', "
              "name, setting, least), ', '), '') FROM pg_settings JOIN (VALUES ");
     for (unsigned i = 0; i < MINIMUMS; i++)
-        str_append(ret_sql, size, "%s('%s', %u)", i > 0 ? ", " : "", minimum_names[i][0], minimums->values[i]);
+        str_append(ret_sql, size, "%s('%s', %u)", i > 0 ? ", " : "", minimum_names[i], minimums->values[i]);
     str_append(ret_sql, size, ") least (name, least) USING (name) WHERE setting::int < least");
 }
 
@@ -369,12 +357,12 @@ static unsigned configured_by_default(const char *name) {
 static void minimum_parameters(FILE *out, const struct pgconf *pgconf, const struct minimums *minimums,
                                const struct config *config) {
     for (unsigned i = 0; i < MINIMUMS; i++) {
-        const char *name = minimum_names[i][0], *own = own_parameter(config, name, pgconf->primary);
+        const char *name = minimum_names[i], *own = own_parameter(config, name, pgconf->primary);
         unsigned wanted = own != NULL ? (unsigned)strtoul(own, NULL, 10)
                                       : cluster_settings_number(config, name, pgconf->primary, UINT_MAX);
         unsigned ours = wanted != UINT_MAX ? wanted : configured_by_default(name);
         if (ours < minimums->values[i] && !(pgconf->primary && wanted != UINT_MAX))
-            pgconf_print(out, name, STR_FORMAT("%u", minimums->values[i]));
+            conf_print(out, name, STR_FORMAT("%u", minimums->values[i]));
     }
 }
 
@@ -386,9 +374,9 @@ static void long_queries(FILE *out, const struct pgconf *pgconf, const struct co
     if (config->read.longest_query_ms == 0 || pgconf->primary)
         return;
     const char *delay = STR_FORMAT("%ums", config->read.longest_query_ms);
-    pgconf_print(out, "hot_standby_feedback", "on");
-    pgconf_print(out, "max_standby_streaming_delay", delay);
-    pgconf_print(out, "max_standby_archive_delay", delay);
+    conf_print(out, "hot_standby_feedback", "on");
+    conf_print(out, "max_standby_streaming_delay", delay);
+    conf_print(out, "max_standby_archive_delay", delay);
 }
 
 #define KEEPS_LOGICAL "# A major upgrade needs logical replication.\n"
@@ -397,7 +385,7 @@ static void upgrade_parameters(FILE *out, const struct pgconf *pgconf) {
     if (!pgconf->keeps_logical)
         return;
     fputs(KEEPS_LOGICAL, out);
-    pgconf_print(out, "wal_level", "logical");
+    conf_print(out, "wal_level", "logical");
 }
 
 static void document_parameters(FILE *out, const struct pgconf *pgconf, const struct config *config) {
@@ -416,13 +404,13 @@ static void users_parameters(FILE *out, const struct pgconf *pgconf, const struc
     char command[ARCHIVING_COMMAND_MAX];
     bool archives = archiving_find_command(config, pgconf->primary, command);
     if (archives && archiving_is_ours(config, command))
-        pgconf_print(out, "archive_timeout", "60"); /* a default: the lines below override it */
+        conf_print(out, "archive_timeout", "60"); /* a default: the lines below override it */
     document_parameters(out, pgconf, config);
     long_queries(out, pgconf, config);
     pgconf_print_list(out, &config->postgresql.all);
     pgconf_print_list(out, pgconf->primary ? &config->postgresql.primary : &config->postgresql.standby);
     if (archives)
-        pgconf_print(out, "archive_command", command);
+        conf_print(out, "archive_command", command);
 }
 
 status pgconf_write(const struct pgconf *pgconf, const struct minimums *minimums, const char *path,
@@ -436,20 +424,20 @@ status pgconf_write(const struct pgconf *pgconf, const struct minimums *minimums
             pgconf->primary        ? "primary"
             : pgconf->replay_first ? "standby" REPLAY_FIRST
                                    : "standby");
-    pgconf_print(out, "cluster_name", config->member);
+    conf_print(out, "cluster_name", config->member);
     for (size_t i = 0; i < sizeof defaults / sizeof *defaults; i++)
-        pgconf_print(out, defaults[i].name, defaults[i].value);
+        conf_print(out, defaults[i].name, defaults[i].value);
     if (pgconf->raises_origins)
-        pgconf_print(out, "max_active_replication_origins", STR_FORMAT("%u", UPGRADED_ORIGINS));
+        conf_print(out, "max_active_replication_origins", STR_FORMAT("%u", UPGRADED_ORIGINS));
     /* Each retry is a line in the log, and a reload or a promotion wakes the server anyway. */
     if (pgconf->primary_conninfo[0] == '\0' || strstr(pgconf->primary_conninfo, SOURCE_PASSWORD_FILE) != NULL)
-        pgconf_print(out, "wal_retrieve_retry_interval", "1s");
+        conf_print(out, "wal_retrieve_retry_interval", "1s");
     users_parameters(out, pgconf, config);
     if (!pgconf->primary && pgconf->primary_conninfo[0] == '\0') /* ttorch reads in the log how the start goes */
-        pgconf_print(out, "lc_messages", "C");
+        conf_print(out, "lc_messages", "C");
     if (pgconf->replay_first && !pgconf->primary) {
-        pgconf_print(out, "max_standby_streaming_delay", "0");
-        pgconf_print(out, "max_standby_archive_delay", "0");
+        conf_print(out, "max_standby_streaming_delay", "0");
+        conf_print(out, "max_standby_archive_delay", "0");
     }
     subscribers_parameters(out, pgconf);
     upgrade_parameters(out, pgconf);
@@ -474,7 +462,7 @@ static bool setting_read(char *ret_value, size_t size, const char *text, const c
         if (strncmp(line, name, name_length) != 0 || strncmp(line + name_length, " = '", 4) != 0)
             continue;
         found = true;
-        text_read_quoted(ret_value, size, line + name_length + 4);
+        conf_read_value(line + name_length + strlen(" = "), ret_value, size);
     }
     return found;
 }
@@ -509,7 +497,7 @@ bool pgconf_read(struct pgconf *ret_pgconf, const char *path) {
 void minimums_kept(struct minimums *ret_minimums, const char *path) {
     char *text = file_read(path), number[16];
     for (unsigned i = 0; i < MINIMUMS; i++)
-        ret_minimums->values[i] = text != NULL && setting_read(number, sizeof number, text, minimum_names[i][0])
+        ret_minimums->values[i] = text != NULL && setting_read(number, sizeof number, text, minimum_names[i])
                                       ? (unsigned)strtoul(number, NULL, 10)
                                       : 0;
     free(text);
@@ -521,9 +509,8 @@ unsigned minimums_against_auto(char ret_settings[MINIMUMS][64], const struct min
     unsigned count = 0;
     char *text = file_read(STR_FORMAT("%s/postgresql.auto.conf", data_directory));
     for (unsigned i = 0; i < MINIMUMS && text != NULL; i++)
-        if (setting_read(value, sizeof value, text, minimum_names[i][0]) &&
-            strtoul(value, NULL, 10) < minimums->values[i])
-            snprintf(ret_settings[count++], 64, "%s=%u", minimum_names[i][0], minimums->values[i]);
+        if (setting_read(value, sizeof value, text, minimum_names[i]) && strtoul(value, NULL, 10) < minimums->values[i])
+            snprintf(ret_settings[count++], 64, "%s=%u", minimum_names[i], minimums->values[i]);
     free(text);
     return count;
 }

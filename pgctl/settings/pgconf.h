@@ -84,8 +84,6 @@ bool pgconf_read(struct pgconf *ret_pgconf, const char *path);
 /* On disk (fsync) when it returns. */
 status pgconf_write(const struct pgconf *pgconf, const struct minimums *minimums, const char *path,
                     const struct config *config, struct error *error) must_check;
-/* A line of a settings file. */
-void pgconf_print(FILE *out, const char *name, const char *value);
 /* A line for each of these parameters, except those that only ttorch sets. */
 void pgconf_print_list(FILE *out, const struct config_parameters *parameters);
 /* The parameters that only ttorch sets: the name of number `index`, or NULL after the last one. config/ refuses them.

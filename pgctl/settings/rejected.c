@@ -14,6 +14,7 @@
 #include "pgctl/host/tablespaces.h"
 #include "pgctl/settings/cluster_settings.h"
 #include "pgctl/settings/text.h"
+#include "postgres/files/conf_line.h"
 #include "postgres/log/log_text.h"
 
 #define INCLUDES_MAX 10 /* levels, as in PostgreSQL */
@@ -25,13 +26,6 @@ static const char *skip_mark(const char *line) {
     return str_starts_with(line, REJECTED_MARK) ? line + strlen(REJECTED_MARK) : line;
 }
 
-/* Returns what follows the name; NULL if the line sets nothing. */
-static const char *read_name(const char *line, char ret_name[static 64]) {
-    int length = 0;
-    line += strspn(line, " \t");
-    return sscanf(line, "%63[A-Za-z_0-9.]%n", ret_name, &length) == 1 ? line + length : NULL;
-}
-
 static int line_length(const char *line) { return (int)strcspn(line, "\n"); }
 
 /* ---- collecting ---- */
@@ -41,11 +35,7 @@ static void collect_file(FILE *out, const char *path, const char *data_directory
 static void collect_included(FILE *out, const char *directive, const char *rest, const char *parent,
                              const char *data_directory, unsigned depth) {
     char name[PATH_MAX];
-    rest += strspn(rest, " \t=");
-    if (*rest == '\'')
-        text_read_quoted(name, sizeof name, rest + 1);
-    else
-        snprintf(name, sizeof name, "%.*s", (int)strcspn(rest, " \t\r\n#"), rest);
+    conf_read_value(rest, name, sizeof name);
     const char *path =
         STR_FORMAT("%.*s%s", name[0] == '/' ? 0 : (int)(strrchr(parent, '/') + 1 - parent), parent, name);
     glob_t found;
@@ -65,7 +55,7 @@ static void collect_file(FILE *out, const char *path, const char *data_directory
     fprintf(out, ORIGIN "%s\n", origin);
     for (const char *line = text; line != NULL && *line != '\0'; line = str_next_line(line)) {
         line = skip_mark(line);
-        const char *rest = read_name(line, name);
+        const char *rest = conf_read_name(line, name, sizeof name);
         if (rest == NULL || memmem(line, (size_t)line_length(line), MANAGED_LINE, strlen(MANAGED_LINE)) != NULL)
             continue;
         if (strncasecmp(name, "include", strlen("include")) == 0 && strchr(name, '.') == NULL) {
@@ -80,11 +70,8 @@ static void collect_file(FILE *out, const char *path, const char *data_directory
 }
 
 static void collect_list(FILE *out, const struct config_parameters *parameters) {
-    for (const struct config_parameter *each = parameters->list; each < parameters->list + parameters->count; each++) {
-        fprintf(out, "%s = ", each->name);
-        text_print_quoted(out, each->value, strlen(each->value));
-        fputc('\n', out);
-    }
+    for (const struct config_parameter *each = parameters->list; each < parameters->list + parameters->count; each++)
+        conf_print(out, each->name, each->value);
 }
 
 char *rejected_collect(const struct config *config, unsigned sources) {
@@ -125,7 +112,7 @@ void rejected_print(FILE *out, const char *text, const struct rejected *rejected
     char name[64];
     for (const char *line = text; *line != '\0'; line = str_next_line(line)) {
         line = skip_mark(line);
-        bool is_rejected = read_name(line, name) != NULL && rejected_has(rejected, name);
+        bool is_rejected = conf_read_name(line, name, sizeof name) != NULL && rejected_has(rejected, name);
         fprintf(out, "%s%.*s", is_rejected ? REJECTED_MARK : "", (int)(str_next_line(line) - line), line);
     }
 }
@@ -138,7 +125,8 @@ static void find_origin(struct rejected_parameter *parameter, const char *text) 
     for (const char *line = text; *line != '\0'; line = str_next_line(line))
         if (str_starts_with(line, ORIGIN))
             origin = line + strlen(ORIGIN);
-        else if (line_length(origin) > 0 && read_name(line, name) != NULL && strcasecmp(name, parameter->name) == 0)
+        else if (line_length(origin) > 0 && conf_read_name(line, name, sizeof name) != NULL &&
+                 strcasecmp(name, parameter->name) == 0)
             snprintf(parameter->outside, sizeof parameter->outside, "%.*s", line_length(origin), origin);
 }
 

@@ -54,24 +54,3 @@ status text_rewrite(const char *path, const char *before, const char *const part
     free(text);
     return result;
 }
-
-void text_print_quoted(FILE *out, const char *value, size_t length) {
-    fputc('\'', out);
-    for (size_t i = 0; i < length; i++) {
-        if (value[i] == '\'' || value[i] == '\\')
-            fputc(value[i], out);
-        fputc(value[i], out);
-    }
-    fputc('\'', out);
-}
-
-void text_read_quoted(char *ret_value, size_t size, const char *at) {
-    size_t length = 0;
-    for (; *at != '\0' && *at != '\n' && length + 1 < size; at++) {
-        if (*at == '\'' && at[1] != '\'')
-            break;
-        at += *at == '\'' || *at == '\\';
-        ret_value[length++] = *at;
-    }
-    ret_value[length] = '\0';
-}

@@ -13,7 +13,3 @@ char *text_read(const char *path);
  * NULL. On disk (fsync) when it returns. */
 status text_rewrite(const char *path, const char *before, const char *const parts[3], bool *changed,
                     struct error *error) must_check;
-/* Writes a value in single quotes, with quotes and backslashes doubled: for a settings file, or after an E in SQL. */
-void text_print_quoted(FILE *out, const char *value, size_t length);
-/* Reads such a value back. `at` is behind the opening quote. */
-void text_read_quoted(char *ret_value, size_t size, const char *at);

@@ -7,16 +7,15 @@
 #include "base/directory.h"
 #include "base/file.h"
 #include "base/str.h"
+#include "postgres/files/wal_names.h"
 
-#define NAME_LENGTH 24
-#define AT_ONCE     32 /* the caller's loop waits meanwhile */
+#define AT_ONCE 32 /* the caller's loop waits meanwhile */
 
 static bool read_start(const char *name, uint64_t segment_size, uint64_t *ret_lsn) {
-    unsigned high, low;
-    if (strlen(name) != NAME_LENGTH || strspn(name, "0123456789ABCDEF") != NAME_LENGTH ||
-        sscanf(name + 8, "%8X%8X", &high, &low) != 2)
+    struct wal_name parsed;
+    if (!wal_name_parse(name, &parsed) || *parsed.suffix != '\0')
         return false;
-    *ret_lsn = ((uint64_t)high << 32) + low * segment_size;
+    *ret_lsn = wal_name_start(parsed, segment_size);
     return true;
 }
 

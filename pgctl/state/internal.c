@@ -125,7 +125,7 @@ static status clear_unfinished(struct pgctl *pgctl, struct error *error) {
 static void look_at_directory(struct pgctl *pgctl) {
     const char *directory = pgctl->config->postgresql.data_directory;
     char note[PATH_MAX], mount[PATH_MAX];
-    snprintf(note, sizeof note, "%.*s/postgresql/mount", PATH_MAX - 20, pgctl->config->data_directory);
+    snprintf(note, sizeof note, "%s/postgresql/mount", pgctl->config->data_directory);
     const struct mount_files files = {"/proc/self/mounts", "/etc/fstab", note};
     struct error error;
     if (clear_unfinished(pgctl, &error) != OK) {

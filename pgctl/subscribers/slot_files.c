@@ -14,9 +14,7 @@
 #include "base/file.h"
 #include "base/path.h"
 #include "base/str.h"
-
-#define SEGMENT_NAME_LENGTH 24
-#define TIMELINE_DIGITS     8
+#include "postgres/files/wal_names.h"
 
 /* ---- marks ---- */
 
@@ -45,14 +43,12 @@ bool slot_copies_table(const char *data_directory) {
 }
 
 bool slot_has_wal(const char *data_directory, uint64_t lsn, uint64_t segment_size) {
-    char ending[SEGMENT_NAME_LENGTH + 1];
     bool found = false;
     DIR *directory = segment_size != 0 ? opendir(STR_FORMAT("%s/pg_wal", data_directory)) : NULL;
     if (directory == NULL)
         return true; /* a slot is dropped only if its WAL is known to be gone */
-    snprintf(ending, sizeof ending, "%08X%08X", (unsigned)(lsn >> 32), (unsigned)((lsn & UINT32_MAX) / segment_size));
     for (const struct dirent *entry; !found && (entry = readdir(directory)) != NULL;)
-        found = strlen(entry->d_name) == SEGMENT_NAME_LENGTH && strcmp(entry->d_name + TIMELINE_DIGITS, ending) == 0;
+        found = wal_is_segment_at(entry->d_name, segment_size, lsn);
     closedir(directory);
     return found;
 }

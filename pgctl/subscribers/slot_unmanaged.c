@@ -9,6 +9,7 @@
 #include "net/row.h"
 #include "pgctl/state/internal.h"
 #include "pgctl/subscribers/slot_files.h"
+#include "postgres/files/features.h"
 
 #define SYNCS_LONG msec(20000)
 
@@ -66,8 +67,8 @@ void unmanaged_judge_retained(struct pgctl *pgctl, const PGresult *found) {
 /* From version 16 on, PostgreSQL invalidates a logical slot when it replays the removal of catalog rows that the slot
  * needs. Before that, the slot skips rows or fails. */
 static void mark_if_left(struct pgctl *pgctl, const PGresult *found, int row) {
-    if (!is_primary(pgctl) && pgctl->pgconf.primary_conninfo[0] != '\0' && pgctl->server_version < 160000 &&
-        row_bool(found, row, "logical"))
+    if (!is_primary(pgctl) && pgctl->pgconf.primary_conninfo[0] != '\0' &&
+        !pg_has(pgctl->server_version / 10000, PG_STANDBY_DECODING) && row_bool(found, row, "logical"))
         subscriber_set_mark(pgctl, row_text(found, row, "name"), MARK_LEFT, true);
 }
 

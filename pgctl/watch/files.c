@@ -20,6 +20,7 @@
 #include "pgctl/settings/password.h"
 #include "pgctl/state/internal.h"
 #include "pgctl/subscribers/slot_kinds.h"
+#include "postgres/files/features.h"
 
 /* A process that is ending has no arguments any more, and one that is only beginning still has those of the guard. */
 bool files_by_main(const struct pgctl *pgctl) {
@@ -92,8 +93,8 @@ status files_write_pgconf(struct pgctl *pgctl, struct error *error) {
     pgctl->pgconf.replay = pgctl->replay;
     pgctl->pgconf.keeps_logical = pgctl->keeps_logical = files_keep_logical(pgctl);
     pgctl->pgconf.rejected = &pgctl->editions.of_document;
-    pgctl->pgconf.has_trigger_file = pgctl->version->trigger_file;
-    pgctl->pgconf.raises_origins = pgctl->version->origins_setting && pgctl->editions.major != 0;
+    pgctl->pgconf.has_trigger_file = pg_has(pgctl->version->major, PG_TRIGGER_FILE);
+    pgctl->pgconf.raises_origins = pg_has(pgctl->version->major, PG_ORIGINS_SETTING) && pgctl->editions.major != 0;
     if (pgconf_write(&pgctl->pgconf, &pgctl->minimums, pgctl->pgconf_path, pgctl->config, error) == FAILED)
         return FAILED;
     pgctl->own_files.pgconf = look_at(pgctl->pgconf_path);

@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "net/row.h"
+#include "postgres/files/wal_names.h"
 
 /* Two columns of a question, and what they say: where the oldest WAL segment begins that is there; 0 = none is. */
 #define SQL_OLDEST_WAL                                                                                    \
@@ -12,8 +13,8 @@
 
 /* The column has the name of a segment without its timeline: "0000000A000000FF". */
 static inline uint64_t result_oldest_lsn(const PGresult *result) {
-    unsigned high, low;
-    if (sscanf(row_text(result, 0, "oldest_segment"), "%8X%8X", &high, &low) != 2)
+    struct wal_name name;
+    if (!wal_name_parse_position(row_text(result, 0, "oldest_segment"), &name))
         return 0;
-    return ((uint64_t)high << 32) + low * row_number(result, 0, "segment_size");
+    return wal_name_start(name, row_number(result, 0, "segment_size"));
 }

@@ -6,17 +6,12 @@
 #include <strings.h>
 
 #include "base/str.h"
-
-/* Moves `line` to its name, and returns the length of that; 0 = it has none. */
-static size_t find_name(const char **line) {
-    *line += strspn(*line, " \t");
-    return strcspn(*line, " \t\r\n=#'");
-}
+#include "postgres/files/conf_line.h"
 
 static bool is_set_in(const char *line, const char *later) {
-    size_t length = find_name(&line);
+    size_t length = conf_find_name(&line);
     for (; length > 0 && *later != '\0'; later = str_next_line(later))
-        if (find_name(&later) == length && strncasecmp(line, later, length) == 0)
+        if (conf_find_name(&later) == length && strncasecmp(line, later, length) == 0)
             return true;
     return false;
 }

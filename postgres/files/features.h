@@ -11,7 +11,10 @@ enum pg_feature {
     PG_DATABASE_COLLATION_VERSION, /* pg_database records the version of the default collation */
     PG_DROPPED_STATISTICS_IN_WAL,  /* a commit record lists the statistics of dropped relations */
     PG_IDENT_VIEW,                 /* pg_ident_file_mappings */
+    PG_PARAMETER_RIGHTS,           /* GRANT ... ON PARAMETER exists */
+    PG_RECOVERY_PREFETCH,          /* the setting exists */
     PG_SHARED_MEMORY_SIZE,         /* "postgres -C shared_memory_size" exists, and loads the libraries */
+    PG_GRANT_OPTIONS,              /* a membership has INHERIT and SET, and a row for each grantor */
     PG_RUN_AS_OWNER,               /* subscriptions have this option */
     PG_STANDBY_DECODING,           /* a standby invalidates a logical slot whose catalog rows are gone */
     PG_STRICT_PLACEHOLDERS,        /* an unknown % in archive_command and the like is an error */

@@ -3,6 +3,10 @@
 #include <time.h>
 
 #include "base/str.h"
+#include "postgres/files/wal_names.h"
+
+#define WAL_PAGE    8192
+#define PAGE_HEADER 40
 
 bool wal_record_is(const struct wal_record *record, const char *manager, const char *start) {
     return strcmp(record->manager, manager) == 0 && str_starts_with(record->description, start);
@@ -40,4 +44,21 @@ bool wal_record_parse(const char *line, struct wal_record *ret_record) {
         parse_end(&record);
     *ret_record = record;
     return true;
+}
+
+/* PostgreSQL 15 and newer print "WAL statistics between 0/2000060 and 0/2154A28:". PostgreSQL 14 says only why it ends:
+ * "error in WAL record at 0/172DE08: invalid record length at 0/172DFA0: wanted 24, got 0". The first of these places
+ * is where the last record begins, the second where it ends. */
+void waldump_find_end(const char *line, uint64_t *end) {
+    const char *error = strstr(line, "error in WAL record at ");
+    int skipped = 0;
+    (void)sscanf(line, "WAL statistics between %*X/%*X and %n", &skipped);
+    if (skipped > 0)
+        (void)scan_lsn(line + skipped, end);
+    if (error == NULL || *end != 0 || (error = strstr(error, ": ")) == NULL)
+        return;
+    for (const char *at = error; (at = strstr(at, " at ")) != NULL; at++)
+        (void)scan_lsn(at + strlen(" at "), end);
+    if (*end % WAL_PAGE <= PAGE_HEADER)
+        *end = 0; /* or the page before, if only a page header follows: the replay will tell */
 }

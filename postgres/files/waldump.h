@@ -21,3 +21,5 @@ struct wal_record {
 bool wal_record_parse(const char *line, struct wal_record *ret_record);
 /* Whether the record is of that resource manager, and its description begins with `start`. */
 bool wal_record_is(const struct wal_record *record, const char *manager, const char *start);
+/* Updates `end`, which starts as 0, if this line of "pg_waldump --stats" reports where the WAL ends. */
+void waldump_find_end(const char *line, uint64_t *end);

@@ -19,6 +19,7 @@
 #include "pgctl/host/tablespaces.h"
 #include "pgctl/settings/pgconf.h"
 #include "pgctl/settings/text.h"
+#include "postgres/files/conf_line.h"
 #include "postgres/log/log_cause.h"
 #include "postgres/log/log_file.h"
 #include "upgrade/side/settings.h"
@@ -162,7 +163,7 @@ static status write_settings(const char *path, const char *first_line, const cha
     fprintf(out, "%s%s", first_line, live);
     for (unsigned i = 0; i < settings->count; i++) {
         const char *equals = strchr(settings->list[i], '=');
-        pgconf_print(out, STR_FORMAT("%.*s", (int)(equals - settings->list[i]), settings->list[i]), equals + 1);
+        conf_print(out, STR_FORMAT("%.*s", (int)(equals - settings->list[i]), settings->list[i]), equals + 1);
     }
     fclose(out);
     status result = file_write(path, 0600, text, error);

@@ -13,25 +13,17 @@
 #include "pgctl/settings/handed_down.h"
 #include "pgctl/settings/main_conf.h"
 #include "pgctl/settings/text.h"
+#include "postgres/files/conf_line.h"
+#include "postgres/files/features.h"
 #include "upgrade/side/tool.h"
-
-#define FIRST_MEMORY_SIZE 15 /* "postgres -C shared_memory_size" loads the libraries */
-
-/* Returns what follows the name and the equals sign; NULL for a comment. */
-static const char *read_name(const char *line, char ret_name[static 128]) {
-    int length = 0;
-    line += strspn(line, " \t");
-    if (sscanf(line, "%127[A-Za-z0-9_.]%n", ret_name, &length) != 1)
-        return NULL;
-    return line + length + strspn(line + length, " \t=");
-}
 
 /* Prints the lines of `text`, which can be NULL, that contain `part`, and frees it. */
 static void print_lines(FILE *out, char *text, const char *part) {
     char name[128];
     for (const char *line = text; line != NULL && *line != '\0'; line = str_next_line(line)) {
         size_t length = strcspn(line, "\n");
-        bool is_ours = read_name(line, name) != NULL && (pgconf_is_forced(name) || strcmp(name, "include") == 0);
+        bool is_ours =
+            conf_read_name(line, name, sizeof name) != NULL && (pgconf_is_forced(name) || strcmp(name, "include") == 0);
         if (!is_ours && memmem(line, length, part, strlen(part)) != NULL)
             fprintf(out, "%.*s\n", (int)length, line);
     }
@@ -44,7 +36,7 @@ static char *read_own_file(const char *data_directory) {
     char path[PATH_MAX] = "", *text = file_read(STR_FORMAT("%s/" PGCONF_MAIN, data_directory));
     const char *line = text != NULL ? strstr(text, start) : NULL;
     if (line != NULL)
-        text_read_quoted(path, sizeof path, line + strlen(start));
+        conf_read_value(strchr(line, '\''), path, sizeof path);
     free(text);
     return file_read(path);
 }
@@ -98,7 +90,7 @@ char *settings_flatten(const struct task *task, const struct pg_server *server, 
 unsigned settings_number(const char *text, const char *name, unsigned otherwise) {
     char found[128];
     for (const char *line = text; *line != '\0'; line = str_next_line(line)) {
-        const char *value = read_name(line, found);
+        const char *value = conf_read_name(line, found, sizeof found);
         if (value != NULL && strcasecmp(found, name) == 0)
             otherwise = (unsigned)strtoul(value + (*value == '\''), NULL, 0);
     }
@@ -134,7 +126,7 @@ static status fill_trial(const struct task *task, const char *trial, struct erro
 
 status settings_try(const struct task *task, struct error *error) {
     char trial[PATH_MAX];
-    const char *asked = task->side.major >= FIRST_MEMORY_SIZE ? "shared_memory_size" : "port";
+    const char *asked = pg_has(task->side.major, PG_SHARED_MEMORY_SIZE) ? "shared_memory_size" : "port";
     side_path(task->config, "trial", trial);
     if (subtree_remove(trial, error) != OK || fill_trial(task, trial, error) != OK)
         return FAILED;
