@@ -8,6 +8,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/path.h"
 #include "base/str.h"
 
 #define SPARES       32
@@ -20,7 +21,7 @@ static char directory[PATH_MAX];
 static atomic_bool is_complete;
 
 void spare_files_offer(const char *daemon_directory) {
-    snprintf(directory, sizeof directory, "%s/ttorchd.spares", daemon_directory);
+    path_format(directory, sizeof directory, "%s/ttorchd.spares", daemon_directory);
     is_complete = false;
 }
 

@@ -6,9 +6,10 @@
 
 #include "base/file.h"
 #include "base/str.h"
+#include "postgres/files/names.h"
 
 status hba_keep_removed(const char *data_directory, struct error *error) {
-    const char *path = STR_FORMAT("%s/pg_hba.conf", data_directory);
+    const char *path = STR_FORMAT("%s/" PG_HBA_CONF, data_directory);
     char *text = file_read(path);
     if (text == NULL)
         return errno == ENOENT ? OK : error_set(error, "%s: %s", path, strerror(errno));

@@ -8,6 +8,7 @@
 
 #include "base/file.h"
 #include "base/panic.h"
+#include "base/path.h"
 #include "base/sparse.h"
 #include "base/str.h"
 #include "config/client_tls.h"
@@ -223,17 +224,17 @@ void config_password_path(const struct config *config, char *buffer, size_t size
     if (config->replication.password_file[0] != '\0')
         snprintf(buffer, size, "%s", config->replication.password_file);
     else
-        snprintf(buffer, size, "%s/replication.password", config->data_directory);
+        path_format(buffer, size, "%s/replication.password", config->data_directory);
 }
 
 void config_raft_path(const struct config *config, char *buffer, size_t size) {
-    snprintf(buffer, size, "%s/raft", config->data_directory);
+    path_format(buffer, size, "%s/raft", config->data_directory);
 }
 
 void config_cluster_path(const struct config *config, char *buffer, size_t size) {
-    snprintf(buffer, size, "%s/cluster.settings", config->data_directory);
+    path_format(buffer, size, "%s/cluster.settings", config->data_directory);
 }
 
 void config_certificate_path(const struct config *config, char *buffer, size_t size) {
-    snprintf(buffer, size, "%s/postgresql.pem", config->data_directory);
+    path_format(buffer, size, "%s/postgresql.pem", config->data_directory);
 }

@@ -7,9 +7,10 @@
 #include <unistd.h>
 
 #include "base/file.h"
+#include "base/path.h"
 
 static void name_mark(char ret_path[static PATH_MAX], const struct config *config, const char *name) {
-    snprintf(ret_path, PATH_MAX, "%s/%s", config->data_directory, name);
+    path_format(ret_path, PATH_MAX, "%s/%s", config->data_directory, name);
 }
 
 bool mark_is_set(const struct config *config, const char *name) {

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "base/file.h"
+#include "base/path.h"
 #include "base/platform/layout.h"
 #include "base/platform/packages.h"
 #include "base/str.h"
@@ -23,7 +24,7 @@ status programs_check_owner(const char *directory, struct error *error) {
     struct stat at;
     if (geteuid() != 0)
         return OK;
-    snprintf(path, sizeof path, "%s/postgres", directory);
+    path_format(path, sizeof path, "%s/postgres", directory);
     for (char *end = path + strlen(path); end != NULL && end != path; end = strrchr(path, '/')) {
         *end = '\0';
         if (stat(path, &at) != 0 || at.st_uid != 0 || (at.st_mode & 0022) != 0)

@@ -6,9 +6,11 @@
 #include <sys/file.h>
 #include <unistd.h>
 
+#include "base/path.h"
+
 bool restore_lock_is_taken(const struct config *config, const char *name) {
     char path[PATH_MAX];
-    snprintf(path, sizeof path, "%s/%s.lock", config->data_directory, name);
+    path_format(path, sizeof path, "%s/%s.lock", config->data_directory, name);
     int fd = open(path, O_RDONLY | O_CLOEXEC);
     if (fd < 0)
         return false;

@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
+#include "base/path.h"
 #include "base/time.h"
 
 #define CHECK_EVERY msec(300)
@@ -34,7 +35,7 @@ void disk_check_begin(const char *data_directory) {
     pthread_t thread;
     if (is_writing || time_now() < began_at + CHECK_EVERY)
         return;
-    snprintf(path, sizeof path, "%s/pg_wal/pgsql_tmp.ttorch-check", data_directory);
+    path_format(path, sizeof path, "%s/pg_wal/pgsql_tmp.ttorch-check", data_directory);
     began_at = time_now();
     is_writing = true;
     if (pthread_create(&thread, NULL, write_page, NULL) == 0)

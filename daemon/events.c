@@ -34,6 +34,7 @@
 #include "model/routers.h"
 #include "model/sites.h"
 #include "orchestrator/state/lease.h"
+#include "postgres/files/names.h"
 
 /* ---- Raft ---- */
 
@@ -274,7 +275,7 @@ static status keep_restored_data_waiting(const struct config *config, struct err
         return OK;
     const char *directory = STR_FORMAT("%s" RESTORED_SUFFIX, config->postgresql.data_directory);
     /* An operator's own file or directory may have that name. */
-    bool could_be_used = file_exists(STR_FORMAT("%s/PG_VERSION", directory)) && access(directory, W_OK) == 0;
+    bool could_be_used = file_exists(STR_FORMAT("%s/" PG_VERSION_FILE, directory)) && access(directory, W_OK) == 0;
     return could_be_used ? file_write(STR_FORMAT("%s/" RESTORE_UNREQUESTED, directory), 0600, "", error) : OK;
 }
 

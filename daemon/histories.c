@@ -13,6 +13,7 @@
 #include "daemon/stored/late_file.h"
 #include "model/backup_access.h"
 #include "model/sites/followers.h"
+#include "postgres/files/names.h"
 
 #define MARK_FILE "%s/committed"
 
@@ -190,7 +191,7 @@ status histories_leave(const struct config *config, struct error *error) {
     if (mark_set(config, MARK_DRILL_DATA, mark_is_set(config, MARK_INDEPENDENT), error) != OK)
         return FAILED;
     if (file_exists(STR_FORMAT("%s/ttorch.label", data)) &&
-        (file_write(STR_FORMAT("%s/standby.signal", data), 0600, "", error) != OK ||
+        (file_write(STR_FORMAT("%s/" PG_STANDBY_SIGNAL, data), 0600, "", error) != OK ||
          path_remove(STR_FORMAT("%s/ttorch.writes", data), error) != OK))
         return FAILED;
     return path_remove(STR_FORMAT("%s/postgresql/pledge", config->data_directory), error);

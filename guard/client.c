@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "base/panic.h"
+#include "base/path.h"
 
 #define ANSWER_MS    200 /* the guard answers at once; if it takes longer, it is frozen */
 #define RETRY_MIN_MS 10
@@ -271,7 +272,7 @@ static void starter_exited(uv_process_t *starter, int64_t exit_status, int signa
 static int log_open(const char *path) {
     char aside[PATH_MAX];
     int log = open(path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600);
-    snprintf(aside, sizeof aside, "%s.old", path);
+    path_format(aside, sizeof aside, "%s.old", path);
     if (log < 0 && errno == EACCES && rename(path, aside) == 0)
         log = open(path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600);
     return log;

@@ -23,6 +23,7 @@
 #include <unistd.h>
 
 #include "base/error.h"
+#include "base/path.h"
 #include "base/priority.h"
 #include "base/time.h"
 #include "guard/instance_processes.h"
@@ -54,7 +55,7 @@ static status directory_check(const char *socket_path, struct error *error) {
 /* The guard holds this lock until it ends, even if it is killed. Whoever has the lock may replace the socket. */
 static status lock_take(const char *socket_path, struct error *error) {
     char path[GUARD_SOCKET_PATH_MAX + sizeof ".lock"];
-    snprintf(path, sizeof path, "%s.lock", socket_path);
+    path_format(path, sizeof path, "%s.lock", socket_path);
     int fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
     if (fd < 0)
         return error_set(error, "%s: %s", path, strerror(errno));
@@ -67,7 +68,7 @@ static status lock_take(const char *socket_path, struct error *error) {
 
 static status mark_make(int *ret_mark, const char *socket_path, struct error *error) {
     char path[GUARD_SOCKET_PATH_MAX + sizeof ".mark"];
-    snprintf(path, sizeof path, "%s.mark", socket_path);
+    path_format(path, sizeof path, "%s.mark", socket_path);
     return mark_open(ret_mark, path, error);
 }
 

@@ -15,6 +15,7 @@
 #include "net/row.h"
 #include "postgres/db.h"
 #include "postgres/files/conf_line.h"
+#include "postgres/files/names.h"
 
 /* ---- parameters ---- */
 
@@ -63,9 +64,9 @@ static status write_parameters(PGconn *connection, const char *directory, struct
     }
     fclose(out);
     PQclear(rows);
-    status result = file_write(STR_FORMAT("%s/postgresql.conf", directory), 0600, text, error);
+    status result = file_write(STR_FORMAT("%s/" PG_CONF, directory), 0600, text, error);
     free(text);
-    return result == OK ? file_write(STR_FORMAT("%s/postgresql.auto.conf", directory), 0600, "", error) : FAILED;
+    return result == OK ? file_write(STR_FORMAT("%s/" PG_AUTO_CONF, directory), 0600, "", error) : FAILED;
 }
 
 /* ---- access rules ---- */
@@ -160,8 +161,8 @@ static status write_needs(const struct source_address *address, PGconn *primary,
 /* ---- all together ---- */
 
 static status remove_leftovers(const char *directory, struct error *error) {
-    static const char *const names[] = {"postgresql.base.conf", "postgresql.base.conf.backup", "postgresql.conf.backup",
-                                        "patroni.dynamic.json", "recovery.signal"};
+    static const char *const names[] = {"postgresql.base.conf", "postgresql.base.conf.backup", PG_CONF ".backup",
+                                        "patroni.dynamic.json", PG_RECOVERY_SIGNAL};
     for (size_t i = 0; i < sizeof names / sizeof *names; i++)
         if (path_remove(STR_FORMAT("%s/%s", directory, names[i]), error) == FAILED)
             return FAILED;
@@ -173,7 +174,7 @@ int copy_settings_into(const char *directory) {
     char conninfo[sizeof address.source.conninfo + 1], passfile[PATH_MAX_LENGTH + 32];
     struct error error;
     if (fgets(conninfo, sizeof conninfo, stdin) == NULL || fgets(passfile, sizeof passfile, stdin) == NULL ||
-        !file_exists(STR_FORMAT("%s/backup_label", directory)))
+        !file_exists(STR_FORMAT("%s/" PG_BACKUP_LABEL, directory)))
         return cli_fail("", "\"ttorch follow run\" is only for ttorchd");
     if (address_read(&address, conninfo, &error) == FAILED)
         return cli_failed(&error);
@@ -181,8 +182,8 @@ int copy_settings_into(const char *directory) {
     PGconn *primary = address_connect(&address, NULL, NULL, false);
     bool is_done = PQstatus(primary) == CONNECTION_OK || fail_with(primary, "the settings", &error) == OK;
     is_done = is_done && write_parameters(primary, directory, &error) == OK &&
-              write_rules(primary, directory, "hba_file", "pg_hba.conf", &error) == OK &&
-              write_rules(primary, directory, "ident_file", "pg_ident.conf", &error) == OK &&
+              write_rules(primary, directory, "hba_file", PG_HBA_CONF, &error) == OK &&
+              write_rules(primary, directory, "ident_file", PG_IDENT_CONF, &error) == OK &&
               write_needs(&address, primary, directory, &error) == OK && remove_leftovers(directory, &error) == OK;
     PQfinish(primary);
     return is_done ? EXIT_DONE : cli_failed(&error);

@@ -113,15 +113,15 @@ static status make_paths(struct pgctl *pgctl, struct error *error) {
     if (pgctl_guard_socket(pgctl->guard_socket, sizeof pgctl->guard_socket, pgctl->config, error) == FAILED)
         return FAILED;
     pgconf_spare_sockets(pgctl->spare_sockets, sizeof pgctl->spare_sockets, pgctl->config);
-    snprintf(pgctl->pledge_path, PATH_MAX, "%s/pledge", directory);
-    snprintf(pgctl->pgconf_path, PATH_MAX, "%s/ttorch.conf", directory);
-    snprintf(pgctl->pgpass_path, PATH_MAX, "%s/pgpass", directory);
-    snprintf(pgctl->log_path, PATH_MAX, "%s/postgresql.log", directory);
-    snprintf(pgctl->diverged_directory, PATH_MAX, "%s/diverged", directory);
-    snprintf(pgctl->fresh_directory, PATH_MAX, "%s.new", pgctl->config->postgresql.data_directory);
-    snprintf(pgctl->fresh_mark, PATH_MAX, "%s.ttorch-made-new", pgctl->config->postgresql.data_directory);
+    path_format(pgctl->pledge_path, PATH_MAX, "%s/pledge", directory);
+    path_format(pgctl->pgconf_path, PATH_MAX, "%s/ttorch.conf", directory);
+    path_format(pgctl->pgpass_path, PATH_MAX, "%s/pgpass", directory);
+    path_format(pgctl->log_path, PATH_MAX, "%s/postgresql.log", directory);
+    path_format(pgctl->diverged_directory, PATH_MAX, "%s/diverged", directory);
+    path_format(pgctl->fresh_directory, PATH_MAX, "%s.new", pgctl->config->postgresql.data_directory);
+    path_format(pgctl->fresh_mark, PATH_MAX, "%s.ttorch-made-new", pgctl->config->postgresql.data_directory);
     leftovers_load_places(pgctl);
-    snprintf(pgctl->old_directory, PATH_MAX, "%s.ttorch-old", pgctl->config->postgresql.data_directory);
+    path_format(pgctl->old_directory, PATH_MAX, "%s.ttorch-old", pgctl->config->postgresql.data_directory);
     return OK;
 }
 

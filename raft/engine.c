@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/panic.h"
+#include "base/path.h"
 #include "raft/internal.h"
 #include "raft/packed.h"
 
@@ -275,7 +276,7 @@ static status engine_start(struct consensus *consensus, const char *path, struct
 
 status engine_open(struct consensus *consensus, struct error *error) {
     char path[PATH_MAX_LENGTH + 8];
-    snprintf(path, sizeof path, "%s/log", consensus->directory);
+    path_format(path, sizeof path, "%s/log", consensus->directory);
     bool bootstrap = consensus->identity.bootstrapping && !consensus->identity.log_begun;
     if (storage_prepare(consensus, error) != OK || engine_init(consensus, path, error) != OK)
         return FAILED;

@@ -8,6 +8,7 @@
 
 #include "base/bytes.h"
 #include "base/checksum.h"
+#include "base/path.h"
 
 /* The six numbers (8 each), CRC-32 of them (4); each slot in a sector of its own. */
 #define FIELDS      6
@@ -32,7 +33,7 @@ static bool slot_unpack(struct hard_state *ret_hard_state, const uint8_t *slot) 
 }
 
 static void hard_state_path(const char *directory, char *ret_path, size_t size) {
-    snprintf(ret_path, size, "%s/hard_state", directory);
+    path_format(ret_path, size, "%s/hard_state", directory);
 }
 
 status hard_state_read(struct hard_state *ret_hard_state, const char *directory, struct error *error) {

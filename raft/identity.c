@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "base/file.h"
+#include "base/path.h"
 #include "base/str.h"
 
 status identity_random(uint64_t *ret_number, struct error *error) {
@@ -45,7 +46,7 @@ static status directory_prepare(const char *directory, struct error *error) {
 
 status identity_write(const struct identity *identity, const char *directory, struct error *error) {
     char path[PATH_MAX_LENGTH + 16], text[FILE_CHECKED_MAX];
-    snprintf(path, sizeof path, "%s/identity", directory);
+    path_format(path, sizeof path, "%s/identity", directory);
     snprintf(text, sizeof text,
              "ttorch identity 3\ncluster_id %016" PRIx64 "\nraft_id %016" PRIx64 "\nstart_count %" PRIu32
              "\nstart_id %016" PRIx64
@@ -79,7 +80,7 @@ static status identity_parse(struct identity *ret_identity, const char *text, co
 
 static status identity_fresh(struct identity *ret_identity, const char *directory, struct error *damage) {
     char log[PATH_MAX_LENGTH + 16];
-    snprintf(log, sizeof log, "%s/log", directory);
+    path_format(log, sizeof log, "%s/log", directory);
     if (access(log, F_OK) == 0)
         return error_set(damage, "%s has a log but no identity file", directory);
     *ret_identity = (struct identity){0};
@@ -107,7 +108,7 @@ void identity_close(struct identity *identity) {
 /* FAILED: an earlier daemon has given up what is there, for the reason in `damage`. */
 static status check_given_up(const char *directory, struct error *damage) {
     char path[PATH_MAX_LENGTH + 16], *text;
-    snprintf(path, sizeof path, "%s/given_up", directory);
+    path_format(path, sizeof path, "%s/given_up", directory);
     if (file_read_checked(&text, path, damage) == FAILED)
         return FAILED;
     if (text == NULL)
@@ -119,7 +120,7 @@ static status check_given_up(const char *directory, struct error *damage) {
 
 status identity_give_up(const char *directory, const char *why, struct error *error) {
     char path[PATH_MAX_LENGTH + 16], text[FILE_CHECKED_MAX];
-    snprintf(path, sizeof path, "%s/given_up", directory);
+    path_format(path, sizeof path, "%s/given_up", directory);
     snprintf(text, sizeof text, "%.400s\n", why);
     return file_write_checked(path, 0600, text, error);
 }
@@ -136,7 +137,7 @@ bool identity_is_replaced(const char *directory) { return file_exists(STR_FORMAT
 
 status identity_load(struct identity *ret_identity, const char *directory, struct error *damage) {
     char path[PATH_MAX_LENGTH + 16], *text;
-    snprintf(path, sizeof path, "%s/identity", directory);
+    path_format(path, sizeof path, "%s/identity", directory);
     if (file_read_checked(&text, path, damage) == FAILED)
         return FAILED;
     if (text == NULL)
@@ -181,14 +182,14 @@ static int remove_one(const char *path, const struct stat *facts, int kind, stru
 static status set_aside(const char *directory, struct error *error) {
     static const char *const names[] = {"identity", "hard_state", "log", "side", "replaced", "conceded", "given_up"};
     char from[PATH_MAX_LENGTH + 16], to[PATH_MAX_LENGTH + 32];
-    snprintf(to, sizeof to, "%s/damaged", directory);
+    path_format(to, sizeof to, "%s/damaged", directory);
     if (nftw(to, remove_one, 8, FTW_DEPTH | FTW_PHYS) != 0 && errno != ENOENT)
         return error_set(error, "could not remove %s: %s", to, strerror(errno));
     if (mkdir(to, 0700) != 0)
         return error_set(error, "could not create %s: %s", to, strerror(errno));
     for (unsigned i = 0; i < sizeof names / sizeof *names; i++) {
-        snprintf(from, sizeof from, "%s/%s", directory, names[i]);
-        snprintf(to, sizeof to, "%s/damaged/%s", directory, names[i]);
+        path_format(from, sizeof from, "%s/%s", directory, names[i]);
+        path_format(to, sizeof to, "%s/damaged/%s", directory, names[i]);
         if (rename(from, to) != 0 && errno != ENOENT)
             return error_set(error, "could not rename %s to %s: %s", from, to, strerror(errno));
     }

@@ -13,6 +13,7 @@
 
 #include "base/bytes.h"
 #include "base/file.h"
+#include "base/path.h"
 
 /* A segment is a format (8), then batches of entries: CRC-32 of the header (4), of the data (4); the header: count (8)
  * and for each entry term (8), type and padding (4), size (4); the data. Not yet written, it is all zeros.
@@ -124,7 +125,7 @@ static bool is_copied(const struct closed *closed, const struct dirent *next) {
 
 static status segment_remove(const char *log_directory, const char *name, struct error *error) {
     char path[PATH_MAX_LENGTH + 300];
-    snprintf(path, sizeof path, "%s/%s", log_directory, name);
+    path_format(path, sizeof path, "%s/%s", log_directory, name);
     return unlink(path) == 0 ? directory_sync(log_directory, error) : error_set(error, "%s: %s", path, strerror(errno));
 }
 
@@ -210,7 +211,7 @@ status segments_check(const char *log_directory, size_t size, struct error *erro
     if (directory == NULL)
         return error_set(error, "could not open %s: %s", log_directory, strerror(errno));
     for (struct dirent *entry; result == OK && (entry = readdir(directory)) != NULL;) {
-        snprintf(path, sizeof path, "%s/%s", log_directory, entry->d_name);
+        path_format(path, sizeof path, "%s/%s", log_directory, entry->d_name);
         if (strncmp(entry->d_name, "open-", 5) == 0)
             result = file_check(path, size, error);
         else if (strncmp(entry->d_name, "snapshot-", 9) == 0)

@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "base/panic.h"
+#include "base/path.h"
 #include "raft/internal.h"
 #include "raft/packed.h"
 #include "raft/segments.h"
@@ -210,7 +211,7 @@ static status log_clear(const char *path, struct error *error) {
     if (directory == NULL)
         return error_set(error, "could not open %s: %s", path, strerror(errno));
     for (struct dirent *entry; (entry = readdir(directory)) != NULL;) {
-        snprintf(name, sizeof name, "%s/%s", path, entry->d_name);
+        path_format(name, sizeof name, "%s/%s", path, entry->d_name);
         if (entry->d_name[0] != '.')
             unlink(name);
     }
@@ -221,9 +222,9 @@ static status log_clear(const char *path, struct error *error) {
 status storage_prepare(struct consensus *consensus, struct error *error) {
     struct storage *storage = &consensus->storage;
     char path[PATH_MAX_LENGTH + 8], first[PATH_MAX_LENGTH + 32], second[PATH_MAX_LENGTH + 32];
-    snprintf(path, sizeof path, "%s/log", consensus->directory);
-    snprintf(first, sizeof first, "%s/metadata1", path);
-    snprintf(second, sizeof second, "%s/metadata2", path);
+    path_format(path, sizeof path, "%s/log", consensus->directory);
+    path_format(first, sizeof first, "%s/metadata1", path);
+    path_format(second, sizeof second, "%s/metadata2", path);
     bool begun = consensus->identity.log_begun, missing = access(first, F_OK) != 0 && access(second, F_OK) != 0;
     if (begun && hard_state_read(&storage->hard_state, consensus->directory, &storage->damage) != OK)
         return FAILED;

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/file.h"
+#include "base/path.h"
 #include "base/str.h"
 #include "publish/json.h"
 
@@ -138,7 +139,7 @@ struct incidents *incidents_open(uv_loop_t *loop, const char *directory) {
         return NULL;
     incidents->loop = loop;
     incidents->work.data = incidents;
-    snprintf(incidents->path, sizeof incidents->path, "%s/" INCIDENTS_FILE, directory);
+    path_format(incidents->path, sizeof incidents->path, "%s/" INCIDENTS_FILE, directory);
     incidents->text = file_read(incidents->path);
     return incidents;
 }

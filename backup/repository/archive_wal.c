@@ -13,6 +13,7 @@
 #include "base/path.h"
 #include "base/str.h"
 #include "model/restore.h"
+#include "postgres/files/names.h"
 #include "postgres/files/wal_names.h"
 #include "postgres/files/wal_pages.h"
 #include "postgres/programs/run.h"
@@ -45,7 +46,7 @@ status archive_get(const struct backups *backups, const char *data_directory, co
 
 status archive_read_timelines(struct timelines *ret_line, const struct backups *backups, uint32_t timeline,
                               const char *data_directory, struct error *error) {
-    const char *name = STR_FORMAT("%08X.history", timeline);
+    const char *name = STR_FORMAT(PG_HISTORY_FORMAT, timeline);
     const char *path = STR_FORMAT("%s/%s", backups->config->data_directory, name);
     bool is_there;
     if (archive_get(backups, data_directory, name, path, &is_there, error) != OK)
@@ -62,7 +63,7 @@ status archive_read_timelines(struct timelines *ret_line, const struct backups *
 static status fetch_histories(const struct timelines *line, const struct backups *backups, const char *data_directory,
                               uint32_t first, struct error *error) {
     for (uint32_t timeline = first > 1 ? first : 2; timeline <= line->newest; timeline++) {
-        const char *name = STR_FORMAT("%08X.history", timeline);
+        const char *name = STR_FORMAT(PG_HISTORY_FORMAT, timeline);
         const char *path = STR_FORMAT("%s/" FETCHED_WAL "/%s", data_directory, name);
         bool is_there;
         if (file_exists(STR_FORMAT("%s/pg_wal/%s", data_directory, name)))

@@ -19,6 +19,7 @@
 #include "client/text.h"
 #include "model/backup_access.h"
 #include "model/restore.h"
+#include "postgres/files/names.h"
 #include "postgres/files/wal_names.h"
 #include "postgres/files/wal_pages.h"
 
@@ -168,8 +169,9 @@ static status write_histories(const struct fetch *fetch, uint32_t above, uint32_
     for (uint32_t timeline = above + 1; timeline <= last && result == OK; timeline++) {
         int length = lineage_prefix_length(fetch->later, timeline);
         char *text = strndup(fetch->later->text, length > 0 ? (size_t)length : 0);
-        result = text != NULL ? file_write(STR_FORMAT("%s/%08X.history", fetch->directory, timeline), 0600, text, error)
-                              : error_set(error, "out of memory");
+        result = text != NULL
+                     ? file_write(STR_FORMAT("%s/" PG_HISTORY_FORMAT, fetch->directory, timeline), 0600, text, error)
+                     : error_set(error, "out of memory");
         free(text);
     }
     return result;

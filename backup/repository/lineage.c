@@ -11,6 +11,7 @@
 #include "base/time.h"
 #include "client/text.h"
 #include "postgres/files/control.h"
+#include "postgres/files/names.h"
 #include "postgres/files/wal_names.h"
 
 #define ANSWER_MAX  (1 << 20)
@@ -83,7 +84,7 @@ const char *archive_index_list_wal(const struct archive_index *index, char *ret_
 }
 
 bool archive_index_has_history(const struct archive_index *index, uint32_t timeline) {
-    return strstr(index->listing, STR_FORMAT("%08X.history", timeline)) != NULL;
+    return strstr(index->listing, STR_FORMAT(PG_HISTORY_FORMAT, timeline)) != NULL;
 }
 
 /* `ret_text` is NULL if the archive has no such file. */
@@ -91,13 +92,13 @@ static status read_archived(const struct lineage *lineage, uint32_t timeline, ch
     *ret_text = NULL;
     if (!archive_index_has_history(&lineage->index, timeline))
         return OK;
-    return read_answer(lineage->backups, "repo-get", STR_FORMAT("%s/%08X.history", lineage->index.place.path, timeline),
-                       ret_text, error);
+    return read_answer(lineage->backups, "repo-get",
+                       STR_FORMAT("%s/" PG_HISTORY_FORMAT, lineage->index.place.path, timeline), ret_text, error);
 }
 
 /* ---- what the cluster knows ---- */
 
-#define HISTORY_PATH "%s/pg_wal/%08X.history" /* of a data directory and a timeline */
+#define HISTORY_PATH "%s/pg_wal/" PG_HISTORY_FORMAT /* of a data directory and a timeline */
 
 char *lineage_read_local(const struct backups *backups, uint32_t timeline) {
     return file_read(STR_FORMAT(HISTORY_PATH, backups->config->postgresql.data_directory, timeline));

@@ -45,6 +45,7 @@
 #include "net/row.h"
 #include "postgres/db.h"
 #include "postgres/files/features.h"
+#include "postgres/files/names.h"
 #include "postgres/programs/run.h"
 
 #define PREPARE_TRIES  3 /* after a failover, the new primary has to archive its WAL, too */
@@ -217,7 +218,7 @@ static status write_auto_conf(const char *from, const char *to, bool is_foreign,
 /* A command in the other cluster's own files would apply again when ttorch no longer overrides it: after
  * `ttorch backup disable` or `ttorch release`. PostgreSQL 14 rejects a file that names archive_library. */
 static status end_archiving(const struct restored *restored, struct error *error) {
-    const char *path = RESTORED_PATH(restored, "postgresql.conf");
+    const char *path = RESTORED_PATH(restored, PG_CONF);
     char *text = file_read(path), *changed = NULL;
     if (text == NULL)
         return errno == ENOENT ? OK : error_set(error, "%s: %s", path, strerror(errno));
@@ -239,12 +240,12 @@ static status end_archiving(const struct restored *restored, struct error *error
 /* The settings that belong to ttorch are written anew at the start. The server ran without fsync. */
 static status make_ours(const struct restored *restored, bool is_foreign, struct error *error) {
     static const char *const own_files[] = {"ttorch.auto.conf", "ttorch.restored.conf", "ttorch.hba", "ttorch.log",
-                                            "recovery.signal"};
+                                            PG_RECOVERY_SIGNAL};
     const char *aside = RESTORED_PATH(restored, "ttorch.auto.conf"), *path = KEPT_DIRECTORY(restored->backups);
-    if (write_auto_conf(aside, RESTORED_PATH(restored, "postgresql.auto.conf"), is_foreign, error) != OK ||
+    if (write_auto_conf(aside, RESTORED_PATH(restored, PG_AUTO_CONF), is_foreign, error) != OK ||
         (is_foreign && (hba_keep_removed(restored->directory, error) != OK || end_archiving(restored, error) != OK)))
         return FAILED;
-    if (file_touch(RESTORED_PATH(restored, "standby.signal"), error) != OK ||
+    if (file_touch(RESTORED_PATH(restored, PG_STANDBY_SIGNAL), error) != OK ||
         file_touch(RESTORED_PATH(restored, RESTORE_UNREQUESTED), error) != OK)
         return FAILED;
     for (unsigned i = 0; i < sizeof own_files / sizeof *own_files; i++)

@@ -212,7 +212,7 @@ static bool make_place(const char *location, const char *member, bool stays, con
     struct stat info;
     unsigned number = FIRST_NUMBER + (unsigned)getpid();
     do
-        snprintf(ret_place, PATH_MAX, "%s/%s" OURS "%s-%u", location, stays ? "" : TEMPORARY, member, number++);
+        path_format(ret_place, PATH_MAX, "%s/%s" OURS "%s-%u", location, stays ? "" : TEMPORARY, member, number++);
     while (lstat(ret_place, &info) == 0);
     if (symlink(ret_place, link) != 0)
         return false;

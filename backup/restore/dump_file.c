@@ -8,6 +8,8 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/path.h"
+
 static status tell_failure(const char *path, int cause, struct error *error) {
     return error_set(error, "could not write \"%s\": %s", path, strerror(cause));
 }
@@ -41,7 +43,7 @@ static bool is_same(const struct stat *before, const struct stat *now) {
 
 status dump_file_begin(struct dump_file *file, struct error *error) {
     struct stat now;
-    snprintf(file->temporary, sizeof file->temporary, "%s.part-XXXXXX", file->path);
+    path_format(file->temporary, sizeof file->temporary, "%s.part-XXXXXX", file->path);
     file->fd = file->is_stream ? open(file->path, O_WRONLY | O_CLOEXEC) : mkostemp(file->temporary, O_CLOEXEC);
     if (file->fd < 0)
         return tell_failure(file->path, errno, error);

@@ -15,6 +15,7 @@
 #include "net/row.h"
 #include "postgres/db.h"
 #include "postgres/files/conf_line.h"
+#include "postgres/files/names.h"
 #include "postgres/programs/run.h"
 
 #define LIBRARIES    "shared_preload_libraries"
@@ -42,7 +43,7 @@ static bool read_live(const struct config *config, PGconn *connection, const cha
 void inherited_read_of_backup(const char *directory, const char *name, char *ret_value, size_t size) {
     struct saved saved;
     char *text = file_read(STR_FORMAT("%s/" SAVED_SETTINGS_FILE, directory)), value[1024];
-    if (conf_value(STR_FORMAT("%s/postgresql.conf", directory), name, value, sizeof value))
+    if (conf_value(STR_FORMAT("%s/" PG_CONF, directory), name, value, sizeof value))
         snprintf(ret_value, size, "%s", value);
     saved_parse(&saved, text != NULL ? text : "");
     for (const struct saved_line *line = saved.lines; line < saved.end; line++)

@@ -11,6 +11,7 @@
 #include "base/path.h"
 #include "client/text.h"
 #include "model/restore.h"
+#include "postgres/files/names.h"
 
 #define NOTE_PATH(backups) STR_FORMAT("%s/restore.kept", (backups)->config->data_directory)
 #define MARK_PATH(backups) STR_FORMAT("%s/" RESTORE_UNREQUESTED, KEPT_DIRECTORY(backups))
@@ -18,7 +19,7 @@
 /* Tells one directory from the next: pg_control is written last, and an inode alone is used again. Returns 0 if there
  * is no such directory. */
 static json_int_t find_mark(const struct backups *backups) {
-    const char *path = STR_FORMAT("%s/global/pg_control", KEPT_DIRECTORY(backups));
+    const char *path = STR_FORMAT("%s/" PG_CONTROL_FILE, KEPT_DIRECTORY(backups));
     struct stat info;
     return stat(path, &info) == 0 ? info.st_mtim.tv_sec * 1000000000LL + info.st_mtim.tv_nsec : 0;
 }

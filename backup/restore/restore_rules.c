@@ -10,6 +10,7 @@
 #include "base/file.h"
 #include "base/str.h"
 #include "config/server/conf_files.h"
+#include "postgres/files/names.h"
 
 static status fetch_file(const struct backups *backups, const char *primary, const char *directory, const char *name,
                          struct error *error) {
@@ -26,7 +27,7 @@ static status fetch_file(const struct backups *backups, const char *primary, con
     return result;
 }
 
-static const char *const names[] = {"pg_hba.conf", "pg_ident.conf"};
+static const char *const names[] = {PG_HBA_CONF, PG_IDENT_CONF};
 
 static bool is_remote(const struct backups *backups, const char *primary) {
     return *primary != '\0' && strcmp(primary, backups->config->member) != 0;

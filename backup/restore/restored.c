@@ -29,6 +29,7 @@
 #include "net/row.h"
 #include "net/sql.h"
 #include "postgres/db.h"
+#include "postgres/files/names.h"
 #include "postgres/log/log_cause.h"
 #include "postgres/log/log_file.h"
 #include "postgres/log/log_text.h"
@@ -209,13 +210,13 @@ static status date_settings(const struct restored *restored, const struct restor
 }
 
 static status prepare_files(const struct restored *restored, struct error *error) {
-    const char *path = RESTORED_PATH(restored, "postgresql.auto.conf");
+    const char *path = RESTORED_PATH(restored, PG_AUTO_CONF);
     if (rename(path, RESTORED_PATH(restored, "ttorch.auto.conf")) != 0)
         return error_set(error, "%s: %s", path, strerror(errno));
     if (file_write(RESTORED_PATH(restored, "ttorch.hba"), 0600, "local all all trust\n", error) != OK ||
-        file_touch(RESTORED_PATH(restored, "recovery.signal"), error) != OK)
+        file_touch(RESTORED_PATH(restored, PG_RECOVERY_SIGNAL), error) != OK)
         return FAILED;
-    return path_remove(RESTORED_PATH(restored, "standby.signal"), error);
+    return path_remove(RESTORED_PATH(restored, PG_STANDBY_SIGNAL), error);
 }
 
 /* ---- its server ---- */
@@ -401,7 +402,7 @@ static status recover(struct restored *restored, const struct restore_plan *plan
         if (start(restored, plan, control, error) == OK)
             return OK;
         (void)supervisor_stop(&restored->sandboxed, SIGQUIT);
-    } while (!interrupted && !*watcher_alarm() && file_exists(RESTORED_PATH(restored, "recovery.signal")) &&
+    } while (!interrupted && !*watcher_alarm() && file_exists(RESTORED_PATH(restored, PG_RECOVERY_SIGNAL)) &&
              (raise_limits(restored, restored->directory, limits) || drop_missing_library(restored)));
     return FAILED;
 }

@@ -157,7 +157,7 @@ static status fetch_data(const struct backups *backups, const char *primary, uin
     struct timelines line = {0};
     if (check_stopped(backups->config, error) != OK)
         return FAILED;
-    bool has_data = file_exists(STR_FORMAT("%s/global/pg_control", live));
+    bool has_data = file_exists(STR_FORMAT("%s/" PG_CONTROL_FILE, live));
     /* ttorchd will compare the newest archived segment with the primary's, which an idle primary has removed. */
     backup_archive_now(backups, primary);
     if (has_data && archive_read_timelines(&line, backups, timeline, live, error) != OK)

@@ -10,6 +10,7 @@
 #include "base/file.h"
 #include "base/path.h"
 #include "base/platform/layout.h"
+#include "postgres/files/names.h"
 
 #define CLUSTERS   "/etc/postgresql"
 #define START_CONF CLUSTERS "/%s/start.conf"
@@ -83,14 +84,14 @@ static void describe(struct server *server, const char *version, const char *nam
     *server = (struct server){.is_debians = true};
     STR_SET(server->name, "%s/%s", version, name);
     STR_SET(server->unit, "postgresql@%s-%s.service", version, name);
-    STR_SET(server->config_file, CLUSTERS "/%s/postgresql.conf", server->name);
-    STR_SET(server->pid_file, LAYOUT_SOCKET_DIRECTORY "/%s-%s.pid", version, name);
+    path_format(server->config_file, sizeof server->config_file, CLUSTERS "/%s/" PG_CONF, server->name);
+    path_format(server->pid_file, sizeof server->pid_file, LAYOUT_SOCKET_DIRECTORY "/%s-%s.pid", version, name);
 }
 
 void debian_visit_clusters(pid_t postmaster, server_visitor *visit, void *user) {
     glob_t found;
     const struct words unit = postmaster != 0 ? service_of_process(postmaster) : (struct words){""};
-    if (glob(PLATFORM_PATH("%s", CLUSTERS "/*/*/postgresql.conf"), 0, NULL, &found) != 0)
+    if (glob(PLATFORM_PATH("%s", CLUSTERS "/*/*/" PG_CONF), 0, NULL, &found) != 0)
         return;
     for (size_t i = 0; i < found.gl_pathc; i++) {
         struct server server;
@@ -101,7 +102,7 @@ void debian_visit_clusters(pid_t postmaster, server_visitor *visit, void *user) 
         platform_read_setting(server.config_file, "data_directory", server.data_directory,
                               sizeof server.data_directory);
         platform_read_setting(server.config_file, "port", port, sizeof port);
-        platform_read_setting(STR_FORMAT("%s/postgresql.auto.conf", server.data_directory), "port", port, sizeof port);
+        platform_read_setting(STR_FORMAT("%s/" PG_AUTO_CONF, server.data_directory), "port", port, sizeof port);
         server.port = (unsigned)strtoul(port, NULL, 10);
         server.starts_at_boot = starts_at_boot(&server);
         server.runs = strcmp(unit.text, server.unit) == 0;
@@ -169,7 +170,7 @@ struct words debian_advise_forgetting(const struct server *former) {
 
 static void hide_or_show(const char *file, const char *data_directory, unsigned major, bool is_upgrading) {
     char named[PATH_MAX] = "";
-    const char *usual = STR_FORMAT("%.*s/postgresql.conf", (int)(strrchr(file, '/') - file), file);
+    const char *usual = STR_FORMAT("%.*s/" PG_CONF, (int)(strrchr(file, '/') - file), file);
     bool is_former = strtoul(file + strlen(CLUSTERS "/"), NULL, 10) != major;
     const char *from = PLATFORM_PATH("%s", file), *to = PLATFORM_PATH("%s%s", usual, is_former ? HIDDEN : "");
     if (strcmp(from, to) == 0)
@@ -185,7 +186,7 @@ void debian_hide_former_clusters(const char *data_directory, bool is_upgrading) 
     glob_t found;
     unsigned major = layout_read_major(data_directory);
     if (major == 0 ||
-        glob(PLATFORM_PATH("%s", CLUSTERS "/*/*/postgresql.conf{," HIDDEN "}"), GLOB_BRACE, NULL, &found) != 0)
+        glob(PLATFORM_PATH("%s", CLUSTERS "/*/*/" PG_CONF "{," HIDDEN "}"), GLOB_BRACE, NULL, &found) != 0)
         return;
     for (size_t i = 0; i < found.gl_pathc; i++)
         hide_or_show(found.gl_pathv[i] + strlen(platform_root), data_directory, major, is_upgrading);

@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "base/file.h"
+#include "base/path.h"
 #include "base/platform/distribution.h"
 #include "base/process/subprocess.h"
 #include "postgres/files/control.h"
@@ -118,7 +119,7 @@ void layout_find_libraries(const char *programs, char ret_directory[static PATH_
     for (size_t i = 0; i < sizeof places / sizeof *places && found == NULL; i++)
         if (file_exists(STR_FORMAT("%s/../%s/pgoutput.so", programs, places[i])))
             found = places[i];
-    snprintf(ret_directory, PATH_MAX, "%s/../%s", programs, found != NULL ? found : places[0]);
+    path_format(ret_directory, PATH_MAX, "%s/../%s", programs, found != NULL ? found : places[0]);
 }
 
 /* ---- data ---- */

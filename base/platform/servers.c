@@ -7,6 +7,7 @@
 #include "base/platform/debian.h"
 #include "base/platform/layout.h"
 #include "base/platform/units.h"
+#include "postgres/files/names.h"
 
 static status visit_all(pid_t postmaster, server_visitor *visit, void *user, struct error *error) {
     debian_visit_clusters(postmaster, visit, user);
@@ -92,17 +93,17 @@ static bool is_file_in(const char *path, const char *directory, const char *name
 }
 
 bool servers_has_own_file_name(const struct server *server) {
-    return server->config_file[0] == '/' && strcmp(strrchr(server->config_file, '/'), "/postgresql.conf") != 0;
+    return server->config_file[0] == '/' && strcmp(strrchr(server->config_file, '/'), "/" PG_CONF) != 0;
 }
 
 /* A released server reads ttorch_main.conf until its next start. */
 static bool hides_settings(const struct server *server, const char *data_directory, const char *config_file) {
     const char *named = server->config_file;
-    if (!server->runs || is_file_in(config_file, data_directory, "postgresql.conf") ||
+    if (!server->runs || is_file_in(config_file, data_directory, PG_CONF) ||
         is_file_in(config_file, data_directory, "ttorch_main.conf"))
         return false;
     return named[0] != '/' ||
-           !is_file_in(config_file, STR_FORMAT("%.*s", (int)(strrchr(named, '/') - named), named), "postgresql.conf");
+           !is_file_in(config_file, STR_FORMAT("%.*s", (int)(strrchr(named, '/') - named), named), PG_CONF);
 }
 
 status servers_check_settings(const struct server *server, const char *data_directory, const char *config_file,
@@ -150,7 +151,7 @@ status servers_find_named(struct server *ret_server, const char *name, struct er
 
 /* A unit is installed with its package, but cannot start before somebody has run initdb. */
 static bool can_start(const struct server *server) {
-    return server->is_debians || file_exists(PLATFORM_PATH("%s/PG_VERSION", server->data_directory));
+    return server->is_debians || file_exists(PLATFORM_PATH("%s/" PG_VERSION_FILE, server->data_directory));
 }
 
 /* ttorch's drop-in keeps a unit from starting. */
@@ -164,7 +165,7 @@ static bool will_start(const struct server *server) {
 static void compare_port(void *user, const struct server *server) {
     struct search *search = user;
     if (server->port == search->port && will_start(server) && can_start(server) &&
-        !file_exists(PLATFORM_PATH("%s/postmaster.pid", server->data_directory)))
+        !file_exists(PLATFORM_PATH("%s/" PG_PID_FILE, server->data_directory)))
         *search->found = *server;
 }
 
@@ -187,8 +188,7 @@ static bool shares_part(const struct server *server, const char *setting, const 
     char theirs[1024], *their_rest = NULL;
     STR_SET(theirs, "%s", standard);
     platform_read_setting(server->config_file, setting, theirs, sizeof theirs);
-    platform_read_setting(STR_FORMAT("%s/postgresql.auto.conf", server->data_directory), setting, theirs,
-                          sizeof theirs);
+    platform_read_setting(STR_FORMAT("%s/" PG_AUTO_CONF, server->data_directory), setting, theirs, sizeof theirs);
     for (char *one = strtok_r(theirs, ", ", &their_rest); one != NULL; one = strtok_r(NULL, ", ", &their_rest)) {
         char *rest = STR_FORMAT("%s", list);
         for (const char *other; (other = strsep(&rest, ", ")) != NULL;)

@@ -9,6 +9,7 @@
 #include "base/platform/layout.h"
 #include "base/platform/servers.h"
 #include "base/platform/units.h"
+#include "postgres/files/names.h"
 
 #define STARTERS_MAX  8
 #define ENTER_DROP_IN "zz-ttorch-release" /* drop-ins apply in the order of their names */
@@ -140,7 +141,7 @@ static bool name_unit(struct server *ret_heir, const struct managed *managed) {
     for (unsigned number = 2; file_exists(PLATFORM_PATH(SERVICE_PERMANENT "/%s.service", ret_heir->name)); number++)
         STR_SET(ret_heir->name, "%.64s%u", stem, number);
     STR_SET(ret_heir->unit, "%s.service", ret_heir->name);
-    STR_SET(ret_heir->config_file, "%s/postgresql.conf", data);
+    path_format(ret_heir->config_file, sizeof ret_heir->config_file, "%s/" PG_CONF, data);
     return true;
 }
 

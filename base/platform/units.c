@@ -5,9 +5,11 @@
 #include <stdlib.h>
 #include <sys/stat.h>
 
+#include "base/path.h"
 #include "base/platform/layout.h"
 #include "base/proc.h"
 #include "base/process/subprocess.h"
+#include "postgres/files/names.h"
 
 #define OUTPUT_MAX (8 << 20)
 #define UNITS_MAX  8192
@@ -166,14 +168,14 @@ static void find_files(struct server *server, const char *unit, struct command *
     if (command->config_file[0] != '\0' || command->directory[0] == '\0')
         STR_SET(server->config_file, "%s", command->config_file);
     else
-        STR_SET(server->config_file, "%s/postgresql.conf", command->directory);
+        path_format(server->config_file, sizeof server->config_file, "%s/" PG_CONF, command->directory);
     STR_SET(server->data_directory, "%s", command->directory);
     platform_read_setting(server->config_file, "data_directory", server->data_directory, sizeof server->data_directory);
     if (command->data_directory[0] != '\0')
         STR_SET(server->data_directory, "%s", command->data_directory);
     read_variable(unit, "PGPORT", port);
     platform_read_setting(server->config_file, "port", port, sizeof port);
-    platform_read_setting(STR_FORMAT("%s/postgresql.auto.conf", server->data_directory), "port", port, sizeof port);
+    platform_read_setting(STR_FORMAT("%s/" PG_AUTO_CONF, server->data_directory), "port", port, sizeof port);
     server->port = (unsigned)strtoul(isdigit((unsigned char)command->port[0]) ? command->port : port, NULL, 10);
     server->port = server->port != 0 ? server->port : 5432;
 }

@@ -22,6 +22,7 @@
 #include "model/backup_access.h"
 #include "postgres/files/conf_append.h"
 #include "postgres/files/conf_line.h"
+#include "postgres/files/names.h"
 #include "postgres/programs/run.h"
 
 #define PATH_SIZE (PATH_MAX_LENGTH + 256)
@@ -99,8 +100,7 @@ static char *plain(const char *text) {
 /* With all that it names, unless it stays where it is. */
 static char *read_for(const char *from, const char *to, struct error *error) {
     if (strcmp(from, to) != 0)
-        return strstr(from, "/postgresql.conf") != NULL ? conf_gather(from, NULL, error)
-                                                        : hba_gather(from, NULL, error);
+        return strstr(from, "/" PG_CONF) != NULL ? conf_gather(from, NULL, error) : hba_gather(from, NULL, error);
     char *text = file_read(from);
     if (text == NULL)
         (void)error_set(error, "%s: %s", from, strerror(errno));
@@ -167,8 +167,8 @@ static char *settings_in_force(const struct running *running, const struct carry
     fputs("\n# As they were when ttorch released this PostgreSQL.\n", out);
     if (strcmp(home->directory, running->data_directory) != 0) { /* otherwise they would mislead a copy of the data */
         conf_print(out, "data_directory", running->data_directory);
-        conf_print(out, "hba_file", STR_FORMAT("%s/pg_hba.conf", home->directory));
-        conf_print(out, "ident_file", STR_FORMAT("%s/pg_ident.conf", home->directory));
+        conf_print(out, "hba_file", STR_FORMAT("%s/" PG_HBA_CONF, home->directory));
+        conf_print(out, "ident_file", STR_FORMAT("%s/" PG_IDENT_CONF, home->directory));
     }
     if (home->heir.pid_file[0] != '\0')
         conf_print(out, "external_pid_file", home->heir.pid_file);
@@ -231,7 +231,7 @@ static status keep_streaming(const struct running *running, const struct config 
 static status start_as_it_is(const struct running *running, const struct config *config, struct error *error) {
     if (running->standby)
         return keep_streaming(running, config, error);
-    const char *path = STR_FORMAT("%s/standby.signal", running->data_directory);
+    const char *path = STR_FORMAT("%s/" PG_STANDBY_SIGNAL, running->data_directory);
     return path_remove(path, error) == OK ? file_sync_directory(path, error) : FAILED;
 }
 
@@ -245,7 +245,7 @@ static bool reads_data_directory(const struct running *running, const struct hom
 /* The running server was started with the files in its data directory: it reads the new ones through them. */
 static status lead_there(const struct running *running, const struct home *home, const struct file_options *owner,
                          struct error *error) {
-    static const char *const names[] = {"pg_hba.conf", "pg_ident.conf"};
+    static const char *const names[] = {PG_HBA_CONF, PG_IDENT_CONF};
     bool reads_there = reads_data_directory(running, home);
     for (unsigned i = 0; i < sizeof names / sizeof *names; i++) {
         const char *path = STR_FORMAT("%s/%s", running->data_directory, names[i]);
@@ -254,7 +254,7 @@ static status lead_there(const struct running *running, const struct home *home,
         if (reads_there && symlink(STR_FORMAT("%s/%s", home->directory, names[i]), path) != 0)
             return error_set(error, "%s: %s", path, strerror(errno));
     }
-    const char *conf = STR_FORMAT("%s/postgresql.conf", running->data_directory);
+    const char *conf = STR_FORMAT("%s/" PG_CONF, running->data_directory);
     const char *line = STR_FORMAT("include '%s/postgresql.conf'\n", home->directory);
     return reads_there ? file_replace(conf, owner, line, error) : path_remove(conf, error);
 }
@@ -268,9 +268,9 @@ static status leave_main(const char *data_directory, const struct file_options *
 /* pg_ident.conf comes first, because pg_hba.conf decides what stays in it. */
 static status write_rules(const struct running *running, const struct home *home, const struct carry *carry,
                           const struct file_options *owner, struct error *error) {
-    static const char *const names[] = {"pg_ident.conf", "pg_hba.conf"};
+    static const char *const names[] = {PG_IDENT_CONF, PG_HBA_CONF};
     struct file_options options = *owner;
-    char *hba = file_read(STR_FORMAT("%s/pg_hba.conf", running->data_directory));
+    char *hba = file_read(STR_FORMAT("%s/" PG_HBA_CONF, running->data_directory));
     status result = OK;
     options.mode = 0640;
     for (unsigned i = 0; i < 2 && result == OK; i++) {
@@ -303,8 +303,8 @@ static status write_settings(const struct running *running, const struct carry *
     char *more = settings_in_force(running, carry, home, certificate, limits);
     if (more == NULL)
         return error_set(error, "out of memory");
-    const char *to = STR_FORMAT("%s/postgresql.conf", home->directory);
-    const char *from = STR_FORMAT("%s/postgresql.conf", running->data_directory);
+    const char *to = STR_FORMAT("%s/" PG_CONF, home->directory);
+    const char *from = STR_FORMAT("%s/" PG_CONF, running->data_directory);
     if (file_exists(to) && (!reads_data_directory(running, home) || !file_exists(from)))
         from = to;
     else if (moves) /* it is as old as the adoption */

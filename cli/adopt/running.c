@@ -129,7 +129,7 @@ status running_ask(const struct running *running, const char *user, const char *
  */
 static status add_to_auto_conf(const struct running *running, const char *name, const char *value,
                                struct error *error) {
-    const char *path = STR_FORMAT("%s/postgresql.auto.conf", running->data_directory);
+    const char *path = STR_FORMAT("%s/" PG_AUTO_CONF, running->data_directory);
     char *whole = NULL;
     size_t size;
     const struct file_options options = file_options_of(path);

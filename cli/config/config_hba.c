@@ -9,12 +9,13 @@
 #include "base/names.h"
 #include "base/str.h"
 #include "client/text.h"
+#include "postgres/files/names.h"
 #include "postgres/programs/run.h"
 
 #define OF_TTORCH  "ttorch"
 #define OF_CLUSTER "cluster"
 #define OF_HOST    "settings file"
-#define OF_FILE    "pg_hba.conf"
+#define OF_FILE    PG_HBA_CONF
 #define NOT_FORCED "does not require TLS"
 
 /* With the rights of its owner, who could otherwise lead root to any file. */
@@ -26,7 +27,7 @@ static char *read_file(const struct config_request *request) {
         config_load_for_client(own, cli_settings_file(), cli_print_complaint, NULL) == OK &&
         config_member_has_data(&own->members[own->self]) && stat(own->postgresql.data_directory, &owner) == 0 &&
         run_as(owner.st_uid, owner.st_gid, NULL) == OK)
-        text = file_read(STR_FORMAT("%s/pg_hba.conf", own->postgresql.data_directory));
+        text = file_read(STR_FORMAT("%s/" PG_HBA_CONF, own->postgresql.data_directory));
     run_as_root();
     free(own);
     return text;

@@ -9,6 +9,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/path.h"
 #include "base/process/fork.h"
 #include "base/str.h"
 #include "base/unix_socket.h"
@@ -186,7 +187,7 @@ static _Noreturn void accept_sessions(int listener, int lifeline, pid_t psql) {
 static status make_directory(struct error *error) {
     static const char *const parents[] = {"/tmp", "/dev/shm"};
     for (size_t i = 0; i < sizeof parents / sizeof *parents; i++) {
-        snprintf(relay.directory, sizeof relay.directory, "%s/ttorch-%.31s-XXXXXX", parents[i], relay.member);
+        path_format(relay.directory, sizeof relay.directory, "%s/ttorch-%.31s-XXXXXX", parents[i], relay.member);
         if (mkdtemp(relay.directory) != NULL)
             return OK;
     }

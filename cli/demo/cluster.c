@@ -16,6 +16,7 @@
 #include "base/process/fork.h"
 #include "base/process/subprocess.h"
 #include "base/str.h"
+#include "postgres/files/names.h"
 #include "postgres/files/pid_file.h"
 
 /* ---- daemons ---- */
@@ -117,7 +118,7 @@ static int remove_entry(const char *path, const struct stat *stat, int kind, str
     (void)stat;
     (void)walk;
     const char *name = strrchr(path, '/');
-    if (kind == FTW_F && name && strcmp(name, "/postmaster.pid") == 0)
+    if (kind == FTW_F && name && strcmp(name, "/" PG_PID_FILE) == 0)
         remove_segment(path);
     remove(path);
     return 0;

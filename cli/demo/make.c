@@ -22,6 +22,7 @@
 #include "cli/adopt/neighbours.h"
 #include "cli/demo/cluster.h"
 #include "net/keys.h"
+#include "postgres/files/names.h"
 
 #define PORT_FIRST 15000 /* below the range from which the kernel gives out local ports: none is taken while a */
 #define PORT_LAST  32000 /* PostgreSQL is down */
@@ -170,7 +171,7 @@ static status directory_fresh(struct cluster *cluster, struct error *error) {
     const char *base = getenv("TMPDIR");
     if (!base || base[0] != '/' || strlen(base) > DEMO_DIRECTORY_MAX - 16)
         base = "/tmp";
-    snprintf(cluster->directory, sizeof cluster->directory, "%s/ttorch-XXXXXX", base);
+    path_format(cluster->directory, sizeof cluster->directory, "%s/ttorch-XXXXXX", base);
     if (!mkdtemp(cluster->directory))
         return error_set(error, "could not make a directory in %s: %s", base, strerror(errno));
     return OK;
@@ -258,13 +259,13 @@ static void make_config(char *text, size_t size, const struct cluster *cluster, 
 static status write_member(struct cluster *cluster, struct cluster_member *member, struct error *error) {
     char path[DEMO_DIRECTORY_MAX + sizeof member->name + 1], text[DEMO_PROGRAM_MAX + 4096] = "";
     const char *directory = cluster->directory;
-    snprintf(path, sizeof path, "%s/%s", directory, member->name);
+    path_format(path, sizeof path, "%s/%s", directory, member->name);
     if (mkdir(path, 0700) != 0)
         return error_set(error, "could not make %s: %s", path, strerror(errno));
-    snprintf(member->config, sizeof member->config, "%s/%s.yaml", directory, member->name);
-    snprintf(member->log, sizeof member->log, "%s/%s.log", directory, member->name);
+    path_format(member->config, sizeof member->config, "%s/%s.yaml", directory, member->name);
+    path_format(member->log, sizeof member->log, "%s/%s.log", directory, member->name);
     snprintf(member->socket, sizeof member->socket, "%s/ttorchd.sock", path);
-    snprintf(member->pid_file, sizeof member->pid_file, "%s/data/postmaster.pid", path);
+    path_format(member->pid_file, sizeof member->pid_file, "%s/data/" PG_PID_FILE, path);
     snprintf(member->conninfo, sizeof member->conninfo,
              "host=%s port=%u user=postgres dbname=postgres connect_timeout=5 application_name=ttorch-demo", path,
              member->postgres_port);

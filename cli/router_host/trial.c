@@ -12,6 +12,7 @@
 #include "net/resolve.h"
 #include "net/served.h"
 #include "net/sql.h"
+#include "postgres/files/names.h"
 
 #define ANSWER_WITHIN_MS 5000
 #define NO_FILE          "/nonexistent"
@@ -198,7 +199,7 @@ static void try_login(const struct visit *primary, const struct router_forms *fo
     snprintf(answer, sizeof answer, "%.*s", (int)strcspn(start, "\n"), start);
     text_clean(answer);
     bool is_admitted = PQstatus(connection) == CONNECTION_OK || PQconnectionNeedsPassword(connection);
-    if (!is_admitted && strstr(answer, "pg_hba.conf") != NULL)
+    if (!is_admitted && strstr(answer, PG_HBA_CONF) != NULL)
         warn_of_hba(primary, forms, answer);
     else if (!is_admitted && strstr(answer, ROUTER_TRIAL_ROLE) == NULL) /* "trust" lets it get as far as that */
         doubt(

@@ -18,6 +18,7 @@
 #include "config/edit.h"
 #include "model/restore.h"
 #include "postgres/files/control.h"
+#include "postgres/files/names.h"
 
 void join_password_path(const char *key_file, char *ret_path, size_t size) {
     snprintf(ret_path, size, "%.*sreplication.password", (int)(strrchr(key_file, '/') + 1 - key_file), key_file);
@@ -94,7 +95,7 @@ static status set_listening(char **text, const struct newcomer *newcomer, const 
 static bool is_occupied(const char *directory, uint64_t system_identifier) {
     uint64_t found = 0;
     bool is_there = control_read_identifier(&found, directory);
-    return is_there && (found != system_identifier || !file_exists(STR_FORMAT("%s/postgresql.conf", directory)));
+    return is_there && (found != system_identifier || !file_exists(STR_FORMAT("%s/" PG_CONF, directory)));
 }
 
 /* The other member can have another platform, so its directories count only where they fit this host. */

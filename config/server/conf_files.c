@@ -82,7 +82,7 @@ static status gather_directory(struct gathering *gathering, const char *director
     status result = count >= 0 ? OK : error_set(gathering->error, "%s: %s", directory, strerror(errno));
     for (int i = 0; i < count; i++) {
         char path[PATH_MAX + 256];
-        snprintf(path, sizeof path, "%s/%s", directory, entries[i]->d_name);
+        path_format(path, sizeof path, "%s/%s", directory, entries[i]->d_name);
         if (result == OK)
             result = gather(gathering, path);
         free(entries[i]);

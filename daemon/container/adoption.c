@@ -9,6 +9,7 @@
 #include "config/settings.h"
 #include "pgctl/host/datadir.h"
 #include "postgres/files/control.h"
+#include "postgres/files/names.h"
 #include "postgres/files/pid_file.h"
 
 #define USE_PRIMARY \
@@ -20,9 +21,9 @@
 static const struct {
     const char *file, *meaning, *hint;
 } marks[] = {
-    {"standby.signal", "this is a standby's data", USE_PRIMARY},
-    {"recovery.signal", "this data is in recovery", "Finish the recovery in the old image, and stop it cleanly."},
-    {"backup_label", "this is a backup that needs recovery",
+    {PG_STANDBY_SIGNAL, "this is a standby's data", USE_PRIMARY},
+    {PG_RECOVERY_SIGNAL, "this data is in recovery", "Finish the recovery in the old image, and stop it cleanly."},
+    {PG_BACKUP_LABEL, "this is a backup that needs recovery",
      "Keep that file. Use the primary's volume, or start this data in the old image, and stop it cleanly."},
     {"patroni.dynamic.json", "Patroni can still manage this data", STOP_MANAGER},
     {"postgresql-auto-failover.conf", "pg_auto_failover can still manage this data", STOP_MANAGER},

@@ -21,6 +21,7 @@
 #include "daemon/container/volume.h"
 #include "pgctl/host/unfinished.h"
 #include "pgctl/settings/hba.h"
+#include "postgres/files/names.h"
 
 #define SCRIPTS       "/docker-entrypoint-initdb.d"
 #define START_LOOK_MS 20
@@ -130,7 +131,7 @@ static void add_server_options(struct words *words, const struct job *job) {
         add_word(words, STR_FORMAT("--%s=%s", parameters->list[i].name, parameters->list[i].value));
     add_words(words, (const char *const[]){"--listen_addresses=", "--port=5432", "--archive_mode=off", "--ssl=off",
                                            "--logging_collector=off", "--log_min_error_statement=panic",
-                                           STR_FORMAT("--hba_file=%s/pg_hba.conf", job->own), NULL});
+                                           STR_FORMAT("--hba_file=%s/" PG_HBA_CONF, job->own), NULL});
 }
 
 /* pg_ctl would detach the server, which must end with this process. */
@@ -151,7 +152,7 @@ static pid_t fork_server(const struct job *job) {
 
 /* PostgreSQL writes its state into the last line of postmaster.pid. */
 static bool is_ready(const struct job *job) {
-    char *text = file_read(STR_FORMAT("%s/postmaster.pid", job->directory));
+    char *text = file_read(STR_FORMAT("%s/" PG_PID_FILE, job->directory));
     bool has_word = text != NULL && strstr(text, "\nready") != NULL;
     free(text);
     return has_word;
@@ -170,7 +171,7 @@ static status start_server(const struct job *job, struct error *error) {
     if (!path_create_directory(job->own, 0700))
         return error_set(error, "could not create %s: %s", job->own, strerror(errno));
     if (path_remove(STR_FORMAT("%s/.s.PGSQL.5432.lock", job->own), error) != OK ||
-        file_write(STR_FORMAT("%s/pg_hba.conf", job->own), 0600, "local all,replication all trust\n", error) != OK)
+        file_write(STR_FORMAT("%s/" PG_HBA_CONF, job->own), 0600, "local all,replication all trust\n", error) != OK)
         return FAILED;
     pid_t server = fork_server(job);
     if (server < 0)
@@ -278,7 +279,7 @@ static status initialise(const struct job *job, const char *fresh, char *const *
 status first_database_make(const struct config *config, const char *directory, char *const *initdb,
                            struct error *error) {
     struct job job = {.config = config, .directory = config->postgresql.data_directory};
-    snprintf(job.own, sizeof job.own, "%s/" UNFINISHED_SERVER, config->data_directory);
+    path_format(job.own, sizeof job.own, "%s/" UNFINISHED_SERVER, config->data_directory);
     if (official_read(&job.official, config, true, error) != OK)
         return FAILED;
     status result = initialise(&job, directory, initdb, error);

@@ -6,6 +6,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/path.h"
 #include "base/redact.h"
 #include "base/str.h"
 #include "base/time.h"
@@ -35,7 +36,7 @@ static size_t print_lines(void *user, const char *path, const char *text) {
 }
 
 void log_copy_begin(const char *data_directory) {
-    snprintf(log_path, sizeof log_path, "%s/postgresql/postgresql.log", data_directory);
+    path_format(log_path, sizeof log_path, "%s/postgresql/postgresql.log", data_directory);
     (void)log_tail_read(&tail, log_path, print_lines, NULL);
 }
 

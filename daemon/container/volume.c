@@ -21,6 +21,7 @@
 #include "pgctl/host/tablespaces.h"
 #include "pgctl/host/unfinished.h"
 #include "pgctl/settings/main_conf.h"
+#include "postgres/files/names.h"
 
 /* The official image declares one of these as its volume: the first from PostgreSQL 18 on, the second up to 17. */
 #define OUTER_VOLUME "/var/lib/postgresql"
@@ -41,12 +42,12 @@ static bool has_data(const struct config *config) { return config_member_has_dat
 bool volume_is_new(const struct config *config) {
     char raft[PATH_MAX];
     config_raft_path(config, raft, sizeof raft);
-    return !file_exists(raft) && !has_file(config->postgresql.data_directory, "PG_VERSION");
+    return !file_exists(raft) && !has_file(config->postgresql.data_directory, PG_VERSION_FILE);
 }
 
 static bool has_finished_data(const struct config *config) {
     const char *data = config->postgresql.data_directory;
-    return has_data(config) && has_file(data, "PG_VERSION") && !unfinished_is_marked(data);
+    return has_data(config) && has_file(data, PG_VERSION_FILE) && !unfinished_is_marked(data);
 }
 
 /* ttorch's settings stay when an operator removes the label. */
@@ -111,7 +112,7 @@ status volume_leave_root(const struct config *config, struct error *error) {
 /* ---- data that would be overlooked ---- */
 
 static bool is_cluster(const char *directory) {
-    return has_file(directory, "PG_VERSION") || has_file(directory, "global/pg_control");
+    return has_file(directory, PG_VERSION_FILE) || has_file(directory, PG_CONTROL_FILE);
 }
 
 static bool has_entries(const char *directory) {
@@ -225,8 +226,7 @@ static status check_data(const struct config *config, bool adopts, struct error 
 
 /* ---- settings files beside the data directory ---- */
 
-static const char *const stray_names[STRAY_FILES] = {"postgresql.conf", "postgresql.auto.conf", "pg_hba.conf",
-                                                     "pg_ident.conf"};
+static const char *const stray_names[STRAY_FILES] = {PG_CONF, PG_AUTO_CONF, PG_HBA_CONF, PG_IDENT_CONF};
 
 #define STRAY_PATH(config, i) STR_FORMAT("%s/%s", PARENT_OF((config)->postgresql.data_directory), stray_names[i])
 
@@ -336,7 +336,7 @@ status volume_claim(const struct config *config, struct error *error) {
         return FAILED;
     if (has_data(config) && make_socket_directory(config->postgresql.socket_directory, error) != OK)
         return FAILED;
-    if (has_data(config) && has_file(data, "PG_VERSION") && stat(data, &info) == 0 && info.st_uid != geteuid()) {
+    if (has_data(config) && has_file(data, PG_VERSION_FILE) && stat(data, &info) == 0 && info.st_uid != geteuid()) {
         errno = EPERM;
         return refuse_access(data, error);
     }

@@ -7,13 +7,13 @@
 #include "base/path.h"
 #include "base/str.h"
 #include "pgctl/state/internal.h"
+#include "postgres/files/names.h"
 
-#define SIGNAL      "standby.signal"
 #define MARK        "ttorch.writes"
 #define SIGNAL_TEXT "ttorchd wrote this file. With it, PostgreSQL starts as a standby. Do not remove or empty it.\n"
 
 static bool is_signed(const char *path) {
-    char *text = file_read(STR_FORMAT("%s/" SIGNAL, path));
+    char *text = file_read(STR_FORMAT("%s/" PG_STANDBY_SIGNAL, path));
     bool is_ours = text != NULL && strcmp(text, SIGNAL_TEXT) == 0;
     free(text);
     return is_ours;
@@ -27,7 +27,7 @@ static bool ran_as_primary(const char *path) {
 }
 
 bool custody_is_others_standby(const char *path) {
-    return datadir_has(path, "recovery.signal") || (datadir_has(path, SIGNAL) && !is_signed(path));
+    return datadir_has(path, PG_RECOVERY_SIGNAL) || (datadir_has(path, PG_STANDBY_SIGNAL) && !is_signed(path));
 }
 
 bool custody_is_broken(const struct datadir *datadir, const char *path) {
@@ -52,7 +52,7 @@ void custody_look(struct datadir *datadir, const char *path) {
 }
 
 status custody_sign(const char *path, struct error *error) {
-    if (!is_signed(path) && file_write(STR_FORMAT("%s/" SIGNAL, path), 0600, SIGNAL_TEXT, error) == FAILED)
+    if (!is_signed(path) && file_write(STR_FORMAT("%s/" PG_STANDBY_SIGNAL, path), 0600, SIGNAL_TEXT, error) == FAILED)
         return FAILED;
     return path_remove(STR_FORMAT("%s/" MARK, path), error);
 }

@@ -88,20 +88,18 @@ bool datadir_is_gone(const char *path) { return (access(path, F_OK) != 0 && errn
 
 bool datadir_was_removed(const char *path) {
     char version[PATH_MAX], control[PATH_MAX];
-    snprintf(version, sizeof version, "%s/PG_VERSION", path);
-    snprintf(control, sizeof control, "%s/global/pg_control", path);
+    path_format(version, sizeof version, "%s/" PG_VERSION_FILE, path);
+    path_format(control, sizeof control, "%s/" PG_CONTROL_FILE, path);
     return access(version, F_OK) != 0 && errno == ENOENT && access(control, F_OK) != 0 && errno == ENOENT;
 }
 
 bool datadir_has(const char *path, const char *name) {
     char file[PATH_MAX];
-    snprintf(file, sizeof file, "%s/%s", path, name);
+    path_format(file, sizeof file, "%s/%s", path, name);
     return file_exists(file);
 }
 
-bool datadir_has_settings(const char *path) {
-    return datadir_has(path, "postgresql.conf") && datadir_has(path, "pg_hba.conf");
-}
+bool datadir_has_settings(const char *path) { return datadir_has(path, PG_CONF) && datadir_has(path, PG_HBA_CONF); }
 
 static void refuse(struct datadir *datadir, const char *path, const char *why) {
     datadir->state = DATA_REFUSED;
@@ -121,7 +119,7 @@ static bool is_unreadable(struct datadir *datadir, const char *path, const char 
 /* Refuses a directory with which the installed PostgreSQL could not run. */
 static void check_version(struct datadir *datadir, const char *path, const struct version *version) {
     unsigned major = version_file_read(path);
-    if (major == 0 && is_unreadable(datadir, path, "PG_VERSION"))
+    if (major == 0 && is_unreadable(datadir, path, PG_VERSION_FILE))
         return;
     if (major == 0)
         refuse(datadir, path, "is not empty, but not a data directory of PostgreSQL");
@@ -134,7 +132,7 @@ static void check_control(struct datadir *datadir, const char *path, const struc
     struct control control = {0};
     errno = 0;
     if (control_read(&control, path, NULL) == FAILED) {
-        if (!is_unreadable(datadir, path, "global/pg_control"))
+        if (!is_unreadable(datadir, path, PG_CONTROL_FILE))
             refuse(datadir, path, "has no readable global/pg_control");
     } else if (control.version != version->control_version)
         refuse(datadir, path, "has a global/pg_control of another version");
@@ -187,15 +185,15 @@ void datadir_look(struct datadir *ret_datadir, const char *path, const char *mem
         check_control(&look, path, version);
     if (look.state != DATA_EMPTY)
         check_label(&look, path, member);
-    if (stat(STR_FORMAT("%s/global/pg_control", path), &at) == 0)
+    if (stat(STR_FORMAT("%s/" PG_CONTROL_FILE, path), &at) == 0)
         look.stamp = (struct control_stamp){at.st_dev, at.st_ino,
                                             (uint64_t)at.st_ctim.tv_sec * 1000000000 + (uint64_t)at.st_ctim.tv_nsec};
-    look.standby_signal = datadir_has(path, "standby.signal");
+    look.standby_signal = datadir_has(path, PG_STANDBY_SIGNAL);
     *ret_datadir = look;
 }
 
 status datadir_make_standby(const char *path, struct error *error) {
-    return file_touch(STR_FORMAT("%s/standby.signal", path), error);
+    return file_touch(STR_FORMAT("%s/" PG_STANDBY_SIGNAL, path), error);
 }
 
 status datadir_swap(const char *path, const char *fresh, struct error *error) {

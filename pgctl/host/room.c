@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "base/directory.h"
+#include "base/path.h"
 
 #define FILES_FEW 10 /* PostgreSQL makes that many at once for a table with its indexes */
 
@@ -40,9 +41,9 @@ struct room room_look(const char *data_directory) {
     struct room fullest = {0};
     char path[PATH_MAX + 300];
     look_at(data_directory, &fullest);
-    snprintf(path, sizeof path, "%s/pg_wal", data_directory);
+    path_format(path, sizeof path, "%s/pg_wal", data_directory);
     look_at(path, &fullest);
-    snprintf(path, sizeof path, "%s/pg_tblspc", data_directory);
+    path_format(path, sizeof path, "%s/pg_tblspc", data_directory);
     DIRECTORY_FOREACH(entry, path) {
         if (entry.name[0] != '.')
             look_at(entry.path, &fullest);

@@ -23,6 +23,7 @@
 #include "pgctl/host/datadir.h"
 #include "pgctl/host/stranger.h"
 #include "pgctl/host/waldir.h"
+#include "postgres/files/names.h"
 
 const char *side_path(const struct config *config, const char *name, char ret_path[static PATH_MAX]) {
     snprintf(ret_path, PATH_MAX, "%s" SIDE_SUFFIX "%s%s", config->postgresql.data_directory, *name != '\0' ? "/" : "",
@@ -44,7 +45,7 @@ static bool was_promoted_by_hand(const struct config *config, uint64_t copy) {
     char path[PATH_MAX], *text = file_read(side_path(config, "standby", path));
     bool is_standby = text != NULL && strtoull(text, NULL, 10) == copy;
     free(text);
-    return is_standby && access(side_path(config, SIDE_DATA "/standby.signal", path), F_OK) != 0 && errno == ENOENT;
+    return is_standby && access(side_path(config, SIDE_DATA "/" PG_STANDBY_SIGNAL, path), F_OK) != 0 && errno == ENOENT;
 }
 
 status side_ask_mark(const struct config *config, uint64_t *ret_copy, struct error *error) {
@@ -170,7 +171,7 @@ status side_stop(const struct config *config, const char *name, bool is_clean, s
 status side_stop_all(const struct config *config, struct error *error) {
     char home[PATH_MAX];
     DIRECTORY_FOREACH(entry, side_path(config, "", home)) {
-        if (datadir_has(entry.path, "PG_VERSION") && side_stop(config, entry.name, false, error) != OK)
+        if (datadir_has(entry.path, PG_VERSION_FILE) && side_stop(config, entry.name, false, error) != OK)
             return FAILED;
     }
     return OK;

@@ -15,10 +15,12 @@
 
 #include "base/directory.h"
 #include "base/file.h"
+#include "base/path.h"
 #include "base/platform/servers.h"
 #include "base/str.h"
 #include "guard/process.h"
 #include "pgctl/host/listens.h"
+#include "postgres/files/names.h"
 #include "postgres/files/pid_file.h"
 
 #define NEEDS_QUOTES " \t\n\"'\\$`&|;<>()*?[]{}!#~"
@@ -129,7 +131,7 @@ void stranger_in_directory(struct stranger *ret_stranger, const char *data_direc
     *ret_stranger = (struct stranger){.pid = 0};
     if (stat(data_directory, &search.directory) != 0)
         return;
-    snprintf(path, sizeof path, "%s/postmaster.pid", data_directory);
+    path_format(path, sizeof path, "%s/" PG_PID_FILE, data_directory);
     pid_t locked = lock_file_pid(path);
     if (locked != 0 && is_server_in(locked, &search.directory, true))
         search.found = locked;
@@ -184,7 +186,7 @@ void lock_files_clear(const char *data_directory, const char *socket_directory, 
     clear_lock_of_first_process(path, ret_removed);
     pid_t pid = lock_file_pid(path);
     lock_file_clear(path, process_parent(pid) == 0 || !process_is_postgres(pid), ret_removed);
-    lock_file_clear(STR_FORMAT("%s/postmaster.pid", data_directory), true, ret_removed);
+    lock_file_clear(STR_FORMAT("%s/" PG_PID_FILE, data_directory), true, ret_removed);
 }
 
 /* ---- the port ---- */

@@ -336,7 +336,7 @@ bool tablespaces_overlap(const char *data_directory, unsigned major, char *ret_p
 
 static status link_again(const char *link, const char *target, struct error *error) {
     char fresh[PATH_MAX + 8];
-    snprintf(fresh, sizeof fresh, "%s.new", link);
+    path_format(fresh, sizeof fresh, "%s.new", link);
     unlink(fresh);
     if (symlink(target, fresh) != 0 || rename(fresh, link) != 0)
         return error_set(error, "could not link %s to %s: %s", link, target, strerror(errno));
@@ -351,7 +351,7 @@ static status move_files(const char *location, const char *aside, unsigned major
         return error_set(error, "%s: %s", aside, strerror(errno));
     entries_of(&found, location, STR_FORMAT("PG_%u_", major), NULL);
     for (unsigned i = 0; result == OK && i < found.count; i++) {
-        snprintf(to, sizeof to, "%s/%s", aside, last_name(found.list[i]));
+        path_format(to, sizeof to, "%s/%s", aside, last_name(found.list[i]));
         if (rename(found.list[i], to) != 0)
             result = error_set(error, "rename %s to %s: %s", found.list[i], to, strerror(errno));
     }
@@ -370,7 +370,7 @@ static status set_link_aside(const char *link, const char *kept, const char *liv
     }
     if (realpath(link, target) == NULL || is_ours(last_name(target), NULL))
         return OK;
-    snprintf(aside, sizeof aside, "%s/" BEFORE_PLACE "%" PRIu32, target, number);
+    path_format(aside, sizeof aside, "%s/" BEFORE_PLACE "%" PRIu32, target, number);
     return move_files(target, aside, major, error) == OK ? link_again(link, aside, error) : FAILED;
 }
 

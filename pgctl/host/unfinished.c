@@ -9,6 +9,7 @@
 #include "base/str.h"
 #include "pgctl/host/tablespaces.h"
 #include "postgres/files/control.h"
+#include "postgres/files/names.h"
 
 #define MARK_IN(directory) STR_FORMAT("%s/" UNFINISHED_MARK, directory)
 
@@ -35,7 +36,7 @@ status unfinished_end(const struct config *config, const char *fresh, struct err
 
 /* Each server writes its command line into postmaster.opts. */
 static bool has_run_elsewhere(const struct config *config) {
-    char *words = file_read(STR_FORMAT("%s/postmaster.opts", config->postgresql.data_directory));
+    char *words = file_read(STR_FORMAT("%s/" PG_OPTIONS_FILE, config->postgresql.data_directory));
     bool is_foreign = words != NULL && words[0] != '\0' &&
                       strstr(words, STR_FORMAT("%s/" UNFINISHED_SERVER, config->data_directory)) == NULL;
     free(words);
@@ -61,7 +62,7 @@ status unfinished_set_aside(const struct config *config, char ret_path[static PA
                          MARK_IN(data));
     unsigned number = 0, major = version_file_read(data);
     do
-        snprintf(ret_path, PATH_MAX, "%s.unfinished-%u", data, ++number);
+        path_format(ret_path, PATH_MAX, "%s.unfinished-%u", data, ++number);
     while (file_exists(ret_path) || is_number_taken(data, number));
     if (tablespaces_set_aside(data, data, number, major, error) != OK || move_directory(data, ret_path, error) != OK)
         return FAILED;

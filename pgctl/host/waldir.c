@@ -10,6 +10,7 @@
 #include "base/directory.h"
 #include "base/disk_reserve.h"
 #include "base/mounted.h"
+#include "base/path.h"
 #include "base/str.h"
 #include "pgctl/host/datadir.h"
 #include "postgres/files/wal_names.h"
@@ -57,11 +58,11 @@ bool waldir_is_shared(const char *data_directory, char *ret_other) {
  * in it. PostgreSQL's go into a directory that can be removed. */
 static void set_content_aside(const char *wal, char *ret_path) {
     char to[PATH_MAX + 300];
-    snprintf(ret_path, PATH_MAX, "%s/" OURS "old", wal);
+    path_format(ret_path, PATH_MAX, "%s/" OURS "old", wal);
     if (mkdir(ret_path, 0700) != 0 && access(ret_path, W_OK) != 0)
         return;
     DIRECTORY_FOREACH(entry, wal) {
-        snprintf(to, sizeof to, "%s/%s", ret_path, entry.name);
+        path_format(to, sizeof to, "%s/%s", ret_path, entry.name);
         if (is_of_postgresql(entry.name))
             (void)rename(entry.path, to); /* else it is seen that the disk has less room */
     }

@@ -12,6 +12,7 @@
 #include "pgctl/op/op_verify.h"
 #include "pgctl/state/internal.h"
 #include "postgres/files/controldata.h"
+#include "postgres/files/names.h"
 
 static struct wal_trim *state(const struct pgctl *pgctl) { return pgctl->op.own; }
 
@@ -31,7 +32,7 @@ static void trim_control(struct pgctl *pgctl) {
     pgctl_search_data(pgctl);
     if (pgctl->data.state != DATA_COMPLETE)
         op_refuse(pgctl, "the data directory is %s", data_state_name(pgctl->data.state));
-    else if (datadir_has(data_directory(pgctl), "backup_label"))
+    else if (datadir_has(data_directory(pgctl), PG_BACKUP_LABEL))
         op_fail(pgctl, "its clone has not been started yet");
     else
         op_control(pgctl);

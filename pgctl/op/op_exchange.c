@@ -24,6 +24,7 @@
 #include "pgctl/settings/hba.h"
 #include "pgctl/state/internal.h"
 #include "pgctl/watch/files.h"
+#include "postgres/files/names.h"
 
 /* ---- HIDE: WRITE -> LOADED -> QUIET ---- */
 
@@ -64,7 +65,7 @@ static void await_own_writes(struct pgctl *pgctl) {
 }
 
 static const struct step steps_of_hide[] = {
-    [HIDE_WRITE] = {.name = "pg_hba.conf", .enter = hide},
+    [HIDE_WRITE] = {.name = PG_HBA_CONF, .enter = hide},
     [HIDE_LOADED] = {.name = "reload", .enter = ask_rules, .answered = judge_rules},
     [HIDE_QUIET] = {.name = "wait for ttorch's own commits", .enter = await_own_writes},
 };
@@ -174,7 +175,7 @@ static status furnish_side(struct pgctl *pgctl, const char *side, struct error *
     const struct rejected *rejected = &pgctl->editions.of_next;
     if (editions_prepare(pgctl, layout_read_major(side), error) != OK ||
         (pgctl->data.state == DATA_COMPLETE && handed_down_copy(live_path(pgctl), side, rejected, error) != OK) ||
-        path_remove(STR_FORMAT("%s/recovery.signal", side), error) != OK ||
+        path_remove(STR_FORMAT("%s/" PG_RECOVERY_SIGNAL, side), error) != OK ||
         path_remove(STR_FORMAT("%s/" NEEDS_FILE, side), error) != OK) /* the next primary lists them again */
         return FAILED;
     for (const struct rejected_parameter *each = rejected->list; each < rejected->list + rejected->count; each++)

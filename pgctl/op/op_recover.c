@@ -15,6 +15,7 @@
 #include "pgctl/op/op_programs.h"
 #include "pgctl/watch/files.h"
 #include "postgres/files/controldata.h"
+#include "postgres/files/names.h"
 
 struct recover_state {
     struct minimums former_minimums;
@@ -163,8 +164,8 @@ void op_recover_alone(struct pgctl *pgctl, bool repairs) {
     memcpy(argv + op_add_settings(pgctl, argv, 6, raised), last, sizeof last);
     struct error error;
     if (custody_before_writing(pgctl, 0, &error) == FAILED ||
-        path_remove(STR_FORMAT("%s/standby.signal", data), &error) == FAILED ||
-        path_remove(STR_FORMAT("%s/recovery.signal", data), &error) == FAILED) /* a restore may leave it */
+        path_remove(STR_FORMAT("%s/" PG_STANDBY_SIGNAL, data), &error) == FAILED ||
+        path_remove(STR_FORMAT("%s/" PG_RECOVERY_SIGNAL, data), &error) == FAILED) /* a restore may leave it */
         op_failed(pgctl, &error);
     else
         op_run_program(pgctl, (struct child_config){.argv = argv, .input = sql}); /* in this mode it reads statements */

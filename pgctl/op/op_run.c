@@ -9,6 +9,7 @@
 #include "net/row.h"
 #include "pgctl/state/internal.h"
 #include "pgctl/watch/files.h"
+#include "postgres/files/names.h"
 
 struct stop_state {
     pid_t awaited[SENDERS_MAX]; /* WAL senders of the standbys that the operation names */
@@ -53,7 +54,7 @@ static void wait_for_signal(struct pgctl *pgctl) {
         op_again(pgctl, 1);
 }
 
-static const struct step steps_of_admit[] = {[ADMIT_HBA] = {.name = "pg_hba.conf", .enter = admit},
+static const struct step steps_of_admit[] = {[ADMIT_HBA] = {.name = PG_HBA_CONF, .enter = admit},
                                              [ADMIT_SIGNALLED] = {.name = "reload", .enter = wait_for_signal}};
 const struct op_steps admit_steps = {steps_of_admit, ADMIT_HBA, 5000};
 

@@ -10,6 +10,8 @@
 #include "pgctl/repair/mend.h"
 #include "pgctl/repair/server_log.h"
 #include "pgctl/state/internal.h"
+#include "postgres/files/conf_line.h"
+#include "postgres/files/names.h"
 
 #define PATIENCE_MS 100 /* a reload takes a few milliseconds */
 #define MARK        " # ttorch made this a comment, as PostgreSQL could not read it"
@@ -79,7 +81,7 @@ static unsigned long find_setting(const char *path, const char *name) {
     unsigned long number = 1, last = 0;
     for (const char *line = text; line != NULL; line = strchr(line, '\n'), number++) {
         line += *line == '\n';
-        if (sscanf(line, " %63[A-Za-z_0-9.]", found) == 1 && strcasecmp(found, name) == 0)
+        if (conf_read_name(line, found, sizeof found) != NULL && strcasecmp(found, name) == 0)
             last = number;
     }
     free(text);
@@ -96,7 +98,7 @@ static bool unblock_line(struct pgctl *pgctl, const char *path, unsigned long nu
 
 /* Of a value PostgreSQL names the parameter only. */
 static bool unblock_value(struct pgctl *pgctl, const char *line) {
-    static const char *const files[] = {"postgresql.auto.conf", "postgresql.conf"}; /* the first one counts more */
+    static const char *const files[] = {PG_AUTO_CONF, PG_CONF}; /* the first one counts more */
     const char *at = strstr(line, "for parameter \"");
     char name[64];
     if (at == NULL || sscanf(at, "for parameter \"%63[^\"]\"", name) != 1)

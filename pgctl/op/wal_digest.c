@@ -10,9 +10,11 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/path.h"
 #include "base/str.h"
 #include "net/token.h"
 #include "pgctl/host/datadir.h"
+#include "postgres/files/wal_names.h"
 
 #define PART_BYTES (16u << 20)
 #define PARTS_MAX  64 /* of the largest segment */
@@ -56,7 +58,7 @@ static status open_segment(int *ret_fd, const char *data_directory, uint64_t seg
     const struct dirent *entry;
     uint32_t timeline, newest = 0;
     uint64_t number;
-    snprintf(path, sizeof path, "%s/pg_wal", data_directory);
+    path_format(path, sizeof path, "%s/pg_wal", data_directory);
     DIR *directory = opendir(path);
     if (directory == NULL)
         return error_set(error, "%s: %s", path, strerror(errno));

@@ -17,6 +17,7 @@
 #include "pgctl/settings/password.h"
 #include "pgctl/state/internal.h"
 #include "pgctl/state/relayed.h"
+#include "postgres/files/names.h"
 
 #define EVERY_ROUNDS 5 /* a login over TLS costs more than most other checks */
 #define ASK_MS       5000
@@ -130,7 +131,7 @@ static bool has_rule(const struct pgctl *pgctl, const char *text, const char *wa
 static char *read_own_rules(const struct pgctl *pgctl) {
     char *rules = NULL;
     size_t size;
-    char *text = file_read(STR_FORMAT("%s/pg_hba.conf", pgctl->config->postgresql.data_directory));
+    char *text = file_read(STR_FORMAT("%s/" PG_HBA_CONF, pgctl->config->postgresql.data_directory));
     FILE *out = text != NULL ? open_memstream(&rules, &size) : NULL;
     if (out != NULL) {
         fprintf(out, "%s\n", text);

@@ -10,9 +10,10 @@
 #include "base/directory.h"
 #include "base/str.h"
 #include "pgctl/state/internal.h"
+#include "postgres/files/names.h"
 
 bool is_settings_file(const char *name) {
-    return STR_IS_ONE_OF(name, "postgresql.conf", "postgresql.auto.conf", "pg_hba.conf", "pg_ident.conf");
+    return STR_IS_ONE_OF(name, PG_CONF, PG_AUTO_CONF, PG_HBA_CONF, PG_IDENT_CONF);
 }
 
 /* The owner can change the mode himself; any other file only root can give to PostgreSQL's user. */

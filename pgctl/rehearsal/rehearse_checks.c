@@ -32,6 +32,7 @@
 #include "pgctl/watch/oldest_wal.h"
 #include "pgctl/watch/rehearse_reach.h"
 #include "postgres/files/features.h"
+#include "postgres/files/names.h"
 #include "postgres/log/log_text.h"
 
 #define LOGIN_MS    3000 /* for an answer to a new session */
@@ -101,7 +102,7 @@ static void check_layout(struct pgctl *pgctl) {
 
 /* PostgreSQL starts without the file, and then ttorch writes one with only its own lines. */
 static void check_user_settings(struct pgctl *pgctl) {
-    const char *path = STR_FORMAT("%s/postgresql.conf", pgctl->config->postgresql.data_directory);
+    const char *path = STR_FORMAT("%s/" PG_CONF, pgctl->config->postgresql.data_directory);
     char *text = text_read(path), *theirs = text != NULL ? text_without(text, NULL, NULL, MANAGED_LINE) : NULL;
     if (theirs != NULL && theirs[strspn(theirs, " \t\r\n")] == '\0') {
         problem_add(found(pgctl), "empty_settings", PROBLEM_WARNING,

@@ -15,14 +15,15 @@
 #include "pgctl/settings/text.h"
 #include "pgctl/state/internal.h"
 #include "postgres/files/features.h"
+#include "postgres/files/names.h"
 
 #define ASK_MS 5000
 
 static const struct {
     const char *name, *file, *view, *parsed, *guard; /* `parsed`: a column that is null if the line is wrong */
 } files[TRIAL_FILES] = {
-    [TRIAL_HBA] = {"pg_hba", "pg_hba.conf", "pg_hba_file_rules", "type", TRIAL_GUARD},
-    [TRIAL_IDENT] = {"pg_ident", "pg_ident.conf", "pg_ident_file_mappings", "map_name", ""},
+    [TRIAL_HBA] = {"pg_hba", PG_HBA_CONF, "pg_hba_file_rules", "type", TRIAL_GUARD},
+    [TRIAL_IDENT] = {"pg_ident", PG_IDENT_CONF, "pg_ident_file_mappings", "map_name", ""},
 };
 
 static void try_next_file(struct pgctl *pgctl);

@@ -6,8 +6,6 @@
 #pragma once
 #include "base/error.h"
 
-#define BACKUP_LABEL "backup_label"
-
 struct pgctl;
 
 /* The file may have come or gone while PostgreSQL runs. */

@@ -15,6 +15,7 @@
 #include "net/row.h"
 #include "pgctl/host/listens.h"
 #include "pgctl/state/internal.h"
+#include "postgres/files/names.h"
 #include "postgres/log/log_text.h"
 
 #define LISTENS "listen_addresses"
@@ -24,10 +25,10 @@
 #define KEPT_PATH(pgctl, name) STR_FORMAT("%s/postgresql/" name, (pgctl)->config->data_directory)
 #define SETTINGS               "started.conf"
 #define HBA                    "pg_hba.started"
-#define HBA_REFUSED            "pg_hba.conf.refused"
+#define HBA_REFUSED            PG_HBA_CONF ".refused"
 #define REASON                 "refused"
 
-#define HBA_PATH(pgctl) STR_FORMAT("%s/pg_hba.conf", (pgctl)->config->postgresql.data_directory)
+#define HBA_PATH(pgctl) STR_FORMAT("%s/" PG_HBA_CONF, (pgctl)->config->postgresql.data_directory)
 
 /* ---- keeping what has worked ---- */
 
@@ -316,7 +317,7 @@ bool fallback_hba(struct pgctl *pgctl, const char *log) {
     struct error error;
     const char *line = strstr(log, "could not load "); /* from PostgreSQL 16 on with the whole path */
     if (pgctl->fallback.hba_is_back || line == NULL ||
-        memmem(line, strcspn(line, "\n"), "pg_hba.conf", strlen("pg_hba.conf")) == NULL)
+        memmem(line, strcspn(line, "\n"), PG_HBA_CONF, strlen(PG_HBA_CONF)) == NULL)
         return false;
     char *text = file_read(own), *former = file_read(KEPT_PATH(pgctl, HBA));
     const struct file_options options = file_options_of(own);
@@ -360,7 +361,7 @@ static void read_reason(struct pgctl *pgctl) {
 }
 
 static bool is_in_auto_conf(const struct pgctl *pgctl, const char *name) {
-    char *text = file_read(STR_FORMAT("%s/postgresql.auto.conf", pgctl->config->postgresql.data_directory));
+    char *text = file_read(STR_FORMAT("%s/" PG_AUTO_CONF, pgctl->config->postgresql.data_directory));
     bool found = text != NULL && strstr(text, STR_FORMAT("\n%.60s = ", name)) != NULL;
     free(text);
     return found;

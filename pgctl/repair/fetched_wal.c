@@ -7,12 +7,13 @@
 #include <unistd.h>
 
 #include "base/file.h"
+#include "base/path.h"
 #include "base/str.h"
 #include "model/restore.h"
 #include "pgctl/host/datadir.h"
 
 void fetched_wal_path(char ret_path[PATH_MAX], const char *data_directory) {
-    snprintf(ret_path, PATH_MAX, "%s/" FETCHED_WAL, data_directory);
+    path_format(ret_path, PATH_MAX, "%s/" FETCHED_WAL, data_directory);
 }
 
 bool fetched_wal_waits(const char *data_directory) { return datadir_has(data_directory, FETCHED_WAL); }

@@ -15,6 +15,7 @@
 #include "base/path.h"
 #include "base/str.h"
 #include "pgctl/repair/forked_wal.h"
+#include "postgres/files/names.h"
 #include "postgres/log/log_text.h"
 
 void mend_tell(struct pgctl *pgctl, const char *format, ...) {
@@ -130,7 +131,7 @@ static status need_wal(const char *data_directory, struct error *error) {
     if (lstat(wal, &at) == 0 && S_ISLNK(at.st_mode))
         return error_set(error, "%.100s has no WAL: mount the disk of pg_wal",
                          realpath(wal, real) != NULL ? real : wal);
-    if (datadir_has(data_directory, "backup_label"))
+    if (datadir_has(data_directory, PG_BACKUP_LABEL))
         return error_set(error, "its data directory is a restored backup without WAL: move it away, and it is cloned");
     return error_set(error, "%.100s has no WAL: put back what was there", wal);
 }

@@ -1,6 +1,7 @@
 #include "pgctl/repair/seek.h"
 
 #include "pgctl/repair/server_log.h"
+#include "postgres/files/names.h"
 
 /* Only a clean end records in pg_control how far it has replayed. The next start replays up to there without a delay.
  */
@@ -29,6 +30,6 @@ void seek_take_order(struct pgctl *pgctl, const struct operation *operation) {
         (void)seek_has_ended(pgctl);
     replay_conf_take(&pgctl->replay, operation->replay);
     if (operation->kind != OP_START || operation->replay.delay_s == 0 ||
-        !datadir_has(pgctl->config->postgresql.data_directory, "backup_label"))
+        !datadir_has(pgctl->config->postgresql.data_directory, PG_BACKUP_LABEL))
         pgctl->replay.is_new_clone = false;
 }

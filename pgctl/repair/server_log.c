@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "base/file.h"
+#include "base/path.h"
 #include "base/platform/subtree.h"
 #include "base/redact.h"
 #include "base/str.h"
@@ -21,7 +22,7 @@
 
 /* PostgreSQL names the files of its collector there. It removes the list when it starts without one. */
 static bool find_list(const struct pgctl *pgctl, char *ret_path, struct stat *ret_at) {
-    snprintf(ret_path, PATH_MAX, "%s/current_logfiles", pgctl->config->postgresql.data_directory);
+    path_format(ret_path, PATH_MAX, "%s/current_logfiles", pgctl->config->postgresql.data_directory);
     return stat(ret_path, ret_at) == 0;
 }
 

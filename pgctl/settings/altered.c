@@ -15,6 +15,7 @@
 #include "pgctl/settings/text.h"
 #include "pgctl/state/internal.h"
 #include "postgres/files/conf_line.h"
+#include "postgres/files/names.h"
 
 struct line {
     char name[64];
@@ -34,7 +35,7 @@ static bool read_line(const char *text, struct line *ret_line) {
 /* Turns unwanted lines into comments by changing one byte of each in place, as override.c does. */
 static bool comment_lines(struct pgctl *pgctl, bool (*is_over)(struct pgctl *, const struct line *, const void *),
                           const void *user) {
-    const char *path = STR_FORMAT("%s/postgresql.auto.conf", pgctl->config->postgresql.data_directory);
+    const char *path = STR_FORMAT("%s/" PG_AUTO_CONF, pgctl->config->postgresql.data_directory);
     struct line line;
     bool changed = false;
     char *text = file_read(path);
@@ -74,7 +75,7 @@ void altered_look(struct pgctl *pgctl) {
         reload(pgctl);
     memcpy(before, told, sizeof before);
     memset(told, 0, sizeof before);
-    char *text = file_read(STR_FORMAT("%s/postgresql.auto.conf", pgctl->config->postgresql.data_directory));
+    char *text = file_read(STR_FORMAT("%s/" PG_AUTO_CONF, pgctl->config->postgresql.data_directory));
     for (const char *at = text != NULL ? text : ""; *at != '\0'; at = str_next_line(at))
         if (read_line(at, &line) && strstr(line.value, ALTERED_END) == NULL &&
             strlen(told) + strlen(line.name) + strlen(line.value) + 4 < sizeof before)

@@ -14,8 +14,8 @@
 #include "base/platform/subtree.h"
 #include "base/str.h"
 #include "pgctl/settings/text.h"
+#include "postgres/files/names.h"
 
-#define AUTO_CONF "postgresql.auto.conf"
 #define DEPTH_MAX 3
 #define BY_HAND   "Remove that by hand; it is left from an earlier state of the data directory."
 
@@ -29,9 +29,9 @@ static bool matches(const char *name, const char *const patterns[]) {
 static bool is_wanted(const char *name, const struct stat *at, unsigned depth) {
     static const char *const of_users[] = {"pg_*.conf", "pg_hba*", "pg_ident*", NULL};
     static const char *const of_server[] = {
-        "base",       "global",  "pg_*",        "PG_*",   "postmaster.*", "backup_label*",   "backup_manifest",
-        "*.signal",   "promote", "core",        "core.*", "current_log*", "tablespace_map*", "recovery.*",
-        "lost+found", "ttorch*", AUTO_CONF "*", NULL};
+        "base",       "global",  "pg_*",           "PG_*",   "postmaster.*", "backup_label*",   "backup_manifest",
+        "*.signal",   "promote", "core",           "core.*", "current_log*", "tablespace_map*", "recovery.*",
+        "lost+found", "ttorch*", PG_AUTO_CONF "*", NULL};
     static const char *const passing[] = {"log",
                                           "logs",
                                           "*.log",
@@ -177,8 +177,8 @@ static char *select_lines(const char *text, bool marked) {
 
 static status copy_altered(const char *from, const char *to, const struct rejected *rejected, struct error *error) {
     char *waiting = text_read(STR_FORMAT("%s/" REJECTED_AUTO, from)), *all = NULL;
-    char *present = waiting != NULL ? text_read(STR_FORMAT("%s/" AUTO_CONF, from)) : NULL;
-    status result = present != NULL ? OK : error_set(error, "%s/" AUTO_CONF ": %s", from, strerror(errno));
+    char *present = waiting != NULL ? text_read(STR_FORMAT("%s/" PG_AUTO_CONF, from)) : NULL;
+    status result = present != NULL ? OK : error_set(error, "%s/" PG_AUTO_CONF ": %s", from, strerror(errno));
     if (result == OK) {
         require(asprintf(&all, "%s%s", waiting, present) >= 0);
         char *marked = leave_out(all, rejected), *used = select_lines(marked, false),
@@ -186,7 +186,7 @@ static status copy_altered(const char *from, const char *to, const struct reject
         const char *aside = STR_FORMAT("%s/" REJECTED_AUTO, to);
         result = *left != '\0' ? put_text(aside, left, 0600, error) : path_remove(aside, error);
         if (result == OK)
-            result = put_text(STR_FORMAT("%s/" AUTO_CONF, to), used, 0600, error);
+            result = put_text(STR_FORMAT("%s/" PG_AUTO_CONF, to), used, 0600, error);
         free(marked);
         free(used);
         free(left);

@@ -16,6 +16,7 @@
 #include "pgctl/settings/cluster_settings.h"
 #include "pgctl/settings/hosts.h"
 #include "pgctl/settings/text.h"
+#include "postgres/files/names.h"
 
 #define WITHHELD        "# ttorch: no WAL for other members, because this server may have written some of its own"
 #define HIDDEN          "# ttorch: nobody else, before what is here is known to be part of the cluster's history"
@@ -223,13 +224,13 @@ static bool has_line(const char *path, const char *line) {
 }
 
 bool pgconf_hba_is_hidden(const char *data_directory) {
-    return has_line(STR_FORMAT("%s/pg_hba.conf", data_directory), HIDDEN);
+    return has_line(STR_FORMAT("%s/" PG_HBA_CONF, data_directory), HIDDEN);
 }
 
 bool pgconf_hba_text_is_hidden(const char *text) { return strstr(text, "\n" HIDDEN "\n") != NULL; }
 
 static status put_ident(const struct config *config, bool primary, bool *changed, struct error *error) {
-    const char *path = STR_FORMAT("%s/pg_ident.conf", config->postgresql.data_directory);
+    const char *path = STR_FORMAT("%s/" PG_IDENT_CONF, config->postgresql.data_directory);
     char *block = NULL;
     size_t length;
     const struct passwd *us = getpwuid(geteuid());
@@ -247,7 +248,7 @@ static status put_ident(const struct config *config, bool primary, bool *changed
 
 status pgconf_hba(const struct config *config, const struct slots *slots, const struct hosts *hosts, bool hidden,
                   bool withholds_wal, bool primary, bool *ret_changed, struct error *error) {
-    const char *path = STR_FORMAT("%s/pg_hba.conf", config->postgresql.data_directory);
+    const char *path = STR_FORMAT("%s/" PG_HBA_CONF, config->postgresql.data_directory);
     bool changed = false;
     /* A daemon that died during a trial has left its lines there. */
     if (put_ident(config, primary, &changed, error) == FAILED ||
@@ -269,11 +270,11 @@ status pgconf_hba(const struct config *config, const struct slots *slots, const 
 }
 
 status pgconf_hba_default(const char *data_directory, struct error *error) {
-    return edit_file(STR_FORMAT("%s/pg_hba.conf", data_directory), NULL, "",
+    return edit_file(STR_FORMAT("%s/" PG_HBA_CONF, data_directory), NULL, "",
                      "\n" DEFAULT_COMMENT "\n" DEFAULT_LINE "\n", NULL, error);
 }
 
 status pgconf_hba_open(const char *data_directory, const char *line, struct error *error) {
-    return edit_file(STR_FORMAT("%s/pg_hba.conf", data_directory), NULL, "",
+    return edit_file(STR_FORMAT("%s/" PG_HBA_CONF, data_directory), NULL, "",
                      STR_FORMAT("\n" OPEN_COMMENT "\n%s\n", line), NULL, error);
 }

@@ -6,6 +6,7 @@
 #include "base/file.h"
 #include "base/panic.h"
 #include "base/str.h"
+#include "postgres/files/names.h"
 
 #define INCLUDE "^[[:blank:]]*include(_dir|_if_exists)?[[:blank:]]"
 #define FIELD   "^([^#=]*[[:blank:],])?\"?" /* before the options; a line can continue the one above it */
@@ -14,10 +15,10 @@ static const struct novelty {
     unsigned since;
     const char *file, *pattern, *what;
 } novelties[] = {
-    {16, "pg_hba.conf", INCLUDE, "includes a file"},
-    {16, "pg_ident.conf", INCLUDE, "includes a file"},
-    {16, "pg_hba.conf", FIELD "/", "has a regular expression"}, /* it would be a name that nobody has */
-    {18, "pg_hba.conf", FIELD "oauth[[:blank:]]+([a-z_.]+=|[\\])", "uses oauth"}, /* it needs options */
+    {16, PG_HBA_CONF, INCLUDE, "includes a file"},
+    {16, PG_IDENT_CONF, INCLUDE, "includes a file"},
+    {16, PG_HBA_CONF, FIELD "/", "has a regular expression"},                   /* it would be a name that nobody has */
+    {18, PG_HBA_CONF, FIELD "oauth[[:blank:]]+([a-z_.]+=|[\\])", "uses oauth"}, /* it needs options */
 };
 
 /* Returns the number of the first line that has it; 0 = none has. */

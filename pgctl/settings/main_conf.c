@@ -14,6 +14,7 @@
 #include "pgctl/settings/archiving.h"
 #include "pgctl/settings/text.h"
 #include "postgres/files/conf_line.h"
+#include "postgres/files/names.h"
 
 /* PostgreSQL uses server.crt in its data directory, if no setting names another file. */
 static bool has_certificate(const char *data_directory) {
@@ -56,7 +57,7 @@ status pgconf_write_main(const struct config *config, const char *pgconf_path, s
 }
 
 status pgconf_add_defaults(const char *data_directory, struct error *error) {
-    const char *path = STR_FORMAT("%s/postgresql.conf", data_directory);
+    const char *path = STR_FORMAT("%s/" PG_CONF, data_directory);
     char *before = text_read(path);
     const char *const parts[3] = {before, "log_line_prefix = '%m [%p] %q%u@%d '\n", ""};
     status result = before != NULL ? text_rewrite(path, before, parts, NULL, error)
@@ -69,7 +70,7 @@ static bool is_place(const char *line) {
     static const char *const places[] = {"data_directory", "hba_file", "ident_file", "external_pid_file"};
     char name[64];
     for (size_t i = 0; i < sizeof places / sizeof *places; i++)
-        if (sscanf(line, " %63[A-Za-z_0-9.]", name) == 1 && strcasecmp(name, places[i]) == 0)
+        if (conf_read_name(line, name, sizeof name) != NULL && strcasecmp(name, places[i]) == 0)
             return true;
     return false;
 }
@@ -90,7 +91,7 @@ static char *without_places(const char *text) {
 static status put_lines(const struct config *config, const char *last, bool running, bool keeps_places,
                         struct error *error) {
     char pem[PATH_MAX], first[2 * PATH_MAX + 256] = "";
-    const char *path = STR_FORMAT("%s/postgresql.conf", config->postgresql.data_directory);
+    const char *path = STR_FORMAT("%s/" PG_CONF, config->postgresql.data_directory);
     config_certificate_path(config, pem, sizeof pem);
     if (config->replication.tls && !has_certificate(config->postgresql.data_directory))
         snprintf(first, sizeof first, "ssl_cert_file = '%s' " MANAGED_LINE "\nssl_key_file = '%s' " MANAGED_LINE "\n",
@@ -134,7 +135,7 @@ status pgconf_mark(const struct config *config, const struct minimums *minimums,
 }
 
 status pgconf_include_again(const char *data_directory, const char *pgconf_path, struct error *error) {
-    const char *path = STR_FORMAT("%s/postgresql.conf", data_directory);
+    const char *path = STR_FORMAT("%s/" PG_CONF, data_directory);
     const char *line = pgconf_path != NULL ? STR_FORMAT("\n" INCLUDE_LINE, pgconf_path) : "\n" MARK_LINE;
     int length = (int)strlen(line);
     int fd = open(path, O_WRONLY | O_APPEND | O_CLOEXEC);
@@ -147,11 +148,11 @@ status pgconf_include_again(const char *data_directory, const char *pgconf_path,
 
 static bool is_forced_line(const char *line) {
     char name[64];
-    return sscanf(line, " %63[A-Za-z_0-9.]", name) == 1 && pgconf_is_forced(name);
+    return conf_read_name(line, name, sizeof name) != NULL && pgconf_is_forced(name);
 }
 
 status pgconf_clean_auto(const char *data_directory, struct error *error) {
-    const char *path = STR_FORMAT("%s/postgresql.auto.conf", data_directory);
+    const char *path = STR_FORMAT("%s/" PG_AUTO_CONF, data_directory);
     char *text = file_read(path);
     if (text == NULL)
         return errno == ENOENT ? OK : error_set(error, "%s: %s", path, strerror(errno));

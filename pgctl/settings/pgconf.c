@@ -19,6 +19,7 @@
 #include "pgctl/settings/text.h"
 #include "postgres/files/conf_line.h"
 #include "postgres/files/controldata.h"
+#include "postgres/files/names.h"
 
 #define REPLAY_FIRST ", and replay goes before queries"
 
@@ -298,8 +299,8 @@ static void limited_command(FILE *out, const struct pgconf *pgconf, const struct
 static void forced_parameters(FILE *out, const struct pgconf *pgconf, const struct config *config) {
     unsigned long long keep_mb = config->postgresql.slot_keep_bytes >> 20;
     conf_print(out, "data_directory", pgconf->by_main ? OF_A_COPY : config->postgresql.data_directory);
-    conf_print(out, "hba_file", STR_FORMAT("%s/pg_hba.conf", config->postgresql.data_directory));
-    conf_print(out, "ident_file", STR_FORMAT("%s/pg_ident.conf", config->postgresql.data_directory));
+    conf_print(out, "hba_file", STR_FORMAT("%s/" PG_HBA_CONF, config->postgresql.data_directory));
+    conf_print(out, "ident_file", STR_FORMAT("%s/" PG_IDENT_CONF, config->postgresql.data_directory));
     conf_print(out, "listen_addresses", config->postgresql.listen_addresses);
     conf_print(out, "port", STR_FORMAT("%u", config->postgresql.port));
     socket_directories(out, config);
@@ -507,7 +508,7 @@ unsigned minimums_against_auto(char ret_settings[MINIMUMS][64], const struct min
                                const char *data_directory) {
     char value[24];
     unsigned count = 0;
-    char *text = file_read(STR_FORMAT("%s/postgresql.auto.conf", data_directory));
+    char *text = file_read(STR_FORMAT("%s/" PG_AUTO_CONF, data_directory));
     for (unsigned i = 0; i < MINIMUMS && text != NULL; i++)
         if (setting_read(value, sizeof value, text, minimum_names[i]) && strtoul(value, NULL, 10) < minimums->values[i])
             snprintf(ret_settings[count++], 64, "%s=%u", minimum_names[i], minimums->values[i]);
@@ -516,7 +517,7 @@ unsigned minimums_against_auto(char ret_settings[MINIMUMS][64], const struct min
 }
 
 bool pgconf_is_altered(const char *data_directory, const char *name) {
-    char value[8], *text = file_read(STR_FORMAT("%s/postgresql.auto.conf", data_directory));
+    char value[8], *text = file_read(STR_FORMAT("%s/" PG_AUTO_CONF, data_directory));
     bool is_set = text != NULL && setting_read(value, sizeof value, text, name);
     free(text);
     return is_set;

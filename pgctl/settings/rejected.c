@@ -15,6 +15,7 @@
 #include "pgctl/settings/cluster_settings.h"
 #include "pgctl/settings/text.h"
 #include "postgres/files/conf_line.h"
+#include "postgres/files/names.h"
 #include "postgres/log/log_text.h"
 
 #define INCLUDES_MAX 10 /* levels, as in PostgreSQL */
@@ -81,7 +82,7 @@ char *rejected_collect(const struct config *config, unsigned sources) {
     FILE *out = open_memstream(&text, &length);
     require(out != NULL);
     if (sources & SOURCE_FILES)
-        collect_file(out, STR_FORMAT("%s/postgresql.conf", data), data, 0);
+        collect_file(out, STR_FORMAT("%s/" PG_CONF, data), data, 0);
     if (sources & SOURCE_DOCUMENT) {
         cluster_settings_parameters(out, config, false);
         cluster_settings_parameters(out, config, true);
@@ -93,7 +94,7 @@ char *rejected_collect(const struct config *config, unsigned sources) {
     }
     if (sources & SOURCE_ALTERED) {
         collect_file(out, STR_FORMAT("%s/" REJECTED_AUTO, data), data, 0);
-        collect_file(out, STR_FORMAT("%s/postgresql.auto.conf", data), data, 0);
+        collect_file(out, STR_FORMAT("%s/" PG_AUTO_CONF, data), data, 0);
     }
     fclose(out);
     return text;

@@ -4,12 +4,13 @@
 #include <stdio.h>
 
 #include "config/config.h"
+#include "postgres/files/names.h"
 
 #define REJECTED_MAX 32
 /* Turns a line of a settings file into a comment. The next change of version removes it again. */
 #define REJECTED_MARK "#ttorch: left out for this version# "
 /* ALTER SYSTEM removes comments, so the rejected lines of postgresql.auto.conf wait in this file beside it. */
-#define REJECTED_AUTO "postgresql.auto.conf.left-out"
+#define REJECTED_AUTO PG_AUTO_CONF ".left-out"
 
 struct rejected {
     unsigned count;

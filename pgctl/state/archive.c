@@ -14,6 +14,7 @@
 #include "base/path.h"
 #include "base/str.h"
 #include "pgctl/state/internal.h"
+#include "postgres/files/wal_names.h"
 #include "postgres/files/wal_pages.h"
 
 #define LOOK_EVERY     msec(1000)
@@ -24,7 +25,7 @@ enum mark { MARK_NONE, MARK_READY, MARK_DONE, MARK_NEVER };
 static const char *const mark_suffix[] = {"", ".ready", ".done", ".done"};
 
 static void status_path(char *path, const char *data_directory, const char *name, enum mark mark) {
-    snprintf(path, PATH_MAX, "%s/pg_wal/archive_status/%s%s", data_directory, name, mark_suffix[mark]);
+    path_format(path, PATH_MAX, "%s/pg_wal/archive_status/%s%s", data_directory, name, mark_suffix[mark]);
 }
 
 /* ---- how far the archive is ---- */
@@ -188,7 +189,7 @@ static status complete_segment(const char *data_directory, const char *name, boo
     char ready[PATH_MAX], done[PATH_MAX], path[PATH_MAX];
     status_path(ready, data_directory, name, MARK_READY);
     status_path(done, data_directory, name, MARK_DONE);
-    snprintf(path, sizeof path, "%s/pg_wal/%s", data_directory, name);
+    path_format(path, sizeof path, "%s/pg_wal/%s", data_directory, name);
     return file_exists(ready) || (file_exists(done) && !is_recent) ? OK : wal_pages_clear_rest(path, error);
 }
 

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/file.h"
+#include "base/path.h"
 #include "base/str.h"
 #include "config/restore_lock.h"
 #include "pgctl/host/custody.h"
@@ -27,7 +28,7 @@ void pgctl_notice(struct pgctl *pgctl, const char *format, ...) {
 }
 
 const char *pgctl_program(const struct pgctl *pgctl, const char *name, char *buffer) {
-    snprintf(buffer, PATH_MAX, "%s/%s", pgctl->config->postgresql.bin_directory, name);
+    path_format(buffer, PATH_MAX, "%s/%s", pgctl->config->postgresql.bin_directory, name);
     return buffer;
 }
 
@@ -125,7 +126,7 @@ static status clear_unfinished(struct pgctl *pgctl, struct error *error) {
 static void look_at_directory(struct pgctl *pgctl) {
     const char *directory = pgctl->config->postgresql.data_directory;
     char note[PATH_MAX], mount[PATH_MAX];
-    snprintf(note, sizeof note, "%s/postgresql/mount", pgctl->config->data_directory);
+    path_format(note, sizeof note, "%s/postgresql/mount", pgctl->config->data_directory);
     const struct mount_files files = {"/proc/self/mounts", "/etc/fstab", note};
     struct error error;
     if (clear_unfinished(pgctl, &error) != OK) {

@@ -21,6 +21,7 @@
 #include "pgctl/state/internal.h"
 #include "pgctl/subscribers/slot_kinds.h"
 #include "postgres/files/features.h"
+#include "postgres/files/names.h"
 
 /* A process that is ending has no arguments any more, and one that is only beginning still has those of the guard. */
 bool files_by_main(const struct pgctl *pgctl) {
@@ -37,7 +38,7 @@ const char *files_config_option(const struct pgctl *pgctl, char ret_option[PATH_
     const char *data_directory = pgctl->config->postgresql.data_directory;
     snprintf(ret_option, PATH_MAX, "config_file=%s/" PGCONF_MAIN, data_directory);
     if (!file_exists(strchr(ret_option, '/')))
-        snprintf(ret_option, PATH_MAX, "config_file=%s/postgresql.conf", data_directory);
+        snprintf(ret_option, PATH_MAX, "config_file=%s/" PG_CONF, data_directory);
     return ret_option;
 }
 

@@ -10,6 +10,7 @@
 #include "pgctl/settings/main_conf.h"
 #include "pgctl/state/internal.h"
 #include "pgctl/watch/files.h"
+#include "postgres/files/names.h"
 
 #define LOST "ttorch.lost" /* the name of a row that no parameter has */
 
@@ -31,7 +32,7 @@ static status include_again(struct pgctl *pgctl, const char *path, struct error 
     status result = FAILED;
     if (has_line)
         error->text[0] = '\0'; /* a rehearsal tells the mistake */
-    else if (strcmp(path, STR_FORMAT("%s/postgresql.conf", pgctl->config->postgresql.data_directory)) == 0)
+    else if (strcmp(path, STR_FORMAT("%s/" PG_CONF, pgctl->config->postgresql.data_directory)) == 0)
         result = pgconf_include(pgctl->config, pgctl->pgconf_path, true, error);
     else if (asprintf(&whole, "%s\ninclude_if_exists '%s' " MANAGED_LINE "\n", text != NULL ? text : "",
                       pgctl->pgconf_path) >= 0)

@@ -30,9 +30,9 @@
 #include "pgctl/state/internal.h"
 #include "pgctl/watch/files.h"
 #include "pgctl/watch/intact.h"
+#include "postgres/files/conf_line.h"
+#include "postgres/files/names.h"
 
-#define AUTO_CONF "postgresql.auto.conf"
-#define CONF      "postgresql.conf"
 #define SETTLE_MS 1000 /* by then an editor has written all of postgresql.conf */
 #define ASK_MS    1000
 
@@ -75,9 +75,11 @@ static bool is_only_for_ttorch(const struct pgctl *pgctl, const struct override 
 /* False if the line sets nothing that only ttorch may set. */
 static bool read_line(const struct pgctl *pgctl, struct override *ret_override, const char *line) {
     struct override read = {0};
-    line += strspn(line, " \t\r\f\v"); /* a space in the format would skip blank lines, too */
-    if (sscanf(line, "%63[A-Za-z_0-9.]%*[ =\t']%47[^'\n#]", read.name, read.value) < 1 ||
-        !is_only_for_ttorch(pgctl, &read))
+    const char *value = conf_read_name(line, read.name, sizeof read.name);
+    if (value == NULL)
+        return false;
+    (void)sscanf(value + strspn(value, " =\t'"), "%47[^'\n#]", read.value); /* as it was written, for the report */
+    if (!is_only_for_ttorch(pgctl, &read))
         return false;
     *ret_override = read;
     return true;
@@ -173,7 +175,7 @@ static void reload_ours(struct pgctl *pgctl, const struct override *override) {
 static bool comment_auto_conf(struct pgctl *pgctl, struct override *ret_override, uint64_t *ret_written_us) {
     struct override kept = {0}, found;
     struct stat written;
-    int fd = open(STR_FORMAT("%s/" AUTO_CONF, pgctl->config->postgresql.data_directory), O_RDWR | O_CLOEXEC);
+    int fd = open(STR_FORMAT("%s/" PG_AUTO_CONF, pgctl->config->postgresql.data_directory), O_RDWR | O_CLOEXEC);
     if (fd < 0)
         return false;
     char *text = fstat(fd, &written) == 0 ? calloc(1, (size_t)written.st_size + 1) : NULL;
@@ -251,7 +253,7 @@ void overrides_found(struct pgctl *pgctl, const PGresult *result) {
     }
     for (int row = 0; row < PQntuples(result); row++) {
         const char *file = row_text(result, row, "file_name");
-        bool by_statement = strcmp(file, AUTO_CONF) == 0;
+        bool by_statement = strcmp(file, PG_AUTO_CONF) == 0;
         found = (struct override){0};
         snprintf(found.name, sizeof found.name, "%s", row_text(result, row, "name"));
         snprintf(found.value, sizeof found.value, "%s", row_text(result, row, "setting"));
@@ -318,7 +320,7 @@ static bool find_in_conf(const struct pgctl *pgctl, const char *text, struct ove
         if (mark != NULL && memchr(line, '\n', (size_t)(mark - line)) == NULL) {
             ret_override->name[0] = '\0';
         } else if (read_line(pgctl, &found, line)) {
-            snprintf(found.where, sizeof found.where, CONF ", line %u", number);
+            snprintf(found.where, sizeof found.where, PG_CONF ", line %u", number);
             keep_worst(ret_override, &found);
         }
     }
@@ -328,7 +330,7 @@ static bool find_in_conf(const struct pgctl *pgctl, const char *text, struct ove
 static void look_at_conf(struct pgctl *pgctl) {
     struct override found;
     struct error error;
-    const char *path = STR_FORMAT("%s/" CONF, pgctl->config->postgresql.data_directory);
+    const char *path = STR_FORMAT("%s/" PG_CONF, pgctl->config->postgresql.data_directory);
     char *text = file_read(path);
     bool runs = pgctl_server_running(pgctl), by_main = files_by_main(pgctl);
     if (text != NULL && runs && by_main && strstr(text, MANAGED_LINE) == NULL) {
@@ -364,13 +366,13 @@ static void on_file_changed(uv_fs_event_t *watch, const char *name, int events, 
     (void)events;
     if (failed != 0 || name == NULL || pgctl->closing)
         return;
-    if (strcmp(name, AUTO_CONF) == 0) {
+    if (strcmp(name, PG_AUTO_CONF) == 0) {
         auto_conf_changed(pgctl);
         altered_look(pgctl);
-    } else if (STR_IS_ONE_OF(name, CONF, "pg_hba.conf", "pg_ident.conf")) {
+    } else if (STR_IS_ONE_OF(name, PG_CONF, PG_HBA_CONF, PG_IDENT_CONF)) {
         uv_timer_start(&pgctl->overrides.settle, settled, SETTLE_MS, 0);
         pgctl_look_soon(pgctl); /* a reload may follow at once */
-    } else if (strcmp(name, BACKUP_LABEL) == 0) {
+    } else if (strcmp(name, PG_BACKUP_LABEL) == 0) {
         exclusive_look(pgctl);
     }
 }

@@ -7,6 +7,7 @@
 #include "base/str.h"
 #include "net/row.h"
 #include "pgctl/state/internal.h"
+#include "postgres/files/names.h"
 
 #define QUESTION_MS 10000
 #define ANALYZE_MS  3600000
@@ -186,7 +187,7 @@ static void on_rested(uv_timer_t *timer) {
 /* A promotion writes the history file of its timeline. */
 void recount_begin(struct pgctl *pgctl) {
     struct stat history;
-    if (stat(STR_FORMAT("%s/pg_wal/%08X.history", pgctl->config->postgresql.data_directory,
+    if (stat(STR_FORMAT("%s/pg_wal/" PG_HISTORY_FORMAT, pgctl->config->postgresql.data_directory,
                         pgctl->facts.position.timeline),
              &history) != 0)
         return;

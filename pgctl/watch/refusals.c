@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/str.h"
+#include "postgres/files/names.h"
 
 /* A role or a database can be locked or limited on purpose, so no client's attempt leads to SQL that undoes that. */
 static const struct {
@@ -73,7 +74,7 @@ bool refusal_count_authentication(struct retries *retries, const char *message, 
         return true;
     }
     /* The message ends with "SSL encryption" or "no encryption", in the server's language. */
-    if (retry->count == 0 || strstr(message, "pg_hba.conf") == NULL || strstr(strrchr(message, '"'), "SSL") != NULL)
+    if (retry->count == 0 || strstr(message, PG_HBA_CONF) == NULL || strstr(strrchr(message, '"'), "SSL") != NULL)
         return false;
     retry->count--;
     length = quoted_name(message, &host);

@@ -19,6 +19,7 @@
 #include "pgctl/watch/files.h"
 #include "pgctl/watch/oldest_wal.h"
 #include "pgctl/watch/rehearse_reach.h"
+#include "postgres/files/names.h"
 
 #define RETRY_MS      1000 /* after a round in which something failed */
 #define STATEMENT_MS  10000
@@ -581,7 +582,7 @@ static void on_new_addresses(void *user) {
 }
 
 static void look_for_addresses(struct pgctl *pgctl) {
-    char *hba = file_read(STR_FORMAT("%s/pg_hba.conf", pgctl->config->postgresql.data_directory));
+    char *hba = file_read(STR_FORMAT("%s/" PG_HBA_CONF, pgctl->config->postgresql.data_directory));
     hosts_want(&pgctl->slots.hosts, &pgctl->slots.wanted, hba);
     free(hba);
 }

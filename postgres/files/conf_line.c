@@ -6,7 +6,7 @@
 #define NAME_LETTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_."
 
 size_t conf_find_name(const char **line) {
-    *line += strspn(*line, " \t");
+    *line += strspn(*line, " \t\r\f\v");
     size_t length = strspn(*line, NAME_LETTERS);
     while (length > 0 && (unsigned char)(*line)[length] >= 0x80) /* a custom name can have letters beyond ASCII */
         length += 1 + strspn(*line + length + 1, NAME_LETTERS);

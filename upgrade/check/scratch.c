@@ -15,7 +15,8 @@
  * the live WAL. */
 void scratch_redirect(struct task *task, const char *scratch, struct config *ret_config) {
     *ret_config = *task->config;
-    STR_SET(ret_config->postgresql.data_directory, "%s/none", scratch);
+    path_format(ret_config->postgresql.data_directory, sizeof ret_config->postgresql.data_directory, "%s/none",
+                scratch);
     task->config = ret_config;
     task->side.port = task->live.port;
     side_path(ret_config, SIDE_DATA, task->side.data_directory);

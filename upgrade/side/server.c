@@ -20,6 +20,7 @@
 #include "pgctl/settings/pgconf.h"
 #include "pgctl/settings/text.h"
 #include "postgres/files/conf_line.h"
+#include "postgres/files/names.h"
 #include "postgres/log/log_cause.h"
 #include "postgres/log/log_file.h"
 #include "upgrade/side/settings.h"
@@ -174,7 +175,7 @@ static status write_settings(const char *path, const char *first_line, const cha
 /* Only the owner of the data directory can open the socket. The other members get their lines of the live file. */
 static status write_hba(const struct task *task, const struct pg_server *server, bool *changed, struct error *error) {
     const char *path = BESIDE(server, "hba"), *user = STR_FORMAT("\"%s\" ", task->config->replication.user);
-    char *live = text_read(INSIDE(&task->live, "pg_hba.conf")), *before = text_read(path), *text = NULL;
+    char *live = text_read(INSIDE(&task->live, PG_HBA_CONF)), *before = text_read(path), *text = NULL;
     size_t size;
     FILE *out = open_memstream(&text, &size);
     require(out != NULL);
@@ -198,8 +199,8 @@ status server_prepare_for_upgrade(const struct task *task, const struct pg_serve
     char *live = settings_flatten(task, server, error);
     bool is_done = live != NULL && list_settings(&settings, task, server, SERVER_ROLE_ALONE, live, error) == OK &&
                    write_hba(task, server, NULL, error) == OK &&
-                   write_settings(INSIDE(server, "postgresql.conf"), "", live, &settings, error) == OK &&
-                   file_write(INSIDE(server, "postgresql.auto.conf"), 0600, "", error) == OK;
+                   write_settings(INSIDE(server, PG_CONF), "", live, &settings, error) == OK &&
+                   file_write(INSIDE(server, PG_AUTO_CONF), 0600, "", error) == OK;
     paths_free(&settings);
     free(live);
     return is_done ? OK : FAILED;
@@ -214,7 +215,7 @@ pid_t server_find_postmaster(const struct pg_server *server) {
 }
 
 static bool has_status(const struct pg_server *server, const char *word) {
-    char *text = file_read(INSIDE(server, "postmaster.pid"));
+    char *text = file_read(INSIDE(server, PG_PID_FILE));
     const char *line = text;
     for (unsigned number = 1; line != NULL && number < STATUS_LINE; number++)
         line = str_next_line(line);
@@ -358,7 +359,7 @@ status server_start(struct task *task, const struct pg_server *server, enum serv
     for (enum server_state state; (state = server_look(server)) != SERVER_STATE_ACCEPTS; usleep(LOOK_US)) {
         if (state == SERVER_STATE_DOWN)
             return server_explain_end(server, error);
-        if (!must_promote || !has_status(server, "standby") || !datadir_has(server->data_directory, "standby.signal"))
+        if (!must_promote || !has_status(server, "standby") || !datadir_has(server->data_directory, PG_STANDBY_SIGNAL))
             continue;
         must_promote = false;
         if (promote(server, error) != OK)

@@ -15,6 +15,7 @@
 #include "pgctl/settings/text.h"
 #include "postgres/files/conf_line.h"
 #include "postgres/files/features.h"
+#include "postgres/files/names.h"
 #include "upgrade/side/tool.h"
 
 /* Prints the lines of `text`, which can be NULL, that contain `part`, and frees it. */
@@ -51,7 +52,7 @@ static char *collect(const struct task *task) {
     require(out != NULL);
     snprintf(config->postgresql.data_directory, sizeof config->postgresql.data_directory, "%.*s", PATH_MAX_LENGTH,
              live);
-    print_lines(out, file_read(STR_FORMAT("%s/postgresql.conf", live)), MANAGED_LINE);
+    print_lines(out, file_read(STR_FORMAT("%s/" PG_CONF, live)), MANAGED_LINE);
     print_lines(out, rejected_collect(config, SOURCE_FILES), "");
     print_lines(out, read_own_file(live), "");
     print_lines(out, rejected_collect(config, SOURCE_ALTERED), "");
@@ -111,7 +112,7 @@ status settings_carry(const struct task *task, struct error *error) {
 /* PostgreSQL locks the data directory before it loads the libraries, so it gets one with only a control file. That
  * lacks the certificates, so the trial uses no TLS. */
 static status fill_trial(const struct task *task, const char *trial, struct error *error) {
-    static const char *const names[] = {"PG_VERSION", "global/pg_control"};
+    static const char *const names[] = {PG_VERSION_FILE, PG_CONTROL_FILE};
     if (!path_create_directory(trial, 0700) || !path_create_directory(STR_FORMAT("%s/global", trial), 0700))
         return error_set(error, "could not create %s: %s", trial, strerror(errno));
     for (size_t i = 0; i < sizeof names / sizeof *names; i++)
@@ -119,7 +120,7 @@ static status fill_trial(const struct task *task, const char *trial, struct erro
                          error) != OK)
             return FAILED;
     char *text = settings_flatten(task, &task->side, error);
-    status result = text != NULL ? file_write(STR_FORMAT("%s/postgresql.conf", trial), 0600, text, error) : FAILED;
+    status result = text != NULL ? file_write(STR_FORMAT("%s/" PG_CONF, trial), 0600, text, error) : FAILED;
     free(text);
     return result;
 }
