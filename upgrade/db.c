@@ -6,6 +6,7 @@
 #include "base/panic.h"
 #include "base/str.h"
 #include "net/sql.h"
+#include "upgrade/db.sql.h"
 
 static void ignore_notice(void *user, const char *text) { (void)user, (void)text; }
 
@@ -40,9 +41,7 @@ static status list_databases(struct databases *databases, const struct pg_server
         return FAILED;
     /* A login needs the bytes of a name, whatever the encoding of the session is. */
     (void)PQsetClientEncoding(connection, "SQL_ASCII");
-    PGresult *rows = db_ask(
-        connection, "SELECT oid, datname FROM pg_database WHERE datallowconn AND datconnlimit <> -2 ORDER BY oid", NULL,
-        error);
+    PGresult *rows = db_ask(connection, DB_DATABASES_SQL, NULL, error);
     PQfinish(connection);
     if (rows == NULL)
         return FAILED;

@@ -8,7 +8,7 @@
 #include "postgres/db.h"
 
 /* All objects of an upgrade in a database lie in this schema or have this name. The names of its slots begin with
- * UPGRADE_SLOT. */
+ * UPGRADE_SLOT. The .sql files spell both names out. */
 #define UPGRADE_NAME "ttorch_upgrade"
 
 #define UPGRADE_SLOT "ttorch__upgrade"

@@ -8,6 +8,7 @@
 #include "base/process/subprocess.h"
 #include "base/str.h"
 #include "base/time.h"
+#include "upgrade/archive/archive.sql.h"
 
 #define EXIT_UNKNOWN_POSTGRES 46         /* pgBackRest's VersionNotSupportedError */
 #define LAST_WAIT             msec(4000) /* by then pgctl has ended the archiver */
@@ -74,10 +75,7 @@ status archive_await_recent(struct task *task, unsigned wait_ms, struct error *e
     PGconn *live = db_connect(&task->live, "postgres", error);
     if (live == NULL)
         return FAILED;
-    status result = db_ask_number(live,
-                                  "SELECT (current_setting('archive_mode') <> 'off' AND concat(current_setting("
-                                  "'archive_command'), current_setting('archive_library', true)) <> '')::int",
-                                  NULL, &is_on, error);
+    status result = db_ask_number(live, ARCHIVE_IS_ON_SQL, NULL, &is_on, error);
     PQfinish(live);
     is_archiving = result == OK && is_on != 0;
     if (!is_archiving || !find_waiting(task, name) || await_file(task, name, time_now() + msec(wait_ms)))

@@ -1,14 +1,12 @@
 #include "upgrade/carry/digest.h"
 
 #include <inttypes.h>
-#include <stdlib.h>
 
 #include "base/str.h"
+#include "upgrade/carry/digest.sql.h"
 #include "upgrade/carry/pairs.h"
-#include "upgrade/carry/pass.h"
 
 #define PART_PAGES 128
-#define MODULUS    "18446744073709551616" /* the sums of the parts are added in 64 bits */
 
 struct sum {
     uint64_t rows, hash, pages;
@@ -48,18 +46,8 @@ static status add_parts(const struct digest *digest, const struct database *data
 
 status digest_compare(struct digest *digest, const struct database *database, struct error *error) {
     struct sum live = {0}, side = {0};
-    struct long_text sql;
-    long_text_begin(&sql);
-    fprintf(sql.stream,
-            "SELECT count, (hash %% " MODULUS " + " MODULUS ") %% " MODULUS " AS hash, "
-            "  pg_relation_size($1::regclass) / current_setting('block_size')::int AS pages, "
-            "  pg_relation_filenode($1) = (SELECT relfilenode FROM pg_class WHERE oid = $1) AS is_same_file "
-            "FROM (SELECT count(*), sum(hashtextextended(ROW(%s)::text COLLATE \"C\", 0)) AS hash "
-            "      FROM ONLY %s WHERE ctid >= $2 AND ctid < $3) part",
-            digest->columns, digest->name);
-    long_text_end(&sql);
-    status result = add_parts(digest, database, sql.bytes, &live, &side, error);
-    free(sql.bytes);
+    sql_owned char *sql = DIGEST_PART_SQL(digest->columns, digest->name);
+    status result = add_parts(digest, database, sql, &live, &side, error);
     digest->live_rows = live.rows;
     digest->side_rows = side.rows;
     digest->verdict = live.is_rewritten || side.is_rewritten             ? DIGEST_REWRITTEN

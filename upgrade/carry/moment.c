@@ -3,36 +3,21 @@
 #include "base/str.h"
 #include "base/time.h"
 #include "upgrade/carry/digest.h"
+#include "upgrade/carry/moment.sql.h"
 #include "upgrade/carry/names.h"
 #include "upgrade/carry/pairs.h"
 #include "upgrade/link/mark.h"
 #include "upgrade/link/subscription.h"
 
-/* The worker notes the position of a message when it has applied all earlier ones. The live server hears of that only
- * when the worker is idle. */
-static const char received_sql[] =
-    "SELECT max(received_lsn) - '0/0' FROM pg_stat_get_subscription(NULL) JOIN pg_subscription s ON s.oid = subid "
-    "WHERE relid IS NULL AND " LINK_IS_OURS;
-
-/* A prepared transaction has no session. */
-static const char blockers_sql[] =
-    "SELECT count(*) FROM (SELECT pid FROM pg_locks WHERE locktype = 'relation' AND relation = $1::regclass "
-    "  AND database = (SELECT oid FROM pg_database WHERE datname = current_database()) AND granted "
-    "  AND mode NOT IN ('AccessShareLock', 'RowShareLock', 'ShareLock')) holder LEFT JOIN pg_stat_activity USING (pid) "
-    "WHERE CASE WHEN backend_type = 'autovacuum worker' AND query NOT LIKE '%(to prevent wraparound)' "
-    "  THEN NOT pg_cancel_backend(pid) ELSE pid IS NULL OR xact_start < clock_timestamp() - interval '1 s' END";
-
 /* If this process hangs with the lock, PostgreSQL ends its session. */
 static status lock_table(PGconn *live, const char *table, unsigned wait_ms, bool *ret_is_locked, struct error *error) {
-    PGresult *result = PQexec(live, STR_FORMAT("BEGIN; SET LOCAL lock_timeout = %u; "
-                                               "SET LOCAL idle_in_transaction_session_timeout = '10s'; "
-                                               "LOCK TABLE ONLY %s IN SHARE MODE",
-                                               wait_ms, table));
-    const char *state = PQresultErrorField(result, PG_DIAG_SQLSTATE);
+    sql_owned char *sql = MOMENT_LOCK_SQL(STR_FORMAT("%u", wait_ms), table);
+    PGresult *result = db_try(live, sql);
+    const char *state = db_state(result);
     const char *text = PQresultErrorField(result, PG_DIAG_MESSAGE_PRIMARY);
     *ret_is_locked = PQresultStatus(result) == PGRES_COMMAND_OK;
     /* A timeout that comes just as the lock is granted can appear as a cancel request. */
-    status outcome = *ret_is_locked || (state != NULL && STR_IS_ONE_OF(state, "55P03", "57014"))
+    status outcome = *ret_is_locked || STR_IS_ONE_OF(state, "55P03", "57014")
                          ? OK
                          : error_set(error, "database %s: could not lock %s: %s", PQdb(live), NAMES_PLAIN(table),
                                      text != NULL ? text : "the connection was lost");
@@ -45,7 +30,7 @@ static status await_briefly(struct moment *moment, uint64_t mark, unsigned wait_
     for (nsec deadline = time_now() + msec(wait_ms);; task_wait(moment->task, 1)) {
         uint64_t received;
         bool is_late = time_now() > deadline;
-        if (db_ask_number(moment->database->side, received_sql, NULL, &received, error) != OK)
+        if (db_ask_number(moment->database->side, MOMENT_RECEIVED_SQL, NULL, &received, error) != OK)
             return FAILED;
         *ret_has_come = received >= mark;
         if (*ret_has_come || is_late)
@@ -95,7 +80,7 @@ status moment_take_exact(struct moment *moment, const char *table, unsigned wait
 
 status moment_is_blocked(struct moment *moment, const char *table, bool *ret_is_blocked, struct error *error) {
     uint64_t blockers;
-    if (db_ask_number(moment->locker, blockers_sql, DB_PARAMETERS(table), &blockers, error) != OK)
+    if (db_ask_number(moment->locker, MOMENT_BLOCKERS_SQL, DB_PARAMETERS(table), &blockers, error) != OK)
         return FAILED;
     *ret_is_blocked = blockers > 0;
     return OK;

@@ -15,14 +15,10 @@ static status fail(PGconn *connection, const PGresult *result, struct error *err
                      (int)strcspn(text, "\n"), text);
 }
 
-static bool has_succeeded(const PGresult *result) {
-    return PQresultStatus(result) == PGRES_TUPLES_OK || PQresultStatus(result) == PGRES_COMMAND_OK;
-}
-
 /* Returns NULL after an error. */
 static PGresult *collect(PGconn *connection, struct error *error) {
     PGresult *result = PQgetResult(connection);
-    bool is_good = has_succeeded(result);
+    bool is_good = db_has_succeeded(result);
     if (!is_good)
         (void)fail(connection, result, error);
     for (PGresult *more; PQstatus(connection) == CONNECTION_OK && (more = PQgetResult(connection)) != NULL;)
@@ -46,12 +42,9 @@ status answers_collect(struct answers *ret_answers, const struct database *datab
 
 status answers_ask(struct answers *ret_answers, const struct database *database, const char *sql,
                    const char *const *parameters, struct error *error) {
-    int count = 0;
-    while (parameters != NULL && parameters[count] != NULL)
-        count++;
     /* A session that cannot send has no result either. */
-    (void)PQsendQueryParams(database->live, sql, count, NULL, parameters, NULL, NULL, 0);
-    (void)PQsendQueryParams(database->side, sql, count, NULL, parameters, NULL, NULL, 0);
+    (void)db_send(database->live, sql, parameters);
+    (void)db_send(database->side, sql, parameters);
     return answers_collect(ret_answers, database, error);
 }
 
@@ -78,9 +71,9 @@ status both_run(const struct database *database, const char *sql, struct error *
 
 void both_roll_back(const struct database *database) {
     if (PQtransactionStatus(database->live) != PQTRANS_IDLE)
-        PQclear(PQexec(database->live, "ROLLBACK"));
+        db_run_unchecked(database->live, "ROLLBACK");
     if (PQtransactionStatus(database->side) != PQTRANS_IDLE)
-        PQclear(PQexec(database->side, "ROLLBACK"));
+        db_run_unchecked(database->side, "ROLLBACK");
 }
 
 /* ---- pairs ---- */
@@ -118,19 +111,19 @@ bool pair_agrees(const struct answers *answers, const struct pair *pair, const c
 /* ---- mirrors ---- */
 
 static bool is_badly_encoded(const PGresult *result) {
-    const char *state = PQresultErrorField(result, PG_DIAG_SQLSTATE);
-    return state != NULL && strcmp(state, "22021") == 0;
+    const char *state = db_state(result);
+    return strcmp(state, "22021") == 0;
 }
 
 /* A name in a shared catalog has the encoding of the database in which it was typed, and only such a one accepts it. */
 static PGresult *run_in_any_encoding(const struct mirror *mirror, const char *sql) {
-    PGresult *result = PQexec(mirror->side, sql);
+    PGresult *result = db_try(mirror->side, sql);
     for (unsigned i = 0; mirror->others != NULL && i < mirror->others->count && is_badly_encoded(result); i++) {
         PGconn *other = mirror->others->list[i].side;
         const char *encoding = pg_encoding_to_char(PQclientEncoding(other));
         (void)PQsetClientEncoding(other, "SQL_ASCII");
         PQclear(result);
-        result = PQexec(other, sql);
+        result = db_try(other, sql);
         (void)PQsetClientEncoding(other, encoding);
     }
     return result;
@@ -140,7 +133,7 @@ static PGresult *run_in_any_encoding(const struct mirror *mirror, const char *sq
 static void run_for_fact(const struct mirror *mirror, const char *key, const char *sql, struct error *complaint) {
     PGresult *result = run_in_any_encoding(mirror, sql);
     const char *text = PQresultErrorField(result, PG_DIAG_MESSAGE_PRIMARY);
-    if (!has_succeeded(result) && complaint->text[0] == '\0')
+    if (!db_has_succeeded(result) && complaint->text[0] == '\0')
         (void)error_set(complaint, "PostgreSQL %d refuses %s: %s", PQserverVersion(mirror->side) / 10000,
                         NAMES_PLAIN(key + 1), text != NULL ? text : "the connection was lost");
     PQclear(result);
@@ -188,7 +181,7 @@ status mirror_facts(const struct mirror *mirror, PGresult *wanted, struct error 
 /* ---- COPY ---- */
 
 static status begin_copy(PGconn *connection, const char *sql, ExecStatusType expected, struct error *error) {
-    PGresult *result = PQexec(connection, sql);
+    PGresult *result = db_try(connection, sql);
     status outcome = PQresultStatus(result) == expected ? OK : fail(connection, result, error);
     PQclear(result);
     return outcome;

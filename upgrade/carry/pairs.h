@@ -50,23 +50,6 @@ struct mirror {
 /* Changes the side until it has the facts in `wanted`, which the live server has answered to names_ask. */
 status mirror_facts(const struct mirror *mirror, PGresult *wanted, struct error *error) must_check;
 
-/* The facts about the rights on objects, from a table "object" (kind, name, acl, initial, owner). */
-#define RIGHTS_SQL                                                                                                 \
-    "SELECT format('7the right %s of %s on %s %s from %I', privilege_type, whom, lower(kind), name, who) AS key, " \
-    "  is_grantable::text AS value, "                                                                              \
-    "  format('%sGRANT %s ON %s %s TO %s%s', become, privilege_type, kind, name, whom, "                           \
-    "         CASE WHEN is_grantable THEN ' WITH GRANT OPTION' END) AS make, "                                     \
-    "  format('%sREVOKE %s ON %s %s FROM %s CASCADE', become, privilege_type, kind, name, whom) AS undo "          \
-    "FROM object, aclexplode(coalesce(acl, initial)), pg_get_userbyid(grantor) who, "                              \
-    "  LATERAL (SELECT CASE grantee WHEN 0 THEN 'PUBLIC' ELSE quote_ident(pg_get_userbyid(grantee)) END AS whom, " \
-    "           CASE WHEN grantor <> owner THEN format('SET LOCAL ROLE %I; ', who) END AS become) words "          \
-    "WHERE grantee <> owner "                                                                                      \
-    "UNION ALL SELECT format('7the right %s of the owner of %s %s', privilege_type, lower(kind), name), '', "      \
-    "  format('REVOKE %s ON %s %s FROM %I', privilege_type, kind, name, pg_get_userbyid(owner)), "                 \
-    "  format('GRANT %s ON %s %s TO %I', privilege_type, kind, name, pg_get_userbyid(owner)) "                     \
-    "FROM object, aclexplode(initial) "                                                                            \
-    "WHERE grantee = owner AND NOT acl @> makeaclitem(owner, owner, privilege_type, false) "
-
 /* Passes the output of a COPY on the live server to a COPY on the side. */
 status copy_across(const struct database *database, const char *copy_to, const char *copy_from,
                    struct error *error) must_check;

@@ -7,8 +7,6 @@
 
 #include "upgrade/task.h"
 
-/* The aggregate that makes a stamp of the texts in the column `version`. */
-#define STAMP_SQL "concat(count(*), ' ', sum(hashtext(version)))"
 #define STAMP_MAX 64
 
 struct pass {

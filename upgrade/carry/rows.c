@@ -12,6 +12,7 @@
 #include "upgrade/carry/moment.h"
 #include "upgrade/carry/names.h"
 #include "upgrade/carry/pairs.h"
+#include "upgrade/carry/rows.sql.h"
 
 #define SMALL_PAGES     512  /* to read such a table twice costs little */
 #define MOMENT_PAGES    8192 /* of small tables; an old snapshot slows the updates of busy rows down */
@@ -21,12 +22,6 @@
 #define PAUSE_PER_WAIT  5    /* clients have the table for so many waits between two tries */
 #define PATIENCE        msec(60000)
 #define REPORT_INTERVAL msec(500)
-
-static const char tables_sql[] = "SELECT c.oid::regclass AS key, " COLUMNS_SQL " AS columns, "
-                                 "  pg_relation_size(c.oid) / current_setting('block_size')::int AS pages "
-                                 "FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace "
-                                 "WHERE relkind = 'r' AND relpersistence = 'p' AND c.oid >= 16384 "
-                                 "  AND nspname NOT IN ('information_schema', '" UPGRADE_NAME "')";
 
 struct table {
     const char *name, *columns;
@@ -178,7 +173,7 @@ status rows_compare(struct task *task, struct databases *databases, struct error
     status result = OK;
     require(tables != NULL);
     for (unsigned i = 0; result == OK && i < databases->count; i++) {
-        result = answers_ask_names(&tables[i], &databases->list[i], tables_sql, error);
+        result = answers_ask_names(&tables[i], &databases->list[i], ROWS_TABLES_SQL, error);
         for (int row = 0; result == OK && row < PQntuples(tables[i].live); row++)
             progress.all += row_number(tables[i].live, row, "pages") + 1;
     }

@@ -6,18 +6,7 @@
 #include "base/str.h"
 #include "upgrade/carry/names.h"
 #include "upgrade/carry/pairs.h"
-
-/* A batch has 100 sequences: the planner is slow with more, and each of them takes a lock. $1 lists the side's
- * sequences. Key and value are the arguments of setval. */
-static const char batches_sql[] =
-    "SELECT string_agg(format('SELECT %L::text AS key, concat(last_value, '', '', is_called::text) AS value FROM %s', "
-    "                         quote_literal(name), name), ' UNION ALL ') "
-    "FROM (SELECT name, row_number() OVER () - 1 AS place FROM unnest($1::text[]) name "
-    "      WHERE to_regclass(name) IS NOT NULL) listed GROUP BY place / 100";
-
-static const char names_sql[] = "SELECT coalesce(array_agg(oid::regclass::text), '{}') FROM pg_class "
-                                "WHERE relkind = 'S' AND relpersistence <> 't' "
-                                "AND relnamespace IS DISTINCT FROM to_regnamespace('" UPGRADE_NAME "')";
+#include "upgrade/carry/sequences.sql.h"
 
 void sequences_clear(struct sequences *sequences) {
     PQclear(sequences->batches);
@@ -28,11 +17,11 @@ void sequences_clear(struct sequences *sequences) {
 static status list_batches(struct sequences *sequences, struct error *error) {
     static unsigned statements; /* a session can outlive its list */
     sequences_clear(sequences);
-    PGresult *names = names_ask(sequences->database->side, names_sql, NULL, error);
+    PGresult *names = names_ask(sequences->database->side, SEQUENCES_NAMES_SQL, NULL, error);
     if (names == NULL)
         return FAILED;
     sequences->batches =
-        db_ask(sequences->database->live, batches_sql, DB_PARAMETERS(row_text(names, 0, ONLY_COLUMN)), error);
+        db_ask(sequences->database->live, SEQUENCES_BATCHES_SQL, DB_PARAMETERS(row_text(names, 0, ONLY_COLUMN)), error);
     PQclear(names);
     if (sequences->batches == NULL)
         return FAILED;
@@ -49,19 +38,19 @@ static status read_batch(struct sequences *sequences, int batch, struct answers 
     const char *sql = row_text(sequences->batches, batch, ONLY_COLUMN);
     if (!sequences->is_prepared[batch]) {
         struct answers prepared;
-        (void)PQsendPrepare(database->live, name, sql, 0, NULL);
-        (void)PQsendPrepare(database->side, name, sql, 0, NULL);
+        (void)db_send_prepare(database->live, name, sql);
+        (void)db_send_prepare(database->side, name, sql);
         if (answers_collect(&prepared, database, error) != OK) {
-            const char *forget = STR_FORMAT("DEALLOCATE %s", name);
-            PQclear(PQexec(database->live, forget));
-            PQclear(PQexec(database->side, forget));
+            sql_owned char *forget = sql_format("DEALLOCATE %s", name);
+            db_run_unchecked(database->live, forget);
+            db_run_unchecked(database->side, forget);
             return FAILED;
         }
         answers_clear(&prepared);
         sequences->is_prepared[batch] = true;
     }
-    (void)PQsendQueryPrepared(database->live, name, 0, NULL, NULL, NULL, 0);
-    (void)PQsendQueryPrepared(database->side, name, 0, NULL, NULL, NULL, 0);
+    (void)db_send_prepared(database->live, name);
+    (void)db_send_prepared(database->side, name);
     return answers_collect(ret_answers, database, error);
 }
 

@@ -2,7 +2,7 @@
 
 #include <inttypes.h>
 
-#include "base/str.h"
+#include "postgres/sql_text.h"
 
 #define IDS_PER_STATEMENT 100000
 
@@ -16,8 +16,8 @@ status transaction_ids_carry(const struct pass *pass, struct error *error) {
     while (next < goal) {
         task_step(pass->task, "advancing the transaction ID by %" PRIu64, goal - next);
         next = goal - next > IDS_PER_STATEMENT ? next + IDS_PER_STATEMENT : goal;
-        const char *sql =
-            STR_FORMAT("DO $$BEGIN WHILE pg_current_xact_id() < '%" PRIu64 "' LOOP ROLLBACK; END LOOP; END$$", next);
+        sql_owned char *sql =
+            sql_format("DO $$BEGIN WHILE pg_current_xact_id() < '%" PRIu64 "' LOOP ROLLBACK; END LOOP; END$$", next);
         if (db_run(database->side, sql, error) != OK)
             return FAILED;
     }

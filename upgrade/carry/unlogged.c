@@ -2,32 +2,24 @@
 
 #include <stdlib.h>
 
-#include "base/str.h"
 #include "upgrade/carry/digest.h"
 #include "upgrade/carry/names.h"
 #include "upgrade/carry/pairs.h"
-
-/* A conversion to the encoding of the session and back can fail, or yield other characters. */
-static const char tables_sql[] =
-    "SELECT oid::regclass AS key, pg_table_size(oid) AS bytes, pg_relation_size(oid) > 0 AS has_pages, "
-    "  format('COPY %s %s TO STDOUT (ENCODING %L)', oid::regclass, '(' || columns || ')', "
-    "    getdatabaseencoding()) AS copy_to, "
-    "  format('COPY %s %s FROM STDIN (ENCODING %L)', oid::regclass, '(' || columns || ')', "
-    "    getdatabaseencoding()) AS copy_from "
-    "FROM pg_class c, LATERAL " COLUMNS_SQL " stored(columns) WHERE relkind = 'r' AND relpersistence = 'u' "
-    "AND relnamespace IS DISTINCT FROM to_regnamespace('" UPGRADE_NAME "')";
+#include "upgrade/carry/unlogged.sql.h"
 
 /* After a switch, the side still has the rows from its time as the live server. TRUNCATE would refuse a table to which
  * a foreign key refers. */
 static status empty_table(const struct pass *pass, const struct database *database, const char *name,
                           struct error *error) {
-    if (db_run(database->side, STR_FORMAT("DELETE FROM ONLY %s", name), error) != OK)
+    sql_owned char *delete_sql = sql_format("DELETE FROM ONLY %s", name);
+    if (db_run(database->side, delete_sql, error) != OK)
         return FAILED;
-    return pass->is_paused ? OK : db_run(database->side, STR_FORMAT("VACUUM %s", name), error);
+    sql_owned char *vacuum_sql = sql_format("VACUUM %s", name);
+    return pass->is_paused ? OK : db_run(database->side, vacuum_sql, error);
 }
 
 static status copy_table(const struct database *database, const PGresult *tables, int row, struct error *error) {
-    status result = both_run(database, "BEGIN; " SAME_OUTPUT_SQL, error);
+    status result = both_run(database, "BEGIN; " DIGEST_SAME_OUTPUT_SQL, error);
     if (result == OK)
         result = copy_across(database, row_text(tables, row, "copy_to"), row_text(tables, row, "copy_from"), error);
     if (result == OK)
@@ -39,7 +31,7 @@ static status copy_table(const struct database *database, const PGresult *tables
 status unlogged_carry(struct pass *pass, struct database *database, bool *ret_is_carried, struct error *error) {
     struct answers answers;
     uint64_t bytes = 0;
-    if (answers_ask_names(&answers, database, tables_sql, error) != OK)
+    if (answers_ask_names(&answers, database, UNLOGGED_TABLES_SQL, error) != OK)
         return FAILED;
     for (int i = 0; i < PQntuples(answers.live); i++)
         bytes += row_number(answers.live, i, "bytes");

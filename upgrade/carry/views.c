@@ -4,40 +4,16 @@
 #include "upgrade/carry/digest.h"
 #include "upgrade/carry/names.h"
 #include "upgrade/carry/pairs.h"
+#include "upgrade/carry/views.sql.h"
 #include "upgrade/link/mark.h"
 
 /* Each REFRESH writes the view's row in pg_class, also with CONCURRENTLY. */
 static const char stamps_sql[] = "SELECT oid, xmin FROM pg_class WHERE relkind = 'm'";
 
-/* A view reads more relations than each view that it reads, which gives their order. The functions that it calls can
- * rely on the search_path of its owner's sessions. */
-static const char views_sql[] =
-    "WITH RECURSIVE reads(view, source) AS (SELECT oid, oid FROM pg_class WHERE relkind = 'm' "
-    "  UNION SELECT view, refobjid FROM reads JOIN pg_rewrite r ON ev_class = source AND ev_type = '1' "
-    "    JOIN pg_depend ON (classid, objid, refclassid) = (r.tableoid, r.oid, 'pg_class'::regclass)) "
-    "SELECT c.oid, c.xmin, c.oid::regclass AS name, c.relispopulated, " COLUMNS_SQL " AS columns, reads_unlogged, "
-    "  sources, "
-    "  format('SELECT set_config(''search_path'', %L, true); REFRESH MATERIALIZED VIEW %s', coalesce(("
-    "    SELECT substr(entry, length('search_path=') + 1) FROM pg_db_role_setting, unnest(setconfig) entry "
-    "    WHERE starts_with(entry, 'search_path=') AND setrole IN (0, c.relowner) "
-    "      AND setdatabase IN (0, (SELECT oid FROM pg_database WHERE datname = current_database())) "
-    "    ORDER BY setrole DESC, setdatabase DESC LIMIT 1), '\"$user\", public'), c.oid::regclass) AS refresh "
-    "FROM pg_class c JOIN (SELECT view, count(*), bool_or(relpersistence = 'u') AS reads_unlogged, "
-    "                        ' ' || string_agg(source::text, ' ') || ' ' AS sources "
-    "                      FROM reads JOIN pg_class ON oid = source GROUP BY view) summed ON view = c.oid "
-    "ORDER BY count, c.oid";
-
-/* It runs in the transaction of the REFRESH, whose writes would otherwise exist on the side only. */
-static const char no_writes_sql[] =
-    "SET LOCAL search_path = pg_catalog, pg_temp; DO $$ BEGIN IF EXISTS (SELECT FROM pg_locks JOIN pg_class c ON "
-    "c.oid = relation WHERE pid = pg_backend_pid() AND mode NOT IN ('AccessShareLock', 'RowShareLock') AND "
-    "c.oid >= 16384 AND relkind IN ('r', 'p', 'f', 'S')) THEN "
-    "RAISE 'it locks tables or sequences for writing'; END IF; END $$";
-
 static status run_refresh(const struct database *database, const PGresult *views, int row, struct error *error) {
     if (db_run(database->side, "BEGIN", error) == OK &&
         db_run(database->side, row_text(views, row, "refresh"), error) == OK &&
-        db_run(database->side, no_writes_sql, error) == OK)
+        db_run(database->side, VIEWS_REJECT_WRITES_SQL, error) == OK)
         return db_run(database->side, "COMMIT", error);
     (void)!db_run(database->side, "ROLLBACK", NULL);
     return FAILED;
@@ -108,7 +84,7 @@ static status carry_views(struct pass *pass, struct database *database, const PG
             return FAILED;
     }
     for (int i = 0; i < PQntuples(views); i++) {
-        const char *empty = STR_FORMAT("REFRESH MATERIALIZED VIEW %s WITH NO DATA", row_text(views, i, "name"));
+        sql_owned char *empty = sql_format("REFRESH MATERIALIZED VIEW %s WITH NO DATA", row_text(views, i, "name"));
         if (!is_known(known, views, i) && !row_bool(views, i, "relispopulated") &&
             db_run(database->side, empty, error) != OK)
             return FAILED;
@@ -128,7 +104,7 @@ status views_carry(struct pass *pass, struct database *database, bool has_unlogg
     PQclear(views);
     if (are_known)
         return OK;
-    views = names_ask(database->live, views_sql, NULL, error);
+    views = names_ask(database->live, VIEWS_LIST_SQL, NULL, error);
     status result = views != NULL ? carry_views(pass, database, views, has_unlogged, error) : FAILED;
     PQclear(views);
     return result;

@@ -11,6 +11,7 @@
 #include "pgctl/host/side_files.h"
 #include "pgctl/host/version.h"
 #include "pgctl/settings/rejected.h"
+#include "upgrade/check/installed.sql.h"
 #include "upgrade/check/survey.h"
 
 #define DESCRIPTIONS_MAX (1u << 18)
@@ -136,11 +137,8 @@ static status check_libraries(const struct task *task, PGconn *connection, const
     char name[LIBRARY_NAME_MAX];
     if (!library_is_installed(task->side.programs, NULL, "pgoutput"))
         return OK; /* this installation has them in an unknown place */
-    PGresult *rows = db_ask(connection,
-                            STR_FORMAT("SELECT DISTINCT name, list, current_setting('dynamic_library_path') "
-                                       "AS path FROM (%s) AS needed (name, list) ORDER BY 1, 2",
-                                       sql),
-                            NULL, error);
+    sql_owned char *sorted = INSTALLED_LIBRARIES_SQL(sql);
+    PGresult *rows = db_ask(connection, sorted, NULL, error);
     if (rows == NULL)
         return FAILED;
     json_t *missing = json_array();
@@ -156,14 +154,6 @@ static status check_libraries(const struct task *task, PGconn *connection, const
     add_missing(task, "libraries", database, missing, otherwise, findings);
     return OK;
 }
-
-/* ttorch's own sessions override two of these settings, so the files tell their values. */
-static const char shared_libraries[] =
-    "SELECT name, setting FROM (SELECT DISTINCT ON (name) name, setting FROM pg_file_settings ORDER BY name, seqno "
-    "DESC) AS files WHERE name ~ '_preload_libraries$|^archive_library$' UNION ALL "
-    "SELECT split_part(s, '=', 1), substr(s, strpos(s, '=') + 1) FROM pg_db_role_setting, unnest(setconfig) s "
-    "WHERE s ~ '^[a-z]*_preload_libraries='";
-static const char function_libraries[] = "SELECT probin, NULL::text FROM pg_proc WHERE oid >= 16384 AND prolang = 13";
 
 /* ---- settings ---- */
 
@@ -186,8 +176,8 @@ static bool knows_setting(const struct pg_server *server, const char *described,
 /* `sql` gives the name of each setting, and what has it. */
 static json_t *find_unknown_settings(const struct task *task, const char *described, PGconn *connection,
                                      const char *sql, struct error *error) {
-    PGresult *rows =
-        db_ask(connection, STR_FORMAT("SELECT * FROM (%s) AS s (name, place) ORDER BY 1, 2", sql), NULL, error);
+    sql_owned char *sorted = sql_format("SELECT * FROM (%s) AS s (name, place) ORDER BY 1, 2", sql);
+    PGresult *rows = db_ask(connection, sorted, NULL, error);
     if (rows == NULL)
         return NULL;
     json_t *unknown = json_array();
@@ -203,12 +193,6 @@ static json_t *find_unknown_settings(const struct task *task, const char *descri
     return unknown;
 }
 
-static const char role_settings[] =
-    "SELECT split_part(s, '=', 1), concat(' of role ' || nullif(setrole, 0)::regrole, ' in database ' || "
-    "quote_ident(datname)) FROM pg_db_role_setting LEFT JOIN pg_database d ON d.oid = setdatabase, unnest(setconfig) s";
-static const char function_settings[] =
-    "SELECT split_part(s, '=', 1), ' of ' || oid::regprocedure FROM pg_proc, unnest(proconfig) s WHERE oid >= 16384";
-
 /* pg_upgrade restores the settings of roles, databases and functions, and fails at one that it does not know. Its
  * --check does not notice that. */
 static status check_settings(const struct task *task, const char *described, struct databases *databases,
@@ -216,13 +200,14 @@ static status check_settings(const struct task *task, const char *described, str
     PGconn *shared = survey_shared_session(databases);
     const char *what = STR_FORMAT("PostgreSQL %u lacks settings", task->order.side_major);
     json_t *unknown;
-    if ((unknown = find_unknown_settings(task, described, shared, role_settings, error)) == NULL)
+    if ((unknown = find_unknown_settings(task, described, shared, INSTALLED_ROLE_SETTINGS_SQL, error)) == NULL)
         return FAILED;
     findings_add_objects(findings, FINDING_FAILURE, "role_settings", STR_FORMAT("%s of roles or databases", what), NULL,
                          unknown,
                          "Remove each with ALTER ROLE ... [IN DATABASE ...] RESET or ALTER DATABASE ... RESET.");
     EACH_DATABASE(database, databases) {
-        if ((unknown = find_unknown_settings(task, described, database->live, function_settings, error)) == NULL)
+        if ((unknown = find_unknown_settings(task, described, database->live, INSTALLED_FUNCTION_SETTINGS_SQL,
+                                             error)) == NULL)
             return FAILED;
         findings_add_objects(findings, FINDING_FAILURE, "function_settings", STR_FORMAT("%s of functions", what),
                              database->name, unknown, "Remove each with ALTER ROUTINE ... RESET.");
@@ -254,11 +239,11 @@ status installed_check_needs(const struct task *task, struct databases *database
     EACH_DATABASE(database, databases) {
         bool lacks_extension; /* then its library would be a second finding with the same remedy */
         if (check_extensions(task, database, findings, &lacks_extension, error) != OK ||
-            (!lacks_extension && check_libraries(task, database->live, database->name, function_libraries,
+            (!lacks_extension && check_libraries(task, database->live, database->name, INSTALLED_FUNCTION_LIBRARIES_SQL,
                                                  "drop the functions that use them", findings, error) != OK))
             return FAILED;
     }
-    if (check_libraries(task, survey_shared_session(databases), NULL, shared_libraries,
+    if (check_libraries(task, survey_shared_session(databases), NULL, INSTALLED_SHARED_LIBRARIES_SQL,
                         "remove them from those settings", findings, error) != OK)
         return FAILED;
     if (check_files(task, findings, error) != OK)

@@ -6,6 +6,7 @@
 #include "base/time.h"
 #include "pgctl/settings/archiving.h"
 #include "upgrade/check/installed.h"
+#include "upgrade/check/overview.sql.h"
 #include "upgrade/check/room.h"
 #include "upgrade/check/survey.h"
 
@@ -25,11 +26,7 @@ void overview_make_task(struct task *ret_task, const struct config *config, unsi
 static status count_objects(struct overview *overview, struct databases *databases, struct error *error) {
     overview->databases = databases->count;
     EACH_DATABASE(database, databases) {
-        PGresult *counts = db_ask(database->live,
-                                  "SELECT count(*) AS relations, count(*) FILTER (WHERE relkind = 'S') AS sequences, "
-                                  "current_setting('wal_level') = 'logical' AS is_logical FROM pg_class "
-                                  "WHERE oid >= 16384 AND relnamespace <> 'pg_toast'::regnamespace",
-                                  NULL, error);
+        PGresult *counts = db_ask(database->live, OVERVIEW_COUNTS_SQL, NULL, error);
         if (counts == NULL)
             return FAILED;
         overview->relations += row_number(counts, 0, "relations");

@@ -2,13 +2,15 @@
 
 #include "base/str.h"
 #include "upgrade/check/rules.h"
+#include "upgrade/check/survey.sql.h"
 
 #define USE_IN_PLACE    " Or use --in-place."
 #define LOCKED_RETRY_MS 1000
 #define SPARE_SLOTS     2 /* pg_basebackup uses two WAL senders, and can have a slot of its own beside the copy's */
 
 json_t *survey_ask_names(PGconn *connection, const char *sql, struct error *error) {
-    PGresult *rows = db_ask(connection, STR_FORMAT("SELECT * FROM (%s) AS found ORDER BY 1", sql), NULL, error);
+    sql_owned char *sorted = sql_format("SELECT * FROM (%s) AS found ORDER BY 1", sql);
+    PGresult *rows = db_ask(connection, sorted, NULL, error);
     if (rows == NULL)
         return NULL;
     json_t *names = json_array();
@@ -103,18 +105,13 @@ status survey_repeat_shared(struct task *task, const struct pg_server *server, s
     return result;
 }
 
-/* Before 18, one setting limits both. */
-#define SLOTS_OR_ORIGINS                                                                         \
-    "generate_series(1, greatest((SELECT count(*) FROM pg_replication_slots), (SELECT count(*) " \
-    "FROM pg_subscription)))"
-
-/* `view` has a row for each place that is taken. */
-static status check_room(PGconn *connection, const char *setting, const char *view, unsigned needed, json_t *findings,
-                         struct error *error) {
+/* `count_sql` counts the places that are taken. */
+static status check_room(PGconn *connection, const char *setting, const char *count_sql, unsigned needed,
+                         json_t *findings, struct error *error) {
     uint64_t limit, used;
     struct error lack;
     if (db_ask_number(connection, "SELECT current_setting($1)", DB_PARAMETERS(setting), &limit, error) != OK ||
-        db_ask_number(connection, STR_FORMAT("SELECT count(*) FROM %s", view), NULL, &used, error) != OK)
+        db_ask_number(connection, count_sql, NULL, &used, error) != OK)
         return FAILED;
     if (used + needed <= limit)
         return OK;
@@ -141,7 +138,7 @@ status survey_databases(const struct task *task, struct databases *databases, js
     if (is_standby)
         return OK;
     unsigned needed = SPARE_SLOTS + (task->order.in_place ? 0 : databases->count);
-    if (check_room(shared, "max_replication_slots", SLOTS_OR_ORIGINS, needed, findings, error) != OK)
+    if (check_room(shared, "max_replication_slots", SURVEY_USED_SLOTS_SQL, needed, findings, error) != OK)
         return FAILED;
-    return check_room(shared, "max_wal_senders", "pg_stat_replication", needed, findings, error);
+    return check_room(shared, "max_wal_senders", "SELECT count(*) FROM pg_stat_replication", needed, findings, error);
 }

@@ -10,28 +10,17 @@
 #include "pgctl/host/datadir.h"
 #include "pgctl/host/logins.h"
 #include "pgctl/host/wal_end.h"
+#include "upgrade/link/fence.sql.h"
 #include "upgrade/side/server.h"
 
 #define LOOK_MS  1
 #define LOGIN_MS 3000 /* a client that takes longer to log in, and then writes, calls the switch off */
 
-#define IS_OWN_SESSION \
-    "(application_name IN ('" SESSION_NAME "', '" UPGRADE_NAME "') AND client_port = -1 AND usename = session_user)"
-
-/* The worker of an extension may never start again, so it is ended only while it writes. */
-#define IS_IN_THE_WAY                                                                                          \
-    "pid <> pg_backend_pid() AND CASE backend_type WHEN 'client backend' THEN " IS_OWN_SESSION " IS NOT TRUE " \
-    "ELSE backend_xid IS NOT NULL AND backend_type <> 'walsender' END"
-
 status fence_prepare(struct fence *fence, struct databases *databases, struct error *error) {
     fence->files = calloc(databases->count, FENCE_FILES_MAX * sizeof *fence->files);
     require(fence->files != NULL);
     EACH_DATABASE(database, databases) {
-        PGresult *files =
-            db_ask(database->live,
-                   "SELECT pg_relation_filenode(unnest(ARRAY[oid, reltoastrelid])) FROM pg_class WHERE oid "
-                   "IN ('pg_statistic'::regclass, 'pg_statistic_ext_data'::regclass)",
-                   NULL, error);
+        PGresult *files = db_ask(database->live, FENCE_STATISTICS_FILES_SQL, NULL, error);
         if (files == NULL)
             return FAILED;
         for (int i = 0; i < PQntuples(files) && i < FENCE_FILES_MAX; i++)
@@ -44,13 +33,10 @@ status fence_prepare(struct fence *fence, struct databases *databases, struct er
 
 /* ---- while the server runs ---- */
 
-/* `condition` is about a row of pg_stat_activity. `ret_pid` is one of the processes that meet it; 0 = there is none. */
-static status end_and_find(PGconn *live, const char *condition, uint64_t *ret_pid, struct error *error) {
-    return db_ask_number(live,
-                         STR_FORMAT("SELECT max(pid), count(CASE WHEN " IS_IN_THE_WAY " THEN pg_terminate_backend(pid) "
-                                    "END) FROM pg_stat_activity WHERE %s",
-                                    condition),
-                         NULL, ret_pid, error);
+/* `ret_pid` is one of the processes that the statement finds; 0 = there is none. */
+static status end_and_find(PGconn *live, bool finds_writers, uint64_t *ret_pid, struct error *error) {
+    return db_ask_number(live, FENCE_END_SESSIONS_SQL, DB_PARAMETERS(SESSION_NAME, finds_writers ? "true" : "false"),
+                         ret_pid, error);
 }
 
 static void wait_for_process(struct task *task, const char *kind, uint64_t pid) {
@@ -76,7 +62,7 @@ status fence_end_sessions(struct task *task, PGconn *live, struct error *error) 
     pid_t postmaster = server_find_postmaster(&task->live);
     for (uint64_t login, session;;) {
         if (find_login(live, postmaster, began, &login, error) != OK ||
-            end_and_find(live, "backend_type = 'client backend' AND " IS_IN_THE_WAY, &session, error) != OK)
+            end_and_find(live, false, &session, error) != OK)
             return FAILED;
         if (login == 0 && session == 0)
             return OK;
@@ -89,7 +75,7 @@ status fence_end_sessions(struct task *task, PGconn *live, struct error *error) 
 status fence_raise(struct fence *fence, struct task *task, PGconn *live, struct error *error) {
     for (uint64_t pid;; wait_for_process(task, "process", pid)) {
         if (db_ask_number(live, "SELECT pg_current_wal_insert_lsn() - '0/0'", NULL, &fence->lsn, error) != OK ||
-            end_and_find(live, "backend_xid IS NOT NULL OR " IS_IN_THE_WAY, &pid, error) != OK)
+            end_and_find(live, true, &pid, error) != OK)
             return FAILED;
         if (pid == 0)
             break;

@@ -2,6 +2,7 @@
 
 #include "base/time.h"
 #include "pgctl/watch/probe.h"
+#include "upgrade/link/mark.sql.h"
 #include "upgrade/link/subscription.h"
 
 #define ABSENT_MAX_MS 10000 /* for the worker of a subscription to start */
@@ -18,10 +19,7 @@ status link_mark_await(struct task *task, struct database *database, uint64_t ma
     uint64_t last_worker = 0;
     unsigned restarts = 0;
     for (;;) {
-        PGresult *row = db_ask(database->side,
-                               "SELECT pid, received_lsn - '0/0' AS received FROM pg_subscription s, "
-                               "pg_stat_get_subscription(s.oid) WHERE relid IS NULL AND " LINK_IS_OURS,
-                               NULL, error);
+        PGresult *row = db_ask(database->side, MARK_RECEIVED_SQL, NULL, error);
         if (row == NULL)
             return FAILED;
         uint64_t worker = PQntuples(row) > 0 ? row_number(row, 0, "pid") : 0;

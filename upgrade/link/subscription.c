@@ -9,6 +9,7 @@
 #include "pgctl/host/side_files.h"
 #include "postgres/log/log_file.h"
 #include "postgres/log/log_text.h"
+#include "upgrade/link/subscription.sql.h"
 
 #define CONNINFO_MAX 4096
 #define LOG_END      32768 /* bytes of the side's log that are searched for an error */
@@ -29,19 +30,13 @@ status link_slot_create(PGconn *session, unsigned major, const struct database *
 }
 
 status link_slots_drop(PGconn *session, struct error *error) {
-    return db_run(session,
-                  "SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots "
-                  "WHERE slot_type = 'logical' AND starts_with(slot_name, '" UPGRADE_SLOT "_from_')",
-                  error);
+    return db_run(session, SUBSCRIPTION_DROP_SLOTS_SQL, error);
 }
 
 status link_slot_check(struct task *task, const struct database *database, uint64_t lsn, struct error *error) {
     char slot[LINK_SLOT_MAX];
     link_slot_name(task->live.major, database, slot);
-    PGresult *row = db_ask(database->live,
-                           "SELECT wal_status = 'lost' OR to_jsonb(s) ->> 'conflicting' = 'true' AS is_lost, "
-                           "confirmed_flush_lsn - '0/0' AS confirmed FROM pg_replication_slots s WHERE slot_name = $1",
-                           DB_PARAMETERS(slot), error);
+    PGresult *row = db_ask(database->live, SUBSCRIPTION_SLOT_STATE_SQL, DB_PARAMETERS(slot), error);
     status result = OK;
     if (row == NULL)
         return FAILED;
@@ -103,12 +98,7 @@ static status find_owner_option(const struct task *task, struct database *databa
                                 struct error *error) {
     uint64_t is_limited = 0;
     if (task->side.major >= 16 &&
-        db_ask_number(database->side,
-                      "SELECT count(*) FROM pg_class c WHERE " LINK_IS_PUBLISHED " AND (relforcerowsecurity OR "
-                      "NOT has_schema_privilege(relowner, relnamespace, 'USAGE') OR NOT "
-                      "(SELECT bool_and(has_table_privilege(relowner, c.oid, privilege)) FROM unnest("
-                      "'{SELECT,INSERT,UPDATE,DELETE,TRUNCATE}'::text[]) privilege))",
-                      NULL, &is_limited, error) != OK)
+        db_ask_number(database->side, SUBSCRIPTION_COUNT_LIMITED_TABLES_SQL, NULL, &is_limited, error) != OK)
         return FAILED;
     *ret_option = is_limited != 0 ? ", run_as_owner = true" : "";
     return OK;
@@ -122,59 +112,36 @@ status link_subscribe(struct task *task, struct database *database, uint64_t lsn
     uint64_t exists;
     begin_conninfo(task, start);
     link_slot_name(task->live.major, database, slot);
-    if (db_ask_number(database->side,
-                      "SELECT count(*) FROM pg_subscription WHERE " LINK_IS_OURS " AND starts_with(subconninfo, $1)",
-                      DB_PARAMETERS(start), &exists, error) != OK ||
+    if (db_ask_number(database->side, SUBSCRIPTION_EXISTS_SQL, DB_PARAMETERS(start), &exists, error) != OK ||
         link_slot_check(task, database, exists != 0 ? 0 : lsn, error) != OK)
         return FAILED;
     if (exists != 0)
         return link_enable(task, database, error);
     if (link_unsubscribe(database->side, error) != OK ||
-        find_owner_option(task, database, &owner_option, error) != OK || db_run(database->side, "BEGIN", error) != OK ||
-        run_with_conninfo(task, database,
-                          STR_FORMAT("SELECT format('CREATE SUBSCRIPTION " UPGRADE_NAME " CONNECTION %%L "
-                                     "PUBLICATION " UPGRADE_NAME " WITH (slot_name = %s, create_slot = false, "
-                                     "copy_data = %s, streaming = off, synchronous_commit = off%s)', $1::text)",
-                                     slot, lsn == 0 ? "true" : "false", owner_option),
-                          error) != OK)
+        find_owner_option(task, database, &owner_option, error) != OK || db_run(database->side, "BEGIN", error) != OK)
         return FAILED;
-    if (lsn != 0 && db_run(database->side,
-                           STR_FORMAT("SELECT pg_replication_origin_advance('pg_' || oid, '0/0'::pg_lsn + %" PRIu64
-                                      ") FROM pg_subscription WHERE " LINK_IS_OURS,
-                                      lsn),
-                           error) != OK)
+    sql_owned char *create = SUBSCRIPTION_CREATE_SQL(slot, lsn == 0 ? "true" : "false", owner_option);
+    if (run_with_conninfo(task, database, create, error) != OK)
+        return FAILED;
+    sql_owned char *advance = SUBSCRIPTION_ADVANCE_SQL(STR_FORMAT("%" PRIu64, lsn));
+    if (lsn != 0 && db_run(database->side, advance, error) != OK)
         return FAILED;
     return db_run(database->side, "COMMIT", error);
 }
 
 status link_unsubscribe(PGconn *session, struct error *error) {
-    return db_run_each(session,
-                       "SELECT unnest(ARRAY['ALTER SUBSCRIPTION " UPGRADE_NAME " DISABLE', "
-                       "'ALTER SUBSCRIPTION " UPGRADE_NAME " SET (slot_name = NONE)', "
-                       "'DROP SUBSCRIPTION " UPGRADE_NAME "']) FROM pg_subscription WHERE " LINK_IS_OURS,
-                       NULL, error);
+    return db_run_each(session, SUBSCRIPTION_DROP_SQL, NULL, error);
 }
 
 status link_enable(struct task *task, struct database *database, struct error *error) {
-    return run_with_conninfo(task, database,
-                             "SELECT format('ALTER SUBSCRIPTION " UPGRADE_NAME " CONNECTION %L; "
-                             "ALTER SUBSCRIPTION " UPGRADE_NAME " ENABLE', $1::text) FROM pg_subscription "
-                             "WHERE " LINK_IS_OURS " AND (subconninfo <> $1::text OR NOT subenabled)",
-                             error);
+    return run_with_conninfo(task, database, SUBSCRIPTION_ENABLE_SQL, error);
 }
 
 /* A worker skips the changes of a table that is not ready in pg_subscription_rel, and reports nothing. */
 status link_check_tables(struct database *database, struct error *error) {
     uint64_t published, subscribed;
-    if (db_ask_number(database->live,
-                      "SELECT count(*) + 1 FROM pg_class c, pg_publication WHERE " LINK_IS_PUBLISHED " AND "
-                      "pubname = '" UPGRADE_NAME "' AND puballtables AND pubinsert AND pubupdate AND pubdelete AND "
-                      "pubtruncate",
-                      NULL, &published, error) != OK ||
-        db_ask_number(database->side,
-                      "SELECT (SELECT count(*) + 1 FROM pg_subscription_rel WHERE srsubid = s.oid AND srsubstate = "
-                      "'r') FROM pg_subscription s WHERE subenabled AND " LINK_IS_OURS,
-                      NULL, &subscribed, error) != OK)
+    if (db_ask_number(database->live, SUBSCRIPTION_COUNT_PUBLISHED_SQL, NULL, &published, error) != OK ||
+        db_ask_number(database->side, SUBSCRIPTION_COUNT_SUBSCRIBED_SQL, NULL, &subscribed, error) != OK)
         return FAILED;
     if (published == subscribed)
         return OK;

@@ -35,10 +35,5 @@ status link_explain_stop(const struct task *task, const char *database, struct e
 /* Makes that the only finding of the next report. NULL removes it. */
 void link_report_trouble(struct task *task, const char *database);
 
-/* The tables `c` that a publication FOR ALL TABLES sends. */
-#define LINK_IS_PUBLISHED "c.relkind = 'r' AND c.relpersistence = 'p' AND c.oid >= 16384"
-/* pg_subscription is shared by all databases. */
-#define LINK_IS_OURS \
-    "subname = '" UPGRADE_NAME "' AND subdbid = (SELECT oid FROM pg_database WHERE datname = current_database())"
 /* The side has logged an error behind `*offset`, which moves to the end of its log. */
 bool link_has_new_error(const struct task *task, off_t *offset);

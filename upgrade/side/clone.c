@@ -11,6 +11,7 @@
 #include "pgctl/host/side_files.h"
 #include "pgctl/host/waldir.h"
 #include "pgctl/settings/text.h"
+#include "upgrade/side/clone.sql.h"
 #include "upgrade/side/tool.h"
 
 /* Lists the places outside of the home, one on each line, before anything is written to them. */
@@ -126,10 +127,7 @@ static void follow_progress(void *user, const char *line) {
 /* pg_basebackup refuses a tablespace that is created later, because its location is not empty. */
 static status map_tablespaces(const struct task *task, PGconn *source, struct paths *ret_options, struct error *error) {
     struct paths places = {0};
-    PGresult *listing = db_ask(source,
-                               "SELECT E'locations\\n' || coalesce(string_agg(pg_tablespace_location(oid) || E'\\n', "
-                               "''), '') FROM pg_tablespace WHERE pg_tablespace_location(oid) LIKE '/%'",
-                               NULL, error);
+    PGresult *listing = db_ask(source, CLONE_TABLESPACES_SQL, NULL, error);
     if (listing == NULL)
         return FAILED;
     status result =

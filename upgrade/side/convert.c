@@ -17,6 +17,7 @@
 #include "postgres/log/log_cause.h"
 #include "postgres/log/log_text.h"
 #include "upgrade/side/clone.h"
+#include "upgrade/side/convert.sql.h"
 #include "upgrade/side/refresh.h"
 #include "upgrade/side/server.h"
 #include "upgrade/side/settings.h"
@@ -70,13 +71,7 @@ status convert_create(struct task *task, struct error *error) {
     PGconn *live = db_connect(&task->live, "postgres", error);
     if (live == NULL)
         return FAILED;
-    PGresult *old =
-        db_ask(live,
-               "SELECT pg_encoding_to_char(encoding) AS encoding, datcollate, datctype, "
-               "pg_get_userbyid(10) AS superuser, current_setting('data_checksums')::bool AS has_checksums, "
-               "pg_size_bytes(current_setting('wal_segment_size')) >> 20 AS segment_mb, " REFRESH_ICU
-               " AS icu FROM pg_database ORDER BY datname <> 'template0' LIMIT 1",
-               NULL, error);
+    PGresult *old = db_ask(live, CONVERT_OLD_CLUSTER_SQL, NULL, error);
     PQfinish(live);
     status result = old != NULL ? run_initdb(task, old, error) : FAILED;
     PQclear(old);

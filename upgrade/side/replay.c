@@ -11,6 +11,7 @@
 #include "pgctl/host/datadir.h"
 #include "pgctl/host/side_files.h"
 #include "upgrade/side/clone.h"
+#include "upgrade/side/replay.sql.h"
 #include "upgrade/side/server.h"
 #include "upgrade/side/wal_scan.h"
 
@@ -165,12 +166,7 @@ status replay_deliver(struct replay *replay, uint64_t end, struct error *error) 
 }
 
 static status look_at_primary(struct replay *replay, uint64_t *ret_kept, struct error *error) {
-    PGresult *row = db_ask(replay->live,
-                           "SELECT pg_current_wal_flush_lsn() - '0/0' AS flushed, "
-                           "('x' || left(pg_walfile_name(pg_current_wal_flush_lsn()), 8))::bit(32)::int AS timeline, "
-                           "(SELECT restart_lsn - '0/0' FROM pg_replication_slots WHERE slot_name = '" REPLAY_SLOT
-                           "' AND wal_status <> 'lost') AS kept",
-                           NULL, error);
+    PGresult *row = db_ask(replay->live, REPLAY_POSITIONS_SQL, NULL, error);
     if (row == NULL)
         return FAILED;
     bool is_same = row_number(row, 0, "timeline") == replay->timeline;
@@ -196,11 +192,8 @@ status replay_fetch(struct replay *replay, bool takes_all, struct error *error) 
     uint64_t complete = replay->delivered / size * size;
     if (complete <= kept)
         return OK;
-    return db_run(replay->live,
-                  STR_FORMAT("SELECT pg_replication_slot_advance(slot_name, '%s') FROM pg_replication_slots "
-                             "WHERE slot_name = '" REPLAY_SLOT "' AND NOT active",
-                             lsn_text(complete, (char[LSN_TEXT_MAX]){""})),
-                  error);
+    sql_owned char *sql = REPLAY_ADVANCE_SLOT_SQL(lsn_text(complete, (char[LSN_TEXT_MAX]){""}));
+    return db_run(replay->live, sql, error);
 }
 
 status replay_ask_position(const struct replay *replay, uint64_t *ret_lsn, struct error *error) {

@@ -13,6 +13,7 @@
 #include "upgrade/side/replay.h"
 #include "upgrade/side/server.h"
 #include "upgrade/side/settings.h"
+#include "upgrade/side/side.sql.h"
 #include "upgrade/side/tool.h"
 
 #define LOOK_MS      50
@@ -28,13 +29,8 @@ static status drop_stale_slots(struct task *task, struct error *error) {
         slot_name(name, task->order.members[i].name);
         str_append(wanted, sizeof wanted, "%s ", name);
     }
-    return server_ask(&task->side,
-                      STR_FORMAT("SELECT count(CASE WHEN active THEN pg_terminate_backend(active_pid)::text ELSE "
-                                 "pg_drop_replication_slot(slot_name)::text END) FROM pg_replication_slots WHERE "
-                                 "slot_type = 'physical' AND slot_name ~ '^ttorch_[^_]' AND "
-                                 "(wal_status = 'lost' OR slot_name <> ALL (string_to_array('%s', ' ')))",
-                                 wanted),
-                      NULL, error);
+    sql_owned char *sql = SIDE_DROP_STALE_SLOTS_SQL(wanted);
+    return server_ask(&task->side, sql, NULL, error);
 }
 
 status side_start(struct task *task, enum side_role role, struct error *error) {
@@ -51,10 +47,8 @@ status side_carry_password(const struct task *task, PGconn *live, PGconn *side, 
     if (role == NULL)
         return FAILED;
     uint64_t ignored;
-    status result = db_ask_number(side,
-                                  "UPDATE pg_authid SET rolpassword = nullif($2, '') WHERE rolname = $1 AND "
-                                  "coalesce(rolpassword, '') <> $2",
-                                  DB_PARAMETERS(user, row_text(role, 0, ONLY_COLUMN)), &ignored, error);
+    status result = db_ask_number(side, SIDE_SET_PASSWORD_SQL, DB_PARAMETERS(user, row_text(role, 0, ONLY_COLUMN)),
+                                  &ignored, error);
     PQclear(role);
     return result;
 }
@@ -126,10 +120,7 @@ static status roll_back_prepared(const struct pg_server *copy, struct error *err
         return FAILED;
     EACH_DATABASE(database, &databases) {
         if (result == OK)
-            result = db_run_each(database->live,
-                                 "SELECT format('ROLLBACK PREPARED %L', gid) FROM pg_prepared_xacts "
-                                 "WHERE database = current_database()",
-                                 NULL, error);
+            result = db_run_each(database->live, SIDE_ROLL_BACK_PREPARED_SQL, NULL, error);
     }
     databases_close(&databases);
     return result;
@@ -177,16 +168,12 @@ static bool has_live_slots(const struct task *task) {
     return false;
 }
 
-#define OUR_SLOTS " FROM pg_replication_slots WHERE starts_with(slot_name, '" UPGRADE_SLOT "')"
-
 /* It looks at the files first, because a delayed replica can be closed to sessions. */
 status side_drop_live_slots(struct task *task, struct error *error) {
     for (nsec end = time_now() + msec(SLOT_WAIT_MS); has_live_slots(task); usleep(LOOK_MS * 1000)) {
-        if (server_ask(&task->live, "SELECT count(pg_terminate_backend(active_pid, 1000))" OUR_SLOTS, NULL, error) !=
-            OK)
+        if (server_ask(&task->live, SIDE_END_SLOT_READERS_SQL, NULL, error) != OK)
             return FAILED;
-        status result =
-            server_ask(&task->live, "SELECT count(pg_drop_replication_slot(slot_name))" OUR_SLOTS, NULL, error);
+        status result = server_ask(&task->live, SIDE_DROP_SLOTS_SQL, NULL, error);
         if (result == OK || time_now() >= end)
             return result;
     }
@@ -201,12 +188,9 @@ status side_drop_copying_slots(struct task *task, struct error *error) {
     const char *slots = STR_FORMAT("%s/pg_replslot", task->live.data_directory);
     const char *pattern = STR_FORMAT("pg_*_sync_*_%" PRIu64, side.system_identifier);
     DIRECTORY_FOREACH(entry, slots) {
+        sql_owned char *sql = SIDE_DROP_IDLE_SLOT_SQL(entry.name);
         if (fnmatch(pattern, entry.name, 0) == 0 && strspn(entry.name, "pgsync_0123456789") == strlen(entry.name) &&
-            server_ask(&task->live,
-                       STR_FORMAT("SELECT count(pg_drop_replication_slot(slot_name)) FROM pg_replication_slots "
-                                  "WHERE slot_name = '%s' AND NOT active",
-                                  entry.name),
-                       NULL, error) != OK)
+            server_ask(&task->live, sql, NULL, error) != OK)
             return FAILED;
     }
     return OK;

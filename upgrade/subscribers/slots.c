@@ -9,6 +9,7 @@
 #include "model/upgrade/upgrade.h"
 #include "pgctl/subscribers/slot_files.h"
 #include "upgrade/subscribers/script.h"
+#include "upgrade/subscribers/slots.sql.h"
 
 #define RECONNECT_WAIT msec(7000) /* a subscription tries again after 5 s */
 #define READERS_WAIT   msec(UPGRADE_WITHIN_MS_MAX)
@@ -16,8 +17,7 @@
 #define LOOK_EVERY_MS  5
 
 status slots_count_on(PGconn *connection, uint64_t *ret_count, struct error *error) {
-    return db_ask_number(connection, "SELECT count(*) FROM pg_replication_slots WHERE " SLOTS_OF_USERS, NULL, ret_count,
-                         error);
+    return db_ask_number(connection, SLOTS_COUNT_SQL, NULL, ret_count, error);
 }
 
 bool slots_are_in(const char *data_directory) {
@@ -32,7 +32,7 @@ bool slots_are_in(const char *data_directory) {
 /* ---- which slots can be moved ---- */
 
 static const char *removal_of(const struct task *task, const char *name, char ret_text[static 200]) {
-    snprintf(ret_text, 200, "SELECT pg_drop_replication_slot('%s')", name);
+    snprintf(ret_text, 200, "SELECT pg_drop_replication_slot('%s')", name); /* for the user to type */
     for (unsigned i = 0; i < task->order.subscribers_count; i++)
         if (!task->order.subscribers[i].dropped && strcmp(task->order.subscribers[i].name, name) == 0)
             snprintf(ret_text, 200, "ttorch slot drop %s", name);
@@ -64,10 +64,7 @@ static status judge_slot(const struct task *task, const PGresult *slots, int row
 static status await_connections(PGconn *live, struct error *error) {
     uint64_t idle;
     for (nsec end = time_now() + RECONNECT_WAIT;; (void)poll(NULL, 0, 100)) {
-        if (db_ask_number(live,
-                          "SELECT count(*) FROM pg_replication_slots WHERE " SLOTS_OF_USERS
-                          " AND slot_type = 'logical' AND NOT active AND wal_status <> 'lost'",
-                          NULL, &idle, error) != OK)
+        if (db_ask_number(live, SLOTS_COUNT_IDLE_SQL, NULL, &idle, error) != OK)
             return FAILED;
         if (idle == 0 || time_now() >= end)
             return OK;
@@ -77,12 +74,7 @@ static status await_connections(PGconn *live, struct error *error) {
 status slots_judge(struct task *task, PGconn *live, unsigned *ret_faults, struct error *error) {
     if (await_connections(live, error) != OK)
         return FAILED;
-    PGresult *slots = db_ask(live,
-                             "SELECT slot_name AS name, slot_type = 'logical' AS logical, active, "
-                             "slot_name ~ '^pg_[0-9]+_sync_[0-9]+' AS copies_table, wal_status = 'lost' OR "
-                             "to_jsonb(s) ->> 'conflicting' = 'true' AS lost FROM pg_replication_slots s "
-                             "WHERE " SLOTS_OF_USERS " ORDER BY 1",
-                             NULL, error);
+    PGresult *slots = db_ask(live, SLOTS_LIST_SQL, NULL, error);
     if (slots == NULL)
         return FAILED;
     *ret_faults = 0;
@@ -101,10 +93,8 @@ status slots_judge(struct task *task, PGconn *live, unsigned *ret_faults, struct
 
 /* `ret_name` is "" if all readers have confirmed `end`. */
 static status find_late_reader(PGconn *live, uint64_t end, char ret_name[static 64], struct error *error) {
-    PGresult *late = db_ask(live,
-                            "SELECT min(slot_name::text) FROM pg_replication_slots WHERE " SLOTS_OF_USERS
-                            " AND coalesce(confirmed_flush_lsn - '0/0', 0) < $1::numeric",
-                            DB_PARAMETERS(STR_FORMAT("%llu", (unsigned long long)end)), error);
+    PGresult *late =
+        db_ask(live, SLOTS_FIRST_LATE_SQL, DB_PARAMETERS(STR_FORMAT("%llu", (unsigned long long)end)), error);
     if (late == NULL)
         return FAILED;
     snprintf(ret_name, 64, "%s", row_text(late, 0, ONLY_COLUMN));
@@ -114,12 +104,7 @@ static status find_late_reader(PGconn *live, uint64_t end, char ret_name[static 
 
 /* From 17 on, a failover slot sends only what these standbys have. */
 static status check_standbys(PGconn *live, const char *slot, struct error *error) {
-    PGresult *lost = db_ask(live,
-                            "SELECT standby.slot_name FROM pg_replication_slots standby, pg_replication_slots s "
-                            "WHERE s.slot_name = $1 AND to_jsonb(s) ->> 'failover' = 'true' AND NOT standby.active "
-                            "AND standby.slot_name = ANY (regexp_split_to_array("
-                            "current_setting('synchronized_standby_slots', true), '[, \"]+'))",
-                            DB_PARAMETERS(slot), error);
+    PGresult *lost = db_ask(live, SLOTS_ABSENT_STANDBYS_SQL, DB_PARAMETERS(slot), error);
     status result = lost != NULL ? OK : FAILED;
     if (lost != NULL && PQntuples(lost) > 0)
         result = error_set_hint(error, "See \"ttorch status\", and try again.",
@@ -169,12 +154,7 @@ char *slots_describe(const struct task *task, PGconn *live, struct error *error)
     for (unsigned i = 0; i < task->order.subscribers_count; i++)
         if (!task->order.subscribers[i].dropped)
             str_append(kept, sizeof kept, "%s ", task->order.subscribers[i].name);
-    return script_ask(live,
-                      "SELECT format('SELECT pg_create_logical_replication_slot(%L, %L, false, %L%s)', slot_name, "
-                      "plugin, two_phase, CASE WHEN $1::int >= 17 THEN format(', %L', slot_name::text = "
-                      "ANY (string_to_array($2, ' ')) OR coalesce(to_jsonb(s) ->> 'failover' = 'true', false)) END) "
-                      "FROM pg_replication_slots s WHERE " SLOTS_OF_USERS " AND database = current_database()",
-                      DB_PARAMETERS(STR_FORMAT("%u", task->side.major), kept), error);
+    return script_ask(live, SLOTS_DESCRIBE_SQL, DB_PARAMETERS(STR_FORMAT("%u", task->side.major), kept), error);
 }
 
 status slots_copy_marks(const struct task *task, struct error *error) {
@@ -189,7 +169,4 @@ status slots_copy_marks(const struct task *task, struct error *error) {
     return OK;
 }
 
-status slots_drop(PGconn *side, struct error *error) {
-    return db_run(side, "SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots WHERE " SLOTS_OF_USERS,
-                  error);
-}
+status slots_drop(PGconn *side, struct error *error) { return db_run(side, SLOTS_DROP_ALL_SQL, error); }

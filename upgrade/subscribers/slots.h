@@ -4,9 +4,6 @@
 #pragma once
 #include "upgrade/task.h"
 
-/* A condition on pg_replication_slots. */
-#define SLOTS_OF_USERS "NOT temporary AND NOT starts_with(slot_name, 'ttorch_')"
-
 status slots_count_on(PGconn *connection, uint64_t *ret_count, struct error *error) must_check;
 /* Whether a data directory has the files of a user's slot. */
 bool slots_are_in(const char *data_directory);

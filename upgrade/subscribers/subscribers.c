@@ -2,11 +2,11 @@
 
 #include <stdlib.h>
 
-#include "base/str.h"
 #include "config/libraries.h"
 #include "upgrade/side/side.h"
 #include "upgrade/subscribers/script.h"
 #include "upgrade/subscribers/slots.h"
+#include "upgrade/subscribers/subscribers.sql.h"
 #include "upgrade/subscribers/subscriptions.h"
 
 /* A session on each server for what belongs to no database. */
@@ -37,11 +37,7 @@ static status judge_all(struct task *task, struct databases *databases, unsigned
 
 /* A standby's copies of slots are made again. A slot that somebody reads there is not. */
 static status check_slots_here(struct task *task, PGconn *live, struct error *error) {
-    PGresult *slots = db_ask(live,
-                             "SELECT slot_name AS name, plugin, pg_is_in_recovery() AND EXISTS (SELECT FROM "
-                             "pg_stat_replication WHERE pid = active_pid) AS is_read_on_standby "
-                             "FROM pg_replication_slots WHERE " SLOTS_OF_USERS " ORDER BY 1",
-                             NULL, error);
+    PGresult *slots = db_ask(live, SUBSCRIBERS_SLOTS_SQL, NULL, error);
     if (slots == NULL)
         return FAILED;
     for (int row = 0; row < PQntuples(slots); row++) {
@@ -94,9 +90,7 @@ status users_quiet_side(struct task *task, struct error *error) {
     PGconn *live = db_connect(&task->live, "postgres", error);
     if (live == NULL)
         return FAILED;
-    status result = db_ask_number(
-        live, "SELECT pg_current_wal_insert_lsn() - '0/0' FROM pg_replication_slots WHERE " SLOTS_OF_USERS, NULL, &lsn,
-        error);
+    status result = db_ask_number(live, SUBSCRIBERS_WAL_END_SQL, NULL, &lsn, error);
     PQfinish(live);
     if (result != OK || lsn == 0)
         return result;
@@ -113,9 +107,7 @@ status users_take_back(struct databases *databases, struct error *error) {
 
 static status require_side_beyond(const struct database *database, struct error *error) {
     uint64_t end;
-    if (db_ask_number(database->live,
-                      "SELECT pg_current_wal_insert_lsn() - '0/0' FROM pg_replication_slots WHERE " SLOTS_OF_USERS,
-                      NULL, &end, error) != OK)
+    if (db_ask_number(database->live, SUBSCRIBERS_WAL_END_SQL, NULL, &end, error) != OK)
         return FAILED;
     return end != 0 ? slots_require_beyond(database->side, end, error) : OK;
 }
@@ -157,9 +149,7 @@ static status hand_over_slots(struct task *task, struct databases *databases, st
 
 status users_hand_over(struct task *task, struct databases *databases, struct error *error) {
     uint64_t count;
-    if (db_ask_number(any_of(databases)->live,
-                      "SELECT count(*) FROM pg_subscription WHERE NOT starts_with(subname, '" UPGRADE_NAME "')", NULL,
-                      &count, error) != OK)
+    if (db_ask_number(any_of(databases)->live, SUBSCRIBERS_COUNT_SUBSCRIPTIONS_SQL, NULL, &count, error) != OK)
         return FAILED;
     EACH_DATABASE(database, databases) {
         if (count > 0 && (subscriptions_compare(database, error) != OK ||

@@ -15,6 +15,7 @@
 #include "upgrade/link/subscription.h"
 #include "upgrade/side/side.h"
 #include "upgrade/subscribers/subscribers.h"
+#include "upgrade/tasks/build.sql.h"
 #include "upgrade/tasks/logical.h"
 
 #define LOOK_MS          200
@@ -140,10 +141,7 @@ static status empty_side(struct task *task, struct databases *databases, uint64_
     EACH_DATABASE(database, databases) {
         if (link_unsubscribe(database->side, error) != OK || objects_expect_copying(database, error) != OK ||
             db_run(database->side, "SET synchronous_commit = off", error) != OK ||
-            db_run_each(database->side,
-                        "SELECT format('TRUNCATE ONLY %s CASCADE', c.oid::regclass) FROM pg_class c "
-                        "WHERE " LINK_IS_PUBLISHED,
-                        NULL, error) != OK)
+            db_run_each(database->side, BUILD_TRUNCATE_SQL, NULL, error) != OK)
             return FAILED;
     }
     return OK;
@@ -162,14 +160,7 @@ static status give_up_rows(struct task *task, const char *database, struct error
  * and each subscription, whose keys are the processes that have worked on it. A table in the state f has been copied,
  * and catches up; only its own database shows that state. */
 static status check_tries(struct task *task, PGconn *side, json_t *workers, struct error *error) {
-    PGresult *rows =
-        db_ask(side,
-               "SELECT concat(subid, ' ', relid) AS work, pid, datname, relid IS NULL AS applies "
-               "FROM pg_stat_subscription JOIN pg_stat_activity USING (pid) WHERE CASE WHEN relid IS NULL "
-               "THEN backend_start < now() - interval '1 s' "
-               "ELSE pid IN (SELECT pid FROM pg_stat_progress_copy) OR backend_start < now() - interval '1 s' "
-               "AND (subid, relid) IN (SELECT srsubid, srrelid FROM pg_subscription_rel WHERE srsubstate = 'f') END",
-               NULL, error);
+    PGresult *rows = db_ask(side, BUILD_WORKERS_SQL, NULL, error);
     status result = rows != NULL ? OK : FAILED;
     for (int i = 0; result == OK && i < PQntuples(rows); i++) {
         json_t *tries = known_part(workers, row_text(rows, i, "work"));
@@ -187,16 +178,7 @@ static status await_rows(struct task *task, struct database *database, struct er
     json_auto_t *workers = json_object();
     off_t log_offset = 0;
     for (unsigned errors = 0;; task_wait(task, LOOK_MS)) {
-        PGresult *row = db_ask(database->side,
-                               "SELECT count(*) AS tables, count(*) FILTER (WHERE srsubstate = 'r') AS ready, "
-                               "count(*) FILTER (WHERE srsubstate = 's') AS waiting, "
-                               "(SELECT count(*) FROM pg_stat_subscription JOIN pg_stat_activity USING (pid) WHERE "
-                               "relid IS NOT NULL AND backend_start < now() - interval '1 s') AS copying, "
-                               "(SELECT count(*) FROM pg_stat_subscription JOIN pg_stat_activity USING (pid) WHERE "
-                               "relid IS NULL AND datname = current_database() AND "
-                               "backend_start < now() - interval '1 s') AS applying "
-                               "FROM pg_subscription_rel JOIN pg_subscription s ON s.oid = srsubid WHERE " LINK_IS_OURS,
-                               NULL, error);
+        PGresult *row = db_ask(database->side, BUILD_PROGRESS_SQL, NULL, error);
         if (row == NULL)
             return FAILED;
         uint64_t tables = row_number(row, 0, "tables"), ready = row_number(row, 0, "ready");
@@ -233,9 +215,7 @@ static status complete_rows(struct task *task, struct databases *databases, uint
     link_report_trouble(task, NULL);
     task_step(task, "collecting statistics");
     EACH_DATABASE(database, databases) {
-        if (db_run_each(database->side,
-                        "SELECT format('ANALYZE %s', c.oid::regclass) FROM pg_class c WHERE " LINK_IS_PUBLISHED, NULL,
-                        error) != OK)
+        if (db_run_each(database->side, BUILD_ANALYZE_SQL, NULL, error) != OK)
             return FAILED;
     }
     return db_run(databases->list[0].side, "CHECKPOINT", error);

@@ -10,6 +10,7 @@
 #include "upgrade/link/subscription.h"
 #include "upgrade/side/side.h"
 #include "upgrade/subscribers/subscribers.h"
+#include "upgrade/tasks/feed.sql.h"
 #include "upgrade/tasks/logical.h"
 
 #define LEVEL_LOOK_MS  1000
@@ -48,11 +49,7 @@ static status check_applied(struct task *task, struct error *error) {
 
 static status record_applied(struct feed *feed, struct error *error) {
     char path[PATH_MAX];
-    PGresult *row = db_ask(feed->side,
-                           "SELECT max(local_lsn) - '0/0' AS applied, pg_current_wal_flush_lsn() - '0/0' AS flushed "
-                           "FROM pg_replication_origin_status JOIN pg_subscription s ON external_id = 'pg_' || s.oid "
-                           "WHERE subname = '" UPGRADE_NAME "'",
-                           NULL, error);
+    PGresult *row = db_ask(feed->side, FEED_SIDE_POSITIONS_SQL, NULL, error);
     if (row == NULL)
         return FAILED;
     uint64_t on_disk = feed->applied <= row_number(row, 0, "flushed") ? feed->applied : 0;
@@ -76,9 +73,7 @@ static status keep_followed(struct feed *feed, struct error *error) {
     EACH_DATABASE(database, databases) {
         uint64_t exists = 0;
         if (result == OK)
-            result = db_ask_number(feed->side,
-                                   "SELECT count(*) FROM pg_subscription WHERE subname = '" UPGRADE_NAME "' AND "
-                                   "subslotname LIKE '%\\_' || $1",
+            result = db_ask_number(feed->side, FEED_IS_SUBSCRIBED_SQL,
                                    DB_PARAMETERS(STR_FORMAT("%" PRIu32, database->oid)), &exists, error);
         if (exists != 0)
             databases->list[count++] = *database;
@@ -127,11 +122,7 @@ static status look_at_database(struct feed *feed, const struct database *databas
     struct database watched = *database;
     watched.live = feed->live;
     link_slot_name(feed->task->live.major, database, slot);
-    PGresult *row = db_ask(feed->live,
-                           "SELECT greatest(write_lsn, confirmed_flush_lsn) - '0/0' AS applied, pid IS NOT NULL AS "
-                           "sends, backend_start < now() - interval '2 s' AS stays FROM pg_replication_slots "
-                           "LEFT JOIN pg_stat_replication ON pid = active_pid WHERE slot_name = $1",
-                           DB_PARAMETERS(slot), error);
+    PGresult *row = db_ask(feed->live, FEED_SENDER_SQL, DB_PARAMETERS(slot), error);
     if (row == NULL)
         return FAILED;
     bool exists = PQntuples(row) > 0, sends = exists && row_bool(row, 0, "sends");

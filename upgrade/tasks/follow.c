@@ -14,6 +14,7 @@
 #include "upgrade/side/settings.h"
 #include "upgrade/side/side.h"
 #include "upgrade/side/tool.h"
+#include "upgrade/tasks/follow.sql.h"
 #include "upgrade/tasks/physical.h"
 
 #define LOOK_MS     200
@@ -62,12 +63,7 @@ static status reach_keeper(struct follower *follower, struct error *error) {
                         (int)strcspn(text, "\n"), text);
         return error_hint(error, "All members must reach port %u of that host.", follower->task->order.keeper.port);
     }
-    PGresult *row = db_ask(follower->keeper,
-                           "SELECT (SELECT system_identifier FROM pg_control_system()) AS system, "
-                           "pg_current_wal_flush_lsn() - '0/0' AS flushed, "
-                           "(SELECT pg_create_physical_replication_slot($1, true) WHERE NOT EXISTS "
-                           "(SELECT FROM pg_replication_slots WHERE slot_name = $1))",
-                           DB_PARAMETERS(follower->slot), error);
+    PGresult *row = db_ask(follower->keeper, FOLLOW_UPSTREAM_SQL, DB_PARAMETERS(follower->slot), error);
     if (row == NULL)
         return FAILED;
     follower->keepers_system = row_number(row, 0, "system");
@@ -147,15 +143,7 @@ static void look_at_side(struct follower *follower) {
         bool accepts = server_look(&follower->task->side) == SERVER_STATE_ACCEPTS;
         follower->own = accepts ? db_connect(&follower->task->side, "postgres", NULL) : NULL;
     }
-    PGresult *row =
-        follower->own == NULL
-            ? NULL
-            : db_ask(follower->own,
-                     "SELECT pg_last_wal_receive_lsn() - '0/0' AS received, "
-                     "pg_last_wal_replay_lsn() - '0/0' AS replayed, pg_is_wal_replay_paused() AS is_paused, "
-                     "EXISTS (SELECT FROM pg_stat_wal_receiver WHERE status = 'streaming' AND "
-                     "latest_end_lsn IS NOT NULL) AS streams",
-                     NULL, NULL);
+    PGresult *row = follower->own == NULL ? NULL : db_ask(follower->own, FOLLOW_STANDBY_SQL, NULL, NULL);
     follower->streams = row != NULL && row_bool(row, 0, "streams");
     follower->is_paused = row != NULL && row_bool(row, 0, "is_paused");
     if (row == NULL || row_number(row, 0, "received") > follower->received ||

@@ -10,6 +10,7 @@
 #include "upgrade/side/settings.h"
 #include "upgrade/side/side.h"
 #include "upgrade/subscribers/subscribers.h"
+#include "upgrade/tasks/keep.sql.h"
 #include "upgrade/tasks/physical.h"
 
 static status resume_users(struct task *task, struct error *error) {
@@ -41,11 +42,7 @@ static status stop_following(struct task *task, struct error *error) {
         return FAILED;
     EACH_DATABASE(database, &databases) {
         if (result == OK)
-            result = db_run_each(database->live,
-                                 "SELECT format('ALTER SUBSCRIPTION %I DISABLE', subname) FROM pg_subscription "
-                                 "WHERE subname = '" UPGRADE_NAME "' AND subenabled AND subdbid = "
-                                 "(SELECT oid FROM pg_database WHERE datname = current_database())",
-                                 NULL, error);
+            result = db_run_each(database->live, KEEP_DISABLE_SUBSCRIPTION_SQL, NULL, error);
     }
     databases_close(&databases);
     return result;

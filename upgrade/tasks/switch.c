@@ -13,6 +13,7 @@
 #include "upgrade/side/side.h"
 #include "upgrade/subscribers/subscribers.h"
 #include "upgrade/tasks/logical.h"
+#include "upgrade/tasks/switch.sql.h"
 
 #define LEVEL_MS        50 /* a mark that takes longer is followed by another one, */
 #define LEVEL_MARKS_MAX 5  /* unless the machine is just slow */
@@ -80,19 +81,13 @@ static status end_subscriptions(struct switching *switching, struct error *error
                    error) != OK)
             return FAILED;
     }
-    return db_run(switching->databases.list[0].live,
-                  "SELECT pg_terminate_backend(active_pid) FROM pg_replication_slots "
-                  "WHERE starts_with(slot_name, '" UPGRADE_SLOT "_from_')",
-                  error);
+    return db_run(switching->databases.list[0].live, SWITCH_END_SENDERS_SQL, error);
 }
 
 /* `ret_coming` counts the sides that stream, and lack `lsn`. */
 static status find_holders(struct switching *switching, uint64_t lsn, unsigned *ret_coming, struct error *error) {
     struct task *task = switching->task;
-    PGresult *senders = db_ask(switching->databases.list[0].side,
-                               "SELECT application_name, least(flush_lsn, coalesce(replay_lsn, '0/0')) - '0/0' AS held "
-                               "FROM pg_stat_replication WHERE state = 'streaming'",
-                               NULL, error);
+    PGresult *senders = db_ask(switching->databases.list[0].side, SWITCH_STANDBYS_SQL, NULL, error);
     if (senders == NULL)
         return FAILED;
     task->report.holders_count = 0;

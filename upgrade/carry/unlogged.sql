@@ -1,0 +1,25 @@
+-- Unlogged tables, which logical replication does not carry.
+
+-- name: tables
+-- Lists the tables, with the commands that copy their stored columns in the database's encoding. A conversion to
+-- the encoding of the session and back can fail, or yield other characters.
+SELECT oid::regclass AS key,
+       pg_table_size(oid) AS bytes,
+       pg_relation_size(oid) > 0 AS has_pages,
+       format(
+           'COPY %s %s TO STDOUT (ENCODING %L)', oid::regclass, '(' || columns || ')',
+           getdatabaseencoding()
+       ) AS copy_to,
+       format(
+           'COPY %s %s FROM STDIN (ENCODING %L)', oid::regclass, '(' || columns || ')',
+           getdatabaseencoding()
+       ) AS copy_from
+FROM pg_class c,
+     LATERAL (
+         SELECT string_agg(quote_ident(attname), ', ' ORDER BY attnum)
+         FROM pg_attribute
+         WHERE attrelid = c.oid AND attnum > 0 AND NOT attisdropped AND attgenerated = ''
+     ) stored(columns)
+WHERE relkind = 'r'
+  AND relpersistence = 'u'
+  AND relnamespace IS DISTINCT FROM to_regnamespace('ttorch_upgrade');

@@ -1,0 +1,69 @@
+-- Materialized views, which logical replication does not carry.
+
+-- name: list
+-- Lists the views, with the commands that refresh them. A view reads more relations than each view that it reads,
+-- which gives their order. The functions that it calls can rely on the search_path of its owner's sessions.
+WITH RECURSIVE reads(view, source) AS (
+    SELECT oid, oid FROM pg_class WHERE relkind = 'm'
+    UNION
+    SELECT view, refobjid
+    FROM reads
+    JOIN pg_rewrite r ON ev_class = source AND ev_type = '1'
+    JOIN pg_depend ON (classid, objid, refclassid) = (r.tableoid, r.oid, 'pg_class'::regclass)
+)
+SELECT c.oid, c.xmin,
+       c.oid::regclass AS name,
+       c.relispopulated,
+       (
+           SELECT string_agg(quote_ident(attname), ', ' ORDER BY attnum)
+           FROM pg_attribute
+           WHERE attrelid = c.oid AND attnum > 0 AND NOT attisdropped AND attgenerated = ''
+       ) AS columns,
+       reads_unlogged, sources,
+       format(
+           'SELECT set_config(''search_path'', %L, true); REFRESH MATERIALIZED VIEW %s',
+           coalesce(
+               (
+                   SELECT substr(entry, length('search_path=') + 1)
+                   FROM pg_db_role_setting, unnest(setconfig) entry
+                   WHERE starts_with(entry, 'search_path=')
+                     AND setrole IN (0, c.relowner)
+                     AND setdatabase IN (
+                         0, (SELECT oid FROM pg_database WHERE datname = current_database())
+                     )
+                   ORDER BY setrole DESC, setdatabase DESC
+                   LIMIT 1
+               ),
+               '"$user", public'
+           ),
+           c.oid::regclass
+       ) AS refresh
+FROM pg_class c
+JOIN (
+    SELECT view, count(*),
+           bool_or(relpersistence = 'u') AS reads_unlogged,
+           ' ' || string_agg(source::text, ' ') || ' ' AS sources
+    FROM reads
+    JOIN pg_class ON oid = source
+    GROUP BY view
+) summed
+  ON view = c.oid
+ORDER BY count, c.oid;
+
+-- name: reject_writes
+-- Fails if the REFRESH in this transaction can have written. Such writes would exist on the side only.
+SET LOCAL search_path = pg_catalog, pg_temp;
+DO $$
+BEGIN
+    IF EXISTS (
+        SELECT
+        FROM pg_locks
+        JOIN pg_class c ON c.oid = relation
+        WHERE pid = pg_backend_pid()
+          AND mode NOT IN ('AccessShareLock', 'RowShareLock')
+          AND c.oid >= 16384
+          AND relkind IN ('r', 'p', 'f', 'S')
+    ) THEN
+        RAISE 'it locks tables or sequences for writing';
+    END IF;
+END $$;
