@@ -27,6 +27,7 @@
 #include "cli/adopt/unused.h"
 #include "cli/common/cli.h"
 #include "cli/common/host_findings.h"
+#include "client/waiter.h"
 #include "net/keys.h"
 
 /* ---- who this host is ---- */
@@ -354,7 +355,7 @@ int host_start(const char *settings_file, double timeout) {
     const char *unit = service.text;
     struct progress progress = {.line = ""};
     struct client client = {0};
-    nsec deadline = time_now() + (nsec)(timeout * (double)NSEC_PER_SEC);
+    struct waiter waiter = waiter_begin(&client, timeout);
     give_directories(settings_file, unit[0] != '\0');
     host_findings_warn(settings_file);
     if (unit[0] == '\0' || SERVICE_RUN(NULL, "enable", unit) == FAILED ||
@@ -365,12 +366,11 @@ int host_start(const char *settings_file, double timeout) {
     }
     if (cli_connect_by(settings_file, &client) != OK)
         return EXIT_FAILED;
-    for (unsigned looks = 1; time_now() < deadline; looks++) {
+    for (unsigned looks = 1; waiter_next(&waiter); looks++) {
         if (look(&client, &progress))
             return EXIT_DONE;
         if (looks % 10 == 0 && has_given_up(unit))
             return EXIT_FAILED;
-        cli_wait();
     }
     fprintf(stderr,
             "ttorch: not ready within %g s; it continues in the background\nhint: To see the progress, run \"ttorch "

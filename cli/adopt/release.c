@@ -18,6 +18,7 @@
 #include "cli/adopt/patroni.h"
 #include "cli/common/cli.h"
 #include "client/text.h"
+#include "client/waiter.h"
 #include "config/marks.h"
 #include "model/backup_access.h"
 #include "model/follow/source.h"
@@ -106,17 +107,16 @@ static int disable_unit(void) {
 }
 
 static int stop_daemon(const struct client *client) {
-    nsec deadline = time_now() + (nsec)(given.timeout * (double)NSEC_PER_SEC);
+    struct waiter waiter = waiter_begin(client, given.timeout);
     if (service_of_settings(cli_settings_file()).text[0] == '\0') {
         printf("Stop ttorchd now; its PostgreSQL keeps running.\n");
         fflush(stdout);
     } else if (disable_unit() != EXIT_DONE)
         return EXIT_FAILED;
-    while (daemon_answers(client) && time_now() < deadline)
-        cli_wait();
-    if (!daemon_answers(client))
-        return EXIT_DONE;
-    return cli_fail("Stop it, and repeat this command.", "ttorchd is still running");
+    while (daemon_answers(client))
+        if (!waiter_again(&waiter))
+            return cli_fail("Stop it, and repeat this command.", "ttorchd is still running");
+    return EXIT_DONE;
 }
 
 /* ---- this host ---- */

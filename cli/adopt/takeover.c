@@ -181,9 +181,9 @@ static status permit(const struct running *running, const char *state_directory,
 
 /* ---- the slot of a standby ---- */
 
-#define SLOT_FILE  "%s/postgresql/former_slot"
-#define FOLLOW_MS  60000
-#define SLOT_TRIES 100 /* about ten seconds: the WAL sender that used it may not have ended yet */
+#define SLOT_FILE "%s/postgresql/former_slot"
+#define FOLLOW_MS 60000
+#define SLOT_WAIT msec(10000) /* about ten seconds: the WAL sender that used it may not have ended yet */
 
 /* A standby that ttorch has had before may still have its slot, and goes on with it. */
 static status keep_slot(const struct running *running, const struct config *config, struct error *error) {
@@ -196,9 +196,8 @@ static status keep_slot(const struct running *running, const struct config *conf
 static bool drop(PGconn *primary, const char *slot) {
     const char *command = STR_FORMAT("DROP_REPLICATION_SLOT \"%s\"", slot);
     bool done = false;
-    for (unsigned tries = 0; !done && PQstatus(primary) == CONNECTION_OK && tries < SLOT_TRIES; tries++) {
-        if (tries > 0)
-            cli_wait();
+    struct waiter waiter = waiter_within(SLOT_WAIT);
+    while (!done && PQstatus(primary) == CONNECTION_OK && waiter_next(&waiter)) {
         PGresult *result = db_try(primary, command);
         done = PQresultStatus(result) == PGRES_COMMAND_OK || strcmp(db_state(result), "42704") == 0;
         PQclear(result);
@@ -209,7 +208,7 @@ static bool drop(PGconn *primary, const char *slot) {
 /* It streams all the time: at first as before, and then, after a moment without a primary, by a slot of ttorch. */
 static status wait_followed(struct running *ret_running, const struct config *config, const char *former,
                             struct error *error) {
-    for (nsec deadline = time_now() + msec(FOLLOW_MS); time_now() < deadline; cli_wait())
+    for (struct waiter waiter = waiter_within(msec(FOLLOW_MS)); waiter_next(&waiter);)
         if (running_find(ret_running, config->postgresql.data_directory, RUNNING_USER, error) == OK &&
             ret_running->streams && ret_running->slot[0] != '\0' && strcmp(ret_running->slot, former) != 0)
             return OK;

@@ -8,6 +8,7 @@
 #include "base/time.h"
 #include "cli/adopt/running.h"
 #include "cli/common/cli.h"
+#include "client/waiter.h"
 
 #define STOP_MS 60000
 
@@ -44,8 +45,8 @@ status unused_set_aside(unsigned port, struct server *ret_server) {
         return FAILED;
     if (running_is_up(running.data_directory))
         kill(running.pid, SIGINT);
-    for (nsec deadline = time_now() + msec(STOP_MS); running_is_up(running.data_directory); cli_wait())
-        if (time_now() > deadline)
+    for (struct waiter waiter = waiter_within(msec(STOP_MS)); running_is_up(running.data_directory);)
+        if (!waiter_again(&waiter))
             return FAILED;
     return OK;
 }

@@ -23,6 +23,7 @@
 #include "cli/operate/restart.h"
 #include "client/moment.h"
 #include "client/text.h"
+#include "client/waiter.h"
 
 #define NO_TIMELINE UINT32_MAX
 
@@ -189,13 +190,11 @@ static void tell_obstacle(const struct cluster_status *own, struct awaited *awai
 
 /* `before` is what the status said before it was asked for. */
 static int wait_end(const struct client *client, const struct cluster_status *before, bool drill) {
-    nsec deadline = time_now() + (nsec)(given.timeout * (double)NSEC_PER_SEC);
+    struct waiter waiter = waiter_begin(client, given.timeout);
     const char *what = drill ? "restore test" : "backup";
     struct awaited awaited = {drill, ended_ms(before, drill ? "drill" : "last"), ended_ms(before, "failed")};
-    for (; time_now() < deadline; cli_wait()) {
-        auto_status *own = NULL;
-        if (status_get(client, &own, NULL) != OK)
-            continue;
+    auto_status *own = NULL;
+    while (waiter_status(&waiter, &own)) {
         int code = judge_end(own, &awaited, what);
         tell_obstacle(own, &awaited);
         if (code >= 0)
@@ -392,7 +391,7 @@ static bool has_running_job(const struct cluster_status *own) {
 static int restart_all(const struct client *client) {
     struct cluster_status *own;
     unsigned left = 1;
-    for (nsec deadline = time_now() + PENDING_WITHIN; left > 0 && time_now() < deadline; cli_wait())
+    for (struct waiter waiter = waiter_within(PENDING_WITHIN); waiter_next(&waiter) && left > 0;)
         if (status_get(client, &own, NULL) == OK) {
             left = count_off(own, false);
             status_free(own);
@@ -412,11 +411,11 @@ static int restart_all(const struct client *client) {
 
 /* Just after `ttorch backup disable`, the primary still reports that it archives. */
 static bool has_own_archive(const struct client *client) {
-    for (nsec deadline = time_now() + ARCHIVING_ENDS_WITHIN;; cli_wait()) {
+    for (struct waiter waiter = waiter_within(ARCHIVING_ENDS_WITHIN);;) {
         auto_status *now = NULL;
         if (status_get(client, &now, NULL) != OK)
             return false;
-        if (!now->own_archive || time_now() >= deadline)
+        if (!now->own_archive || !waiter_again(&waiter))
             return now->own_archive;
     }
 }
@@ -434,8 +433,9 @@ static int enable(const struct client *client, struct cluster_status *before) {
         json_object_set_new(body, "own_archive", json_true());
     if (cli_post(client, "/v1/backup", json_incref(body)) != EXIT_DONE)
         return EXIT_FAILED;
-    for (unsigned i = 0; i < 50 && !backups_are_set(text_of(body, "stanza"), text_of(body, "settings")); i++)
-        cli_wait(); /* what one types next reads the settings */
+    for (struct waiter waiter = waiter_within(msec(5000)); waiter_next(&waiter);)
+        if (backups_are_set(text_of(body, "stanza"), text_of(body, "settings")))
+            break; /* what one types next reads the settings */
     if (restarts && restart_all(client) != EXIT_DONE)
         return EXIT_FAILED;
     if (given.claims && has_field(client, "read_only", JSON_TRUE)) {

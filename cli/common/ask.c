@@ -20,22 +20,8 @@ struct cluster_status *cli_status(void) {
     return ask_status(&client);
 }
 
-bool follow_next(struct follower *follower, struct cluster_status **cluster) {
-    nsec deadline = follower->began + (nsec)(follower->timeout * (double)NSEC_PER_SEC);
-    struct cluster_status *last = *cluster;
-    if (last != NULL)
-        cli_wait();
-    for (; time_now() < deadline; cli_wait())
-        if (status_get(follower->client, cluster, &follower->error) == OK) {
-            status_free(last);
-            follower->error.text[0] = '\0';
-            return true;
-        }
-    return false;
-}
-
-int follow_timed_out(const struct follower *follower) {
+int ask_timed_out(const struct waiter *waiter) {
     fprintf(stderr, "ttorch: not finished within %g s: %s\nhint: To see the progress, run \"ttorch status\".\n",
-            follower->timeout, follower->error.text[0] != '\0' ? follower->error.text : "it is still in progress");
+            waiter->timeout, waiter->error.text[0] != '\0' ? waiter->error.text : "it is still in progress");
     return EXIT_FAILED;
 }

@@ -3,6 +3,7 @@
 #include "base/str.h"
 #include "cli/common/cli.h"
 #include "client/text.h"
+#include "client/waiter.h"
 
 #define NAMES_MAX   200
 #define OLDER_WORDS "can be a minute old: a ttorchd before release 0.5.0 cannot be asked to check now"
@@ -27,12 +28,13 @@ status checkup_check_complete(const json_t *checkup, struct error *error) {
 
 status checkup_run(const struct client *client, nsec deadline, json_t **ret_checkup, struct error *error) {
     json_t *checkup;
+    nsec now = time_now();
+    struct waiter waiter = waiter_within(deadline > now ? deadline - now : 0);
     if (client_get_if_known(client, "/v1/checkup", &checkup, error) != OK)
         return FAILED;
-    while (checkup_check_complete(checkup, NULL) != OK && time_now() < deadline) {
+    while (checkup_check_complete(checkup, NULL) != OK && waiter_again(&waiter)) {
         const char *path = STR_FORMAT("/v1/checkup?since=%lld", (long long)number_of(checkup, "since"));
         json_decref(checkup);
-        cli_wait();
         if (client_get(client, path, &checkup, error) != OK)
             return FAILED;
     }

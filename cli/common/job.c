@@ -73,47 +73,36 @@ static void print_progress(const json_t *job, json_t *told) {
     fflush(stdout);
 }
 
-struct wait {
-    char text[256];
-    nsec since;
-    bool told;
-};
-
 /* Prints what the coordinator waits for, unless that is soon over: otherwise nobody would know why nothing happens. */
-static void print_wait(const struct cluster_status *cluster, struct wait *wait) {
+static void print_wait(const struct cluster_status *cluster, struct waiter_phase *phase) {
     const char *activity = status_member(cluster, cluster->leader)->activity;
-    if (strcmp(activity, wait->text) != 0) {
-        *wait = (struct wait){.since = time_now()};
-        snprintf(wait->text, sizeof wait->text, "%s", activity);
-    }
-    if (wait->told || *activity == '\0' || time_now() < wait->since + WAIT_TOLD_AFTER)
+    if (!waiter_phase_is_due(phase, activity, WAIT_TOLD_AFTER))
         return;
     printf("%s\n", activity);
     fflush(stdout);
-    wait->told = true;
 }
 
 /* A job that restarts or replaces the primary can end a moment before that server admits clients. */
 static void wait_while_hidden(const struct client *client, struct cluster_status **cluster) {
-    struct follower follower = {client, time_now(), ADMITS_WITHIN_S};
+    struct waiter waiter = waiter_begin(client, ADMITS_WITHIN_S);
     while ((*cluster)->open && !status_admits_clients(*cluster))
-        if (!follow_next(&follower, cluster))
+        if (!waiter_status(&waiter, cluster))
             return;
 }
 
 static int follow_to_end(const struct client *client, int64_t number, double timeout, bool is_pause) {
-    struct follower follower = {client, time_now(), timeout};
-    struct wait wait = {.told = false};
+    struct waiter waiter = waiter_begin(client, timeout);
+    struct waiter_phase phase = {0};
     json_auto_t *told = json_object();
     auto_status *cluster = NULL;
-    while (follow_next(&follower, &cluster)) {
+    while (waiter_status(&waiter, &cluster)) {
         const json_t *job = find_job(cluster, number);
         print_progress(job, told);
         if (job == NULL && cluster->index >= number) {
             wait_while_hidden(client, &cluster);
             return print_outcome(client, number, is_pause && cluster->paused != NULL);
         }
-        print_wait(cluster, &wait);
+        print_wait(cluster, &phase);
     }
     return cli_fail("\"ttorch status\" shows the progress, and \"ttorch cancel\" stops it.",
                     "not finished after %g s; it continues in the background", timeout);

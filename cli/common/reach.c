@@ -11,6 +11,7 @@
 #include "base/str.h"
 #include "base/time.h"
 #include "cli/common/cli.h"
+#include "client/waiter.h"
 
 #define PATIENCE msec(1000)
 
@@ -106,20 +107,18 @@ static bool all_have_tried(const struct cluster_status *cluster, const struct me
 
 void reach_from_members(const char *settings_file) {
     struct client client = {0};
-    nsec deadline = time_now() + TRIED_WITHIN;
+    struct waiter waiter = waiter_within(TRIED_WITHIN);
     auto_status *cluster = NULL;
     const struct member_status *self = NULL;
     if (cli_connect_by(settings_file, &client) != OK)
         return;
-    for (bool tried = false; self == NULL || (!tried && time_now() < deadline);) {
+    for (bool tried = false; self == NULL || (!tried && waiter_again(&waiter));) {
         status_free(cluster);
         cluster = NULL;
         if (status_get(&client, &cluster, NULL) != OK)
             return; /* without systemd somebody starts ttorchd later */
         self = status_member(cluster, cluster->self);
         tried = self != cluster->members_end && (self->port == 0 || all_have_tried(cluster, self));
-        if (!tried)
-            cli_wait();
     }
     size_t i;
     const json_t *name;

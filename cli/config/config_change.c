@@ -18,6 +18,7 @@
 #include "cli/operate/restart.h"
 #include "client/cluster_status.h"
 #include "client/text.h"
+#include "client/waiter.h"
 #include "config/config.h"
 #include "config/variables.h"
 #include "model/document.h"
@@ -73,9 +74,9 @@ static void drop(const struct client *client, int64_t draft) {
 /* Waits until each member that answers has tried the draft. `ret_raced`: another one has taken its place. */
 static status wait_for_trials(const struct client *client, int64_t draft, int64_t trial, json_t **ret_config,
                               bool *ret_raced, struct error *error) {
-    nsec deadline = time_now() + TRIED_WITHIN;
+    struct waiter waiter = waiter_within(TRIED_WITHIN);
     char waits[TEXT_MAX + NAME_MAX_LENGTH] = "a member";
-    for (; time_now() < deadline; cli_wait()) {
+    while (waiter_next(&waiter)) {
         json_auto_t *config = NULL;
         const json_t *member, *waiting = NULL;
         size_t i;
@@ -391,7 +392,7 @@ static struct answer ask(const struct config_request *request, unsigned restarts
 
 /* Somebody else may have been faster: then the command was void. */
 static status wait_recorded(const struct client *client, int64_t number, bool *ret_raced, struct error *error) {
-    for (nsec deadline = time_now() + TRIED_WITHIN; time_now() < deadline; cli_wait()) {
+    for (struct waiter waiter = waiter_within(TRIED_WITHIN); waiter_next(&waiter);) {
         auto_status *cluster = NULL;
         json_auto_t *config = NULL;
         if (status_get(client, &cluster, error) != OK)
@@ -410,12 +411,12 @@ static status wait_recorded(const struct client *client, int64_t number, bool *r
 
 /* The next command of a script can need the new value or access rule on any member. */
 static void wait_loaded(const struct client *client) {
-    for (nsec deadline = time_now() + LOADED_WITHIN;; cli_wait()) {
+    for (struct waiter waiter = waiter_within(LOADED_WITHIN);;) {
         json_auto_t *config = NULL;
         if (client_get(client, "/v1/config", &config, NULL) != OK)
             return; /* the change may have moved the address of the API */
         const json_t *loading = json_object_get(config, "loading");
-        if (json_array_size(loading) > 0 && time_now() < deadline)
+        if (json_array_size(loading) > 0 && waiter_again(&waiter))
             continue;
         for (size_t i = 0; i < json_array_size(loading); i++)
             printf("%s has not confirmed the new settings yet; see \"ttorch status\".\n",
@@ -441,9 +442,9 @@ static unsigned count_pending(const struct client *client, bool lowers) {
 /* Members need a moment to read the new settings, and to notice that they need a restart. Returns whether any does. */
 static bool wait_for_pending(const struct client *client, unsigned restarts, bool lowers) {
     auto_status *cluster = NULL;
-    for (nsec deadline = time_now() + PENDING_WITHIN;
-         count_pending(client, lowers) < restarts && time_now() < deadline;)
-        cli_wait();
+    for (struct waiter waiter = waiter_within(PENDING_WITHIN); waiter_next(&waiter);)
+        if (count_pending(client, lowers) >= restarts)
+            break;
     if (status_get(client, &cluster, NULL) != OK)
         return false;
     for (const struct member_status *member = cluster->members; member < cluster->members_end; member++)
@@ -454,7 +455,7 @@ static bool wait_for_pending(const struct client *client, unsigned restarts, boo
 
 /* A degraded primary gets its new rule a moment after the setting is recorded. Without a primary nothing commits. */
 static status wait_for_strict(const struct client *client, struct error *error) {
-    for (nsec deadline = time_now() + TRIED_WITHIN; time_now() < deadline; cli_wait()) {
+    for (struct waiter waiter = waiter_within(TRIED_WITHIN); waiter_next(&waiter);) {
         auto_status *cluster = NULL;
         if (status_get(client, &cluster, error) != OK)
             return FAILED;
@@ -487,16 +488,15 @@ static int restart(const struct client *client, unsigned restarts, bool lowers, 
 static void wait_for_turn(const struct client *client) {
     json_t *config;
     int64_t last = 0;
-    nsec since = time_now();
-    while (time_now() < since + TURN_WITHIN && client_get(client, "/v1/config", &config, NULL) == OK) {
+    struct waiter waiter = waiter_within(TURN_WITHIN);
+    while (waiter_next(&waiter) && client_get(client, "/v1/config", &config, NULL) == OK) {
         int64_t draft = number_of(config, "draft");
         json_decref(config);
         if (draft == 0)
             return;
         if (draft != last)
-            since = time_now();
+            waiter.began = time_now();
         last = draft;
-        cli_wait();
     }
 }
 

@@ -57,7 +57,7 @@ struct config *config_own(void) {
 void config_wait_aside(void) {
     uint16_t random = 0;
     (void)!getrandom(&random, sizeof random, 0);
-    nanosleep(&(struct timespec){.tv_nsec = 100000000l + random * 12000l}, NULL); /* 0.1 to 0.9 s */
+    waiter_pause(msec(100) + (nsec)random * 12000); /* 0.1 to 0.9 s */
 }
 
 int config_run(struct config_request request, int (*action)(const struct config_request *)) {

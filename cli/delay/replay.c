@@ -153,12 +153,12 @@ static bool is_at_end(void) {
 
 /* Waits until the replica has carried out the request of that number, or cannot get further. */
 static status wait_for(int64_t number, bool resumes, struct error *error) {
-    struct follower follower = {.client = &client, .began = time_now(), .timeout = given.timeout};
+    struct waiter waiter = waiter_begin(&client, given.timeout);
     char lsn[TEXT_MAX] = "";
     nsec idle_since = time_now(), well_at = idle_since;
     status_free(cluster);
     cluster = NULL;
-    while (follow_next(&follower, &cluster)) {
+    while (waiter_status(&waiter, &cluster)) {
         if (cluster->index < number)
             continue;
         if (check_alive(&well_at, error) != OK)
@@ -175,7 +175,7 @@ static status wait_for(int64_t number, bool resumes, struct error *error) {
     }
     return error_set_hint(error, "The request stays recorded. See \"ttorch status\".",
                           "%s has not got there in %g s%s%s", given.member, given.timeout,
-                          *follower.error.text != '\0' ? ": " : "", follower.error.text);
+                          *waiter.error.text != '\0' ? ": " : "", waiter.error.text);
 }
 
 static status request(json_t *body, struct error *error) {

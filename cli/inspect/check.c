@@ -6,6 +6,7 @@
 #include "cli/router_host/local.h"
 #include "cli/router_host/show.h"
 #include "client/text.h"
+#include "client/waiter.h"
 
 static bool json, local;
 
@@ -62,16 +63,15 @@ static void print_verdict(const json_t *health) {
     putchar('\n');
 }
 
-#define START_TRIES 30 /* 3 s: a ttorchd that has just started needs less to hear the others */
+#define START_WAIT msec(3000) /* a ttorchd that has just started needs less to hear the others */
 
 static status get_health(const struct client *client, json_t **ret_health, struct error *error) {
-    for (unsigned tries = 1;; tries++) {
+    for (struct waiter waiter = waiter_within(START_WAIT);;) {
         if (client_get(client, "/v1/health", ret_health, error) != OK)
             return FAILED;
-        if (flag_of(*ret_health, "fresh") || tries == START_TRIES)
+        if (flag_of(*ret_health, "fresh") || !waiter_again(&waiter))
             return OK;
         json_decrefp(ret_health);
-        cli_wait();
     }
 }
 

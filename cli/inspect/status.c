@@ -13,6 +13,7 @@
 #include "cli/router_host/local.h"
 #include "cli/router_host/show.h"
 #include "client/text.h"
+#include "client/waiter.h"
 
 #define CHECKUP_LEAST msec(5000) /* a cluster that is ready passes the shortest --wait too */
 
@@ -104,19 +105,18 @@ static status print_if_ready(const struct client *client, bool as_json, nsec dea
 
 /* Until there is an open primary that all standbys follow; then, or when time is up, what there is gets printed. */
 static int wait_ready(const struct client *client, bool as_json, double seconds) {
-    nsec deadline = time_now() + (nsec)(seconds * (double)NSEC_PER_SEC);
+    struct waiter waiter = waiter_begin(client, seconds);
     for (;;) {
         struct error error;
         if (client == NULL && router_check_ready(&error) == OK)
             return print_once(client, as_json);
-        if (client != NULL && print_if_ready(client, as_json, deadline, &error) == OK)
+        if (client != NULL && print_if_ready(client, as_json, waiter_deadline(&waiter), &error) == OK)
             return EXIT_DONE;
-        if (time_now() >= deadline) {
+        if (!waiter_again(&waiter)) {
             fprintf(stderr, "ttorch: after %.0f s: %s\n", seconds, error.text);
             (void)print_once(client, as_json);
             return EXIT_FAILED;
         }
-        cli_wait();
     }
 }
 
@@ -163,13 +163,11 @@ static void draw(const struct client *client, bool terminal, bool colours) {
 
 static int watch(const struct client *client, double seconds) {
     bool terminal = isatty(STDOUT_FILENO), colours = text_colours(stdout);
-    struct timespec interval = {.tv_sec = (time_t)seconds,
-                                .tv_nsec = (long)((seconds - (double)(time_t)seconds) * 1e9)};
     if (terminal)
         screen_enter();
     while (!ferror(stdout)) {
         draw(client, terminal, colours);
-        nanosleep(&interval, NULL);
+        waiter_pause((nsec)(seconds * (double)NSEC_PER_SEC));
     }
     return EXIT_FAILED;
 }

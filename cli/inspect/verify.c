@@ -5,6 +5,7 @@
 #include "base/time.h"
 #include "cli/common/cli.h"
 #include "client/text.h"
+#include "client/waiter.h"
 
 #define IDLE_AFTER msec(1500)
 
@@ -72,7 +73,7 @@ static int run(void) {
     struct trial trial = {0};
     struct error error;
     char duration[TEXT_MAX];
-    for (nsec deadline = time_now() + (nsec)(timeout * (double)NSEC_PER_SEC); time_now() < deadline; cli_wait()) {
+    for (struct waiter waiter = waiter_begin(NULL, timeout); waiter_next(&waiter);) {
         if (look(&trial, &error) != OK)
             return cli_failed(&error);
         if (trial.commit == 0 && time_now() >= ask_at) {

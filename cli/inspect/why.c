@@ -108,15 +108,14 @@ static int run_log(void) {
     int64_t index = 0;
     if (cli_connect(&client) != OK)
         return EXIT_FAILED;
+    struct waiter waiter = waiter_begin(&client, WAITER_FOREVER);
     do {
         json_auto_t *history = NULL;
         if (client_get(&client, "/v1/history", &history, &error) == OK)
             index = print_news(history, index);
         else if (!given.follow)
             return cli_failed(&error);
-        if (given.follow)
-            cli_wait();
-    } while (given.follow && !ferror(stdout));
+    } while (given.follow && !ferror(stdout) && waiter_again(&waiter));
     return EXIT_DONE;
 }
 

@@ -118,20 +118,20 @@ static int say_what_to_type(const char *to, const json_t *loss) {
 /* ---- doing it ---- */
 
 static int fail_over(const struct client *client, const struct acceptance *accepted, const char *to, int64_t epoch) {
-    struct follower follower = {client, time_now(), given.timeout};
+    struct waiter waiter = waiter_begin(client, given.timeout);
     char duration[TEXT_MAX];
     json_t *body = json_pack("{s:s, s:I, s:b}", "to", to, "accept_loss_bytes", (json_int_t)accepted->bytes,
                              "accept_unknown_loss", accepted->unknown);
     if (cli_post(client, "/v1/failover", body) != EXIT_DONE)
         return EXIT_FAILED;
     auto_status *cluster = NULL;
-    while (follow_next(&follower, &cluster))
+    while (waiter_status(&waiter, &cluster))
         if (status_admits_clients(cluster) && cluster->epoch > epoch) {
             printf("%s is the primary since epoch %" PRId64 ", after %s; \"ttorch history\" shows what was lost\n",
-                   cluster->primary, cluster->epoch, text_duration(msec_between(follower.began, time_now()), duration));
+                   cluster->primary, cluster->epoch, text_duration(msec_between(waiter.began, time_now()), duration));
             return EXIT_DONE;
         }
-    return follow_timed_out(&follower);
+    return ask_timed_out(&waiter);
 }
 
 static int check_and_fail_over(const struct client *client, const struct cluster_status *cluster,

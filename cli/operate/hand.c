@@ -82,13 +82,13 @@ static bool print_why_no_primary(const struct cluster_status *cluster) {
 }
 
 static int wait_for_result(const struct client *client, bool starts) {
-    nsec deadline = time_now() + (nsec)(given.timeout * (double)NSEC_PER_SEC), ordered_at = time_now();
+    struct waiter waiter = waiter_begin(client, given.timeout);
+    nsec ordered_at = time_now();
     nsec tells_at = time_now() + TELLS_AFTER;
-    for (;;) {
+    waiter_pause(msec(100));
+    for (bool is_late = false;; is_late = !waiter_again(&waiter)) {
         struct error error;
         auto_status *cluster = NULL;
-        cli_wait();
-        bool is_late = time_now() >= deadline;
         if (status_get(client, &cluster, &error) != OK) {
             if (is_late)
                 return cli_failed(&error);

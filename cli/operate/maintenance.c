@@ -35,8 +35,9 @@ static void wait_for_lease(const struct client *client) {
     if (status_get(client, &cluster, NULL) != OK)
         return;
     nsec needed = msec((uint64_t)cluster->lease_ms * 5 / 4 + 500);
-    while (time_now() < began + needed)
-        cli_wait();
+    nsec passed = time_now() - began;
+    if (passed < needed)
+        waiter_pause(needed - passed);
 }
 
 /* Another member can have failed meanwhile, so this asks again. */

@@ -31,10 +31,10 @@ static const char *find_evidence(const json_t *history) {
     return "\"ttorch history\" shows the takeover";
 }
 
-static void print_result(const struct follower *follower, const struct cluster_status *cluster, const char *hosts,
+static void print_result(const struct waiter *waiter, const struct cluster_status *cluster, const char *hosts,
                          bool as_json) {
     char duration[TEXT_MAX];
-    json_auto_t *history = ask_json(follower->client, "/v1/history");
+    json_auto_t *history = ask_json(waiter->client, "/v1/history");
     json_auto_t *result = json_pack("{s:s, s:I, s:s}", "primary", cluster->primary, "epoch", (json_int_t)cluster->epoch,
                                     "reason", find_evidence(history));
     if (as_json)
@@ -43,7 +43,7 @@ static void print_result(const struct follower *follower, const struct cluster_s
         printf("%s\n%s is the primary since epoch %lld, after %s\nKeep PostgreSQL on %s stopped: it would take writes "
                "that this cluster never gets.\n",
                find_evidence(history), cluster->primary, (long long)cluster->epoch,
-               text_duration(msec_between(follower->began, time_now()), duration), hosts);
+               text_duration(msec_between(waiter->began, time_now()), duration), hosts);
 }
 
 int move_in_run(const struct client *client, const struct cluster_status *cluster, const struct move_in *wanted) {
@@ -61,11 +61,11 @@ int move_in_run(const struct client *client, const struct cluster_status *cluste
         return EXIT_FAILED;
     if (client_post(client, "/v1/follow", body, &answer, &error) == FAILED)
         return cli_failed(&error);
-    struct follower follower = {client, time_now(), wanted->timeout};
+    struct waiter waiter = waiter_begin(client, wanted->timeout);
     auto_status *now = NULL;
-    while (follow_next(&follower, &now)) {
+    while (waiter_status(&waiter, &now)) {
         if (now->epoch > 0 && status_admits_clients(now)) {
-            print_result(&follower, now, text_of(cluster->following, "hosts"), wanted->json);
+            print_result(&waiter, now, text_of(cluster->following, "hosts"), wanted->json);
             return EXIT_DONE;
         }
         if (number_of(now->following, "number") <= number_of(answer, "number") ||
@@ -76,5 +76,5 @@ int move_in_run(const struct client *client, const struct cluster_status *cluste
                         "before you stop its servers.",
                         "%s", *refusal != '\0' ? refusal : "another request has cancelled the takeover");
     }
-    return follow_timed_out(&follower);
+    return ask_timed_out(&waiter);
 }

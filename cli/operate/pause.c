@@ -59,8 +59,8 @@ static int pause_for_upgrade(const struct client *client, json_t *body) {
         return cli_fail("", "no pause was begun: %s", reason);
     if (client_post(client, "/v1/jobs", request, &answer, &error) != OK)
         return cli_failed(&error);
-    struct follower follower = {client, time_now(), UPGRADE_WITHIN};
-    while (follow_next(&follower, &cluster)) /* 0.3.0 does not report the results of requests */
+    struct waiter waiter = waiter_begin(client, UPGRADE_WITHIN);
+    while (waiter_status(&waiter, &cluster)) /* 0.3.0 does not report the results of requests */
         if (cluster->paused != NULL)
             return EXIT_DONE;
     if (cli_post(client, "/v1/jobs/cancel", json_pack("{s:I}", "number", (json_int_t)number_of(answer, "number"))) !=
@@ -211,11 +211,11 @@ static bool waits_for_failover(const struct cluster_status *cluster) {
 }
 
 static int wait_for_end(const struct client *client) {
-    nsec deadline = time_now() + (nsec)(given.timeout * (double)NSEC_PER_SEC), writes_since = 0;
-    for (;; cli_wait()) {
+    struct waiter waiter = waiter_begin(client, given.timeout);
+    nsec writes_since = 0;
+    for (bool is_late = false;; is_late = !waiter_again(&waiter)) {
         struct error error;
         auto_status *cluster = NULL;
-        bool is_late = time_now() >= deadline;
         if (status_get(client, &cluster, &error) != OK) {
             if (is_late)
                 return cli_failed(&error);
@@ -245,14 +245,15 @@ static int check_primary_is_off(const struct member_status *primary) {
 
 /* The members refuse for some seconds after the host was switched off. */
 static int post_switched_off(const struct client *client, const char *name) {
-    nsec deadline = time_now() + CONTACT_WAIT;
+    struct waiter waiter = waiter_within(CONTACT_WAIT);
+    waiter.interval = NSEC_PER_SEC;
     json_auto_t *body = json_pack("{s:s}", "switched_off", name);
     json_auto_t *answer = NULL;
     struct error error;
     status result;
-    while ((result = client_post(client, "/v1/resume", body, &answer, &error)) != OK && time_now() < deadline)
-        for (unsigned i = 0; i < 10; i++)
-            cli_wait();
+    do
+        result = client_post(client, "/v1/resume", body, &answer, &error);
+    while (result != OK && waiter_again(&waiter));
     return result == OK ? EXIT_DONE : cli_failed(&error);
 }
 

@@ -34,14 +34,14 @@ static int show_plan(const struct cluster_status *own) {
 }
 
 /* The daemon does not answer while it begins anew. */
-static int follow(struct follower *follower, const char *old_id) {
+static int follow(struct waiter *waiter, const char *old_id) {
     char duration[TEXT_MAX];
     auto_status *own = NULL;
-    while (follow_next(follower, &own))
+    while (waiter_status(waiter, &own))
         /* The daemon first goes through its old log again, and meanwhile may name a primary that is no more. */
         if (status_admits_clients(own) && own->fresh && strcmp(own->cluster_id, old_id) != 0 &&
             own->epoch > RECOVER_JUMP && strcmp(own->primary, own->self) == 0) {
-            uint64_t after_ms = msec_between(follower->began, time_now());
+            uint64_t after_ms = msec_between(waiter->began, time_now());
             json_auto_t *result = json_pack("{s:s, s:I, s:I}", "primary", own->primary, "epoch", (json_int_t)own->epoch,
                                             "after_ms", (json_int_t)after_ms);
             recover_report_replay(own, result, given.json);
@@ -106,9 +106,9 @@ static int run(void) {
         print_plan(own);
     if (!given.yes && !cli_confirmed())
         return EXIT_FAILED;
-    struct follower follower = {&client, time_now(), given.timeout};
+    struct waiter waiter = waiter_begin(&client, given.timeout);
     int code = cli_post(&client, "/v1/recover", json_object());
-    return code == EXIT_DONE ? follow(&follower, own->cluster_id) : code;
+    return code == EXIT_DONE ? follow(&waiter, own->cluster_id) : code;
 }
 
 const struct program verb_recover = {

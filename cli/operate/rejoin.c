@@ -74,13 +74,13 @@ static bool is_vote_due(const struct cluster_status *own, bool has_news) {
     return self->votes || (may_vote(own, self, has_news) && voters > 2 && own->open && own->paused == NULL);
 }
 
-static int print_outcome(const struct follower *follower, const struct cluster_status *own, bool lost) {
+static int print_outcome(const struct waiter *waiter, const struct cluster_status *own, bool lost) {
     char duration[TEXT_MAX];
     const char *done = !lost           ? "has replaced the damaged file"
                        : has_vote(own) ? "is a voter again"
                                        : "has rejoined, and has no vote at present";
     printf("%s %s, after %s; to see the state of its PostgreSQL, run \"ttorch status\"\n", own->self, done,
-           text_duration(msec_between(follower->began, time_now()), duration));
+           text_duration(msec_between(waiter->began, time_now()), duration));
     rejoin_site_print_waiting(own);
     return EXIT_DONE;
 }
@@ -98,11 +98,11 @@ static void repair(const struct client *client, const struct cluster_status *own
 }
 
 /* The daemon does not answer while it begins anew. */
-static int follow(struct follower *follower, bool lost, bool is_quiet) {
+static int follow(struct waiter *waiter, bool lost, bool is_quiet) {
     nsec back_at = 0;
     auto_status *own = NULL;
-    while (follow_next(follower, &own)) {
-        repair(follower->client, own);
+    while (waiter_status(waiter, &own)) {
+        repair(waiter->client, own);
         if (!is_back(own))
             continue;
         back_at = back_at != 0 ? back_at : time_now();
@@ -111,11 +111,11 @@ static int follow(struct follower *follower, bool lost, bool is_quiet) {
             break;
     }
     if (own != NULL && is_back(own))
-        return is_quiet ? EXIT_DONE : print_outcome(follower, own, lost);
+        return is_quiet ? EXIT_DONE : print_outcome(waiter, own, lost);
     fprintf(stderr,
             "ttorch: not finished within %g s: %s\nhint: ttorchd keeps trying. To see the progress, run \"ttorch "
             "status\".\n",
-            follower->timeout, own != NULL ? own->waiting : "it does not answer");
+            waiter->timeout, own != NULL ? own->waiting : "it does not answer");
     return EXIT_FAILED;
 }
 
@@ -127,7 +127,7 @@ static const struct option options[] = {
     {0}};
 
 static int carry_out(const struct client *client, const struct cluster_status *own, json_t *result) {
-    struct follower follower = {client, time_now(), given.timeout};
+    struct waiter waiter = waiter_begin(client, given.timeout);
     struct error error;
     bool lost = own->raft_log_lost || gives_history_up(own),
          too_early = !lost && !own->fresh; /* then `follow` asks again */
@@ -137,10 +137,10 @@ static int carry_out(const struct client *client, const struct cluster_status *o
     if (lost || !whole_site) {
         if (post(client, &error) != OK && !too_early)
             return cli_failed(&error);
-        if (follow(&follower, lost, whole_site || given.json) != EXIT_DONE)
+        if (follow(&waiter, lost, whole_site || given.json) != EXIT_DONE)
             return EXIT_FAILED;
     }
-    int code = whole_site ? rejoin_site(&follower, result, given.json) : EXIT_DONE;
+    int code = whole_site ? rejoin_site(&waiter, result, given.json) : EXIT_DONE;
     if (given.json)
         cli_print_json(result);
     return code;
@@ -148,9 +148,9 @@ static int carry_out(const struct client *client, const struct cluster_status *o
 
 /* This member may have the last usable Raft log. An observer has none, and no member calls it. */
 static bool has_side_to_join(const struct client *client) {
-    struct follower follower = {client, time_now(), CALL_WAIT_S};
+    struct waiter waiter = waiter_begin(client, CALL_WAIT_S);
     auto_status *own = NULL;
-    while (follow_next(&follower, &own))
+    while (waiter_status(&waiter, &own))
         if (flag_of(own->side, "can_rejoin") || flag_of(json_object_get(own->json, "recovery"), "observer"))
             return true;
     return false;

@@ -96,13 +96,13 @@ static status request_switchover(const struct client *client, json_t **ret_answe
 
 /* `moves`: the new primary is at another site, and needs the link until the votes have followed it. */
 static int follow_switchover(const struct client *client, struct switchover_plan *plan, int64_t number, bool moves) {
-    struct follower follower = {client, time_now(), given.timeout};
+    struct waiter waiter = waiter_begin(client, given.timeout);
     auto_status *cluster = NULL;
     uint64_t took_ms = 0;
-    while (follow_next(&follower, &cluster)) {
+    while (waiter_status(&waiter, &cluster)) {
         enum switchover_outcome outcome = switchover_outcome(plan, number, cluster);
         if (outcome != SWITCHOVER_UNDER_WAY && took_ms == 0)
-            took_ms = msec_between(follower.began, time_now());
+            took_ms = msec_between(waiter.began, time_now());
         if (outcome == SWITCHOVER_DONE)
             snprintf(plan->reached, sizeof plan->reached, "%s", cluster->site);
         if (outcome == SWITCHOVER_UNDER_WAY || (moves && cluster->remote_votes))
@@ -117,7 +117,7 @@ static int follow_switchover(const struct client *client, struct switchover_plan
                         "may have been removed.",
                         "the primary has moved to the site %s, but %s has not seen the votes follow within %g s",
                         cluster->site, cluster->self, given.timeout);
-    return follow_timed_out(&follower);
+    return ask_timed_out(&waiter);
 }
 
 /* Fails if the next primary lacks something that the operator has not given up. */
@@ -192,24 +192,23 @@ static bool prospect_is_confirmed(const struct prospect *prospect) {
 
 /* As prospect_read, but it gives the target some seconds to connect, as long as the epoch is the same. */
 static status prospect_await(struct prospect *prospect, const struct client *client, struct error *error) {
-    nsec deadline = time_now() + ATTACH_WAIT;
+    struct waiter waiter = waiter_within(ATTACH_WAIT);
     int64_t epoch = prospect->cluster->epoch;
-    for (; prospect_read(prospect, client, error) == OK; cli_wait())
-        if (!flag_of(prospect->plan, "target_connects") || prospect->cluster->epoch != epoch || time_now() > deadline)
+    while (prospect_read(prospect, client, error) == OK)
+        if (!flag_of(prospect->plan, "target_connects") || prospect->cluster->epoch != epoch || !waiter_again(&waiter))
             return OK;
     return FAILED;
 }
 
 /* Asks again for a while if the next primary is not ready. Meanwhile that member can restart for a slot. */
 static status wait_until_ready(struct prospect *prospect, const struct client *client, struct error *error) {
-    nsec deadline = time_now() + READY_WAIT;
+    struct waiter waiter = waiter_within(READY_WAIT);
     for (bool told = false; prospect_await(prospect, client, error) == OK; told = true) {
         bool is_possible = plan_check(prospect->plan, error) == OK;
         if (is_possible && check_ready(prospect->cluster, text_of(prospect->plan, "next"), !told, error) == OK)
             return OK;
-        if ((!is_possible && !told) || time_now() > deadline)
+        if ((!is_possible && !told) || !waiter_again(&waiter))
             break;
-        cli_wait();
     }
     return FAILED;
 }
@@ -220,7 +219,7 @@ static status wait_until_ready(struct prospect *prospect, const struct client *c
 static bool wait_after_refusal(struct prospect *prospect, const struct client *client, struct error *error) {
     int64_t epoch = prospect->cluster->epoch;
     struct error why;
-    cli_wait();
+    waiter_pause(msec(100));
     if (prospect_await(prospect, client, &why) != OK || plan_check(prospect->plan, &why) != OK)
         return false;
     bool is_ready = check_ready(prospect->cluster, text_of(prospect->plan, "next"), false, &why) == OK;

@@ -22,6 +22,7 @@
 #include "cli/router_host/ports.h"
 #include "cli/router_host/trial.h"
 #include "cli/router_host/variables.h"
+#include "client/waiter.h"
 #include "config/config.h"
 #include "net/router_call.h"
 #include "net/routes.h"
@@ -198,7 +199,7 @@ static void read_state(struct set_up *job, const char *directory) {
 
 static status wait_for_routes(struct set_up *job, struct error *error) {
     double timeout = job->request->timeout > 0 ? job->request->timeout : DEFAULT_TIMEOUT_S;
-    for (nsec deadline = time_now() + (nsec)(timeout * (double)NSEC_PER_SEC); time_now() < deadline; cli_wait()) {
+    for (struct waiter waiter = waiter_begin(NULL, timeout); waiter_next(&waiter);) {
         read_state(job, job->settings.directory);
         if (job->runs && has_settings(job) && job->state.has_routes && job->state.heard_count > 0)
             return OK;

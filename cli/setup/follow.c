@@ -85,9 +85,9 @@ static int stop(const struct client *client, const struct cluster_status *cluste
     if ((!given.yes && !cli_confirmed()) ||
         cli_post(client, "/v1/follow", json_pack("{s:s}", "step", "give_up")) != EXIT_DONE)
         return EXIT_FAILED;
-    struct follower follower = {client, time_now(), given.timeout};
+    struct waiter waiter = waiter_begin(client, given.timeout);
     auto_status *now = NULL;
-    while (follow_next(&follower, &now))
+    while (waiter_status(&waiter, &now))
         if (flag_of(now->following, "slots_removed")) {
             fprintf(for_people(),
                     "The members have stopped following, and %s has no slot of this cluster.\nPatroni creates declared "

@@ -6,6 +6,7 @@
 #include "cli/common/job.h"
 #include "cli/setup/invite.h"
 #include "client/text.h"
+#include "client/waiter.h"
 #include "model/delay/delay.h"
 
 static struct {
@@ -113,7 +114,8 @@ static bool has_taken_over(const struct client *client) {
 
 static int leave(const struct client *client) {
     int code = cli_post(client, "/v1/members/remove", json_pack("{s:s}", "name", given.name));
-    for (; code == EXIT_DONE && invite_id(client, given.name) != 0; cli_wait())
+    struct waiter waiter = waiter_begin(client, WAITER_FOREVER);
+    while (code == EXIT_DONE && waiter_next(&waiter) && invite_id(client, given.name) != 0)
         if (has_taken_over(client))
             return cli_fail("Run \"ttorch switchover\", and remove it again.",
                             "%s was not removed, because it has become the primary meanwhile", given.name);

@@ -8,13 +8,14 @@
 
 #include "cli/sites/following.h"
 #include "client/text.h"
+#include "client/waiter.h"
 #include "config/marks.h"
 
 #define CUT_WAIT_S 15 /* ttorchd takes a majority for lost after 10 s */
 
-static int print_primary(const struct follower *follower, const struct cluster_status *own, bool as_json) {
+static int print_primary(const struct waiter *waiter, const struct cluster_status *own, bool as_json) {
     char duration[TEXT_MAX];
-    uint64_t after_ms = msec_between(follower->began, time_now());
+    uint64_t after_ms = msec_between(waiter->began, time_now());
     json_auto_t *result = json_pack("{s:s, s:I, s:I}", "primary", own->primary, "epoch", (json_int_t)own->epoch,
                                     "after_ms", (json_int_t)after_ms);
     if (as_json)
@@ -42,16 +43,16 @@ static void end_pause(const struct client *client) {
 
 /* The daemon first applies its old log, which names a primary that no longer runs. */
 static int await_primary(const struct client *client, const struct recover_options *options) {
-    struct follower follower = {client, time_now(), options->timeout};
+    struct waiter waiter = waiter_begin(client, options->timeout);
     auto_status *own = NULL;
     bool serves = false;
-    while (follow_next(&follower, &own)) {
+    while (waiter_status(&waiter, &own)) {
         serves = flag_of(own->side, "serves") && own->fresh && status_admits_clients(own) &&
                  flag_of(own->side, "independent") == options->independent;
         if (own->fresh && own->paused != NULL && !flag_of(own->paused, "ends"))
             end_pause(client);
         if (serves && !(options->independent && lacks_followers(own)))
-            return print_primary(&follower, own, options->json);
+            return print_primary(&waiter, own, options->json);
     }
     return cli_fail("ttorchd keeps trying. To see the progress, run \"ttorch status\".", "not finished within %g s: %s",
                     options->timeout, serves ? "a member of this site has not joined" : recover_find_delay(own));
@@ -140,9 +141,9 @@ static bool has_foreign_address(void) {
 }
 
 int recover_independently(const struct client *client, const struct recover_options *options) {
-    struct follower follower = {client, time_now(), CUT_WAIT_S};
+    struct waiter waiter = waiter_begin(client, CUT_WAIT_S);
     auto_status *own = NULL;
-    while (follow_next(&follower, &own)) {
+    while (waiter_status(&waiter, &own)) {
         if (own->side == NULL)
             return cli_fail("Restart it after the upgrade.", "this ttorchd is too old for --independent");
         if (flag_of(json_object_get(own->json, "recovery"), "observer"))
@@ -161,7 +162,7 @@ int recover_independently(const struct client *client, const struct recover_opti
         return carry_out(client, own, options);
     }
     if (own == NULL)
-        return cli_failed(&follower.error);
+        return cli_failed(&waiter.error);
     return cli_fail("For a drill, first cut the link to the other site.",
                     "%s still takes part in its cluster; nothing was changed", own->self);
 }

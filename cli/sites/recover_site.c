@@ -11,6 +11,7 @@
 #include "base/str.h"
 #include "cli/sites/following.h"
 #include "client/text.h"
+#include "client/waiter.h"
 #include "model/backup_access.h"
 
 #define IN_FLIGHT_MS 1000 /* a majority that is heard so long after the command's start is not lost */
@@ -93,11 +94,11 @@ static status refuse_with_majority(const struct cluster_status *own, struct erro
 }
 
 static status await_plan(const struct client *client, struct cluster_status **own, struct error *error) {
-    struct follower follower = {client, time_now(), PLAN_WAIT_S};
+    struct waiter waiter = waiter_begin(client, PLAN_WAIT_S);
     bool has_told = false;
-    while (follow_next(&follower, own)) {
+    while (waiter_status(&waiter, own)) {
         const json_t *recovery = recovery_of(*own);
-        int64_t waited_ms = (int64_t)msec_between(follower.began, time_now());
+        int64_t waited_ms = (int64_t)msec_between(waiter.began, time_now());
         if ((*own)->raft_log_lost)
             return error_set(error, "%s", (*own)->waiting);
         if (is_in_state(recovery, "ready"))
@@ -235,22 +236,22 @@ static bool is_recovered(const struct cluster_status *own, const char *old_id) {
     return strcmp(id, old_id) != 0 && strcmp(id, own->cluster_id) == 0 && own->fresh;
 }
 
-static status await_primary(struct follower *follower, const json_t *recovery, struct cluster_status **own,
+static status await_primary(struct waiter *waiter, const json_t *recovery, struct cluster_status **own,
                             struct error *error) {
     const char *old_id = text_of(recovery, "cluster_id"),
                *primary = text_of(json_object_get(recovery, "plan"), "primary");
-    while (follow_next(follower, own)) {
+    while (waiter_status(waiter, own)) {
         if (is_recovered(*own, old_id) && status_admits_clients(*own))
             return OK;
-        if (strcmp(text_of(recovery_of(*own), "cluster_id"), old_id) == 0 && time_now() > follower->began + BEGIN_WAIT)
+        if (strcmp(text_of(recovery_of(*own), "cluster_id"), old_id) == 0 && time_now() > waiter->began + BEGIN_WAIT)
             return error_set_hint(error, "Run \"ttorch status\" there. If nothing has changed, run this command again.",
                                   "%s has not reported that it began the recovery", primary);
     }
-    const char *why = *own == NULL || follower->error.text[0] != '\0' ? "ttorchd does not answer"
-                      : *(*own)->waiting != '\0'                      ? (*own)->waiting
-                                                                      : following_state(*own, primary);
+    const char *why = *own == NULL || waiter->error.text[0] != '\0' ? "ttorchd does not answer"
+                      : *(*own)->waiting != '\0'                    ? (*own)->waiting
+                                                                    : following_state(*own, primary);
     return error_set_hint(error, "ttorchd keeps trying. To see the progress, run \"ttorch status\".",
-                          "no primary within %g s: %s", follower->timeout, why);
+                          "no primary within %g s: %s", waiter->timeout, why);
 }
 
 static bool all_follow(const struct cluster_status *own, const json_t *followers) {
@@ -269,9 +270,9 @@ static void print_outcome(const json_t *result) {
                following_list(left, list));
 }
 
-static int await_followers(struct follower *follower, struct cluster_status **own, json_t *result, bool as_json) {
+static int await_followers(struct waiter *waiter, struct cluster_status **own, json_t *result, bool as_json) {
     json_auto_t *followers = find_followers(json_object_get(result, "plan"));
-    while (!all_follow(*own, followers) && follow_next(follower, own))
+    while (!all_follow(*own, followers) && waiter_status(waiter, own))
         continue;
     json_t *missing = following_select(*own, followers, false), *name;
     size_t i;
@@ -293,16 +294,16 @@ static int await_followers(struct follower *follower, struct cluster_status **ow
 
 static int carry_out(const struct client *client, const json_t *recovery, const struct recover_options *options) {
     const json_t *plan = json_object_get(recovery, "plan");
-    struct follower follower = {client, time_now(), options->timeout};
+    struct waiter waiter = waiter_begin(client, options->timeout);
     auto_status *own = NULL;
     struct error error;
     char duration[TEXT_MAX];
     json_t *body = json_pack("{s:I, s:s}", "plan", (json_int_t)number_of(plan, "id"), "lsn", text_of(plan, "lsn"));
     if (cli_post(client, "/v1/recover", body) != EXIT_DONE)
         return EXIT_FAILED;
-    if (await_primary(&follower, recovery, &own, &error) != OK)
+    if (await_primary(&waiter, recovery, &own, &error) != OK)
         return cli_failed(&error);
-    uint64_t after_ms = msec_between(follower.began, time_now());
+    uint64_t after_ms = msec_between(waiter.began, time_now());
     json_auto_t *result = json_pack("{s:O, s:s, s:I, s:I}", "plan", plan, "primary", own->primary, "epoch",
                                     (json_int_t)own->epoch, "after_ms", (json_int_t)after_ms);
     recover_report_replay(own, result, options->json);
@@ -312,7 +313,7 @@ static int carry_out(const struct client *client, const json_t *recovery, const 
     warn_of_priorities(stderr, own);
     warn_of_strict(stderr, own, plan);
     fflush(stdout);
-    return await_followers(&follower, &own, result, options->json);
+    return await_followers(&waiter, &own, result, options->json);
 }
 
 int recover_site(const struct client *client, const struct recover_options *options) {

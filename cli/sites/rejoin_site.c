@@ -7,6 +7,7 @@
 #include "base/str.h"
 #include "cli/sites/following.h"
 #include "client/text.h"
+#include "client/waiter.h"
 
 #define CALL_WAIT msec(10000) /* a member that runs asks the others once a second */
 
@@ -95,18 +96,18 @@ static int report(const struct cluster_status *own, const json_t *names, json_t 
     return json_array_size(missing) == 0 ? EXIT_DONE : EXIT_FAILED;
 }
 
-int rejoin_site(struct follower *follower, json_t *result, bool is_quiet) {
+int rejoin_site(struct waiter *waiter, json_t *result, bool is_quiet) {
     auto_status *own = NULL;
     struct error error;
-    if (status_get(follower->client, &own, &error) != OK)
+    if (status_get(waiter->client, &own, &error) != OK)
         return cli_failed(&error);
     json_auto_t *names = following_left_behind(own, site_of(own), false);
     if (json_array_size(names) > 0 &&
-        cli_post(follower->client, "/v1/rejoin", json_pack("{s:b}", "whole_site", true)) != EXIT_DONE)
+        cli_post(waiter->client, "/v1/rejoin", json_pack("{s:b}", "whole_site", true)) != EXIT_DONE)
         return EXIT_FAILED;
     json_array_insert_new(names, 0, json_string(own->self));
     nsec asked_at = time_now();
-    while (!is_settled(own, names, asked_at) && follow_next(follower, &own))
+    while (!is_settled(own, names, asked_at) && waiter_status(waiter, &own))
         continue;
     return report(own, names, result, is_quiet);
 }

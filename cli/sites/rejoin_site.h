@@ -9,6 +9,6 @@ int rejoin_site_refuse(const struct cluster_status *own);
 void rejoin_site_print_plan(const struct cluster_status *own);
 /* Lets the other members follow, once this one has rejoined. Adds what came of it to `result`, and prints that unless
  * `is_quiet`. Returns the exit status. */
-int rejoin_site(struct follower *follower, json_t *result, bool is_quiet);
+int rejoin_site(struct waiter *waiter, json_t *result, bool is_quiet);
 /* After this member alone has rejoined: names the members of its site that still wait. */
 void rejoin_site_print_waiting(const struct cluster_status *own);

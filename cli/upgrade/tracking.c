@@ -1,12 +1,12 @@
 #include "cli/upgrade/tracking.h"
 
-#include <signal.h>
 #include <unistd.h>
 
 #include "base/str.h"
 #include "base/time.h"
 #include "cli/upgrade/report.h"
 #include "client/text.h"
+#include "client/waiter.h"
 
 #define SILENCE_MAX       msec(60000) /* of the daemon that we ask */
 #define REPORTS_WAIT      msec(3000)  /* for the members' last reports, which travel apart from the log */
@@ -172,51 +172,28 @@ static void print_progress(const json_t *state, struct told *told) {
     fflush(stdout);
 }
 
-/* For an operator who stops waiting. The handler of SIGINT reads it. */
-static const char *volatile leaving_hint;
-
-static void choose_leaving_hint(const json_t *state, enum goal goal, bool is_requested) {
-    leaving_hint = goal == GOAL_CHECKED            ? CHECKS_HINT
-                   : !is_requested                 ? FOLLOW_HINT
-                   : flag_of(state, "is_switched") ? CANCEL_HINT("back")
-                                                   : CANCEL_HINT("switch");
-}
-
-static void write_words(const char *words) {
-    ssize_t ignored = write(STDERR_FILENO, words, strlen(words));
-    (void)ignored;
-}
-
-static void on_interrupt(int number) {
-    write_words("\nttorch: interrupted; the cluster continues in the background\nhint: ");
-    write_words(leaving_hint);
-    write_words("\n");
-    signal(number, SIG_DFL);
-    raise(number);
+/* Returns the hint for an operator who stops waiting, and lets Ctrl-C print it. */
+static const char *choose_leaving_hint(const json_t *state, enum goal goal, bool is_requested) {
+    const char *hint = goal == GOAL_CHECKED            ? CHECKS_HINT
+                       : !is_requested                 ? FOLLOW_HINT
+                       : flag_of(state, "is_switched") ? CANCEL_HINT("back")
+                                                       : CANCEL_HINT("switch");
+    waiter_on_interrupt(hint);
+    return hint;
 }
 
 static status track(const struct upgrade_order *order, int64_t number, enum goal goal, json_t **state) {
-    nsec began = time_now(), answered_at = began, ended_at = 0;
+    struct waiter waiter = waiter_begin(&order->client, order->timeout > 0 ? order->timeout : WAITER_FOREVER);
+    waiter.silence_max = SILENCE_MAX;
+    const char *hint = choose_leaving_hint(*state, goal, goal == GOAL_SWITCHED);
+    nsec ended_at = 0;
     struct told told = {.at = 0};
-    struct error error;
     snprintf(told.reason, sizeof told.reason, "%s", text_of(*state, "reason"));
-    for (;; cli_wait()) {
-        json_t *next = NULL;
-        if (order->timeout > 0 && time_now() > began + (nsec)(order->timeout * (double)NSEC_PER_SEC)) {
-            cli_fail(leaving_hint, "not finished after %g s; the cluster continues in the background", order->timeout);
-            return FAILED;
-        }
-        if (client_get(&order->client, "/v1/upgrade", &next, &error) != OK) {
-            if (time_now() < answered_at + SILENCE_MAX)
-                continue;
-            cli_fail("Run \"ttorch upgrade status\" on another member.", "the result is not known: %s", error.text);
-            return FAILED;
-        }
-        answered_at = time_now();
-        json_decref(*state);
-        *state = next;
+    while (waiter_get(&waiter, "/v1/upgrade", state)) {
+        const json_t *next = *state;
+        nsec answered_at = time_now();
         if (number_of(next, "index") >= number)
-            choose_leaving_hint(next, goal, json_is_object(json_object_get(next, "request")));
+            hint = choose_leaving_hint(next, goal, json_is_object(json_object_get(next, "request")));
         enum verdict verdict = judge(next, number, goal);
         if (verdict == UNDER_WAY && !order->json && number_of(next, "index") >= number)
             print_progress(next, &told);
@@ -228,6 +205,11 @@ static status track(const struct upgrade_order *order, int64_t number, enum goal
             explain_miss(next, number);
         return verdict == REACHED ? OK : FAILED;
     }
+    if (waiter_is_late(&waiter))
+        cli_fail(hint, "not finished after %g s; the cluster continues in the background", order->timeout);
+    else
+        cli_fail("Run \"ttorch upgrade status\" on another member.", "the result is not known: %s", waiter.error.text);
+    return FAILED;
 }
 
 static void warn_of_other_primary(const char *former, const json_t *state) {
@@ -243,10 +225,8 @@ status tracking_await(const struct upgrade_order *order, int64_t number, enum go
     char primary[NAME_MAX_LENGTH + 1];
     snprintf(primary, sizeof primary, "%s", text_of(*state, "primary"));
     fflush(stdout);
-    choose_leaving_hint(*state, goal, goal == GOAL_SWITCHED);
-    void (*former)(int) = signal(SIGINT, on_interrupt);
     status result = track(order, number, goal, state);
-    signal(SIGINT, former);
+    waiter_on_interrupt(NULL);
     if (goal == GOAL_SWITCHED || goal == GOAL_READY)
         warn_of_other_primary(primary, *state);
     return result;
