@@ -237,23 +237,11 @@ bool host_daemon_answers(const char *settings_file) {
 
 #define PASSING msec(2000) /* what lasts for less than that is no news */
 
-struct progress {
-    char line[ERROR_TEXT_MAX];
-    nsec since;
-    bool shown;
-};
-
-static void show(struct progress *progress, const char *line) {
-    if (strcmp(line, progress->line) != 0) {
-        snprintf(progress->line, sizeof progress->line, "%s", line);
-        progress->since = time_now();
-        progress->shown = *line == '\0';
-    }
-    if (progress->shown || time_now() < progress->since + PASSING)
+static void show(struct waiter_phase *progress, const char *line) {
+    if (!waiter_phase_is_due(progress, line, PASSING))
         return;
     printf("%s\n", line);
     fflush(stdout);
-    progress->shown = true;
 }
 
 /* A standby or an observer that has only just come has told no port yet, either. A delayed replica is cloned only when
@@ -265,7 +253,7 @@ static bool has_no_server(const struct cluster_status *cluster, const struct mem
 }
 
 /* What this member is doing, in the words of its status. True: its PostgreSQL serves or streams, or it has none. */
-static bool look(const struct client *client, struct progress *progress) {
+static bool look(const struct client *client, struct waiter_phase *progress) {
     auto_status *own = NULL;
     if (status_get(client, &own, NULL) != OK)
         return false;
@@ -353,7 +341,7 @@ static void say_how_to_start(const char *settings_file) {
 int host_start(const char *settings_file, double timeout) {
     const struct words service = service_of_settings(settings_file);
     const char *unit = service.text;
-    struct progress progress = {.line = ""};
+    struct waiter_phase progress = {0};
     struct client client = {0};
     struct waiter waiter = waiter_begin(&client, timeout);
     give_directories(settings_file, unit[0] != '\0');

@@ -141,7 +141,7 @@ static bool is_repeated(const struct cluster_status *own, const json_t *failed) 
 struct awaited {
     bool is_drill;
     int64_t good_ms, failed_ms; /* the ends of the last runs that do not answer the request */
-    nsec clear_at;              /* when nothing was last in its way */
+    struct waiter_phase obstacle;
     bool has_told;
 };
 
@@ -179,9 +179,7 @@ static const json_t *find_obstacle(const struct cluster_status *own) {
 /* Prints that problem once, after it has lasted a while: it also appears briefly when the primary loads settings. */
 static void tell_obstacle(const struct cluster_status *own, struct awaited *awaited) {
     const json_t *problem = find_obstacle(own);
-    if (problem == NULL || awaited->clear_at == 0)
-        awaited->clear_at = time_now();
-    if (awaited->has_told || time_now() < awaited->clear_at + OBSTACLE_LASTS)
+    if (awaited->has_told || !waiter_phase_is_due(&awaited->obstacle, problem != NULL ? "blocked" : "", OBSTACLE_LASTS))
         return;
     awaited->has_told = true;
     fprintf(stderr, "ttorch: still waiting; %s reports: %s\nhint: %s\n", own->primary, text_of(problem, "text"),
