@@ -78,6 +78,7 @@ unit_tests = {
   'orchestrator/test_requests': [core_world_dep],
   'orchestrator/test_operator': [core_world_dep],
   'orchestrator/test_job_results': [core_world_dep],
+  'orchestrator/test_conflicts': [core_world_dep],
   'model/test_document': [model_dep],
   'orchestrator/test_data_directory': [core_world_dep],
   'orchestrator/test_drain': [core_world_dep],
