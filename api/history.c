@@ -3,8 +3,8 @@
 #include "api/alerts/alert.h"
 #include "api/failover_record.h"
 #include "model/apply/failover_list.h"
+#include "model/apply/job_ends.h"
 #include "model/document.h"
-#include "model/job_ends.h"
 #include "model/jobs.h"
 #include "publish/json.h"
 

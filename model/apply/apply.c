@@ -6,10 +6,10 @@
 
 #include "base/panic.h"
 #include "model/apply/failover_list.h"
+#include "model/apply/job_ends.h"
 #include "model/apply/site_backup.h"
 #include "model/apply/version_backup.h"
 #include "model/command.h"
-#include "model/job_ends.h"
 #include "model/jobs.h"
 #include "model/judge.h"
 #include "model/move.h"

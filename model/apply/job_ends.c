@@ -1,4 +1,4 @@
-#include "model/job_ends.h"
+#include "model/apply/job_ends.h"
 
 #include <stdio.h>
 #include <string.h>
