@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "model/follow/source.h"
+#include "model/operations/progress.h"
 #include "publish/json.h"
 
 #define TAKE(field, text) ((size_t)snprintf(field, sizeof(field), "%s", text) < sizeof(field))
@@ -75,7 +76,7 @@ json_t *following_json(const struct view *view) {
     if (!view->topology->follows)
         return json_null();
     return json_pack("{s:o, s:s, s:o, s:I, s:o, s:o, s:b, s:o}", "hosts", json_text(source->hosts), "step",
-                     source_step_name(source->step), "text", json_text(following_text(view, text, sizeof text)),
+                     progress_of_move_in(source).phase, "text", json_text(following_text(view, text, sizeof text)),
                      "number", (json_int_t)source->number, "refusal", json_text(source->reason), "slot_prefix",
                      json_text(source->slot_prefix), "slots_removed", slots_are_removed(view), "system_identifier",
                      json_sprintf("%llu", (unsigned long long)source->system_identifier));

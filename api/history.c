@@ -3,9 +3,9 @@
 #include "api/alerts/alert.h"
 #include "api/failover_record.h"
 #include "model/apply/failover_list.h"
-#include "model/apply/job_ends.h"
 #include "model/document.h"
 #include "model/jobs.h"
+#include "model/operations/progress.h"
 #include "publish/json.h"
 
 json_t *json_name_of(const struct view *view, uint32_t id) {
@@ -73,12 +73,6 @@ char *history_json(const struct view *view) {
 
 /* ---- jobs ---- */
 
-static const char *phase_of(const Job *job) {
-    if (job->kind == JOB_RESTORE)
-        return job->mark != 0 ? "replacing" : "restoring";
-    return job->now != 0 ? "running" : "waiting";
-}
-
 json_t *jobs_array(const struct view *view) {
     json_t *list = json_array();
     char text[JOB_TEXT_MAX];
@@ -90,7 +84,7 @@ json_t *jobs_array(const struct view *view) {
                 json_array_append_new(done, json_text(view->topology->members[j].name));
         json_array_append_new(
             list, json_pack("{s:I, s:s, s:s, s:o, s:o, s:o, s:o, s:o}", "number", (json_int_t)job->number, "phase",
-                            phase_of(job), "kind", job_kind_name(job->kind), "text",
+                            progress_of_job(job).phase, "kind", job_kind_name(job->kind), "text",
                             json_text(job_text(view->topology, job, text)), "member", json_name_of(view, job->member),
                             "at_ms", time_if_any(job->at_ms), "now", json_name_of(view, job->now), "done", done));
     }
@@ -104,7 +98,7 @@ char *jobs_json(const struct view *view) {
         json_array_append_new(ended,
                               json_pack("{s:I, s:s, s:o, s:s, s:o, s:o, s:o, s:o}", "number", (json_int_t)end->number,
                                         "kind", job_kind_name(end->kind), "member", json_name_of(view, end->member),
-                                        "result", job_result_name(end->result), "reason", json_text(end->reason),
+                                        "result", progress_of_ended_job(end).result, "reason", json_text(end->reason),
                                         "asked_ms", time_if_any(end->asked_ms), "began_ms", time_if_any(end->began_ms),
                                         "ended_ms", time_if_any(end->ended_ms)));
     }

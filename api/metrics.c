@@ -12,6 +12,7 @@
 #include "api/routers.h"
 #include "api/upgrade/progress.h"
 #include "model/jobs.h"
+#include "model/operations/progress.h"
 #include "model/sites.h"
 #include "model/sites/outage.h"
 #include "model/sites/site_state.h"
@@ -102,7 +103,7 @@ static void print_of_upgrade(FILE *out, const struct view *view) {
     };
     print_metrics(out, view, metrics, sizeof metrics / sizeof *metrics);
     print_head(out, "ttorch_upgrade_phase", "1 for the phase of the major upgrade; none if there is none", false);
-    print_sample(out, "ttorch_upgrade_phase", view, ",phase=\"%s\"} 1\n", upgrade_phase_name(upgrade->phase));
+    print_sample(out, "ttorch_upgrade_phase", view, ",phase=\"%s\"} 1\n", progress_of_upgrade(upgrade).phase);
 }
 
 static double backup_drilled(const Backup *backup) {

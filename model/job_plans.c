@@ -11,6 +11,7 @@
 #include "model/jobs.h"
 #include "model/move.h"
 #include "model/move_plan.h"
+#include "model/operations/conflicts.h"
 #include "model/slots.h"
 #include "model/successor.h"
 #include "model/takeover.h"
@@ -512,10 +513,11 @@ static const struct {
 };
 _Static_assert(sizeof kinds / sizeof *kinds == _JobKind_ARRAYSIZE, "each kind of job has a row");
 
-status job_check(const Topology *topology, JobKind kind, const Member *member, const Member *source,
-                 struct error *error) {
-    if (topology->follows)
-        return error_set(error, SOURCE_FOLLOWED_WORDS);
+status job_check(const Topology *topology, const History *history, JobKind kind, const Member *member,
+                 const Member *source, struct error *error) {
+    const char *conflict = conflict_find(topology, history, (enum long_kind)kind, AT_REQUEST);
+    if (conflict != NULL)
+        return error_set(error, "%s", conflict);
     if (member != NULL && member->witness)
         return error_set(error, "%s is a witness: it has no PostgreSQL", member->name);
     if (source != NULL && (source->witness || source == member))
@@ -531,11 +533,6 @@ status job_check(const Topology *topology, JobKind kind, const Member *member, c
 static status find_member(const Topology *topology, const char *name, const Member **ret_member, struct error *error) {
     *ret_member = topology_member_named(topology, name);
     return *name == '\0' || *ret_member != NULL ? OK : error_set(error, "member \"%s\" does not exist", name);
-}
-
-/* A plan that is made now would not know which member is the primary afterwards. */
-static bool is_switching_versions(const struct view *view) {
-    return view->history->upgrade.phase == UPGRADE_SWITCHING || upgrade_is_opening(view->topology);
 }
 
 void job_plan(const struct view *view, const struct job_wish *wish, struct job_plan *ret_plan) {
@@ -559,14 +556,14 @@ void job_plan(const struct view *view, const struct job_wish *wish, struct job_p
     }
     if (find_member(view->topology, wish->member, &planning.member, refusal) != OK ||
         find_member(view->topology, wish->source, &planning.source, refusal) != OK ||
-        job_check(view->topology, wish->kind, planning.member, planning.source, refusal) != OK)
+        job_check(view->topology, view->history, wish->kind, planning.member, planning.source, refusal) != OK)
         return;
-    bool can_move_primary = wish->kind == JOB_MAINTENANCE || wish->kind == JOB_RESTART;
-    if (can_move_primary && planning.primary == NULL && is_switching_versions(view))
-        (void)error_set(refusal,
-                        "a major upgrade is switching the versions; wait with \"ttorch upgrade status --wait\"");
+    const char *conflict = conflict_find(view->topology, view->history, (enum long_kind)wish->kind, AT_PLAN);
+    if (conflict != NULL && planning.primary == NULL)
+        (void)error_set(refusal, "%s", conflict);
     else if (kinds[wish->kind].plan != NULL)
         (void)kinds[wish->kind].plan(&planning, refusal);
-    if (topology_is_paused(view->topology) && !ret_plan->continues_alone)
-        (void)error_set(refusal, PAUSED_WORDS);
+    conflict = conflict_find(view->topology, view->history, (enum long_kind)wish->kind, AT_APPLY);
+    if (conflict != NULL && !ret_plan->continues_alone)
+        (void)error_set(refusal, "%s", conflict);
 }

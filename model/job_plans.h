@@ -33,8 +33,8 @@ void job_plan(const struct view *view, const struct job_wish *wish, struct job_p
 
 /* The refusals that follow from the replicated state alone, which the daemon checks again when it records the job.
  * `member` and `source` are those that were named, or NULL. */
-status job_check(const Topology *topology, JobKind kind, const Member *member, const Member *source,
-                 struct error *error) must_check;
+status job_check(const Topology *topology, const History *history, JobKind kind, const Member *member,
+                 const Member *source, struct error *error) must_check;
 
 /* What happens if this standby is the last one that confirms commits, as a sentence; "" if it is not. */
 #define LAST_STANDBY_TEXT_MAX (NAME_MAX_LENGTH + 96)

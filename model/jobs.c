@@ -5,6 +5,7 @@
 
 #include "base/str.h"
 #include "model/applying.h"
+#include "model/operations/conflicts.h"
 #include "model/planted.h"
 #include "model/sites.h"
 #include "model/successor.h"
@@ -49,7 +50,7 @@ static const struct job_type job_types[] = {
     [JOB_MAINTENANCE] = {"maintenance", "of"},
     [JOB_RECLONE] = {"reclone", "of"},
     [JOB_PAUSE] = {"pause"},
-    [JOB_RESTORE] = {"restore", "on", .is_apart = true},
+    [JOB_RESTORE] = {"restore", "on"},
 };
 _Static_assert(sizeof job_types / sizeof *job_types == _JobKind_ARRAYSIZE, "each kind of job has a row");
 
@@ -99,50 +100,28 @@ static void job_remove(Topology *topology, const Job *job) {
     list_remove(topology->jobs, &topology->jobs_count, job, sizeof *job);
 }
 
-/* A reclone can be the repair for which the other job waits. Release 0.3 would refuse it. */
-static bool may_pass(const Topology *topology, const Job *job, const Job *other) {
-    return topology->protocol >= PROTOCOL_OF_GRANTS && job->kind == JOB_RECLONE && job->at_ms == 0 &&
-           other->kind != JOB_RECLONE;
-}
-
-static const char *queue_fault(const Topology *topology, const Job *job) {
-    if (topology->jobs_count - (topology_restore_job(topology) != NULL) == JOBS_MAX - 1)
-        return "too many requests are waiting; see \"ttorch status\", and cancel one with \"ttorch cancel\"";
-    for (const Job *other = topology->jobs; other < topology->jobs + topology->jobs_count; other++)
-        if ((other->at_ms == 0) == (job->at_ms == 0) && !job_types[other->kind].is_apart &&
-            !may_pass(topology, job, other))
-            return job->at_ms == 0
-                       ? "another request is in progress; see \"ttorch status\", or stop it with \"ttorch cancel\""
-                       : "another request is already scheduled; cancel it with \"ttorch cancel\"";
-    return NULL;
-}
-
-/* A host restores one backup at a time, so an earlier job of the same member has lost its process. */
-static const char *restore_fault(const Topology *topology, const Job *job) {
-    const Job *other = topology_restore_job(topology);
-    if (topology->restoring != 0)
-        return "the cluster is already being restored";
-    return other != NULL && other->member != job->member
-               ? "another restore is in progress; see \"ttorch status\", or stop it with \"ttorch cancel\""
-               : NULL;
-}
-
 /* Why a new job cannot be recorded; NULL if it can. */
-static const char *job_fault(const Topology *topology, const Job *job) {
-    if (topology_is_paused(topology))
-        return PAUSED_WORDS;
-    const char *fault = job->kind == JOB_RESTORE ? restore_fault(topology, job) : queue_fault(topology, job);
-    if (fault != NULL)
-        return fault;
+static const char *job_fault(const Topology *topology, const History *history, const Job *job) {
+    enum long_kind kind = progress_of_job(job).kind;
+    const char *conflict = conflict_find(topology, history, kind, AT_APPLY);
+    if (conflict != NULL)
+        return conflict;
+    if (conflict_job_is_queued(job->kind) &&
+        topology->jobs_count - (topology_restore_job(topology) != NULL) == JOBS_MAX - 1)
+        return "too many requests are waiting; see \"ttorch status\", and cancel one with \"ttorch cancel\"";
+    conflict = conflict_ask(&(struct conflict_query){topology, history, kind, AT_APPLY_LAST, .job = job});
+    if (conflict != NULL)
+        return conflict;
     const Member *member = topology_member(topology, job->member);
     if (job->member != 0 && (member == NULL || member->witness))
         return "there is no such member with a PostgreSQL";
     return NULL;
 }
 
-static enum applied add_job(Topology *topology, uint64_t index, const Command *command, struct error *why) {
+static enum applied add_job(Topology *topology, const History *history, uint64_t index, const Command *command,
+                            struct error *why) {
     const Job *job = &command->body.change_job.job;
-    const char *fault = job_fault(topology, job);
+    const char *fault = job_fault(topology, history, job);
     if (fault != NULL)
         return void_because(why, fault);
     if (job->kind == JOB_RESTORE)
@@ -159,10 +138,11 @@ static enum applied add_job(Topology *topology, uint64_t index, const Command *c
     return APPLIED;
 }
 
-enum applied jobs_change(Topology *topology, uint64_t index, const Command *command, struct error *why) {
+enum applied jobs_change(Topology *topology, const History *history, uint64_t index, const Command *command,
+                         struct error *why) {
     const ChangeJob *change = &command->body.change_job;
     if (change->number == 0)
-        return change->job.kind != JOB_NONE ? add_job(topology, index, command, why)
+        return change->job.kind != JOB_NONE ? add_job(topology, history, index, command, why)
                                             : void_because(why, "it asks for nothing");
     Job *job = (Job *)topology_job(topology, change->number);
     if (job == NULL)

@@ -21,7 +21,6 @@ struct job_type {
     const char *name;
     const char *before_member; /* "of" in "restart of m2"; NULL = it is about no member */
     const char *no_member;     /* stands for the member if none was named; NULL = one is required */
-    bool is_apart;             /* it waits for no other job, and no other job or backup waits for it */
 };
 const struct job_type *job_type(JobKind kind); /* NULL if this release has no such kind */
 bool job_lacks_member(JobKind kind, bool has_member);
@@ -33,7 +32,8 @@ status job_refuse_kind(const char *field, struct error *error) must_check;
 #define JOB_TEXT_MAX 96
 const char *job_text(const Topology *topology, const Job *job, char *buffer);
 
-enum applied jobs_change(Topology *topology, uint64_t index, const Command *command, struct error *why);
+enum applied jobs_change(Topology *topology, const History *history, uint64_t index, const Command *command,
+                         struct error *why);
 /* The jobs of this kind have ended, because another command did what they asked for. */
 void jobs_remove_kind(Topology *topology, JobKind kind);
 /* Why this member cannot go into maintenance now; NULL if it can. */

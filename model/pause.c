@@ -4,6 +4,7 @@
 
 #include "model/applying.h"
 #include "model/jobs.h"
+#include "model/operations/conflicts.h"
 #include "model/planted.h"
 
 /* ---- look-ups ---- */
@@ -27,11 +28,13 @@ static bool primary_is_settled(const Topology *topology, const Command *command)
     return command->epoch == topology->epoch && topology_is_settled(topology);
 }
 
-static enum applied begin(Topology *topology, uint64_t index, const Command *command, struct error *why) {
+static enum applied begin(Topology *topology, const History *history, uint64_t index, const Command *command,
+                          struct error *why) {
     if (!primary_is_settled(topology, command))
         return void_because(why, "there is no primary that accepts writes, or a change is in progress");
-    if (topology_is_paused(topology))
-        return void_because(why, "the cluster is already paused");
+    const char *conflict = conflict_find(topology, history, LONG_PAUSE, AT_APPLY_LAST);
+    if (conflict != NULL)
+        return void_because(why, conflict);
     uint32_t duration_s = command->body.change_pause.duration_s;
     topology->pause =
         (Pause){.number = index, .duration_s = duration_s, .until_ms = command->wall_ms + (uint64_t)duration_s * 1000};
@@ -107,13 +110,14 @@ static bool is_current(const Pause *pause, const ChangePause *change) {
     return pause->number != 0 && change->number == (names_pause ? pause->number : pause_term(pause));
 }
 
-enum applied pause_change(Topology *topology, uint64_t index, const Command *command, struct error *why) {
+enum applied pause_change(Topology *topology, const History *history, uint64_t index, const Command *command,
+                          struct error *why) {
     const ChangePause *change = &command->body.change_pause;
     Pause *pause = &topology->pause;
     if (change->step > PAUSE_OVER && command->version < PROTOCOL_OF_GRANTS)
         return void_because(why, "a command of a later protocol");
     if (change->step == PAUSE_BEGINS)
-        return begin(topology, index, command, why);
+        return begin(topology, history, index, command, why);
     if (!is_current(pause, change))
         return void_because(why, "the cluster is not paused");
     switch (change->step) {

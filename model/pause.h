@@ -12,4 +12,5 @@ bool pause_keeps_epoch(const Pause *pause);
 const PauseOrder *pause_order(const Pause *pause, uint32_t member);
 
 /* Applies a ChangePause. `topology_apply` has checked its version, and seals the epoch after PAUSE_ABANDONED. */
-enum applied pause_change(Topology *topology, uint64_t index, const Command *command, struct error *why);
+enum applied pause_change(Topology *topology, const History *history, uint64_t index, const Command *command,
+                          struct error *why);

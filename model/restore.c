@@ -9,6 +9,7 @@
 #include "model/applying.h"
 #include "model/jobs.h"
 #include "model/judge.h"
+#include "model/operations/conflicts.h"
 #include "model/sites.h"
 
 bool restore_is_foreign(const Topology *topology, const Restore *restore) {
@@ -24,7 +25,7 @@ static uint32_t find_jump(const Topology *topology, const Restore *restore) {
     return is_far ? restore->timeline - newest + 1 : RECOVER_JUMP;
 }
 
-static const char *find_fault(const Topology *topology, const Restore *restore) {
+static const char *find_fault(const Topology *topology, const History *history, const Restore *restore) {
     const Member *member = topology_full_member(topology, restore->member);
     uint32_t next = topology->timeline_offset + topology->epoch + find_jump(topology, restore);
     bool is_foreign = restore_is_foreign(topology, restore);
@@ -32,10 +33,9 @@ static const char *find_fault(const Topology *topology, const Restore *restore) 
         return "there never was a primary";
     if (member == NULL || member->witness || member->priority == 0 || member_is_remote(topology, member))
         return "that member may not be the primary";
-    if (topology->intent.kind == INTENT_RELEASE)
-        return "the cluster is being released";
-    if (topology_is_paused(topology))
-        return PAUSED_WORDS;
+    const char *conflict = conflict_find(topology, history, LONG_RESTORE, AT_APPLY);
+    if (conflict != NULL)
+        return conflict;
     const Job *job = topology_restore_job(topology);
     if (restore->job != 0 && (job == NULL || job->number != restore->job || job->member != restore->member))
         return "the request for this restore has ended; see \"ttorch history\"";
@@ -65,9 +65,10 @@ static void keep_own_job(Topology *topology, const Command *command) {
     topology->jobs[0] = kept;
 }
 
-enum applied restore_apply(Topology *topology, uint64_t index, const Command *command, struct error *why) {
+enum applied restore_apply(Topology *topology, const History *history, uint64_t index, const Command *command,
+                           struct error *why) {
     const Restore *restore = &command->body.restore;
-    const char *fault = find_fault(topology, restore);
+    const char *fault = find_fault(topology, history, restore);
     if (fault != NULL)
         return void_because(why, fault);
     uint32_t jump = find_jump(topology, restore);

@@ -6,7 +6,8 @@
 bool restore_is_foreign(const Topology *topology, const Restore *restore);
 
 /* Ends the standing epoch, whatever it was. The next primary is that member, with its restored data directory. */
-enum applied restore_apply(Topology *topology, uint64_t index, const Command *command, struct error *why);
+enum applied restore_apply(Topology *topology, const History *history, uint64_t index, const Command *command,
+                           struct error *why);
 /* A primary accepts writes. That ends a restore, and its job. */
 void restore_end(Topology *topology);
 /* Whether the primary's timeline descends from this one. An operator's failover can choose the old data instead. */

@@ -5,6 +5,7 @@
 #include "model/backup_options.h"
 #include "model/backup_remedy.h"
 #include "model/jobs.h"
+#include "model/operations/conflicts.h"
 #include "model/sites.h"
 #include "model/upgrade/upgrade.h"
 #include "orchestrator/data/checksums.h"
@@ -95,17 +96,6 @@ static bool a_member_is_lost(const struct core *core) {
     return false;
 }
 
-/* An operator's job, such as a restart of all members, may replace the primary, or restart the standby that would make
- * the backup. */
-static bool job_is_under_way(const struct core *core) {
-    if (a_member_is_lost(core)) /* the job waits for it, perhaps for days */
-        return false;
-    for (const Job *job = core->topology.jobs; job < core->topology.jobs + core->topology.jobs_count; job++)
-        if (!job_type(job->kind)->is_apart && (job->now != 0 || job->at_ms <= core->wall_ms))
-            return true;
-    return false;
-}
-
 /* A standby, whose disk has more time than the primary's. After a failure there the primary makes the backup, and the
  * next one is the standby's again. */
 static uint32_t who_backs_up(const struct core *core) {
@@ -142,7 +132,9 @@ static bool lacks_backup_since_skip(const struct core *core) {
 }
 
 static bool servers_restart(const struct core *core) {
-    return core->topology.intent.kind == INTENT_SWITCHOVER || job_is_under_way(core);
+    struct conflict_query query = {&core->topology, &core->history,           LONG_BACKUP,
+                                   AT_START,        .wall_ms = core->wall_ms, .jobs_are_stuck = a_member_is_lost(core)};
+    return conflict_ask(&query) != NULL;
 }
 
 bool backup_was_interrupted(const struct core *core, BackupKind kind, uint64_t began_index) {

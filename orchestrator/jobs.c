@@ -8,6 +8,7 @@
 #include "model/delay/delay.h"
 #include "model/jobs.h"
 #include "model/move.h"
+#include "model/operations/conflicts.h"
 #include "model/planted.h"
 #include "model/successor.h"
 #include "orchestrator/candidate.h"
@@ -418,7 +419,7 @@ bool jobs_step(struct core *core, struct actions *actions) {
                    core_observation(core, topology->primary.member)->running_epoch == topology->epoch;
     for (unsigned rank = 0; rank <= 2; rank++)
         for (const Job *job = topology->jobs; job < topology->jobs + topology->jobs_count; job++) {
-            if (rank_of(job) != rank || job_type(job->kind)->is_apart || !job_is_due(core, job))
+            if (rank_of(job) != rank || !conflict_job_is_queued(job->kind) || !job_is_due(core, job))
                 continue;
             if (has_missed_its_time(core, job))
                 return end_job(core, actions, job, JOB_RESULT_EXPIRED,

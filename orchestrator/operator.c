@@ -40,7 +40,7 @@ static int refuses_job(const struct core *core, const struct event *event, struc
         return refuse(ret_why, 409, "a restore begins with \"ttorch backup restore\" on the host of its member");
     if (job->kind == JOB_SWITCHOVER && move_check(topology, job->site, member, ret_why) != OK)
         return 409;
-    return job_check(topology, job->kind, member, source, ret_why) == OK ? 0 : 409;
+    return job_check(topology, &core->history, job->kind, member, source, ret_why) == OK ? 0 : 409;
 }
 
 /* The job that is to be cancelled: the one that was named, or the newest one under way, or the one for later. */

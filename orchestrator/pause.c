@@ -1,6 +1,7 @@
 #include "orchestrator/pause.h"
 
 #include "model/jobs.h"
+#include "model/operations/conflicts.h"
 #include "model/pause.h"
 #include "model/planted.h"
 #include "model/sites.h"
@@ -75,12 +76,11 @@ bool pause_is_ending(struct core *core) {
 /* The pause that an operator asked for. It waits for what is under way. */
 static const Job *pause_job(const struct core *core) {
     const Job *found = NULL;
-    for (unsigned i = 0; i < core->topology.jobs_count; i++) {
-        if (core->topology.jobs[i].now != 0)
-            return NULL;
+    for (unsigned i = 0; i < core->topology.jobs_count; i++)
         if (core->topology.jobs[i].kind == JOB_PAUSE)
             found = &core->topology.jobs[i];
-    }
+    if (found == NULL || conflict_find(&core->topology, &core->history, LONG_PAUSE_JOB, AT_START) != NULL)
+        return NULL;
     return found;
 }
 

@@ -9,6 +9,7 @@
 #include "model/delay/delay.h"
 #include "model/jobs.h"
 #include "model/move.h"
+#include "model/operations/conflicts.h"
 #include "model/sites/placement.h"
 #include "model/successor.h"
 #include "orchestrator/backup.h"
@@ -56,7 +57,7 @@ static void request_switchover(struct core *core, struct actions *actions, const
         answer(actions, serial, 409, "there is no primary that accepts writes at the moment; see \"ttorch status\"");
         return;
     }
-    if (topology->intent.kind != INTENT_NONE) {
+    if (conflict_find(topology, &core->history, LONG_SWITCHOVER, AT_REQUEST) != NULL) {
         answer(actions, serial, 409, "a switchover from %s is already in progress",
                core_member_name(core, topology->intent.from));
         return;
@@ -291,9 +292,9 @@ static void request_release(struct core *core, struct actions *actions, const st
         answer(actions, serial, 202, "the cluster is already released");
         return;
     }
-    if (!core->synced || !topology->open || topology->sealed || topology->intent.kind != INTENT_NONE) {
-        answer(actions, serial, 409,
-               "there is no primary that accepts writes, or a switchover is in progress; see \"ttorch status\"");
+    if (!core->synced || !topology->open || topology->sealed ||
+        conflict_find(topology, &core->history, LONG_RELEASE, AT_REQUEST) != NULL) {
+        answer(actions, serial, 409, NO_PRIMARY_WORDS);
         return;
     }
     if (!core_is_primary(core)) {

@@ -2,6 +2,7 @@
 
 #include "api/upgrade/progress.h"
 #include "model/jobs.h"
+#include "model/operations/progress.h"
 #include "model/upgrade/upgrade.h"
 #include "publish/json.h"
 
@@ -61,7 +62,7 @@ static json_t *recorded_object(const struct view *view) {
     const Member *keeper = topology_member(view->topology, upgrade->keeper.member);
     return json_pack(
         "{s:I, s:s, s:o, s:o, s:o, s:o, s:b, s:b, s:b, s:b, s:o, s:o, s:s, s:I, s:o, s:o, s:s, s:o, s:o, s:o, s:o}",
-        "number", (json_int_t)upgrade->number, "phase", upgrade_phase_name(upgrade->phase), "from_major",
+        "number", (json_int_t)upgrade->number, "phase", progress_of_upgrade(upgrade).phase, "from_major",
         number_or_null(upgrade->from_major), "to_major", number_or_null(upgrade->to_major), "live_major",
         number_or_null(upgrade_live_major(upgrade)), "side_major", number_or_null(upgrade_side_major(upgrade)),
         "in_place", upgrade->in_place, "checks_only", upgrade->checks_only, "is_switched", upgrade->is_switched,

@@ -23,6 +23,7 @@
 #include "model/backup_access.h"
 #include "model/follow/source.h"
 #include "model/jobs.h"
+#include "model/operations/conflicts.h"
 #include "postgres/programs/run.h"
 
 static struct {
@@ -58,7 +59,7 @@ static int release_cluster(const struct client *client, const struct cluster_sta
     if (own->released)
         return EXIT_DONE;
     if (own->following != NULL)
-        return cli_fail("", SOURCE_FOLLOWED_WORDS);
+        return cli_fail("", "%s", conflict_between(LONG_RELEASE, LONG_MOVE_IN));
     if (refuse_during_restart(own) != EXIT_DONE)
         return EXIT_FAILED;
     for (const struct member_status *member = own->members; member < own->members_end; member++)

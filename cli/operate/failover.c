@@ -8,6 +8,7 @@
 #include "cli/common/status_table.h"
 #include "client/text.h"
 #include "model/follow/source.h"
+#include "model/operations/conflicts.h"
 
 static struct {
     const char *to, *accept_loss;
@@ -148,7 +149,7 @@ static int check_and_fail_over(const struct client *client, const struct cluster
     if (*given.to != '\0' && cli_find_member(cluster, given.to, &member, &error) != OK)
         return cli_failed(&error);
     if (cluster->following != NULL)
-        return cli_fail("", SOURCE_FOLLOWED_WORDS);
+        return cli_fail("", "%s", conflict_between(LONG_FAILOVER, LONG_MOVE_IN));
     if (!cluster->fresh && !cluster->lease_ended)
         return cli_failed(&(struct error){"this member has no contact with a majority of the voters; start the members "
                                           "that are down. If they are lost for good, run \"ttorch recover\""});

@@ -5,6 +5,7 @@
 #include "cli/upgrade/tracking.h"
 #include "client/text.h"
 #include "model/jobs.h"
+#include "model/operations/conflicts.h"
 #include "model/upgrade/upgrade.h"
 
 /* The daemon refuses the request if the upgrade or its live version is not the one that the operator was asked about.
@@ -66,7 +67,7 @@ static int check_switch(const struct upgrade_order *order, bool goes_back, const
     if (STR_IS_ONE_OF(text_of(state, "phase"), "comparing", "switching"))
         return cli_fail("\"ttorch upgrade status --wait\" shows the progress.", "a switch is already in progress");
     if (flag_of(state, "paused"))
-        return cli_fail("", PAUSED_WORDS);
+        return cli_fail("", "%s", conflict_between(LONG_VERSION_SWITCH, LONG_PAUSE));
     if (is_kept && !goes_back)
         return cli_fail(
             STR_FORMAT("Run \"ttorch upgrade finish\", and then \"%s\".", state_begin_command(state, command)),

@@ -13,6 +13,7 @@
 #include "model/jobs.h"
 #include "model/judge.h"
 #include "model/move.h"
+#include "model/operations/conflicts.h"
 #include "model/pause.h"
 #include "model/planted.h"
 #include "model/quick.h"
@@ -355,28 +356,29 @@ static enum applied apply_disown(Topology *topology, const struct applying *appl
 
 /* Why the request cannot be recorded; NULL if it can. A failover that accepts a loss takes the place of any other
  * request: there is no primary that could carry that one out. */
-static const char *intent_fault(const Topology *topology, const Intent *intent) {
+static const char *intent_fault(const Topology *topology, const History *history, const Intent *intent) {
     if (intent->kind == INTENT_FAILOVER)
         return topology->sealed ? NULL : "the cluster has a primary, or will have one soon";
-    if (topology_is_paused(topology))
-        return PAUSED_WORDS;
+    enum long_kind kind = progress_kind_of_intent(intent->kind);
+    const char *conflict = conflict_find(topology, history, kind, AT_APPLY);
+    if (conflict != NULL)
+        return conflict;
     if (!topology->open || topology->sealed)
         return "the epoch is sealed or not open";
     const Member *to = topology_member(topology, intent->to);
     bool moves = to != NULL && member_is_remote(topology, to);
     if (moves ? !member_is_at(to, intent->site) : intent->site[0] != '\0')
         return "the site of that member or of the primary has changed";
-    return topology->intent.kind != INTENT_NONE ? "another operator's request is in progress" : NULL;
+    return conflict_find(topology, history, kind, AT_APPLY_LAST);
 }
 
 static enum applied set_intent(Topology *topology, const struct applying *applying, const Intent *intent,
                                struct error *why) {
     if (intent->epoch != topology->epoch)
         return void_because(why, "decided on another epoch");
-    if (intent_fault(topology, intent) != NULL)
-        return void_because(why, intent_fault(topology, intent));
-    if (intent->kind == INTENT_RELEASE && applying->history->upgrade.phase != UPGRADE_NONE)
-        return void_because(why, UPGRADING_WORDS);
+    const char *fault = intent_fault(topology, applying->history, intent);
+    if (fault != NULL)
+        return void_because(why, fault);
     const Member *to = topology_member(topology, intent->to);
     if (intent->to != 0 && (to == NULL || !member_is_full(to)))
         return void_because(why, "there is no such member, or it is an observer");
@@ -395,12 +397,15 @@ static enum applied apply_set_intent(Topology *topology, const struct applying *
 static enum applied apply_change_job(Topology *topology, const struct applying *applying, struct error *why) {
     const ChangeJob *change = &applying->command->body.change_job;
     bool switches = change->intent.kind != INTENT_NONE;
-    if (switches && (topology_job(topology, change->number) == NULL || change->intent.kind != INTENT_SWITCHOVER ||
-                     change->intent.epoch != topology->epoch || intent_fault(topology, &change->intent) != NULL))
+    if (switches &&
+        (topology_job(topology, change->number) == NULL || change->intent.kind != INTENT_SWITCHOVER ||
+         change->intent.epoch != topology->epoch || intent_fault(topology, applying->history, &change->intent) != NULL))
         return void_because(why, "no member can take over at the moment");
-    if (change->job.kind == JOB_RESTORE && upgrade_has_side(&applying->history->upgrade))
-        return void_because(why, UPGRADING_WORDS);
-    if (jobs_change(topology, applying->index, applying->command, why) != APPLIED)
+    const char *conflict =
+        conflict_find(topology, applying->history, progress_of_job(&change->job).kind, AT_EVERY_STEP);
+    if (conflict != NULL)
+        return void_because(why, conflict);
+    if (jobs_change(topology, applying->history, applying->index, applying->command, why) != APPLIED)
         return VOID_COMMAND;
     if (switches)
         return set_intent(topology, applying, &change->intent, why);
@@ -410,7 +415,7 @@ static enum applied apply_change_job(Topology *topology, const struct applying *
 }
 
 static enum applied apply_change_pause(Topology *topology, const struct applying *applying, struct error *why) {
-    if (pause_change(topology, applying->index, applying->command, why) != APPLIED)
+    if (pause_change(topology, applying->history, applying->index, applying->command, why) != APPLIED)
         return VOID_COMMAND;
     PauseStep step = applying->command->body.change_pause.step;
     if (step == PAUSE_ABANDONED && !topology->sealed) /* should the host return, its late deadline is of no use */

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "model/backup_access.h"
+#include "model/operations/conflicts.h"
 #include "model/restore.h"
 #include "model/upgrade/upgrade.h"
 
@@ -164,9 +165,10 @@ enum applied apply_backup_done(Topology *topology, const struct applying *applyi
 enum applied apply_restore(Topology *topology, const struct applying *applying, struct error *why) {
     History *history = applying->history;
     bool is_foreign = restore_is_foreign(topology, &applying->command->body.restore);
-    if (upgrade_has_side(&history->upgrade))
-        return void_because(why, UPGRADING_WORDS);
-    if (restore_apply(topology, applying->index, applying->command, why) != APPLIED)
+    const char *conflict = conflict_find(topology, history, LONG_RESTORE, AT_EVERY_STEP);
+    if (conflict != NULL)
+        return void_because(why, conflict);
+    if (restore_apply(topology, applying->history, applying->index, applying->command, why) != APPLIED)
         return VOID_COMMAND;
     if (is_foreign && topology->protocol >= PROTOCOL_OF_GRANTS && history->backup.settings.size > 0)
         backup_set_read_only(&history->backup);

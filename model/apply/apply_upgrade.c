@@ -4,11 +4,10 @@
 #include <string.h>
 
 #include "model/jobs.h"
+#include "model/operations/conflicts.h"
 #include "model/planted.h"
 #include "model/sites.h"
 #include "model/upgrade/upgrade.h"
-
-#define NO_PRIMARY "there is no primary that accepts writes, or a switchover is in progress; see \"ttorch status\""
 
 void apply_upgrade_turn(const struct applying *applying, UpgradePhase phase) {
     Upgrade *upgrade = &applying->history->upgrade;
@@ -62,14 +61,14 @@ static void begin_finish(Topology *topology, const struct applying *applying, Up
 
 static const char *begin(Topology *topology, const struct applying *applying, const ChangeUpgrade *change) {
     Upgrade *upgrade = &applying->history->upgrade;
-    if (upgrade->phase != UPGRADE_NONE)
-        return "another upgrade is in progress; see \"ttorch upgrade status\"";
-    if (topology_is_paused(topology))
-        return PAUSED_WORDS;
-    if (!topology->open || topology->intent.kind != INTENT_NONE)
-        return NO_PRIMARY;
-    if (topology_restore_job(topology) != NULL)
-        return "a restore is in progress; see \"ttorch status\"";
+    const char *conflict = conflict_find(topology, applying->history, LONG_UPGRADE, AT_APPLY);
+    if (conflict != NULL)
+        return conflict;
+    if (!topology->open)
+        return NO_PRIMARY_WORDS;
+    conflict = conflict_find(topology, applying->history, LONG_UPGRADE, AT_APPLY_LAST);
+    if (conflict != NULL)
+        return conflict;
     if (topology->major != 0 && topology->major != change->from_major)
         return "the cluster has changed to another version meanwhile";
     memset(upgrade, 0, sizeof *upgrade);
@@ -98,10 +97,9 @@ static const char *ask(Topology *topology, const struct applying *applying, cons
     bool is_kept = upgrade->phase == UPGRADE_KEEPING;
     if (!upgrade_has_side(upgrade) && upgrade->phase != UPGRADE_CHECKING)
         return "the upgrade is being finished";
-    if (upgrade->phase == UPGRADE_COMPARING || upgrade->phase == UPGRADE_SWITCHING)
-        return "a switch is already in progress; see \"ttorch upgrade status\"";
-    if (topology_is_paused(topology))
-        return PAUSED_WORDS;
+    const char *conflict = conflict_find(topology, applying->history, LONG_VERSION_SWITCH, AT_APPLY);
+    if (conflict != NULL)
+        return conflict;
     if (is_kept && !upgrade->is_switched)
         return "the new version's data was given up; run \"ttorch upgrade finish\", and upgrade again";
     if (change->request.accepts_loss && find_loss_fault(topology, upgrade, &change->request) != NULL)
@@ -167,7 +165,7 @@ static const char *take_operators_step(Topology *topology, const struct applying
 static const char *begin_building(const Topology *topology, const struct applying *applying) {
     Upgrade *upgrade = &applying->history->upgrade;
     if (!topology->open || applying->command->epoch != topology->epoch)
-        return NO_PRIMARY;
+        return NO_PRIMARY_WORDS;
     upgrade->keeper = topology->primary;
     upgrade->is_orphaned = false;
     upgrade->way = upgrade->is_switched ? WAY_REFILL : WAY_COPY;
@@ -181,10 +179,11 @@ static const char *begin_building(const Topology *topology, const struct applyin
 static const char *begin_switching(Topology *topology, const struct applying *applying) {
     Upgrade *upgrade = &applying->history->upgrade;
     bool is_lossy = upgrade->request.accepts_loss;
-    if (applying->command->epoch != topology->epoch || topology_is_paused(topology))
+    if (applying->command->epoch != topology->epoch ||
+        conflict_find(topology, applying->history, LONG_VERSION_SWITCH, AT_START) != NULL)
         return "decided on another epoch, or before a pause";
     if (!(topology_is_settled(topology) || (is_lossy && topology->sealed)) || (upgrade->is_orphaned && !is_lossy))
-        return NO_PRIMARY;
+        return NO_PRIMARY_WORDS;
     if (applying->history->replay_stops_count > 0 && !is_lossy)
         return "the replay of a delayed replica is stopped";
     if (!upgrade->request.takes_any && upgrade_keeper_is_remote(topology, upgrade))
@@ -242,7 +241,7 @@ static const char *restart(Topology *topology, const struct applying *applying) 
     Upgrade *upgrade = &applying->history->upgrade;
     Command *job = &(Command){.wall_ms = applying->command->wall_ms};
     job->body.change_job.job = (Job){.kind = JOB_RESTART, .pending = true, .in_place = true};
-    if (upgrade->has_restarted || jobs_change(topology, applying->index, job, NULL) != APPLIED)
+    if (upgrade->has_restarted || jobs_change(topology, applying->history, applying->index, job, NULL) != APPLIED)
         return "no restart can be recorded";
     upgrade->has_restarted = true;
     return NULL;

@@ -6,12 +6,6 @@
 #include "model/jobs.h"
 #include "model/restore.h"
 
-const char *job_result_name(JobResult result) {
-    static const char *const names[] = {"unknown", "done", "failed", "cancelled", "expired", "dropped"};
-    _Static_assert(sizeof names / sizeof *names == _JobResult_ARRAYSIZE, "each result has a name");
-    return names[(unsigned)result < _JobResult_ARRAYSIZE ? result : JOB_RESULT_UNKNOWN];
-}
-
 /* Release 0.3 has the result only in its sentence. */
 static JobResult convert_former_reason(const char *reason) {
     return strstr(reason, " cancelled: ") != NULL                                           ? JOB_RESULT_CANCELLED

@@ -6,4 +6,3 @@
 /* `before` has the `count` jobs that the topology had before this command. */
 void job_ends_record(History *history, const Topology *topology, const Job *before, unsigned count,
                      const Command *command);
-const char *job_result_name(JobResult result); /* "done", "cancelled" */
