@@ -10,7 +10,6 @@
 
 static const char *const state_names[] = {"runs", "ready", "closed", "done", "failed", "broken"};
 static const char *const way_names[] = {"copy", "resume", "refill"};
-static const char *const end_names[] = {"none", "checked", "refused", "done", "cancelled", "failed"};
 
 static json_t *number_or_null(uint64_t number) { return number != 0 ? json_integer((json_int_t)number) : json_null(); }
 
@@ -69,7 +68,7 @@ static json_t *recorded_object(const struct view *view) {
         "was_lossy", upgrade->was_lossy, "port", number_or_null(upgrade->port), "keeper",
         keeper != NULL ? json_text(keeper->name) : json_null(), "way", NAME_IN(way_names, upgrade->way), "failures",
         (json_int_t)upgrade->failures, "request", request_object(&upgrade->request), "last_request",
-        answer_object(upgrade), "end", NAME_IN(end_names, upgrade->end), "reason", json_text(upgrade->reason),
+        answer_object(upgrade), "end", progress_of_upgrade(upgrade).result, "reason", json_text(upgrade->reason),
         "began_ms", number_or_null(upgrade->began_ms), "phase_began_ms", number_or_null(upgrade->turned_ms),
         "switched_ms", number_or_null(upgrade->switched_ms));
 }

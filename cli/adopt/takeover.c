@@ -16,6 +16,7 @@
 #include "cli/adopt/host.h"
 #include "cli/adopt/patroni.h"
 #include "cli/common/cli.h"
+#include "client/waiter.h"
 #include "config/config.h"
 #include "config/edit.h"
 #include "config/marks.h"

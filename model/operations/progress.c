@@ -7,7 +7,7 @@ struct long_operation progress_of_job(const Job *job) {
     const char *phase = job->now != 0 ? "running" : "waiting";
     if (job->kind == JOB_RESTORE)
         phase = job->mark != 0 ? "replacing" : "restoring";
-    return (struct long_operation){.kind = (enum long_kind)job->kind, .phase = phase, .job = job};
+    return (struct long_operation){.kind = (enum long_kind)job->kind, .phase = phase, .result = "none", .job = job};
 }
 
 struct long_operation progress_of_ended_job(const JobEnd *end) {
@@ -18,11 +18,14 @@ struct long_operation progress_of_ended_job(const JobEnd *end) {
 }
 
 struct long_operation progress_of_upgrade(const Upgrade *upgrade) {
-    return (struct long_operation){.kind = LONG_UPGRADE, .phase = upgrade_phase_name(upgrade->phase)};
+    static const char *const results[] = {"none", "checked", "refused", "done", "cancelled", "failed"};
+    _Static_assert(sizeof results / sizeof *results == _UpgradeEnd_ARRAYSIZE, "each result has a name");
+    const char *result = (unsigned)upgrade->end < _UpgradeEnd_ARRAYSIZE ? results[upgrade->end] : "unknown";
+    return (struct long_operation){LONG_UPGRADE, upgrade_phase_name(upgrade->phase), result};
 }
 
 struct long_operation progress_of_move_in(const Source *source) {
-    return (struct long_operation){.kind = LONG_MOVE_IN, .phase = source_step_name(source->step)};
+    return (struct long_operation){.kind = LONG_MOVE_IN, .phase = source_step_name(source->step), .result = "none"};
 }
 
 enum long_kind progress_kind_of_intent(IntentKind kind) {
@@ -36,7 +39,7 @@ static bool is_recovering(const Topology *topology) {
 }
 
 static void add(struct long_operations *operations, enum long_kind kind, const char *phase) {
-    operations->list[operations->count++] = (struct long_operation){.kind = kind, .phase = phase};
+    operations->list[operations->count++] = (struct long_operation){.kind = kind, .phase = phase, .result = "none"};
 }
 
 void progress_list(const Topology *topology, const History *history, struct long_operations *ret_operations) {

@@ -27,7 +27,7 @@ _Static_assert((int)LONG_SWITCHOVER == (int)_JobKind_ARRAYSIZE, "each kind of jo
 struct long_operation {
     enum long_kind kind;
     const char *phase;  /* one static word, as the API shows it */
-    const char *result; /* the same; NULL until the operation has ended */
+    const char *result; /* the same; "none" until the result is decided */
     const Job *job;     /* points into the caller's state; NULL unless the operation is a job in progress */
 };
 
