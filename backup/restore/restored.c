@@ -34,6 +34,7 @@
 #include "postgres/log/log_file.h"
 #include "postgres/log/log_text.h"
 #include "postgres/programs/run.h"
+#include "postgres/server/private_server.h"
 #include "upgrade/link/objects.h"
 
 #define CONTROL_MAX           8192  /* of the output of pg_controldata */
@@ -170,13 +171,7 @@ static status write_settings(const struct restored *restored, uint32_t timeline,
         return error_set(error, "out of memory");
     fprintf(out, "restore_command = '%s'\nrecovery_target_action = 'promote'\nrecovery_target_timeline = '%u'\n%s",
             RESTORED_WAL_COMMAND, timeline, target);
-    fprintf(out,
-            "hot_standby = off\narchive_mode = off\nlisten_addresses = ''\nport = 5432\n"
-            "unix_socket_directories = '%s'\nunix_socket_permissions = 0700\nhba_file = '%s/ttorch.hba'\n"
-            "shared_buffers = '64MB'\ndynamic_shared_memory_type = mmap\nfsync = off\n"
-            "max_worker_processes = 0\nmax_logical_replication_workers = 0\nmax_parallel_workers = 0\n"
-            "autovacuum = off\n",
-            restored->directory, restored->directory);
+    fputs("shared_buffers = '64MB'\ndynamic_shared_memory_type = mmap\nfsync = off\n", out);
     fprintf(out, "track_commit_timestamp = on\n%s = %d\n",
             layout_read_major(restored->directory) >= FIRST_ORIGINS_SETTING ? "max_active_replication_origins"
                                                                             : "max_replication_slots",
@@ -213,7 +208,7 @@ static status prepare_files(const struct restored *restored, struct error *error
     const char *path = RESTORED_PATH(restored, PG_AUTO_CONF);
     if (rename(path, RESTORED_PATH(restored, "ttorch.auto.conf")) != 0)
         return error_set(error, "%s: %s", path, strerror(errno));
-    if (file_write(RESTORED_PATH(restored, "ttorch.hba"), 0600, "local all all trust\n", error) != OK ||
+    if (file_write(RESTORED_PATH(restored, "ttorch.hba"), 0600, PRIVATE_SERVER_HBA, error) != OK ||
         file_touch(RESTORED_PATH(restored, PG_RECOVERY_SIGNAL), error) != OK)
         return FAILED;
     return path_remove(RESTORED_PATH(restored, PG_STANDBY_SIGNAL), error);
@@ -257,7 +252,7 @@ static const char *find_socket_directory(const struct restored *restored) {
 }
 
 static unsigned find_port(const struct restored *restored) {
-    return restored->is_live ? restored->backups->config->postgresql.port : 5432;
+    return restored->is_live ? restored->backups->config->postgresql.port : PRIVATE_SERVER_PORT;
 }
 
 PGconn *restored_connect(const struct restored *restored, const char *database, struct error *error) {
@@ -288,32 +283,40 @@ PGresult *restored_ask(const struct restored *restored, const char *database, co
     return result;
 }
 
+struct sandbox_start {
+    struct supervisor *process;
+    struct sandboxed_config config;
+};
+
+static status start_in_sandbox(void *user, const char *const argv[], struct error *error) {
+    struct sandbox_start *start = user;
+    start->config.argv = argv;
+    return sandboxed_start(start->process, &start->config, error);
+}
+
 static status start_server(struct restored *restored, const char *control, int channel, struct error *error) {
     const char *version_directory = STR_FORMAT("PG_%u_%lu", layout_read_major(restored->directory),
                                                (unsigned long)read_number_after(control, "Catalog version number:"));
-    const char *const argv[] = {STR_FORMAT("%s/postgres", restored->programs),
-                                "-D",
-                                restored->directory,
-                                "-c",
-                                STR_FORMAT("config_file=%s/ttorch.restored.conf", restored->directory),
-                                NULL};
-    const struct sandboxed_config config = {.argv = argv,
-                                            .directory = restored->directory,
+    const struct sandboxed_config config = {.directory = restored->directory,
                                             .tablespaces = restored->tablespaces,
                                             .version_directory = version_directory,
                                             .log = RESTORED_PATH(restored, "ttorch.log"),
                                             .channel = channel,
                                             .landlock = sandbox_landlock_version(),
                                             .alarm = watcher_alarm()};
-    return sandboxed_start(&restored->sandboxed, &config, error) == OK
+    struct sandbox_start start = {.process = &restored->sandboxed, .config = config};
+    const struct private_server server = {.programs = restored->programs,
+                                          .data_directory = restored->directory,
+                                          .socket_directory = restored->directory,
+                                          .hba_file = RESTORED_PATH(restored, "ttorch.hba"),
+                                          .port = PRIVATE_SERVER_PORT,
+                                          .config_file = RESTORED_PATH(restored, "ttorch.restored.conf"),
+                                          .has_no_workers = true,
+                                          .start_process = start_in_sandbox,
+                                          .user = &start};
+    return private_server_start(&server, NULL, error) == OK
                ? OK
                : error_prefix(error, "could not start the restored PostgreSQL");
-}
-
-static bool accepts_sessions(const struct restored *restored) {
-    const char *const keys[] = {"host", "port", "user", "dbname", "connect_timeout", NULL};
-    const char *const values[] = {restored->directory, "5432", restored->superuser, "postgres", "10", NULL};
-    return PQpingParams(keys, values, 0) == PQPING_OK;
 }
 
 /* PostgreSQL takes a missing segment or an invalid record for the end of the WAL. It has read all of the archive only
@@ -322,17 +325,26 @@ static void look_for_gap(struct restored *restored, const struct restored_wal *w
     restored->gap_lsn = wal->asked_lsn < restored->archived_lsn ? wal->given_lsn : 0;
 }
 
-/* Answers the requests for WAL until the server accepts sessions. */
-static status replay(struct restored *restored, struct restored_wal *wal, int channel, struct error *error) {
+struct replay {
+    struct restored *restored;
+    struct restored_wal *wal; /* NULL = the server has no archive, and `channel` is -1 */
+    int channel;
+};
+
+/* Answers the requests for WAL until the server pauses, because it may then be ready. */
+static status serve_wal(void *user, struct error *error) {
+    const struct replay *replay = user;
+    struct restored *restored = replay->restored;
+    struct restored_wal *wal = replay->wal;
     while (!interrupted && supervisor_is_running(&restored->sandboxed)) {
-        struct pollfd request = {.fd = channel, .events = POLLIN};
-        if (poll(&request, 1, 100) > 0) {
-            if (restored_wal_answer(wal, channel, error) != OK)
-                return FAILED;
-        } else if (accepts_sessions(restored)) {
+        struct pollfd request = {.fd = replay->channel, .events = POLLIN};
+        if (poll(&request, 1, 100) <= 0)
             return OK;
-        }
+        if (restored_wal_answer(wal, replay->channel, error) != OK)
+            return FAILED;
     }
+    if (wal == NULL)
+        return tell_log(restored, error);
     if (interrupted)
         return error_set(error, "interrupted");
     look_for_gap(restored, wal);
@@ -341,6 +353,16 @@ static status replay(struct restored *restored, struct restored_wal *wal, int ch
         error_hint(error,
                    "The cluster had left that version by then. For its last state, use --latest with --backup NAME.");
     return FAILED;
+}
+
+static status wait_for_replay(struct restored *restored, struct restored_wal *wal, int channel, struct error *error) {
+    struct replay replay = {.restored = restored, .wal = wal, .channel = channel};
+    const struct private_server_wait wait = {.data_directory = restored->directory,
+                                             .attend = serve_wal,
+                                             .ping_as = restored->superuser,
+                                             .user = &replay,
+                                             .deadline = NSEC_NEVER};
+    return private_server_wait(&wait, error);
 }
 
 static status start(struct restored *restored, const struct restore_plan *plan, const char *control,
@@ -358,7 +380,7 @@ static status start(struct restored *restored, const struct restore_plan *plan, 
     status result = start_server(restored, control, ends[1], error);
     close(ends[1]);
     if (result == OK)
-        result = replay(restored, &wal, ends[0], error);
+        result = wait_for_replay(restored, &wal, ends[0], error);
     if (result == OK && strcmp(plan->target.type, "latest") == 0)
         look_for_gap(restored, &wal);
     close(ends[0]);
@@ -801,12 +823,7 @@ static status start_without_archive(struct restored *restored, const char *targe
     status result = start_server(restored, control, ends[1], error);
     close(ends[0]);
     close(ends[1]);
-    while (result == OK && !accepts_sessions(restored)) {
-        if (interrupted || !supervisor_is_running(&restored->sandboxed))
-            return tell_log(restored, error);
-        (void)poll(NULL, 0, 100);
-    }
-    return result;
+    return result == OK ? wait_for_replay(restored, NULL, -1, error) : FAILED;
 }
 
 static bool must_end(void) { return interrupted || *watcher_alarm(); }

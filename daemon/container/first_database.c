@@ -1,14 +1,9 @@
 #include "daemon/container/first_database.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <glob.h>
 #include <locale.h>
-#include <signal.h>
 #include <stdlib.h>
-#include <sys/prctl.h>
-#include <sys/wait.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "base/file.h"
@@ -22,9 +17,11 @@
 #include "pgctl/host/unfinished.h"
 #include "pgctl/settings/hba.h"
 #include "postgres/files/names.h"
+#include "postgres/files/pid_file.h"
+#include "postgres/server/private_server.h"
 
 #define SCRIPTS       "/docker-entrypoint-initdb.d"
-#define START_LOOK_MS 20
+#define STOP_PATIENCE msec(86400000) /* a day */
 
 /* One shell runs all files, because a file that is not executable can set variables for the later ones. Such files also
  * use the two functions and the array, which the official image defines. The shell notes each file before it runs it,
@@ -122,42 +119,6 @@ static status admit_clients(const struct job *job, const char *fresh, struct err
 
 /* ---- the server for the scripts ---- */
 
-/* The scripts may need the user's parameters, such as shared_preload_libraries. */
-static void add_server_options(struct words *words, const struct job *job) {
-    const struct config_parameters *parameters = &job->config->postgresql.all;
-    add_words(words, (const char *const[]){STR_FORMAT("%s/postgres", job->config->postgresql.bin_directory), "-D",
-                                           job->directory, "-k", job->own, NULL});
-    for (unsigned i = 0; i < parameters->count; i++)
-        add_word(words, STR_FORMAT("--%s=%s", parameters->list[i].name, parameters->list[i].value));
-    add_words(words, (const char *const[]){"--listen_addresses=", "--port=5432", "--archive_mode=off", "--ssl=off",
-                                           "--logging_collector=off", "--log_min_error_statement=panic",
-                                           STR_FORMAT("--hba_file=%s/" PG_HBA_CONF, job->own), NULL});
-}
-
-/* pg_ctl would detach the server, which must end with this process. */
-static pid_t fork_server(const struct job *job) {
-    struct words words = {0};
-    add_server_options(&words, job);
-    pid_t parent = getpid(), server = fork();
-    if (server != 0) {
-        free_words(&words);
-        return server;
-    }
-    int log = open(STR_FORMAT("%s/log", job->own), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
-    prctl(PR_SET_PDEATHSIG, SIGKILL);
-    if (getppid() == parent && log >= 0 && dup2(log, STDOUT_FILENO) >= 0 && dup2(log, STDERR_FILENO) >= 0)
-        execv(words.list[0], words.list);
-    _exit(EXIT_FAILURE);
-}
-
-/* PostgreSQL writes its state into the last line of postmaster.pid. */
-static bool is_ready(const struct job *job) {
-    char *text = file_read(STR_FORMAT("%s/" PG_PID_FILE, job->directory));
-    bool has_word = text != NULL && strstr(text, "\nready") != NULL;
-    free(text);
-    return has_word;
-}
-
 static void print_log(const struct job *job) {
     char *text = file_read(STR_FORMAT("%s/log", job->own)), *rest = text;
     for (char *line; (line = strsep(&rest, "\n")) != NULL;) {
@@ -167,31 +128,56 @@ static void print_log(const struct job *job) {
     free(text);
 }
 
-static status start_server(const struct job *job, struct error *error) {
-    if (!path_create_directory(job->own, 0700))
-        return error_set(error, "could not create %s: %s", job->own, strerror(errno));
-    if (path_remove(STR_FORMAT("%s/.s.PGSQL.5432.lock", job->own), error) != OK ||
-        file_write(STR_FORMAT("%s/" PG_HBA_CONF, job->own), 0600, "local all,replication all trust\n", error) != OK)
-        return FAILED;
-    pid_t server = fork_server(job);
-    if (server < 0)
-        return error_set(error, "could not start PostgreSQL: %s", strerror(errno));
-    while (!is_ready(job)) {
-        if (waitpid(server, NULL, WNOHANG) != 0) {
-            print_log(job);
-            return error_set(error, "PostgreSQL did not start for the init scripts");
-        }
-        nanosleep(&(struct timespec){.tv_nsec = START_LOOK_MS * 1000000L}, NULL);
-    }
-    return OK;
+/* The scripts may need the user's parameters, such as shared_preload_libraries. */
+static status launch_server(const struct job *job, const char *hba_file, pid_t *ret_pid, struct error *error) {
+    const struct config_parameters *parameters = &job->config->postgresql.all;
+    struct words settings = {0};
+    for (unsigned i = 0; i < parameters->count; i++)
+        add_word(&settings, STR_FORMAT("%s=%s", parameters->list[i].name, parameters->list[i].value));
+    add_word(&settings, "log_min_error_statement=panic");
+    const struct private_server server = {.programs = job->config->postgresql.bin_directory,
+                                          .data_directory = job->directory,
+                                          .socket_directory = job->own,
+                                          .hba_file = hba_file,
+                                          .port = PRIVATE_SERVER_PORT,
+                                          .log = STR_FORMAT("%s/log", job->own),
+                                          .settings = settings.list,
+                                          .settings_count = settings.count};
+    status result = private_server_start(&server, ret_pid, error);
+    free_words(&settings);
+    return result;
 }
 
-/* A script may have restarted the server, so only its lock file names it. */
-static status stop_server(const struct job *job, const char *mode, struct error *error) {
-    struct words words = {0};
-    add_words(&words, (const char *const[]){STR_FORMAT("%s/pg_ctl", job->config->postgresql.bin_directory), "stop",
-                                            "-D", job->directory, "-m", mode, "-t", "86400", NULL});
-    return run_words(&words, STREAM_DROPPED, error);
+static status check_alive(void *user, struct error *error) {
+    const pid_t *server = user;
+    return private_server_is_alive(*server) ? OK : error_set(error, "PostgreSQL did not start for the init scripts");
+}
+
+static status start_server(const struct job *job, struct error *error) {
+    const char *hba_file = STR_FORMAT("%s/" PG_HBA_CONF, job->own);
+    pid_t server;
+    if (!path_create_directory(job->own, 0700))
+        return error_set(error, "could not create %s: %s", job->own, strerror(errno));
+    if (path_remove(STR_FORMAT("%s/.s.PGSQL.%d.lock", job->own, PRIVATE_SERVER_PORT), error) != OK ||
+        file_write(hba_file, 0600, PRIVATE_SERVER_HBA, error) != OK)
+        return FAILED;
+    if (launch_server(job, hba_file, &server, error) != OK)
+        return error_prefix(error, "could not start PostgreSQL");
+    const struct private_server_wait wait = {
+        .data_directory = job->directory, .attend = check_alive, .user = &server, .deadline = NSEC_NEVER};
+    if (private_server_wait(&wait, error) == OK)
+        return OK;
+    print_log(job);
+    return FAILED;
+}
+
+/* A script may have restarted the server, so only its lock file names it. A killed server leaves that file behind. */
+static status stop_server(const struct job *job, bool is_clean, struct error *error) {
+    pid_t server = pid_file_read_postmaster(job->directory);
+    if (server != 0 && private_server_stop(server, is_clean, time_now() + STOP_PATIENCE) &&
+        !pid_file_exists(job->directory))
+        return OK;
+    return error_set(error, "could not stop PostgreSQL after the init scripts");
 }
 
 /* ---- the scripts ---- */
@@ -262,8 +248,8 @@ static status serve_scripts(const struct job *job, struct error *error) {
     if (start_server(job, error) != OK)
         return FAILED;
     if (run_scripts(job, error) == OK && volume_check_strays(job->config, &before, error) == OK)
-        return stop_server(job, "fast", error);
-    (void)!stop_server(job, "immediate", NULL);
+        return stop_server(job, true, error);
+    (void)!stop_server(job, false, NULL);
     return FAILED;
 }
 

@@ -24,6 +24,7 @@
 #include "pgctl/host/stranger.h"
 #include "pgctl/host/waldir.h"
 #include "postgres/files/names.h"
+#include "postgres/server/private_server.h"
 
 const char *side_path(const struct config *config, const char *name, char ret_path[static PATH_MAX]) {
     snprintf(ret_path, PATH_MAX, "%s" SIDE_SUFFIX "%s%s", config->postgresql.data_directory, *name != '\0' ? "/" : "",
@@ -105,7 +106,6 @@ int side_lock(const struct config *config, unsigned wait_ms, struct error *error
 
 /* ---- its servers ---- */
 
-#define LOOK_MS   1
 #define SEARCH_MS 10
 #define PATIENCE  msec(5000) /* then a server that was told to end at once is killed */
 #define KILL_WAIT msec(30000)
@@ -149,14 +149,7 @@ static status kill_remains(const char *directory, struct error *error) {
 }
 
 static status stop_server(const char *directory, bool is_clean, struct error *error) {
-    pid_t postmaster = find_postmaster(directory);
-    uint64_t started = postmaster != 0 ? process_started(postmaster) : 0;
-    nsec end = is_clean ? NSEC_NEVER : time_now() + PATIENCE;
-    if (started != 0)
-        (void)kill(postmaster, is_clean ? SIGINT : SIGQUIT);
-    while (started != 0 && process_parent(postmaster) != 0 && process_started(postmaster) == started &&
-           time_now() < end)
-        usleep(LOOK_MS * 1000);
+    (void)private_server_stop(find_postmaster(directory), is_clean, is_clean ? NSEC_NEVER : time_now() + PATIENCE);
     return kill_remains(directory, error);
 }
 

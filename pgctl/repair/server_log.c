@@ -126,16 +126,16 @@ void server_log_judge_tls(const struct pgctl *pgctl, bool *ret_has_failed) {
 static const struct cause {
     const char *before, *after, *command;
 } causes[] = {
-    {"FATAL:  directory ", " does not exist", "install -d -m 0700 -o "}, /* of a tablespace */
-    {"FATAL:  data directory ", " has wrong ownership", "chown -R "},
+    {"directory ", " does not exist", "install -d -m 0700 -o "}, /* of a tablespace */
+    {"data directory ", " has wrong ownership", "chown -R "},
 };
 
 bool server_log_remedy(const char *line, char *ret_remedy, size_t size) {
     const struct passwd *user = getpwuid(geteuid());
     char path[100];
     for (size_t i = 0; i < sizeof causes / sizeof *causes; i++) {
-        const char *at = strstr(line, causes[i].before);
-        at = at != NULL ? at + strlen(causes[i].before) : NULL;
+        const char *at = log_find_message(line, LABEL_FATAL);
+        at = at != NULL && str_starts_with(at, causes[i].before) ? at + strlen(causes[i].before) : NULL;
         if (at == NULL || sscanf(at, "\"%99[^\"]\"", path) != 1 ||
             !str_starts_with(at + strlen(path) + 2, causes[i].after))
             continue;

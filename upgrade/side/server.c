@@ -23,6 +23,7 @@
 #include "postgres/files/names.h"
 #include "postgres/log/log_cause.h"
 #include "postgres/log/log_file.h"
+#include "postgres/server/private_server.h"
 #include "upgrade/side/settings.h"
 #include "upgrade/side/tool.h"
 
@@ -39,18 +40,12 @@
 /* ---- settings ---- */
 
 /* Whatever the live settings say. */
-static const char *const of_all_roles[] = {"unix_socket_permissions=0700",
-                                           "unix_socket_group=",
-                                           "external_pid_file=",
-                                           "archive_mode=off",
+static const char *const of_all_roles[] = {"external_pid_file=",
                                            "wal_level=logical",
                                            "wal_log_hints=on",
-                                           "synchronous_commit=local",
                                            "restart_after_crash=off",
                                            "shared_buffers=128MB",
                                            "huge_pages=off",
-                                           "logging_collector=off",
-                                           "log_destination=stderr",
                                            "lc_messages=C",
                                            "log_min_messages=warning",
                                            "log_statement=none",
@@ -70,9 +65,6 @@ static const char *const of_all_roles[] = {"unix_socket_permissions=0700",
                                            "hot_standby_feedback=off",
                                            "max_parallel_workers=0",
                                            NULL};
-/* No worker can be registered. PostgreSQL allows that for a standby only if it has no sessions. */
-static const char *const of_alone[] = {"max_worker_processes=0", "max_logical_replication_workers=0", "autovacuum=off",
-                                       "hot_standby=off", NULL};
 /* These roles need workers, so they load no library that could register one. */
 static const char *const of_primary[] = {
     "shared_preload_libraries=", "hot_standby=off",
@@ -126,12 +118,7 @@ static status list_settings(struct paths *settings, const struct task *task, con
     unsigned long long keep_mb = config->postgresql.slot_keep_bytes >> 20;
     bool listens = role == SERVER_ROLE_PRIMARY;
     add_settings(settings, of_all_roles);
-    paths_add(settings, STR_FORMAT("hba_file=%s", BESIDE(server, "hba")));
     paths_add(settings, "ident_file=/dev/null");
-    paths_add(settings, STR_FORMAT("port=%u", server->port));
-    paths_add(settings, STR_FORMAT("unix_socket_directories=\"%s\"", server->socket_directory));
-    paths_add(settings, STR_FORMAT("listen_addresses=%s", listens ? config->postgresql.listen_addresses : ""));
-    paths_add(settings, listens && config->replication.tls ? "ssl=on" : "ssl=off");
     paths_add(settings, STR_FORMAT("cluster_name=%s upgrade", config->member));
     if (role == SERVER_ROLE_ALONE) /* under pg_upgrade, 17.0 to 17.5 reject any other value */
         paths_add(settings, "max_slot_wal_keep_size=-1");
@@ -149,23 +136,46 @@ static status list_settings(struct paths *settings, const struct task *task, con
         raise_setting(settings, live, "max_active_replication_origins", 10, UPGRADED_ORIGINS);
     if (server->major >= 17 && role == SERVER_ROLE_ALONE) /* a login trigger would write when pg_upgrade logs in */
         paths_add(settings, "event_triggers=off");
-    add_settings(settings, role == SERVER_ROLE_ALONE ? of_alone : listens ? of_primary : of_standby);
+    if (role != SERVER_ROLE_ALONE)
+        add_settings(settings, listens ? of_primary : of_standby);
     if (listens)
         add_workers(settings, server, live);
     return role == SERVER_ROLE_ALONE || listens ? OK : add_minimums(settings, server, error);
 }
 
-static status write_settings(const char *path, const char *first_line, const char *live, const struct paths *settings,
-                             struct error *error) {
+/* The result borrows `hba_file` and `settings`. */
+static struct private_server describe_server(const struct task *task, const struct pg_server *server,
+                                             enum server_role role, const char *hba_file,
+                                             const struct paths *settings) {
+    bool listens = role == SERVER_ROLE_PRIMARY;
+    return (struct private_server){.programs = server->programs,
+                                   .data_directory = server->data_directory,
+                                   .socket_directory = server->socket_directory,
+                                   .hba_file = hba_file,
+                                   .port = server->port,
+                                   .settings = settings->list,
+                                   .settings_count = settings->count,
+                                   .listen_addresses = listens ? task->config->postgresql.listen_addresses : NULL,
+                                   .has_tls = listens && task->config->replication.tls,
+                                   .has_no_workers = role == SERVER_ROLE_ALONE,
+                                   .is_detached = true};
+}
+
+static void print_setting(void *out, const char *setting) {
+    const char *equals = strchr(setting, '=');
+    conf_print(out, STR_FORMAT("%.*s", (int)(equals - setting), setting), equals + 1);
+}
+
+/* `isolated` is for a server that another program starts, without the launcher's command line; else NULL. */
+static status write_settings(const char *path, const char *first_line, const char *live,
+                             const struct private_server *isolated, struct error *error) {
     char *text = NULL;
     size_t size;
     FILE *out = open_memstream(&text, &size);
     require(out != NULL);
     fprintf(out, "%s%s", first_line, live);
-    for (unsigned i = 0; i < settings->count; i++) {
-        const char *equals = strchr(settings->list[i], '=');
-        conf_print(out, STR_FORMAT("%.*s", (int)(equals - settings->list[i]), settings->list[i]), equals + 1);
-    }
+    if (isolated != NULL)
+        private_server_list_settings(isolated, print_setting, out);
     fclose(out);
     status result = file_write(path, 0600, text, error);
     free(text);
@@ -186,7 +196,7 @@ static status write_hba(const struct task *task, const struct pg_server *server,
             fprintf(out, "%s\n", one);
     }
     fclose(out);
-    const char *const parts[3] = {"local all,replication all trust\n", text, ""};
+    const char *const parts[3] = {PRIVATE_SERVER_HBA, text, ""};
     status result = text_rewrite(path, before != NULL ? before : "", parts, changed, error);
     free(live);
     free(before);
@@ -197,10 +207,12 @@ static status write_hba(const struct task *task, const struct pg_server *server,
 status server_prepare_for_upgrade(const struct task *task, const struct pg_server *server, struct error *error) {
     struct paths settings = {0};
     char *live = settings_flatten(task, server, error);
-    bool is_done = live != NULL && list_settings(&settings, task, server, SERVER_ROLE_ALONE, live, error) == OK &&
-                   write_hba(task, server, NULL, error) == OK &&
-                   write_settings(INSIDE(server, PG_CONF), "", live, &settings, error) == OK &&
-                   file_write(INSIDE(server, PG_AUTO_CONF), 0600, "", error) == OK;
+    bool is_done = live != NULL && list_settings(&settings, task, server, SERVER_ROLE_ALONE, live, error) == OK;
+    const struct private_server alone =
+        describe_server(task, server, SERVER_ROLE_ALONE, BESIDE(server, "hba"), &settings);
+    is_done = is_done && write_hba(task, server, NULL, error) == OK &&
+              write_settings(INSIDE(server, PG_CONF), "", live, &alone, error) == OK &&
+              file_write(INSIDE(server, PG_AUTO_CONF), 0600, "", error) == OK;
     paths_free(&settings);
     free(live);
     return is_done ? OK : FAILED;
@@ -264,23 +276,19 @@ static void begin_log(const char *log) {
     }
 }
 
-/* The command line outranks postgresql.auto.conf. */
-static status spawn(const struct pg_server *server, const struct paths *settings, struct error *error) {
-    const char *argv[8 + 2 * sizeof settings->list / sizeof *settings->list] = {
-        "postgres", "-D", server->data_directory, "-c", STR_FORMAT("config_file=%s", BESIDE(server, "conf"))};
+static status spawn(const struct task *task, const struct pg_server *server, enum server_role role,
+                    const struct paths *settings, struct error *error) {
+    struct private_server launch = describe_server(task, server, role, BESIDE(server, "hba"), settings);
     struct error removed;
-    char line[64];
     pid_t pid;
-    for (unsigned i = 0; i < settings->count; i++) {
-        argv[5 + 2 * i] = "-c";
-        argv[6 + 2 * i] = settings->list[i];
-    }
+    launch.config_file = BESIDE(server, "conf");
+    launch.log = BESIDE(server, "log");
     lock_files_clear(server->data_directory, server->socket_directory, (uint16_t)server->port, &removed);
-    begin_log(BESIDE(server, "log"));
-    if (tool_detach(&(struct tool){.of = server, .argv = argv}, BESIDE(server, "log"), &pid, error) != OK)
+    begin_log(launch.log);
+    if (tool_check(server, error) != OK || private_server_start(&launch, &pid, error) != OK)
         return FAILED;
     while (server_find_postmaster(server) == 0) {
-        if (proc_read(pid, "stat", line, sizeof line) == 0 || strstr(line, ") Z") != NULL)
+        if (!private_server_is_alive(pid))
             return server_explain_end(server, error);
         usleep(LOOK_US);
     }
@@ -333,9 +341,9 @@ status server_launch(struct task *task, const struct pg_server *server, enum ser
     status result = live != NULL ? list_settings(&settings, task, server, role, live, error) : FAILED;
     add_settings(&settings, more);
     if (result == OK)
-        result = write_settings(BESIDE(server, "conf"), first_line, live, &(struct paths){0}, error);
+        result = write_settings(BESIDE(server, "conf"), first_line, live, NULL, error);
     if (result == OK)
-        result = spawn(server, &settings, error);
+        result = spawn(task, server, role, &settings, error);
     paths_free(&settings);
     free(live);
     return result;
@@ -351,21 +359,29 @@ static status promote(const struct pg_server *server, struct error *error) {
     return OK;
 }
 
+struct start {
+    const struct pg_server *server;
+    bool must_promote;
+};
+
+static status attend_start(void *user, struct error *error) {
+    struct start *start = user;
+    const struct pg_server *server = start->server;
+    if (server_find_postmaster(server) == 0)
+        return server_explain_end(server, error);
+    if (!start->must_promote || !has_status(server, "standby") ||
+        !datadir_has(server->data_directory, PG_STANDBY_SIGNAL))
+        return OK;
+    start->must_promote = false;
+    return promote(server, error);
+}
+
 status server_start(struct task *task, const struct pg_server *server, enum server_role role, const char *const more[],
                     struct error *error) {
-    bool must_promote = role == SERVER_ROLE_ALONE || role == SERVER_ROLE_PRIMARY;
-    if (server_launch(task, server, role, more, error) != OK)
-        return FAILED;
-    for (enum server_state state; (state = server_look(server)) != SERVER_STATE_ACCEPTS; usleep(LOOK_US)) {
-        if (state == SERVER_STATE_DOWN)
-            return server_explain_end(server, error);
-        if (!must_promote || !has_status(server, "standby") || !datadir_has(server->data_directory, PG_STANDBY_SIGNAL))
-            continue;
-        must_promote = false;
-        if (promote(server, error) != OK)
-            return FAILED;
-    }
-    return OK;
+    struct start start = {.server = server, .must_promote = role == SERVER_ROLE_ALONE || role == SERVER_ROLE_PRIMARY};
+    const struct private_server_wait wait = {
+        .data_directory = server->data_directory, .attend = attend_start, .user = &start, .deadline = NSEC_NEVER};
+    return server_launch(task, server, role, more, error) == OK ? private_server_wait(&wait, error) : FAILED;
 }
 
 status server_stop(const struct task *task, const struct pg_server *server, bool is_clean, struct error *error) {

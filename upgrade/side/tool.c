@@ -1,10 +1,7 @@
 #include "upgrade/side/tool.h"
 
-#include <errno.h>
-#include <fcntl.h>
 #include <signal.h>
 #include <stdlib.h>
-#include <unistd.h>
 
 #include "base/panic.h"
 #include "base/process/subprocess.h"
@@ -13,7 +10,7 @@
 #include "postgres/log/log_cause.h"
 
 /* `path` is that of the program. Free `argv` of the result. */
-static struct subprocess describe_program(const struct tool *tool, const char *path, int output) {
+static struct subprocess describe_program(const struct tool *tool, const char *path) {
     size_t count = 0;
     while (tool->argv[count] != NULL)
         count++;
@@ -24,8 +21,8 @@ static struct subprocess describe_program(const struct tool *tool, const char *p
     /* pg_upgrade logs in to two versions, so it gets the settings that all versions know. */
     const char *variable = strcmp(tool->argv[0], "postgres") != 0 ? sql_program_variable("psql") : NULL;
     return (struct subprocess){.argv = argv,
-                               .output = output,
-                               .errors = output,
+                               .output = STREAM_KEPT,
+                               .errors = STREAM_KEPT,
                                .deadline_ms = NO_DEADLINE_GROWS_WITH_DATA,
                                .is_bound = true,
                                .death_signal = SIGKILL,
@@ -64,7 +61,7 @@ status tool_run(struct tool *tool, struct error *error) {
     struct reading reading = {.tool = tool, .output = open_memstream(&tool->output, &size)};
     require(reading.output != NULL);
     const char *path = STR_FORMAT("%s/%s", tool->of->programs, tool->argv[0]);
-    struct subprocess program = describe_program(tool, path, STREAM_KEPT);
+    struct subprocess program = describe_program(tool, path);
     program.line = take_line;
     program.user = &reading;
     program.ret_failure = &failure;
@@ -85,20 +82,5 @@ status tool_do(const struct pg_server *of, const char *const argv[], struct erro
     struct tool tool = {.of = of, .argv = argv};
     status result = tool_run(&tool, error);
     free(tool.output);
-    return result;
-}
-
-status tool_detach(const struct tool *tool, const char *log, pid_t *ret_pid, struct error *error) {
-    if (tool_check(tool->of, error) != OK)
-        return FAILED;
-    int fd = open(log, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600);
-    if (fd < 0)
-        return error_set(error, "could not open %s: %s", log, strerror(errno));
-    struct subprocess program = describe_program(tool, STR_FORMAT("%s/%s", tool->of->programs, tool->argv[0]), fd);
-    program.is_bound = false;
-    program.is_detached = true;
-    status result = subprocess_start(&program, ret_pid, error);
-    free((void *)program.argv);
-    close(fd);
     return result;
 }

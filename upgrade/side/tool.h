@@ -20,6 +20,3 @@ status tool_run(struct tool *tool, struct error *error) must_check;
 /* The same for a caller that needs no output. */
 status tool_do(const struct pg_server *of, const char *const argv[], struct error *error) must_check;
 #define TOOL_WORDS(...) ((const char *const[]){__VA_ARGS__, NULL})
-
-/* Starts a program that outlives the task, and appends its output to the file `log`. */
-status tool_detach(const struct tool *tool, const char *log, pid_t *ret_pid, struct error *error) must_check;
