@@ -1,12 +1,12 @@
 #include "publish/hook.h"
 
-#include <signal.h>
+#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/socket.h>
 #include <unistd.h>
 
+#include "base/process/child.h"
 #include "base/redact.h"
 #include "base/str.h"
 #include "config/variables.h"
@@ -28,16 +28,10 @@ struct news {
 struct run {
     struct hook *hook;
     struct news news;
-    uv_process_t process;
-    uv_pipe_t input, output;
-    uv_timer_t deadline;
-    uv_write_t write;
-    unsigned handles;
+    struct child *child;
     uint64_t began_at;
-    bool timed_out, failed;
+    bool failed;
     char tail[200]; /* of its stderr, for the log */
-    size_t tail_length;
-    char chunk[1024];
 };
 
 struct hook {
@@ -94,11 +88,8 @@ static void after_run(struct hook *hook, struct run *run) {
     }
 }
 
-static void on_run_closed(uv_handle_t *handle) {
-    struct run *run = handle->data;
+static void end_run(struct run *run) {
     struct hook *hook = run->hook;
-    if (--run->handles > 0)
-        return;
     hook->run = NULL;
     if (hook->closing)
         uv_close((uv_handle_t *)&hook->again, on_closed);
@@ -106,14 +97,6 @@ static void on_run_closed(uv_handle_t *handle) {
         after_run(hook, run);
     news_free(&run->news);
     free(run);
-}
-
-static void close_run(struct run *run) {
-    uv_handle_t *handles[] = {(uv_handle_t *)&run->process, (uv_handle_t *)&run->input, (uv_handle_t *)&run->output,
-                              (uv_handle_t *)&run->deadline};
-    for (unsigned i = 0; i < sizeof handles / sizeof *handles; i++)
-        if (!uv_is_closing(handles[i]))
-            uv_close(handles[i], on_run_closed);
 }
 
 static void report(struct hook *hook, const char *text) {
@@ -141,8 +124,9 @@ static void on_failure(struct hook *hook, struct run *run, const char *how) {
 }
 
 /* Of `tail`, the last line that is not empty. */
-static void keep_last_line(struct run *run) {
-    size_t length = run->tail_length;
+static void keep_last_line(struct run *run, const char *output) {
+    size_t whole = strlen(output), length = whole < sizeof run->tail ? whole : sizeof run->tail - 1;
+    memcpy(run->tail, output + whole - length, length);
     while (length > 0 && run->tail[length - 1] == '\n')
         length--;
     run->tail[length] = '\0';
@@ -151,66 +135,28 @@ static void keep_last_line(struct run *run) {
         memmove(run->tail, newline + 1, strlen(newline + 1) + 1);
 }
 
-static void keep_output(struct run *run, ssize_t length) {
-    size_t room = sizeof run->tail - 1;
-    for (ssize_t i = 0; i < length; i++) {
-        if (run->tail_length == room)
-            memmove(run->tail, run->tail + 1, --run->tail_length);
-        run->tail[run->tail_length++] = run->chunk[i];
-    }
-}
-
-static void on_ended(uv_process_t *process, int64_t exit_status, int term_signal) {
-    struct run *run = process->data;
+static void on_ended(void *user, const struct child_result *result) {
+    struct run *run = user;
+    int exit_status = result->exit_status, term_signal = result->term_signal;
     const char *success = run->hook->program.success;
     char how[80];
-    uv_os_fd_t output;
-    if (uv_fileno((uv_handle_t *)&run->output, &output) == 0) /* the loop can hear of the end before the last line */
-        keep_output(run, recv(output, run->chunk, sizeof run->chunk, MSG_DONTWAIT));
-    keep_last_line(run);
-    if (run->timed_out)
+    keep_last_line(run, result->output);
+    if (result->timed_out)
         snprintf(how, sizeof how, "killed after more than %u ms", timeout_ms(run->hook));
     else if (term_signal != 0)
         snprintf(how, sizeof how, "ended by signal %d", term_signal);
     else if (exit_status != 0)
-        snprintf(how, sizeof how, "exit status %d", (int)exit_status);
+        snprintf(how, sizeof how, "exit status %d", exit_status);
     else
         snprintf(how, sizeof how, "not accepted");
     if (exit_status == 0 && term_signal == 0 && (success == NULL || str_starts_with(run->tail, success)))
         on_success(run->hook, run);
     else
         on_failure(run->hook, run, how);
-    close_run(run);
-}
-
-static void on_deadline(uv_timer_t *timer) {
-    struct run *run = timer->data;
-    run->timed_out = true;
-    kill(-run->process.pid, SIGKILL);
+    end_run(run);
 }
 
 /* ---- a run ---- */
-
-static void on_chunk_wanted(uv_handle_t *handle, size_t size, uv_buf_t *buffer) {
-    struct run *run = handle->data;
-    (void)size;
-    *buffer = uv_buf_init(run->chunk, sizeof run->chunk);
-}
-
-static void on_output(uv_stream_t *stream, ssize_t length, const uv_buf_t *buffer) {
-    (void)buffer; /* it is the run's chunk */
-    keep_output(stream->data, length);
-    if (length < 0)
-        uv_read_stop(stream);
-}
-
-/* Also when the program has not read its stdin, which is no failure. */
-static void on_told(uv_write_t *write, int failure) {
-    struct run *run = write->data;
-    (void)failure;
-    if (!uv_is_closing((uv_handle_t *)&run->input))
-        uv_close((uv_handle_t *)&run->input, on_run_closed);
-}
 
 /* The daemon's own environment, then the variables of the news. Of its TTORCH_ variables only settings stay, which
  * `ttorch` needs. The strings are borrowed. */
@@ -251,20 +197,16 @@ static int spawn(struct run *run, char **environment) {
     int secret = program->secret != NULL ? pipe_with(program->secret) : 0;
     if (secret < 0)
         return secret;
-    uv_stdio_container_t stdio[] = {
-        {.flags = UV_CREATE_PIPE | UV_READABLE_PIPE, .data.stream = (uv_stream_t *)&run->input},
-        {.flags = UV_IGNORE},
-        {.flags = UV_CREATE_PIPE | UV_WRITABLE_PIPE, .data.stream = (uv_stream_t *)&run->output},
-        {.flags = UV_INHERIT_FD, .data.fd = secret}};
-    uv_process_options_t options = {.file = arguments[0],
-                                    .args = arguments,
-                                    .env = environment,
-                                    .cwd = "/",
-                                    .exit_cb = on_ended,
-                                    .stdio = stdio,
-                                    .stdio_count = program->secret != NULL ? 4 : 3,
-                                    .flags = UV_PROCESS_DETACHED}; /* a process group, to be killed with its children */
-    int code = uv_spawn(run->hook->again.loop, &run->process, &options);
+    const struct child_config config = {.argv = (const char *const *)arguments,
+                                        .input = run->news.json,
+                                        .drops_output = true,
+                                        .extra_input = secret,
+                                        .environment = environment,
+                                        .outlives_parent = true,
+                                        .deadline_ms = timeout_ms(run->hook),
+                                        .ended = on_ended,
+                                        .user = run};
+    int code = child_spawn(&run->child, run->hook->again.loop, &config, NULL) == OK ? 0 : uv_translate_sys_error(errno);
     if (program->secret != NULL)
         close(secret);
     return code;
@@ -275,11 +217,6 @@ static struct run *run_new(struct hook *hook) {
     if (run == NULL)
         return NULL;
     run->hook = hook;
-    uv_pipe_init(hook->again.loop, &run->input, 0);
-    uv_pipe_init(hook->again.loop, &run->output, 0);
-    uv_timer_init(hook->again.loop, &run->deadline);
-    run->process.data = run->input.data = run->output.data = run->deadline.data = run->write.data = run;
-    run->handles = 4;
     run->began_at = uv_now(hook->again.loop);
     return run;
 }
@@ -302,14 +239,8 @@ static void begin(struct hook *hook) {
     free(environment);
     if (failure != 0) {
         on_failure(hook, run, uv_strerror(failure));
-        close_run(run);
-        return;
+        end_run(run);
     }
-    uv_timer_start(&run->deadline, on_deadline, timeout_ms(hook), 0);
-    uv_read_start((uv_stream_t *)&run->output, on_chunk_wanted, on_output);
-    uv_buf_t text = uv_buf_init(run->news.json, (unsigned)strlen(run->news.json));
-    if (uv_write(&run->write, (uv_stream_t *)&run->input, &text, 1, on_told) != 0)
-        on_told(&run->write, 0);
 }
 
 /* ---- the hook ---- */
@@ -365,6 +296,6 @@ void hook_close(struct hook *hook, void (*closed)(void *user), void *user) {
     closer_set(&hook->closer, closed, user);
     if (hook->run == NULL)
         uv_close((uv_handle_t *)&hook->again, on_closed);
-    else if (uv_is_active((uv_handle_t *)&hook->run->process))
-        kill(-hook->run->process.pid, SIGKILL); /* on_ended closes the rest */
+    else
+        child_kill(hook->run->child); /* on_ended closes the rest */
 }

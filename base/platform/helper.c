@@ -2,38 +2,16 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <signal.h>
 #include <stdlib.h>
-#include <sys/prctl.h>
 #include <unistd.h>
 
 #include "base/platform/lasting.h"
 #include "base/platform/servers.h"
 #include "base/platform/subtree.h"
 
-enum { EXIT_NO_RIGHTS = 126, EXIT_NOT_FOUND = 127, OPTION_MAX = 32 };
-
-const char helper_option[] = "--helper";
+const char helper_option[] = HELPER_OPTION;
 
 /* ---- the caller's side ---- */
-
-const char **helper_bind(const char *const argv[]) {
-    bool is_helper = strcmp(argv[0], HELPER_PROGRAM) == 0 && argv[1] != NULL && strcmp(argv[1], helper_option) == 0;
-    size_t count = 0;
-    while (argv[count] != NULL)
-        count++;
-    const char **all = calloc(1, (count + 4) * sizeof *all + OPTION_MAX);
-    if (all == NULL)
-        return NULL;
-    memcpy(all + (is_helper ? 0 : 3), argv, count * sizeof *argv);
-    char *option = (char *)(all + count + 4);
-    snprintf(option, OPTION_MAX, "%s=%d", helper_option, (int)getpid());
-    all[0] = HELPER_PROGRAM;
-    all[1] = option;
-    if (!is_helper)
-        all[2] = "run";
-    return all;
-}
 
 struct words helper_name_entering(void) {
     return words_format("/proc/%d/exe %s enter", (int)getpid(), helper_option);
@@ -45,15 +23,6 @@ static int report(status result, const struct error *error) {
     if (result == FAILED)
         fprintf(stderr, "%s\n", error->text);
     return result == OK ? EXIT_SUCCESS : EXIT_FAILURE;
-}
-
-static int run_program(char **words) {
-    if (words[0][strcspn(words[0], "/=")] == '=' && words[1] != NULL)
-        putenv(*words++);
-    execvp(words[0], words);
-    int problem = errno;
-    fprintf(stderr, "could not run %s: %s\n", words[0], strerror(problem));
-    return problem == ENOENT ? EXIT_NOT_FOUND : EXIT_NO_RIGHTS;
 }
 
 static int run_lasting(char **words) { return lasting_follow(words[0], words + 1); }
@@ -150,20 +119,15 @@ static const struct chore {
     const char *name;
     int fewest_words;
     int (*run)(char **words);
-} chores[] = {{"run", 1, run_program},           {"remove", 0, remove_paths},   {"copy", 1, copy_files},
-              {"copy-tree", 2, copy_tree},       {"sync", 0, sync_files},       {"sync-disks", 0, sync_disks},
-              {"look-at-boot", 4, look_at_boot}, {"enter", 2, enter_own_group}, {"measure", 0, measure_paths},
-              {"run-lasting", 1, run_lasting}};
+} chores[] = {{"remove", 0, remove_paths},   {"copy", 1, copy_files},       {"copy-tree", 2, copy_tree},
+              {"sync", 0, sync_files},       {"sync-disks", 0, sync_disks}, {"look-at-boot", 4, look_at_boot},
+              {"enter", 2, enter_own_group}, {"measure", 0, measure_paths}, {"run-lasting", 1, run_lasting}};
 
 /* glibc passes the command line to constructors. So every program that links this file can be its helper, also a test.
  */
 __attribute__((constructor)) static void become_helper(int argc, char **argv) {
-    if (argc < 3 || !str_starts_with(argv[0], "/proc/") || !str_starts_with(argv[1], helper_option))
+    if (!binding_enter(argc, argv))
         return;
-    const char *parent = strchr(argv[1], '=');
-    /* The parent can have ended before the signal was set. */
-    if (parent != NULL && (prctl(PR_SET_PDEATHSIG, SIGKILL) != 0 || getppid() != strtol(parent + 1, NULL, 10)))
-        _exit(EXIT_FAILURE);
     for (size_t i = 0; i < sizeof chores / sizeof *chores; i++)
         if (strcmp(argv[2], chores[i].name) == 0 && argc - 3 >= chores[i].fewest_words)
             _exit(chores[i].run(argv + 3));

@@ -12,15 +12,12 @@
  */
 #pragma once
 #include "base/platform/platform.h"
+#include "base/process/binding.h"
 
-/* It is the running program, also after an upgrade has replaced its file. */
-#define HELPER_PROGRAM "/proc/self/exe"
+/* A program that names this variable links the chores. */
 extern const char helper_option[];
 #define HELPER HELPER_PROGRAM, helper_option
 
-/* Returns a command line, to be freed, with which `argv` is killed when the calling thread ends. libuv's spawn has no
- * hook for that. `argv` can be a command line of the helper. NULL: out of memory. */
-const char **helper_bind(const char *const argv[]);
 /* Returns the start of a command line for a unit. Followed by a postmaster and its parent, it moves both and the
  * postmaster's children into that unit. It works while this process lives. */
 struct words helper_name_entering(void);

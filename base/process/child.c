@@ -7,9 +7,9 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
-#include "base/platform/helper.h"
+#include "base/process/binding.h"
+#include "base/process/inherit.h"
 #include "base/str.h"
-#include "net/sql.h"
 
 struct child {
     struct child **place; /* where the caller keeps it; NULL once it was cancelled */
@@ -26,7 +26,7 @@ struct child {
     char chunk[4096];
 };
 
-extern char **environ;
+#define DRAIN_CHUNKS 256 /* the largest pipe holds 1 MB */
 
 /* ---- output ---- */
 
@@ -85,7 +85,7 @@ static void drain(struct child *child) {
     uv_read_stop((uv_stream_t *)&child->pipe);
     if (uv_fileno((uv_handle_t *)&child->pipe, &fd) != 0)
         return;
-    while ((length = read(fd, child->chunk, sizeof child->chunk)) > 0)
+    for (unsigned i = 0; i < DRAIN_CHUNKS && (length = read(fd, child->chunk, sizeof child->chunk)) > 0; i++)
         take(child, child->chunk, (size_t)length);
 }
 
@@ -97,7 +97,8 @@ static void handle_closed(uv_handle_t *handle) {
         return;
     if (child->place != NULL) {
         *child->place = NULL;
-        child->config.ended(child->config.user, &child->result);
+        if (child->config.ended != NULL)
+            child->config.ended(child->config.user, &child->result);
     }
     free(child);
 }
@@ -117,22 +118,22 @@ static void exited(uv_process_t *process, int64_t exit_status, int term_signal) 
     close_all(child);
 }
 
-static void kill_group(struct child *child) {
-    if (child->process.pid > 0 && uv_is_active((uv_handle_t *)&child->process))
+void child_kill(struct child *child) {
+    if (child != NULL && child->process.pid > 0 && uv_is_active((uv_handle_t *)&child->process))
         kill(-child->process.pid, SIGKILL);
 }
 
 static void deadline_passed(uv_timer_t *timer) {
     struct child *child = timer->data;
     child->result.timed_out = true;
-    kill_group(child);
+    child_kill(child);
 }
 
 void child_cancel(struct child **place) {
     struct child *child = *place;
     if (child == NULL)
         return;
-    kill_group(child);
+    child_kill(child);
     child->place = NULL;
     *place = NULL;
 }
@@ -170,24 +171,6 @@ status child_succeeded(const struct child_result *result, struct error *error) {
 
 /* ---- start ---- */
 
-/* Without PG* variables, which would have PostgreSQL's programs connect to another server, and with messages in
- * English. Clients of PostgreSQL get the settings of net/sql.h. */
-static char **environment(const char *program, bool keeps_variables) {
-    size_t count = 0;
-    while (environ[count] != NULL)
-        count++;
-    char **copy = calloc(count + 3, sizeof *copy);
-    size_t kept = 0;
-    for (size_t i = 0; copy != NULL && i < count; i++)
-        if ((keeps_variables || strncmp(environ[i], "PG", 2) != 0) && strncmp(environ[i], "LC_ALL=", 7) != 0)
-            copy[kept++] = environ[i];
-    if (copy != NULL) {
-        copy[kept] = (char *)(uintptr_t) "LC_ALL=C";
-        copy[kept + 1] = (char *)(uintptr_t)sql_program_variable(program);
-    }
-    return copy;
-}
-
 /* A file in memory, which cannot block as a full pipe would. Returns -1 after an error. */
 static int open_input(const char *text) {
     int fd = memfd_create("input", MFD_CLOEXEC);
@@ -197,27 +180,37 @@ static int open_input(const char *text) {
     return -1;
 }
 
+static uv_stdio_container_t pass_descriptor(int fd) {
+    return (uv_stdio_container_t){.flags = fd >= 0 ? UV_INHERIT_FD : UV_IGNORE, .data.fd = fd};
+}
+
 static int spawn(struct child *child, uv_loop_t *loop, int input, int output_fd) {
+    const struct child_config *config = &child->config;
     /* The child dies with ttorchd. Otherwise it would write to files with which the next ttorchd works. */
-    const char **argv = helper_bind(child->config.argv);
-    uv_stdio_container_t stdio[3] = {
-        {.flags = input >= 0 ? UV_INHERIT_FD : UV_IGNORE, .data.fd = input},
-        {.flags = UV_INHERIT_FD, .data.fd = output_fd},
-        {.flags = child->config.drops_errors ? UV_IGNORE : UV_INHERIT_FD, .data.fd = output_fd},
-    };
+    const char **bound = binding_wrap(config->argv);
+    const char *const *argv = config->outlives_parent ? config->argv : bound;
+    const char **inherited =
+        inherit_environment(config->keeps_variables ? INHERIT_IN_LOCALE_C : INHERIT_WITHOUT_PG, config->variable);
+    uv_stdio_container_t stdio[] = {pass_descriptor(input), pass_descriptor(config->drops_output ? -1 : output_fd),
+                                    pass_descriptor(config->drops_errors ? -1 : output_fd),
+                                    pass_descriptor(config->extra_input)};
+    if (config->output_channel != 0) {
+        stdio[STDOUT_FILENO] = pass_descriptor(config->output_channel);
+        stdio[STDERR_FILENO] = pass_descriptor(STDERR_FILENO);
+    }
     uv_process_options_t options = {
         .file = argv != NULL ? argv[0] : NULL,
         .args = (char **)(uintptr_t)argv,
-        .env = environment(child->config.argv[0], child->config.keeps_variables),
+        .env = config->environment != NULL ? config->environment : (char **)(uintptr_t)inherited,
         .cwd = child->config.directory != NULL ? child->config.directory : "/",
         .exit_cb = exited,
         .flags = UV_PROCESS_DETACHED, /* its own session, hence its own group to kill */
         .stdio = stdio,
-        .stdio_count = 3,
+        .stdio_count = config->extra_input != 0 ? 4 : 3,
     };
     int code = options.env != NULL && argv != NULL ? uv_spawn(loop, &child->process, &options) : UV_ENOMEM;
-    free(options.env);
-    free(argv);
+    free(inherited);
+    free(bound);
     return code;
 }
 
@@ -249,7 +242,9 @@ status child_spawn(struct child **place, uv_loop_t *loop, const struct child_con
     child->config.directory = child->config.input = NULL;
     if (code != 0) {
         close_all(child); /* without a place, so that nobody is told */
-        return error_set(error, "%s: %s", config->argv[0], uv_strerror(code));
+        (void)error_set(error, "%s: %s", config->argv[0], uv_strerror(code));
+        errno = -code;
+        return FAILED;
     }
     uv_read_start((uv_stream_t *)&child->pipe, chunk_wanted, chunk_read);
     if (config->deadline_ms > 0)

@@ -10,6 +10,7 @@
 #include "base/panic.h"
 #include "base/point.h"
 #include "base/str.h"
+#include "net/sql.h"
 #include "pgctl/host/custody.h"
 #include "pgctl/repair/leftovers.h"
 #include "pgctl/repair/running_copy.h"
@@ -365,6 +366,7 @@ static void child_ended(void *user, const struct child_result *result) {
 
 void op_run_program(struct pgctl *pgctl, struct child_config config) {
     struct error error;
+    config.variable = sql_program_variable(config.argv[0]);
     config.ended = child_ended;
     config.user = pgctl;
     if (child_spawn(&pgctl->op.child, pgctl->loop, &config, &error) == FAILED)

@@ -7,6 +7,7 @@
 
 #include "base/str.h"
 #include "net/row.h"
+#include "net/sql.h"
 #include "pgctl/state/internal.h"
 #include "pgctl/state/relayed.h"
 #include "pgctl/subscribers/slot_files.h"
@@ -343,8 +344,12 @@ static void ask_primary(struct pgctl *pgctl) {
         names[SUBSCRIBERS_MAX * 70] = "", sql[sizeof names + 1400];
     const char *const argv[] = {
         pgctl_program(pgctl, "psql", program), "-XAtq", "--no-password", "-d", conninfo, "-c", sql, NULL};
-    struct child_config config = {
-        .argv = argv, .deadline_ms = ASK_MS, .line = on_line, .ended = on_asked, .user = pgctl};
+    struct child_config config = {.argv = argv,
+                                  .variable = sql_program_variable(argv[0]),
+                                  .deadline_ms = ASK_MS,
+                                  .line = on_line,
+                                  .ended = on_asked,
+                                  .user = pgctl};
     struct error error;
     snprintf(conninfo, sizeof conninfo, "%s dbname=%s", all->upstream,
              session_uses_spare_database(pgctl->slots.session) ? "template1" : "postgres");

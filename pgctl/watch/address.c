@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/str.h"
+#include "net/sql.h"
 #include "pgctl/state/internal.h"
 
 #define CHECK_MS 5000
@@ -41,7 +42,11 @@ void address_check(struct pgctl *pgctl) {
                                 "-c",
                                 "SHOW cluster_name",
                                 NULL};
-    struct child_config config = {.argv = argv, .deadline_ms = CHECK_MS, .ended = on_checked, .user = pgctl};
+    struct child_config config = {.argv = argv,
+                                  .variable = sql_program_variable(argv[0]),
+                                  .deadline_ms = CHECK_MS,
+                                  .ended = on_checked,
+                                  .user = pgctl};
     if (child_spawn(&pgctl->address_checker, pgctl->loop, &config, &error) == FAILED)
         pgctl_notice(pgctl, "address: %s", error.text);
 }

@@ -329,7 +329,7 @@ static void a_bound_program_dies_with_its_parent(void **state) {
         assert_int_equal(pipe(ends), 0);
         pid_t parent = fork();
         if (parent == 0) {
-            const char **argv = helper_bind((const char *const[]){"/bin/sh", "-c", "echo; exec /bin/sleep 20", NULL});
+            const char **argv = binding_wrap((const char *const[]){"/bin/sh", "-c", "echo; exec /bin/sleep 20", NULL});
             if (fork() == 0 && dup2(ends[1], STDOUT_FILENO) >= 0)
                 execv(argv[0], (char *const *)argv);
             _exit(waits && read(ends[0], &how, 1) != 1);
