@@ -2,12 +2,12 @@
 
 #include <fcntl.h>
 #include <limits.h>
-#include <pthread.h>
 #include <stdatomic.h>
 #include <stdio.h>
 #include <unistd.h>
 
 #include "base/path.h"
+#include "base/process/background.h"
 #include "base/time.h"
 
 #define CHECK_EVERY msec(300)
@@ -18,8 +18,9 @@ static nsec began_at;
 static atomic_bool is_writing;
 
 /* A disk that answers with an error does not hang. */
-static void *write_page(void *unused) {
+static void write_page(void *user, void *content) {
     static const char page[4096];
+    (void)user, (void)content;
     int fd = open(path, O_WRONLY | O_CREAT | O_DSYNC | O_NOFOLLOW | O_CLOEXEC, 0600);
     if (fd >= 0) {
         (void)!write(fd, page, sizeof page);
@@ -27,20 +28,17 @@ static void *write_page(void *unused) {
         (void)unlink(path);
     }
     is_writing = false;
-    return unused;
 }
 
 /* pg_rewind leaves files out whose names begin with pgsql_tmp. */
 void disk_check_begin(const char *data_directory) {
-    pthread_t thread;
+    static struct background writer = BACKGROUND(write_page, NULL);
     if (is_writing || time_now() < began_at + CHECK_EVERY)
         return;
     path_format(path, sizeof path, "%s/pg_wal/pgsql_tmp.ttorch-check", data_directory);
     began_at = time_now();
     is_writing = true;
-    if (pthread_create(&thread, NULL, write_page, NULL) == 0)
-        pthread_detach(thread);
-    else
+    if (!background_submit(&writer, NULL))
         is_writing = false;
 }
 

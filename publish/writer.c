@@ -1,11 +1,11 @@
 #include "publish/writer.h"
 
 #include <pthread.h>
-#include <signal.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/panic.h"
+#include "base/process/background.h"
 #include "publish/closer.h"
 
 struct order {
@@ -26,7 +26,7 @@ struct outcome {
 };
 
 struct writer {
-    pthread_t thread;
+    struct background background;
     uv_async_t wake;
     writer_done *done;
     void *user;
@@ -34,7 +34,6 @@ struct writer {
     struct closer closer;
 
     pthread_mutex_t lock; /* guards what follows */
-    pthread_cond_t more;
     bool ending, ended;
     struct order orders[WRITER_FILES_MAX]; /* a newer text takes the place of an older one */
     struct outcome outcomes[WRITER_FILES_MAX];
@@ -42,25 +41,14 @@ struct writer {
 
 /* ---- in the thread ---- */
 
-static bool has_any(const struct order orders[WRITER_FILES_MAX]) {
-    for (unsigned i = 0; i < WRITER_FILES_MAX; i++)
-        if (orders[i].text != NULL)
-            return true;
-    return false;
-}
-
-/* Waits for orders and takes them all; false when there will be no more. */
+/* Takes all orders; false when there will be no more. */
 static bool take(struct writer *writer, struct order taken[WRITER_FILES_MAX]) {
     pthread_mutex_lock(&writer->lock);
-    while (!has_any(writer->orders) && !writer->ending)
-        pthread_cond_wait(&writer->more, &writer->lock);
     memcpy(taken, writer->orders, sizeof writer->orders);
     memset(writer->orders, 0, sizeof writer->orders);
-    bool some = has_any(taken);
-    if (!some)
-        writer->ended = true;
+    bool has_more = !writer->ending;
     pthread_mutex_unlock(&writer->lock);
-    return some;
+    return has_more;
 }
 
 static void report(struct writer *writer, unsigned file, const struct order *order, status result,
@@ -117,15 +105,19 @@ static void sync_directories(struct writer *writer, struct order taken[WRITER_FI
             report(writer, i, &taken[i], FAILED, &error);
 }
 
-static void *run(void *user) {
+static void run(void *user, void *content) {
     struct writer *writer = user;
     struct order taken[WRITER_FILES_MAX];
-    while (take(writer, taken)) {
-        write_all(writer, taken);
-        sync_directories(writer, taken);
-    }
+    (void)content;
+    bool has_more = take(writer, taken);
+    write_all(writer, taken);
+    sync_directories(writer, taken);
+    if (has_more)
+        return;
+    pthread_mutex_lock(&writer->lock);
+    writer->ended = true;
+    pthread_mutex_unlock(&writer->lock);
     uv_async_send(&writer->wake);
-    return NULL;
 }
 
 /* ---- on the loop ---- */
@@ -133,7 +125,6 @@ static void *run(void *user) {
 static void on_wake_closed(uv_handle_t *handle) {
     struct writer *writer = handle->data;
     pthread_mutex_destroy(&writer->lock);
-    pthread_cond_destroy(&writer->more);
     closer_tell(&writer->closer);
     free(writer);
 }
@@ -152,18 +143,8 @@ static void on_wake(uv_async_t *wake) {
             writer->done(writer->user, i, outcomes[i].number, outcomes[i].failed ? &outcomes[i].error : NULL);
     if (!ended || uv_is_closing((uv_handle_t *)wake))
         return;
-    pthread_join(writer->thread, NULL); /* it has returned, or is about to */
+    background_finish(&writer->background); /* it has returned, or is about to */
     uv_close((uv_handle_t *)wake, on_wake_closed);
-}
-
-/* Signals must reach the loop, so the thread blocks all of them. */
-static int start_thread(struct writer *writer) {
-    sigset_t all, before;
-    sigfillset(&all);
-    pthread_sigmask(SIG_SETMASK, &all, &before);
-    int failure = pthread_create(&writer->thread, NULL, run, writer);
-    pthread_sigmask(SIG_SETMASK, &before, NULL);
-    return failure;
 }
 
 status writer_open(struct writer **ret_writer, uv_loop_t *loop, writer_done *done, void *user, struct error *error) {
@@ -173,14 +154,14 @@ status writer_open(struct writer **ret_writer, uv_loop_t *loop, writer_done *don
     writer->done = done;
     writer->user = user;
     pthread_mutex_init(&writer->lock, NULL);
-    pthread_cond_init(&writer->more, NULL);
+    writer->background = (struct background)BACKGROUND(run, writer);
     writer->wake.data = writer;
     int failure = uv_async_init(loop, &writer->wake, on_wake);
     if (failure != 0) {
         free(writer);
         return error_set(error, "%s", uv_strerror(failure));
     }
-    failure = start_thread(writer);
+    failure = background_keep_thread(&writer->background);
     if (failure != 0) {
         uv_close((uv_handle_t *)&writer->wake, on_wake_closed);
         return error_set(error, "could not start a thread: %s", strerror(failure));
@@ -196,8 +177,8 @@ void writer_write(struct writer *writer, unsigned file, const char *path, const 
     struct order *order = &writer->orders[file];
     free(order->text);
     *order = (struct order){.text = text, .path = path, .options = *options, .number = number};
-    pthread_cond_signal(&writer->more);
     pthread_mutex_unlock(&writer->lock);
+    (void)background_submit(&writer->background, NULL);
 }
 
 void writer_close(struct writer *writer, void (*closed)(void *user), void *user) {
@@ -205,6 +186,6 @@ void writer_close(struct writer *writer, void (*closed)(void *user), void *user)
     closer_set(&writer->closer, closed, user);
     pthread_mutex_lock(&writer->lock);
     writer->ending = true;
-    pthread_cond_signal(&writer->more);
     pthread_mutex_unlock(&writer->lock);
+    (void)background_submit(&writer->background, NULL);
 }

@@ -41,7 +41,7 @@ static char *program_path; /* as it was started, so a new file or a changed link
 
 /* ---- signals ---- */
 
-/* exit() would wait for the thread that writes the state, and so for the disk. */
+/* exit() would run destructors while another thread still writes the state. */
 static _Noreturn void leave(int exit_status) { _exit(exit_status); }
 
 static status check_successor(struct error *error) {

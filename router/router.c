@@ -242,7 +242,7 @@ static status start(struct router *router, uv_loop_t *loop, const struct router_
                     struct error *error) {
     static const struct follow_callbacks callbacks = {on_routes, on_member_lost, fill_report};
     const struct router_settings *settings = router->settings;
-    if (store_open(&router->store, loop, settings->directory, error) != OK ||
+    if (store_open(&router->store, settings->directory, error) != OK ||
         listeners_open(&router->listeners, &router->sessions, settings, handover->listeners, handover->listeners_count,
                        error) != OK ||
         follow_open(&router->follow, loop, token, settings->members, &callbacks, router, error) != OK)

@@ -9,8 +9,27 @@
 #include "base/str.h"
 #include "config/router/files.h"
 
-status store_open(struct store *store, uv_loop_t *loop, const char *directory, struct error *error) {
-    *store = (struct store){.loop = loop, .directory = directory, .work.data = store};
+static void note_failure(struct store *store, const char *reason) {
+    if (!atomic_exchange(&store->is_failing, true))
+        log_warning("could not store the routes: %s", reason);
+}
+
+/* The files for applications come first, so whoever has waited for the state finds them too. */
+static void write_files(void *user, void *text) {
+    struct store *store = user;
+    struct router_state state;
+    struct error error;
+    status published =
+        router_state_parse(&state, text, &error) == OK ? router_files_write(store->directory, &state, &error) : FAILED;
+    status stored = file_write(STR_FORMAT("%s/" ROUTER_STATE_FILE, store->directory), 0644, text, &error);
+    if (published == OK && stored == OK)
+        store->is_failing = false;
+    else
+        note_failure(store, error.text);
+}
+
+status store_open(struct store *store, const char *directory, struct error *error) {
+    *store = (struct store){.directory = directory, .writer = BACKGROUND(write_files, store)};
     if (directory[0] == '\0')
         return OK;
     /* The mark stays open for as long as the process runs. */
@@ -20,44 +39,16 @@ status store_open(struct store *store, uv_loop_t *loop, const char *directory, s
     return OK;
 }
 
-/* The files for applications come first, so whoever has waited for the state finds them too. */
-static void write_file(uv_work_t *work) {
-    struct store *store = work->data;
-    struct router_state state;
-    status published = router_state_parse(&state, store->writing, &store->error) == OK
-                           ? router_files_write(store->directory, &state, &store->error)
-                           : FAILED;
-    status stored =
-        file_write(STR_FORMAT("%s/" ROUTER_STATE_FILE, store->directory), 0644, store->writing, &store->error);
-    store->result = published == OK ? stored : FAILED;
-}
-
-static void begin_write(struct store *store);
-
-static void on_written(uv_work_t *work, int cancelled) {
-    (void)cancelled;
-    struct store *store = work->data;
-    if (store->result != OK && !store->is_failing)
-        log_warning("could not store the routes: %s", store->error.text);
-    store->is_failing = store->result != OK;
-    free(store->writing);
-    store->writing = NULL;
-    begin_write(store);
-}
-
-static void begin_write(struct store *store) {
-    if (!store->is_due || store->writing != NULL || (store->writing = strdup(store->newest)) == NULL)
-        return;
-    store->is_due = false;
-    uv_queue_work(store->loop, &store->work, write_file, on_written);
-}
-
 void store_save(struct store *store, const struct router_state *state) {
     char *text = store->directory[0] != '\0' ? router_state_format(state) : NULL;
     if (text == NULL)
         return;
-    store->is_due |= store->is_failing || store->newest == NULL || strcmp(text, store->newest) != 0;
+    bool is_due = store->is_failing || store->newest == NULL || strcmp(text, store->newest) != 0;
     free(store->newest);
     store->newest = text;
-    begin_write(store);
+    if (!is_due)
+        return;
+    char *copy = strdup(text);
+    if (copy == NULL || !background_submit(&store->writer, copy))
+        note_failure(store, "out of memory or threads");
 }

@@ -6,13 +6,15 @@
 
 #include "base/file.h"
 #include "base/path.h"
+#include "base/process/background.h"
 #include "base/str.h"
 #include "publish/json.h"
 
 struct incidents {
     uv_loop_t *loop;
     json_t *written; /* what the file has, without the texts; NULL before the first step */
-    uv_work_t work;
+    struct background writer;
+    uv_async_t done; /* open during a write, so that the loop does not end before the write does */
     bool is_writing, is_closed;
     /* While `is_writing`, only the other thread uses these: */
     char path[PATH_MAX_LENGTH + sizeof "/" INCIDENTS_FILE];
@@ -106,19 +108,26 @@ static json_t *describe_open(const struct alerts *alerts, bool with_texts) {
 }
 
 /* A full disk is reported elsewhere. The next step tries again. */
-static void write_file(uv_work_t *work) {
-    struct incidents *incidents = work->data;
+static void write_file(void *user, void *content) {
+    struct incidents *incidents = user;
     struct error unused;
+    (void)content;
     incidents->has_failed =
         incidents->text == NULL || file_write(incidents->path, 0600, incidents->text, &unused) != OK;
+    uv_async_send(&incidents->done);
 }
 
-static void on_written(uv_work_t *work, int result) {
-    struct incidents *incidents = work->data;
-    (void)result;
+static void on_done_closed(uv_handle_t *done) {
+    struct incidents *incidents = done->data;
     incidents->is_writing = false;
     if (incidents->is_closed)
         incidents_close(incidents);
+}
+
+static void on_written(uv_async_t *done) {
+    struct incidents *incidents = done->data;
+    background_finish(&incidents->writer); /* the thread no longer needs the disk */
+    uv_close((uv_handle_t *)done, on_done_closed);
 }
 
 /* A text can change every second, so that alone causes no write. */
@@ -130,7 +139,10 @@ static void store(struct incidents *incidents, const struct alerts *alerts) {
     incidents->written = json_incref(open);
     free(incidents->text);
     incidents->text = json_print(describe_open(alerts, true));
-    incidents->is_writing = uv_queue_work(incidents->loop, &incidents->work, write_file, on_written) == 0;
+    incidents->has_failed = true; /* until the write has succeeded */
+    incidents->is_writing = uv_async_init(incidents->loop, &incidents->done, on_written) == 0;
+    if (incidents->is_writing && !background_submit(&incidents->writer, NULL))
+        uv_close((uv_handle_t *)&incidents->done, on_done_closed);
 }
 
 struct incidents *incidents_open(uv_loop_t *loop, const char *directory) {
@@ -138,8 +150,9 @@ struct incidents *incidents_open(uv_loop_t *loop, const char *directory) {
     if (incidents == NULL)
         return NULL;
     incidents->loop = loop;
-    incidents->work.data = incidents;
     path_format(incidents->path, sizeof incidents->path, "%s/" INCIDENTS_FILE, directory);
+    incidents->writer = (struct background)BACKGROUND(write_file, incidents);
+    incidents->done.data = incidents;
     incidents->text = file_read(incidents->path);
     return incidents;
 }

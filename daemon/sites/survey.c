@@ -1,6 +1,5 @@
 #include "daemon/sites/survey.h"
 
-#include <pthread.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -11,6 +10,7 @@
 #include "config/marks.h"
 #include "daemon/sites/wal_reader.h"
 #include "daemon/source.h"
+#include "daemon/stored/late_file.h"
 #include "model/follow/source.h"
 #include "model/sites.h"
 #include "model/sites/followers.h"
@@ -43,42 +43,14 @@ static RecoverOrder taken_order;
 
 /* ---- this member's site ---- */
 
-struct site_file {
-    unsigned number;
-    char path[PATH_MAX_LENGTH + 16];
-    char text[SITE_MAX_LENGTH + 2]; /* "" = the cluster has no sites */
-};
-
-static void *write_site(void *user) {
-    static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
-    static unsigned written;
-    struct site_file *file = user;
-    struct error error;
-    pthread_mutex_lock(&lock);
-    if (file->number > written && file->text[0] == '\0')
-        (void)unlink(file->path);
-    else if (file->number > written && file_write_checked(file->path, 0600, file->text, &error) != OK)
-        log_warning("could not store the site, which \"ttorch recover\" needs after a restart: %s", error.text);
-    written = file->number > written ? file->number : written;
-    pthread_mutex_unlock(&lock);
-    free(file);
-    return NULL;
-}
-
+/* A cluster without sites has no file. No later write would make up for this one, so it happens without a thread, too.
+ */
 static void store_site(const struct config *config) {
-    static unsigned number;
-    pthread_t thread;
-    struct site_file *file = calloc(1, sizeof *file);
-    if (file == NULL)
-        return;
-    file->number = ++number;
-    snprintf(file->path, sizeof file->path, SITE_FILE, config->data_directory);
-    if (survey.has_sites)
-        snprintf(file->text, sizeof file->text, "%s\n", survey.site);
-    if (pthread_create(&thread, NULL, write_site, file) == 0)
-        pthread_detach(thread);
-    else
-        write_site(file);
+    static struct late_file file =
+        LATE_FILE("could not store the site, which \"ttorch recover\" needs after a restart");
+    const char *text = survey.has_sites ? STR_FORMAT("%s\n", survey.site) : NULL;
+    if (!late_file_write(&file, STR_FORMAT(SITE_FILE, config->data_directory), text))
+        background_finish(&file.writer);
 }
 
 static void learn_site(struct daemon *daemon) {

@@ -2,13 +2,13 @@
 
 #include <arpa/inet.h>
 #include <inttypes.h>
-#include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/file.h"
 #include "base/log.h"
+#include "base/process/background.h"
 #include "base/str.h"
 #include "config/marks.h"
 #include "config/members.h"
@@ -16,9 +16,8 @@
 #define ADDRESSES_FILE "%s/addresses"
 
 struct letter {
-    unsigned number;
     char path[PATH_MAX_LENGTH + 16], settings_file[PATH_MAX_LENGTH + 1];
-    char *text;
+    char text[MEMBERS_MAX * (NAME_MAX_LENGTH + HOST_MAX_LENGTH + sizeof "  4294967295\n")];
     unsigned count; /* of full members; 0 = the settings file stays as it is */
     struct config_member members[MEMBERS_MAX];
 };
@@ -69,21 +68,12 @@ static void complete_settings(const struct letter *letter) {
 
 /* One at a time, and none after a newer one. If this fails, the file is written anew after the next change; until then
  * the old one mostly suffices. */
-static void *write_now(void *user) {
-    static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
-    static unsigned written;
-    struct letter *letter = user;
+static void write_now(void *user, void *content) {
+    const struct letter *letter = content;
     struct error ignored;
-    pthread_mutex_lock(&lock);
-    if (letter->number > written) {
-        complete_settings(letter); /* first: it compares with the old list */
-        if (file_write(letter->path, 0600, letter->text, &ignored) == OK)
-            written = letter->number;
-    }
-    pthread_mutex_unlock(&lock);
-    free(letter->text);
-    free(letter);
-    return NULL;
+    (void)user;
+    complete_settings(letter); /* first: it compares with the old list */
+    (void)!file_write(letter->path, 0600, letter->text, &ignored);
 }
 
 static void list_member(struct letter *letter, const Member *member, const Peer *peer) {
@@ -99,17 +89,14 @@ static void list_member(struct letter *letter, const Member *member, const Peer 
 }
 
 void addresses_write(const struct config *config, const Topology *topology, bool is_present) {
-    static unsigned number;
-    size_t size;
-    pthread_t thread;
+    static struct background writer = BACKGROUND(write_now, NULL);
     struct letter *letter = calloc(1, sizeof *letter);
-    FILE *out = letter != NULL ? open_memstream(&letter->text, &size) : NULL;
+    FILE *out = letter != NULL ? fmemopen(letter->text, sizeof letter->text, "w") : NULL;
     if (out == NULL) {
         free(letter);
         return;
     }
     bool is_drill = mark_is_set(config, MARK_EXPOSED); /* its ports do not belong in the settings file */
-    letter->number = ++number;
     snprintf(letter->path, sizeof letter->path, ADDRESSES_FILE, config->data_directory);
     snprintf(letter->settings_file, sizeof letter->settings_file, "%s", config->file);
     for (unsigned i = 0; i < topology->members_count; i++) {
@@ -121,10 +108,8 @@ void addresses_write(const struct config *config, const Topology *topology, bool
             list_member(letter, &topology->members[i], peer);
     }
     fclose(out);
-    if (pthread_create(&thread, NULL, write_now, letter) == 0)
-        pthread_detach(thread);
-    else
-        write_now(letter);
+    if (!background_submit(&writer, letter))
+        background_finish(&writer);
 }
 
 static bool is_name(const char *host) {

@@ -1,12 +1,12 @@
 #include "daemon/stored/last_good.h"
 
-#include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 
 #include "base/file.h"
+#include "base/process/background.h"
 #include "base/sparse.h"
 #include "base/str.h"
 #include "config/edit.h"
@@ -50,33 +50,24 @@ static status keep_files(char **text, const char *directory, const struct config
 }
 
 /* The name of the original comes last: without it there are no copies. */
-static void *save(void *user) {
-    static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
-    struct config *config = user;
+static void save(void *user, void *content) {
+    const struct config *config = content;
     struct error ignored; /* the next start or reload keeps them */
-    pthread_mutex_lock(&lock);
+    (void)user;
     const char *directory = STR_FORMAT("%s/" DIRECTORY, config->data_directory);
     (void)mkdir(directory, 0700);
     char *text = variables_own_text(config->file, &ignored);
     if (text != NULL && keep_files(&text, directory, config, &ignored) == OK &&
         file_write(STR_FORMAT("%s/settings.yaml", directory), 0600, text, &ignored) == OK)
         (void)!file_write(STR_FORMAT("%s/of", directory), 0600, config->file, &ignored);
-    pthread_mutex_unlock(&lock);
     free(text);
-    free(config);
-    return NULL;
 }
 
 /* A container with a mistake exits, so that whoever starts it sees that. Its secrets stay off its volume. */
 void last_good_save(const struct config *config) {
-    if (variables_in_container())
-        return;
-    struct config *copy = sparse_clone(config, sizeof *config);
-    pthread_t thread;
-    if (pthread_create(&thread, NULL, save, copy) == 0)
-        pthread_detach(thread);
-    else
-        free(copy);
+    static struct background writer = BACKGROUND(save, NULL);
+    if (!variables_in_container())
+        (void)background_submit(&writer, sparse_clone(config, sizeof *config));
 }
 
 /* ---- going on with them ---- */
