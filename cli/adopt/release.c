@@ -24,6 +24,7 @@
 #include "model/follow/source.h"
 #include "model/jobs.h"
 #include "model/operations/conflicts.h"
+#include "postgres/files/names.h"
 #include "postgres/programs/run.h"
 
 static struct {
@@ -181,7 +182,7 @@ static void remove_own_files(bool keeps_log) {
     (void)rmdir("pgbackrest-fill");
     (void)rmdir("ttorchd.spares");
     struct stat info;
-    if (lstat("postgresql", &info) != 0 || !S_ISDIR(info.st_mode) || file_exists("postgresql/PG_VERSION"))
+    if (lstat("postgresql", &info) != 0 || !S_ISDIR(info.st_mode) || file_exists("postgresql/" PG_VERSION_FILE))
         return;
     remove_matches("postgresql/*", keeps_log ? "postgresql/postgresql.log" : "");
     (void)rmdir("postgresql/diverged");

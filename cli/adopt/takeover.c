@@ -24,6 +24,7 @@
 #include "guard/permit.h"
 #include "net/sql.h"
 #include "postgres/db.h"
+#include "postgres/files/names.h"
 
 /* ---- settings ---- */
 
@@ -45,7 +46,7 @@ static bool is_link_of_release(const char *link, char ret_target[static PATH_MAX
         return false;
     const char *name = strrchr(ret_target, '/');
     return strcmp(name, strrchr(link, '/')) == 0 &&
-           file_exists(STR_FORMAT("%.*s/postgresql.conf", (int)(name - ret_target), ret_target));
+           file_exists(STR_FORMAT("%.*s/" PG_CONF, (int)(name - ret_target), ret_target));
 }
 
 /* From now on `path` leads to `target`: ttorchd writes there, as it may not write below /etc. */
@@ -109,9 +110,9 @@ static status include_ours(const struct running *running, const char *state_dire
 /* Its settings files come into the data directory, as clones take them along, and the running server is led to what
  * ttorch writes. Each of them may have been there before, or elsewhere. */
 static status move_settings(const struct running *running, const char *state_directory, struct error *error) {
-    const char *conf = STR_FORMAT("%s/postgresql.conf", running->data_directory);
-    const char *hba = STR_FORMAT("%s/pg_hba.conf", running->data_directory);
-    const char *ident = STR_FORMAT("%s/pg_ident.conf", running->data_directory);
+    const char *conf = STR_FORMAT("%s/" PG_CONF, running->data_directory);
+    const char *hba = STR_FORMAT("%s/" PG_HBA_CONF, running->data_directory);
+    const char *ident = STR_FORMAT("%s/" PG_IDENT_CONF, running->data_directory);
     /* What an earlier cluster of this host has left would be taken for that of the new one. */
     if (path_remove(STR_FORMAT("%s/postgresql/ttorch.conf", state_directory), error) == FAILED ||
         path_remove(STR_FORMAT("%s/ttorch.label", running->data_directory), error) == FAILED)

@@ -6,6 +6,7 @@
 #include "cli/common/cli.h"
 #include "client/text.h"
 #include "client/waiter.h"
+#include "postgres/files/wal_names.h"
 
 #define IDLE_AFTER msec(1500)
 
@@ -13,11 +14,6 @@ static double timeout = 30;
 
 static const struct option options[] = {
     {"--timeout", OPTION_SECONDS, "SECONDS", "how long to wait for the standbys", &timeout}, {0}};
-
-static uint64_t lsn_of(const struct member_status *member) {
-    unsigned high = 0, low = 0;
-    return sscanf(member->lsn, "%X/%X", &high, &low) == 2 ? (uint64_t)high << 32 | low : 0;
-}
 
 /* NULL while clients cannot write. */
 static const struct member_status *find_primary(const struct cluster_status *cluster) {
@@ -30,7 +26,7 @@ static const struct member_status *find_late(const struct cluster_status *cluste
     const struct member_status *primary = find_primary(cluster);
     for (const struct member_status *member = cluster->members; member < cluster->members_end; member++)
         if (holds_data(member) && member != primary && member->delay == NULL &&
-            (strcmp(member->state, "streaming") != 0 || lsn_of(member) < commit))
+            (strcmp(member->state, "streaming") != 0 || read_lsn(member->lsn) < commit))
             return member;
     return NULL;
 }
@@ -47,7 +43,7 @@ static status look(struct trial *trial, struct error *error) {
     if (cluster == NULL)
         return error_set(error, "no member answers");
     const struct member_status *primary = find_primary(cluster);
-    uint64_t end = primary != NULL ? lsn_of(primary) : 0;
+    uint64_t end = primary != NULL ? read_lsn(primary->lsn) : 0;
     if (trial->first == 0)
         trial->first = end;
     if (trial->commit == 0 && end > trial->first) {

@@ -194,6 +194,7 @@ unit_tests = {
   'base/test_platform': [base_dep],
   'base/test_secret': [base_dep],
   'base/test_shorten': [base_dep],
+  'postgres/test_postgres_files': [base_dep],
   'base/test_sparse': [base_dep],
   'base/test_no_room': [base_dep, declare_dependency(link_args: '-Wl,--wrap=open64')],
   'base/test_file_read': [base_dep],

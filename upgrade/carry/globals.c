@@ -3,12 +3,10 @@
 #include <stdlib.h>
 
 #include "base/panic.h"
+#include "postgres/files/features.h"
 #include "upgrade/carry/globals.sql.h"
 #include "upgrade/carry/names.h"
 #include "upgrade/carry/pairs.h"
-
-#define FIRST_WITH_PARAMETER_RIGHTS 15
-#define FIRST_WITH_GRANT_OPTIONS    16 /* a membership has INHERIT and SET, and a row for each grantor */
 
 /* ---- databases and tablespaces ---- */
 
@@ -101,11 +99,11 @@ static status rename_roles(struct pass *pass, const struct database *database, s
 
 /* Returns the query for the server of version `major`. Call free. */
 static char *make_facts_sql(const struct task *task, unsigned major) {
-    const char *parameters = major >= FIRST_WITH_PARAMETER_RIGHTS ? GLOBALS_PARAMETERS_SQL : GLOBALS_NO_PARAMETERS_SQL;
-    bool side_has_options = task->side.major >= FIRST_WITH_GRANT_OPTIONS;
-    if (side_has_options && task->live.major >= FIRST_WITH_GRANT_OPTIONS)
+    const char *parameters = pg_has(major, PG_PARAMETER_RIGHTS) ? GLOBALS_PARAMETERS_SQL : GLOBALS_NO_PARAMETERS_SQL;
+    bool side_has_options = pg_has(task->side.major, PG_GRANT_OPTIONS);
+    if (side_has_options && pg_has(task->live.major, PG_GRANT_OPTIONS))
         return GLOBALS_FACTS_SQL(parameters, GLOBALS_GRANTS_SQL);
-    const char *grants = major >= FIRST_WITH_GRANT_OPTIONS ? GLOBALS_SUMMED_GRANTS_SQL : GLOBALS_PLAIN_GRANTS_SQL;
+    const char *grants = pg_has(major, PG_GRANT_OPTIONS) ? GLOBALS_SUMMED_GRANTS_SQL : GLOBALS_PLAIN_GRANTS_SQL;
     sql_owned char *memberships = GLOBALS_MEMBERSHIPS_SQL(side_has_options ? "true" : "false", grants);
     return GLOBALS_FACTS_SQL(parameters, memberships);
 }
@@ -149,13 +147,13 @@ static status drop_role(const struct pass *pass, const char *oid, struct error *
             return FAILED;
     }
     PGconn *side = pass->databases->list[0].side;
-    if (pass->task->side.major >= FIRST_WITH_GRANT_OPTIONS && take_over_grants(side, oid, error) != OK)
+    if (pg_has(pass->task->side.major, PG_GRANT_OPTIONS) && take_over_grants(side, oid, error) != OK)
         return FAILED;
     return run_for_role(side, "DROP ROLE %I", oid, error);
 }
 
 static status ask_stamp(const struct pass *pass, char ret_stamp[static STAMP_MAX], struct error *error) {
-    bool has_parameters = pass->task->live.major >= FIRST_WITH_PARAMETER_RIGHTS;
+    bool has_parameters = pg_has(pass->task->live.major, PG_PARAMETER_RIGHTS);
     sql_owned char *sql =
         GLOBALS_STAMP_SQL(has_parameters ? "SELECT xmin::text FROM pg_parameter_acl" : "SELECT NULL WHERE false");
     return stamp_ask(pass->databases->list[0].live, sql, ret_stamp, error);

@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include "base/file.h"
+#include "base/path.h"
 #include "base/platform/layout.h"
 #include "base/platform/packages.h"
 #include "base/process/subprocess.h"
@@ -97,7 +98,7 @@ static bool find_extensions(const struct pg_server *server, char ret_directory[s
     const char *const places[] = {"share", "share/postgresql", "share/pgsql",
                                   STR_FORMAT("../../../share/postgresql/%u", server->major)};
     for (size_t i = 0; i < sizeof places / sizeof *places; i++) {
-        snprintf(ret_directory, PATH_MAX, "%.2000s/../%.64s/extension", server->programs, places[i]);
+        path_format(ret_directory, PATH_MAX, "%s/../%s/extension", server->programs, places[i]);
         if (file_exists(STR_FORMAT("%s/plpgsql.control", ret_directory)))
             return true;
     }

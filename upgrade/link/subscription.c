@@ -7,6 +7,7 @@
 #include "base/str.h"
 #include "net/sql.h"
 #include "pgctl/host/side_files.h"
+#include "postgres/files/features.h"
 #include "postgres/log/log_file.h"
 #include "postgres/log/log_text.h"
 #include "upgrade/link/subscription.sql.h"
@@ -77,7 +78,8 @@ static void make_conninfo(const struct task *task, const struct database *databa
     add_keyword(ret_conninfo, "dbname", database->name);
     add_keyword(ret_conninfo, "options",
                 STR_FORMAT("%s -c extra_float_digits=3 -c IntervalStyle=postgres -c wal_sender_timeout=0%s",
-                           SESSION_OPTIONS, task->live.major >= 17 ? SESSION_OPTIONS_SINCE_17 : ""));
+                           SESSION_OPTIONS,
+                           pg_has(task->live.major, PG_TRANSACTION_TIMEOUT) ? SESSION_OPTIONS_SINCE_17 : ""));
 }
 
 /* A name in the catalog has the bytes of the session that has created it, so it must not be converted. */
@@ -97,7 +99,7 @@ static status run_with_conninfo(const struct task *task, struct database *databa
 static status find_owner_option(const struct task *task, struct database *database, const char **ret_option,
                                 struct error *error) {
     uint64_t is_limited = 0;
-    if (task->side.major >= 16 &&
+    if (pg_has(task->side.major, PG_RUN_AS_OWNER) &&
         db_ask_number(database->side, SUBSCRIPTION_COUNT_LIMITED_TABLES_SQL, NULL, &is_limited, error) != OK)
         return FAILED;
     *ret_option = is_limited != 0 ? ", run_as_owner = true" : "";

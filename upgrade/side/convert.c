@@ -14,6 +14,7 @@
 #include "base/str.h"
 #include "pgctl/host/side_files.h"
 #include "pgctl/host/tablespaces.h"
+#include "postgres/files/features.h"
 #include "postgres/log/log_cause.h"
 #include "postgres/log/log_text.h"
 #include "upgrade/side/clone.h"
@@ -50,7 +51,7 @@ static status run_initdb(struct task *task, const PGresult *old, struct error *e
     unsigned count = 0;
     while (argv[count] != NULL)
         count++;
-    if (row_bool(old, 0, "has_checksums") || task->side.major >= 18)
+    if (row_bool(old, 0, "has_checksums") || pg_has(task->side.major, PG_DEFAULT_CHECKSUMS))
         argv[count++] = row_bool(old, 0, "has_checksums") ? "--data-checksums" : "--no-data-checksums";
     if (stat(task->live.data_directory, &live) == 0 && (live.st_mode & S_IRGRP) != 0)
         argv[count++] = "--allow-group-access";

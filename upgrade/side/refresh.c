@@ -1,9 +1,13 @@
 #include "upgrade/side/refresh.h"
 
+#include "postgres/files/features.h"
 #include "upgrade/side/refresh.sql.h"
 
 status refresh_objects(struct task *task, const char *old_icu, struct error *error) {
-    const char *folds_otherwise = task->live.major < 18 && task->side.major >= 18 ? "true" : "false";
+    const char *folds_otherwise =
+        !pg_has(task->live.major, PG_PROVIDER_CASE_FOLDING) && pg_has(task->side.major, PG_PROVIDER_CASE_FOLDING)
+            ? "true"
+            : "false";
     struct databases databases;
     status result = OK;
     if (databases_open(&databases, &task->side, NULL, error) != OK)

@@ -10,6 +10,8 @@
 #include "base/str.h"
 #include "pgctl/host/datadir.h"
 #include "pgctl/host/side_files.h"
+#include "postgres/files/names.h"
+#include "postgres/files/wal_names.h"
 #include "upgrade/side/clone.h"
 #include "upgrade/side/replay.sql.h"
 #include "upgrade/side/server.h"
@@ -90,7 +92,7 @@ static status copy_primary(struct task *task, PGconn *live, struct error *error)
     if (db_run(live, "SELECT pg_create_physical_replication_slot('" REPLAY_SLOT "', true)", error) != OK ||
         clone_make(task, &copy, live, conninfo, REPLAY_SLOT, error) != OK)
         return FAILED;
-    return file_write(STR_FORMAT("%s/postgresql.auto.conf", copy.data_directory), 0600, "", error);
+    return file_write(STR_FORMAT("%s/" PG_AUTO_CONF, copy.data_directory), 0600, "", error);
 }
 
 status replay_make_copy(struct task *task, struct error *error) {

@@ -9,6 +9,7 @@
 #include "base/time.h"
 #include "pgctl/host/datadir.h"
 #include "pgctl/settings/pgconf.h"
+#include "postgres/files/names.h"
 #include "upgrade/side/convert.h"
 #include "upgrade/side/replay.h"
 #include "upgrade/side/server.h"
@@ -82,7 +83,7 @@ status side_copy(struct task *task, struct error *error) {
 }
 
 static bool is_promoted(const struct pg_server *copy) {
-    return !datadir_has(copy->data_directory, "standby.signal") && server_look(copy) == SERVER_STATE_ACCEPTS;
+    return !datadir_has(copy->data_directory, PG_STANDBY_SIGNAL) && server_look(copy) == SERVER_STATE_ACCEPTS;
 }
 
 /* The copy stops when it has read the first record at or behind `lsn`, which can take more than one delivery. */

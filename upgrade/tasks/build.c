@@ -6,6 +6,7 @@
 #include "base/file.h"
 #include "base/str.h"
 #include "pgctl/host/side_files.h"
+#include "postgres/files/control.h"
 #include "upgrade/carry/globals.h"
 #include "upgrade/carry/pass.h"
 #include "upgrade/check/installed.h"
@@ -222,9 +223,7 @@ static status complete_rows(struct task *task, struct databases *databases, uint
 }
 
 static bool has_schema(const struct task *task, const char *refilling) {
-    char *version = file_read(STR_FORMAT("%s/PG_VERSION", task->side.data_directory));
-    bool is_of_side = version != NULL && strtoul(version, NULL, 10) == task->side.major;
-    free(version);
+    bool is_of_side = version_file_read(task->side.data_directory) == task->side.major;
     return is_of_side && (side_read_mark(task->config) != 0 || file_exists(refilling));
 }
 

@@ -8,6 +8,7 @@
 #include "pgctl/host/datadir.h"
 #include "pgctl/host/side_files.h"
 #include "pgctl/settings/pgconf.h"
+#include "postgres/files/control.h"
 #include "upgrade/check/check.h"
 #include "upgrade/side/clone.h"
 #include "upgrade/side/server.h"
@@ -88,9 +89,7 @@ static status await_keeper(struct follower *follower, struct error *error) {
 static bool is_of_keeper(const struct follower *follower) {
     const struct task *task = follower->task;
     struct control control;
-    char *version = file_read(STR_FORMAT("%s/PG_VERSION", task->side.data_directory));
-    bool has_version = version != NULL && strtoul(version, NULL, 10) == task->side.major;
-    free(version);
+    bool has_version = version_file_read(task->side.data_directory) == task->side.major;
     return has_version && side_read_mark(task->config) == task->order.copy &&
            control_read(&control, task->side.data_directory, NULL) == OK &&
            control.system_identifier == follower->keepers_system;

@@ -2,6 +2,7 @@
 #include "pgctl/host/datadir.h"
 #include "pgctl/host/side_files.h"
 #include "pgctl/host/wal_end.h"
+#include "postgres/files/names.h"
 #include "upgrade/check/check.h"
 #include "upgrade/link/objects.h"
 #include "upgrade/side/clone.h"
@@ -64,7 +65,7 @@ status side_switch_with_loss(struct task *task, struct error *error) {
     if (server_stop(task, &task->side, true, error) != OK || control_read(&control, directory, error) != OK)
         return FAILED;
     /* A member that waits for its clone has no newer settings than those of its side. */
-    if (datadir_has(task->live.data_directory, "global/pg_control") &&
+    if (datadir_has(task->live.data_directory, PG_CONTROL_FILE) &&
         (check_access_rules(task, error) != OK || settings_try(task, error) != OK || settings_carry(task, error) != OK))
         return FAILED;
     /* Their readers have a position in the other version's WAL, and would skip all commits up to it. */
