@@ -482,7 +482,7 @@ void lineage_warn_of_restores(const struct lineage *lineage, uint32_t timeline, 
         unsigned parent;
         char reason[80];
         is_noted = is_noted || *line == '#';
-        if (*line == '\n' || sscanf(line, "%u %*X/%*X %79[^\n]", &parent, reason) != 2)
+        if (!wal_history_parse_reason(line, &parent, reason))
             continue;
         if (!is_noted && parent >= timeline && strcmp(reason, "no recovery target specified") != 0)
             fprintf(out,

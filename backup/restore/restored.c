@@ -29,6 +29,8 @@
 #include "net/row.h"
 #include "net/sql.h"
 #include "postgres/db.h"
+#include "postgres/files/controldata.h"
+#include "postgres/files/features.h"
 #include "postgres/files/names.h"
 #include "postgres/log/log_cause.h"
 #include "postgres/log/log_file.h"
@@ -37,14 +39,12 @@
 #include "postgres/server/private_server.h"
 #include "upgrade/link/objects.h"
 
-#define CONTROL_MAX           8192  /* of the output of pg_controldata */
-#define TARGET_MAX            256   /* of the settings that name a target */
-#define ORIGINS_MAX           65535 /* a replication origin has a number of 16 bits */
-#define FIRST_ORIGINS_SETTING 18    /* before that release, max_replication_slots also limits the origins */
+#define CONTROL_MAX 8192  /* of the output of pg_controldata */
+#define TARGET_MAX  256   /* of the settings that name a target */
+#define ORIGINS_MAX 65535 /* a replication origin has a number of 16 bits */
 
-#define SEGMENT_LABEL "Bytes per WAL segment:"
-#define TOO_EARLY     "before consistent recovery point"  /* PostgreSQL's words for a target within the backup */
-#define UNREACHED     "before configured recovery target" /* and for one behind the WAL */
+#define TOO_EARLY "before consistent recovery point"  /* PostgreSQL's words for a target within the backup */
+#define UNREACHED "before configured recovery target" /* and for one behind the WAL */
 
 static volatile sig_atomic_t interrupted;
 
@@ -124,7 +124,7 @@ static status read_control(const struct restored *restored, const char *director
     const char *program = STR_FORMAT("%s/pg_controldata", restored->programs);
     if (run_and_read_all((const char *const[]){program, "-D", directory, NULL}, ret_text, CONTROL_MAX, error) != OK)
         return error_set(error, "pg_controldata failed: %.300s", ret_text);
-    return strstr(ret_text, SEGMENT_LABEL) != NULL
+    return controldata_parse(ret_text).segment_size != 0
                ? OK
                : error_set(error, "pg_controldata gave an unknown answer: %.200s", ret_text);
 }
@@ -135,12 +135,12 @@ static status read_control(const struct restored *restored, const char *director
  * them in pg_control, and the restored cluster would keep a higher value. So only a copy for a look gets spare room.
  * A restore test gets none, because it must fail where a restore would. */
 static const struct {
-    const char *label, *name;
+    const char *name;
     unsigned long for_a_look;
-} limit_kinds[] = {{"max_connections setting:", "max_connections", 100},
-                   {"max_wal_senders setting:", "max_wal_senders", 0},
-                   {"max_prepared_xacts setting:", "max_prepared_transactions", 100},
-                   {"max_locks_per_xact setting:", "max_locks_per_transaction", 256}};
+} limit_kinds[] = {{"max_connections", 100},
+                   {"max_wal_senders", 0},
+                   {"max_prepared_transactions", 100},
+                   {"max_locks_per_transaction", 256}};
 #define LIMITS (sizeof limit_kinds / sizeof *limit_kinds)
 
 /* Raises each limit to the value in the pg_control of `directory`. Returns true if one has grown. */
@@ -152,7 +152,7 @@ static bool raise_limits(const struct restored *restored, const char *directory,
         read_control(restored, directory, control, &error) != OK)
         return false;
     for (unsigned i = 0; i < LIMITS; i++) {
-        unsigned long value = read_number_after(control, limit_kinds[i].label);
+        unsigned long value = controldata_parse_limit(control, limit_kinds[i].name);
         has_grown |= value > limits[i];
         limits[i] = value > limits[i] ? value : limits[i];
     }
@@ -163,7 +163,7 @@ static bool raise_limits(const struct restored *restored, const char *directory,
  * then erase the commit timestamps: the cluster's own setting decides that later. */
 static status write_settings(const struct restored *restored, uint32_t timeline, bool stays, const char *target,
                              const unsigned long limits[static LIMITS], const char *control, struct error *error) {
-    unsigned long segment_mb = read_number_after(control, SEGMENT_LABEL) >> 20;
+    unsigned long segment_mb = controldata_parse(control).segment_size >> 20;
     char *text = NULL;
     size_t length;
     FILE *out = open_memstream(&text, &length);
@@ -173,11 +173,11 @@ static status write_settings(const struct restored *restored, uint32_t timeline,
             RESTORED_WAL_COMMAND, timeline, target);
     fputs("shared_buffers = '64MB'\ndynamic_shared_memory_type = mmap\nfsync = off\n", out);
     fprintf(out, "track_commit_timestamp = on\n%s = %d\n",
-            layout_read_major(restored->directory) >= FIRST_ORIGINS_SETTING ? "max_active_replication_origins"
-                                                                            : "max_replication_slots",
+            pg_has(layout_read_major(restored->directory), PG_ORIGINS_SETTING) ? "max_active_replication_origins"
+                                                                               : "max_replication_slots",
             ORIGINS_MAX);
-    if (layout_read_major(restored->directory) >=
-        15) /* it would fetch WAL behind the target, and fail if that is damaged */
+    if (pg_has(layout_read_major(restored->directory),
+               PG_RECOVERY_PREFETCH)) /* it would fetch WAL behind the target, and fail if that is damaged */
         fputs("recovery_prefetch = off\n", out);
     if (!stays) /* with checksums, even a read can write each page into the WAL */
         fputs("full_page_writes = off\n", out);
@@ -296,7 +296,7 @@ static status start_in_sandbox(void *user, const char *const argv[], struct erro
 
 static status start_server(struct restored *restored, const char *control, int channel, struct error *error) {
     const char *version_directory = STR_FORMAT("PG_%u_%lu", layout_read_major(restored->directory),
-                                               (unsigned long)read_number_after(control, "Catalog version number:"));
+                                               (unsigned long)controldata_parse(control).catalog_version);
     const struct sandboxed_config config = {.directory = restored->directory,
                                             .tablespaces = restored->tablespaces,
                                             .version_directory = version_directory,
@@ -370,7 +370,7 @@ static status start(struct restored *restored, const struct restore_plan *plan, 
     int ends[2];
     struct restored_wal wal = {.lineage = plan->lineage,
                                .directory = restored->directory,
-                               .segment_size = read_number_after(control, SEGMENT_LABEL),
+                               .segment_size = controldata_parse(control).segment_size,
                                .new_timeline = plan->new_timeline};
     restored->gap_lsn = 0;
     if (lineage_find_end(plan->lineage, wal.segment_size, &restored->archived_lsn, error) != OK)
@@ -528,10 +528,10 @@ static status unpack(struct restored *restored, const struct restore_plan *plan,
 static bool began_before_backup(const struct restored *restored, const char *xid) {
     char control[CONTROL_MAX];
     struct error error;
-    uint32_t next;
-    return read_control(restored, restored->directory, control, &error) == OK &&
-           sscanf(text_after(control, "NextXID:"), "%*u:%u", &next) == 1 &&
-           (int32_t)((uint32_t)strtoull(xid, NULL, 10) - next) < 0;
+    if (read_control(restored, restored->directory, control, &error) != OK)
+        return false;
+    uint32_t next = controldata_parse(control).next_xid;
+    return next != 0 && (int32_t)((uint32_t)strtoull(xid, NULL, 10) - next) < 0;
 }
 
 /* The repository does not know which transactions a backup has, so this goes back one backup after the other. A
@@ -811,9 +811,9 @@ static status fetch_live_files(const struct restored *restored, struct error *er
 static status start_without_archive(struct restored *restored, const char *target,
                                     const unsigned long limits[static LIMITS], const char *control,
                                     struct error *error) {
-    uint32_t timeline = (uint32_t)read_number_after(control, "Min recovery ending loc's timeline:");
+    uint32_t timeline = controldata_parse(control).minimum_timeline;
     if (timeline == 0) /* it is a copy of a primary */
-        timeline = (uint32_t)read_number_after(control, "Latest checkpoint's TimeLineID:");
+        timeline = controldata_parse(control).checkpoint_timeline;
     int ends[2];
     if (write_settings(restored, timeline, false, STR_FORMAT("restore_command = 'exit 1'\n%s", target), limits, control,
                        error) != OK)

@@ -147,7 +147,7 @@ static void add_wal(const struct daemon *daemon, Survivor *report) {
         return;
     report->is_reading = !daemon->core.facts_known ||
                          (has_wal && !wal_reader_get(daemon->config->postgresql.data_directory, facts, &found, &fork));
-    report->end = found.end;
+    report->end = (Position){.timeline = found.timeline, .lsn = found.lsn};
     report->commit_lsn = found.commit_lsn;
     report->commit_us = found.commit_us;
     report->fork = fork;

@@ -35,7 +35,7 @@ static Position find_fork(uint32_t timeline) {
 static void *read_now(void *unused) {
     struct wal_end found = wal_end_read(reader.directory);
     (void)unused;
-    Position fork = find_fork(found.end.timeline);
+    Position fork = find_fork(found.timeline);
     pthread_mutex_lock(&reader.lock);
     reader.result = found;
     reader.fork = fork;

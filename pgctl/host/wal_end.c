@@ -230,7 +230,8 @@ static bool read_from(struct reader *reader, uint64_t start, struct wal_end *ret
                 return true;
             continue;
         }
-        ret_found->end = (Position){reader->newest.timeline, reader->at};
+        ret_found->timeline = reader->newest.timeline;
+        ret_found->lsn = reader->at;
         if (find_commit_us(&record) != 0) {
             ret_found->commit_lsn = reader->at;
             ret_found->commit_us = find_commit_us(&record);
@@ -245,9 +246,9 @@ struct wal_end wal_end_read(const char *data_directory) {
     prepare_checksums(&reader);
     uint64_t start = reader.newest.start;
     for (unsigned count = 1; start != 0 && read_from(&reader, start, &found); count++) {
-        if (found.end.lsn >= best.end.lsn)
+        if (found.lsn >= best.lsn)
             best = found;
-        if (best.commit_lsn != 0 || (best.end.lsn != 0 && count >= COMMIT_SEGMENTS) || start < reader.newest.size)
+        if (best.commit_lsn != 0 || (best.lsn != 0 && count >= COMMIT_SEGMENTS) || start < reader.newest.size)
             break;
         start -= reader.newest.size;
     }

@@ -153,7 +153,7 @@ static bool may_have_own_commits(const struct pgctl *pgctl) {
     if ((pgctl->data.doubted && !pgctl->data.only_fetched) ||
         layout_read_major(live_path(pgctl)) != operation->exchange.former_major)
         return true;
-    Position end = wal_end_read(live_path(pgctl)).end;
+    struct wal_end end = wal_end_read(live_path(pgctl));
     for (unsigned i = 0; i < operation->lineage_count; i++)
         if (operation->lineage[i].timeline == end.timeline)
             return end.lsn > operation->lineage[i].end;

@@ -64,6 +64,10 @@ bool wal_is_history(const char *name, uint32_t *ret_timeline) {
            sscanf(name, "%8X", ret_timeline) == 1;
 }
 
+bool wal_history_parse_reason(const char *line, uint32_t *ret_parent, char ret_reason[static 80]) {
+    return *line != '\n' && sscanf(line, "%u %*X/%*X %79[^\n]", ret_parent, ret_reason) == 2;
+}
+
 bool wal_is_known_entry(const char *name) {
     size_t digits = count_digits(name);
     return digits == WAL_TIMELINE_DIGITS + POSITION_DIGITS ||

@@ -34,5 +34,7 @@ bool wal_is_segment(const char *name, uint64_t size, uint32_t *ret_timeline, uin
 /* Whether a file is the segment that has the byte at `lsn`, on any timeline. */
 bool wal_is_segment_at(const char *name, uint64_t size, uint64_t lsn);
 bool wal_is_history(const char *name, uint32_t *ret_timeline);
+/* Reads a line of a history file: the timeline that ended, and why. Returns false for a comment or an empty line. */
+bool wal_history_parse_reason(const char *line, uint32_t *ret_parent, char ret_reason[static 80]);
 /* Whether PostgreSQL creates an entry of this name in pg_wal. */
 bool wal_is_known_entry(const char *name);

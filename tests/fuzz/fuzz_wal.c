@@ -45,6 +45,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t length) {
     struct wal_end found = wal_end_read(directory);
     wal_visit(directory, SEGMENT, check_order, &(uint64_t){0});
     require(unlink(path) == 0 && rmdir(wal) == 0 && rmdir(directory) == 0);
-    require(found.commit_lsn <= found.end.lsn && found.end.lsn <= 2 * SEGMENT);
+    require(found.commit_lsn <= found.lsn && found.lsn <= 2 * SEGMENT);
     return 0;
 }

@@ -20,6 +20,7 @@
 #include "pgctl/settings/pgconf.h"
 #include "pgctl/settings/text.h"
 #include "postgres/files/conf_line.h"
+#include "postgres/files/features.h"
 #include "postgres/files/names.h"
 #include "postgres/log/log_cause.h"
 #include "postgres/log/log_file.h"
@@ -127,14 +128,16 @@ static status list_settings(struct paths *settings, const struct task *task, con
     /* A recycled segment could replace one that is handed over. The standbys of a former live server have no slots at
      * first. */
     paths_add(settings, role == SERVER_ROLE_REPLAYER ? "wal_recycle=off" : "wal_keep_size=128MB");
-    if (server->major == 14) /* Debian names a directory outside, which the live server uses */
+    if (pg_has(server->major,
+               PG_STATS_TEMP_DIRECTORY)) /* Debian names a directory outside, which the live server uses */
         paths_add(settings, "stats_temp_directory=pg_stat_tmp");
-    if (server->major >= 17)
+    if (pg_has(server->major, PG_SLOT_SYNC))
         add_settings(settings,
                      TOOL_WORDS("synchronized_standby_slots=", "sync_replication_slots=off", "transaction_timeout=0"));
-    if (server->major >= 18)
+    if (pg_has(server->major, PG_ORIGINS_SETTING))
         raise_setting(settings, live, "max_active_replication_origins", 10, UPGRADED_ORIGINS);
-    if (server->major >= 17 && role == SERVER_ROLE_ALONE) /* a login trigger would write when pg_upgrade logs in */
+    if (pg_has(server->major, PG_LOGIN_TRIGGERS) &&
+        role == SERVER_ROLE_ALONE) /* a login trigger would write when pg_upgrade logs in */
         paths_add(settings, "event_triggers=off");
     if (role != SERVER_ROLE_ALONE)
         add_settings(settings, listens ? of_primary : of_standby);

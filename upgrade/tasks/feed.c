@@ -40,7 +40,7 @@ static status check_applied(struct task *task, struct error *error) {
     free(text);
     if (side_read_mark(task->config) != task->order.copy)
         error_set(error, "the copy for PostgreSQL %u is missing on this host", task->side.major);
-    else if (is_known && copy == task->order.copy && wal_end_read(task->side.data_directory).end.lsn < applied)
+    else if (is_known && copy == task->order.copy && wal_end_read(task->side.data_directory).lsn < applied)
         error_set(error, "the copy for PostgreSQL %u has lost commits that it had confirmed", task->side.major);
     else
         return OK;

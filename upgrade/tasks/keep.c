@@ -72,7 +72,8 @@ status side_switch_with_loss(struct task *task, struct error *error) {
     if (server_remove_slots(&task->side, "", error) != OK)
         return FAILED;
     task->report.system_identifier = control.system_identifier;
-    task->report.end = wal_end_read(directory).end;
+    struct wal_end end = wal_end_read(directory);
+    task->report.end = (Position){.timeline = end.timeline, .lsn = end.lsn};
     return task->report.end.lsn != 0 ? OK : error_set(error, "%s has no WAL", directory);
 }
 
