@@ -1,7 +1,7 @@
 /* Reads the end of this member's WAL in a thread, because the disk can hang. */
 #pragma once
 #include "model/facts.h"
-#include "pgctl/host/wal_end.h"
+#include "postgres/files/wal_end.h"
 
 /* False until the first result is there. It reads again when `facts` show that the WAL may have changed, and returns
  * the last result meanwhile. The fork is where the WAL left the timelines that ttorch gave it; lsn 0 = unknown. */

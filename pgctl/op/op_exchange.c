@@ -17,7 +17,6 @@
 #include "config/needs.h"
 #include "net/row.h"
 #include "pgctl/host/side_files.h"
-#include "pgctl/host/wal_end.h"
 #include "pgctl/repair/leftovers.h"
 #include "pgctl/repair/unlogged.h"
 #include "pgctl/settings/handed_down.h"
@@ -25,6 +24,7 @@
 #include "pgctl/state/internal.h"
 #include "pgctl/watch/files.h"
 #include "postgres/files/names.h"
+#include "postgres/files/wal_end.h"
 
 /* ---- HIDE: WRITE -> LOADED -> QUIET ---- */
 

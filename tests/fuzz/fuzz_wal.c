@@ -8,7 +8,7 @@
 
 #include "base/panic.h"
 #include "base/str.h"
-#include "pgctl/host/wal_end.h"
+#include "postgres/files/wal_end.h"
 #include "upgrade/side/wal_scan.h"
 
 #define PAGE    8192

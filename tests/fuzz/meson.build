@@ -15,7 +15,7 @@ fuzz_targets = {
   'platform': [files('../../base/platform/units.c', '../../base/platform/zones.c'), [base_dep]],
   'source': [files('../../move_in/address.c', '../../model/follow/source.c'), [cli_dep]],
   'rejected': [files('../../pgctl/settings/rejected.c'), [pgctl_dep]],
-  'wal': [files('../../pgctl/host/wal_end.c', '../../upgrade/side/wal_scan.c'), [model_dep]],
+  'wal': [files('../../postgres/files/wal_end.c', '../../upgrade/side/wal_scan.c'), [model_dep]],
   'state': [[model_sources, ttorch_pb], [base_dep, nanopb_dep]],
 }
 fuzz_arguments = ['-fsanitize=fuzzer,address,undefined', '-fno-sanitize-recover=all']

@@ -9,7 +9,7 @@
 #include "net/session.h"
 #include "pgctl/host/datadir.h"
 #include "pgctl/host/logins.h"
-#include "pgctl/host/wal_end.h"
+#include "postgres/files/wal_end.h"
 #include "upgrade/link/fence.sql.h"
 #include "upgrade/side/server.h"
 

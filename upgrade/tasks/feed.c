@@ -6,7 +6,7 @@
 #include "base/str.h"
 #include "base/time.h"
 #include "pgctl/host/side_files.h"
-#include "pgctl/host/wal_end.h"
+#include "postgres/files/wal_end.h"
 #include "upgrade/link/subscription.h"
 #include "upgrade/side/side.h"
 #include "upgrade/subscribers/subscribers.h"

@@ -1,8 +1,8 @@
 /* The tasks for a side that follows nothing. */
 #include "pgctl/host/datadir.h"
 #include "pgctl/host/side_files.h"
-#include "pgctl/host/wal_end.h"
 #include "postgres/files/names.h"
+#include "postgres/files/wal_end.h"
 #include "upgrade/check/check.h"
 #include "upgrade/link/objects.h"
 #include "upgrade/side/clone.h"

@@ -2,9 +2,10 @@
  * PostgreSQL's recovery does. The layout of pages, record headers and commit records is the same in PostgreSQL 14
  * to 18.
  */
-#include "pgctl/host/wal_end.h"
+#include "postgres/files/wal_end.h"
 
 #include <fcntl.h>
+#include <stddef.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
