@@ -203,7 +203,11 @@ static void look_at_boot(uv_timer_t *timer) {
                                 place.socket_directory,
                                 STR_FORMAT("%u", place.port),
                                 NULL};
-    const struct child_config child = {.argv = argv, .drops_errors = true, .ended = on_boot_seen, .user = pgctl};
+    const struct child_config child = {.argv = argv,
+                                       .drops_errors = true,
+                                       .ended = on_boot_seen,
+                                       .user = pgctl,
+                                       .deadline_ms = NO_DEADLINE_WAITS_FOR_DISK};
     char text[ERROR_TEXT_MAX];
     if (service_of_settings(config->file).text[0] != '\0' &&
         child_spawn(&pgctl->boot_looker, pgctl->loop, &child, NULL) == OK)

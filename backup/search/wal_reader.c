@@ -87,7 +87,8 @@ static status read_piece(struct reading *reading, uint64_t end_lsn, struct error
                                        .kept_size = sizeof errors,
                                        .keeps_end = true,
                                        .is_bound = true,
-                                       .variable = "TZ=UTC0"};
+                                       .variable = "TZ=UTC0",
+                                       .deadline_ms = NO_DEADLINE_GROWS_WITH_DATA};
     int code = subprocess_run(&program, error);
     status result = check_running(error) == OK && (code == 0 || code == 1) ? OK : FAILED;
     if (result == OK)

@@ -77,7 +77,10 @@ struct words service_advise_start(const char *unit) {
 
 static int run_aloud(const char *const argv[], struct error *error) {
     fflush(stdout);
-    return subprocess_run(&(struct subprocess){.argv = argv, .output = STDOUT_FILENO, .errors = STDERR_FILENO}, error);
+    return subprocess_run(
+        &(struct subprocess){
+            .argv = argv, .output = STDOUT_FILENO, .errors = STDERR_FILENO, .deadline_ms = NO_DEADLINE_USER_WATCHES},
+        error);
 }
 
 status service_run(const char *const argv[], struct error *error) {

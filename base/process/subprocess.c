@@ -116,7 +116,7 @@ static pid_t start_child(const struct subprocess *subprocess, int kept, int *ret
     const struct fork_options options = {.death_signal = subprocess->is_bound ? death_signal : 0,
                                          .has_own_session = subprocess->has_own_session,
                                          .drops_real_user = !subprocess->is_interactive,
-                                         .resets_signals = subprocess->resets_signals};
+                                         .resets_signals = subprocess->resets_signals || subprocess->is_interactive};
     if (pipe2(reports, O_CLOEXEC) != 0)
         return -1;
     const char **environment = inherit_environment(subprocess->inherits, subprocess->variable);
@@ -219,17 +219,6 @@ static bool ends_in_time(pid_t child, nsec deadline) {
     return is_in_time;
 }
 
-static int wait_without_interrupts(pid_t child) {
-    const struct sigaction ignore = {.sa_handler = SIG_IGN};
-    struct sigaction interrupt, quit;
-    sigaction(SIGINT, &ignore, &interrupt);
-    sigaction(SIGQUIT, &ignore, &quit);
-    int how = fork_wait(child);
-    sigaction(SIGINT, &interrupt, NULL);
-    sigaction(SIGQUIT, &quit, NULL);
-    return how;
-}
-
 /* Returns the wait status, or -1 if a signal has ended the wait. */
 static int reap(const struct subprocess *subprocess, pid_t child, bool is_in_time) {
     int how = -1;
@@ -237,9 +226,7 @@ static int reap(const struct subprocess *subprocess, pid_t child, bool is_in_tim
         kill(child, SIGKILL);
     if (subprocess->group != NULL)
         leave_group(subprocess->group, child);
-    if (subprocess->is_interactive)
-        return wait_without_interrupts(child);
-    if (subprocess->line != NULL)
+    if (subprocess->is_interactive || subprocess->line != NULL)
         return fork_wait(child);
     return waitpid(child, &how, 0) == child ? how : -1;
 }
@@ -256,7 +243,7 @@ static int explain_end(const struct subprocess *subprocess, int how, bool is_in_
     return code;
 }
 
-int subprocess_run(const struct subprocess *subprocess, struct error *error) {
+static int run_to_end(const struct subprocess *subprocess, struct error *error) {
     nsec deadline = subprocess->deadline_ms != 0 ? time_now() + msec(subprocess->deadline_ms) : 0;
     int ends[2] = {-1, -1}, reports = -1;
     struct subprocess_failure unused, *failure = subprocess->ret_failure != NULL ? subprocess->ret_failure : &unused;
@@ -283,6 +270,19 @@ int subprocess_run(const struct subprocess *subprocess, struct error *error) {
     failure->start_errno = read_reports(reports).problem;
     failure->signal = how >= 0 && WIFSIGNALED(how) ? WTERMSIG(how) : 0;
     return explain_end(subprocess, how, is_in_time, error);
+}
+
+int subprocess_run(const struct subprocess *subprocess, struct error *error) {
+    const struct sigaction ignore = {.sa_handler = SIG_IGN};
+    struct sigaction interrupt, quit;
+    if (!subprocess->is_interactive)
+        return run_to_end(subprocess, error);
+    sigaction(SIGINT, &ignore, &interrupt);
+    sigaction(SIGQUIT, &ignore, &quit);
+    int code = run_to_end(subprocess, error);
+    sigaction(SIGINT, &interrupt, NULL);
+    sigaction(SIGQUIT, &quit, NULL);
+    return code;
 }
 
 int subprocess_ask(const char *const argv[], int errors, char *ret_text, size_t size, struct error *error) {

@@ -83,8 +83,11 @@ static void free_words(struct words *words) {
 }
 
 static status run_words(struct words *words, int output, struct error *error) {
-    const struct subprocess program = {
-        .argv = (const char *const *)words->list, .output = output, .errors = STDERR_FILENO, .is_bound = true};
+    const struct subprocess program = {.argv = (const char *const *)words->list,
+                                       .output = output,
+                                       .errors = STDERR_FILENO,
+                                       .is_bound = true,
+                                       .deadline_ms = NO_DEADLINE_GROWS_WITH_DATA};
     int code = subprocess_run(&program, error);
     free_words(words);
     return code == 0 ? OK : FAILED;

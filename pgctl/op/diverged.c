@@ -154,7 +154,8 @@ static void choose(struct pgctl *pgctl, const struct segments *segments, const c
 static void spawn_copy(struct pgctl *pgctl, const struct segments *segments, const char *wal) {
     const char *argv[4 + SEGMENTS_MAX + 1] = {HELPER, "copy", pgctl->diverged.directory};
     choose(pgctl, segments, argv + 4);
-    op_run_program(pgctl, (struct child_config){.argv = argv, .directory = wal});
+    op_run_program(pgctl,
+                   (struct child_config){.argv = argv, .directory = wal, .deadline_ms = NO_DEADLINE_CALLER_CANCELS});
 }
 
 status diverged_copy(struct pgctl *pgctl, Position from, struct error *error) {
@@ -230,7 +231,9 @@ void diverged_prune(struct pgctl *pgctl) {
     if (words == 3)
         op_next(pgctl);
     else
-        op_run_program(pgctl, (struct child_config){.argv = argv, .directory = pgctl->diverged_directory});
+        op_run_program(pgctl, (struct child_config){.argv = argv,
+                                                    .directory = pgctl->diverged_directory,
+                                                    .deadline_ms = NO_DEADLINE_CALLER_CANCELS});
 }
 
 /* ---- list ---- */

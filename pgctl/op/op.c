@@ -374,7 +374,7 @@ void op_run_program(struct pgctl *pgctl, struct child_config config) {
 }
 
 void op_spawn(struct pgctl *pgctl, const char *const argv[], void (*line)(void *user, const char *line)) {
-    op_run_program(pgctl, (struct child_config){.argv = argv, .line = line});
+    op_run_program(pgctl, (struct child_config){.argv = argv, .line = line, .deadline_ms = NO_DEADLINE_CALLER_CANCELS});
 }
 
 void op_server_changed(struct pgctl *pgctl) {

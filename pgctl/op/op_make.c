@@ -178,7 +178,10 @@ static void initdb_run(struct pgctl *pgctl) {
     (void)path_read_link("/proc/self/exe", own, sizeof own);
     uv_timer_stop(&pgctl->op.deadline);
     op_progress(pgctl, "initdb, and the init scripts");
-    op_run_program(pgctl, (struct child_config){.argv = argv, .line = log_script_line, .keeps_variables = true});
+    op_run_program(pgctl, (struct child_config){.argv = argv,
+                                                .line = log_script_line,
+                                                .keeps_variables = true,
+                                                .deadline_ms = NO_DEADLINE_CALLER_CANCELS});
 }
 
 /* The program names the cause in its last line. The errors before it are those of a script. */

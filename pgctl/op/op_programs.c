@@ -17,7 +17,8 @@ void op_ask_setting(struct pgctl *pgctl, const char *name) {
     const char *file = STR_FORMAT("config_file=%s/" PGCONF_MAIN, data);
     char program[PATH_MAX];
     const char *const argv[] = {pgctl_program(pgctl, "postgres", program), "-D", data, "-c", file, "-C", name, NULL};
-    op_run_program(pgctl, (struct child_config){.argv = argv, .drops_errors = true});
+    op_run_program(
+        pgctl, (struct child_config){.argv = argv, .drops_errors = true, .deadline_ms = NO_DEADLINE_CALLER_CANCELS});
 }
 
 void op_dump_wal(struct pgctl *pgctl, const char *directory, Position from, const char *option,

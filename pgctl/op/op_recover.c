@@ -168,7 +168,10 @@ void op_recover_alone(struct pgctl *pgctl, bool repairs) {
         path_remove(STR_FORMAT("%s/" PG_RECOVERY_SIGNAL, data), &error) == FAILED) /* a restore may leave it */
         op_failed(pgctl, &error);
     else
-        op_run_program(pgctl, (struct child_config){.argv = argv, .input = sql}); /* in this mode it reads statements */
+        op_run_program(pgctl, (struct child_config){
+                                  .argv = argv,
+                                  .input = sql,
+                                  .deadline_ms = NO_DEADLINE_CALLER_CANCELS}); /* in this mode it reads statements */
 }
 
 status op_recovered(struct pgctl *pgctl) {

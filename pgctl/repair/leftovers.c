@@ -104,7 +104,8 @@ static void on_removed(void *user, const struct child_result *result) {
 
 void leftovers_remove(struct pgctl *pgctl) {
     struct removal removal;
-    struct child_config config = {.argv = removal.argv, .ended = on_removed, .user = pgctl};
+    struct child_config config = {
+        .argv = removal.argv, .ended = on_removed, .user = pgctl, .deadline_ms = NO_DEADLINE_GROWS_WITH_DATA};
     struct error error;
     leftovers_release_fresh(pgctl);
     bool none = !fresh_is_ours(pgctl) && pgctl->clone_places.count == 0 && !file_exists(pgctl->old_directory) &&

@@ -171,7 +171,11 @@ void sizes_look(struct pgctl *pgctl) {
     sizes->left = left;
     sizes->state = pgctl->data.state;
     sizes->data_id = pgctl->data.data_id;
-    const struct child_config child = {.argv = argv, .drops_errors = true, .ended = on_measured, .user = pgctl};
+    const struct child_config child = {.argv = argv,
+                                       .drops_errors = true,
+                                       .ended = on_measured,
+                                       .user = pgctl,
+                                       .deadline_ms = NO_DEADLINE_GROWS_WITH_DATA};
     if (child_spawn(&sizes->measurer, pgctl->loop, &child, &error) == FAILED)
         pgctl_notice(pgctl, "could not measure the data directory: %s", error.text);
 }

@@ -62,7 +62,8 @@ static void remove_oldest_diverged(struct pgctl *pgctl) {
             snprintf(oldest, sizeof oldest, "%s", entry.path);
     }
     const char *const argv[] = {HELPER, "remove", oldest, NULL};
-    const struct child_config child = {.argv = argv, .ended = on_removed, .user = pgctl};
+    const struct child_config child = {
+        .argv = argv, .ended = on_removed, .user = pgctl, .deadline_ms = NO_DEADLINE_GROWS_WITH_DATA};
     if (count > 1 && child_spawn(&pgctl->space.remover, pgctl->loop, &child, NULL) == OK)
         pgctl_notice(pgctl, "removing %s, because its disk is nearly full", oldest);
 }

@@ -139,7 +139,8 @@ static void synced(void *user, const struct child_result *result) {
  * again. */
 static void sync_disks(struct pgctl *pgctl) {
     const char *const argv[] = {HELPER, "sync-disks", pgctl->config->postgresql.data_directory, NULL};
-    const struct child_config config = {.argv = argv, .ended = synced, .user = pgctl};
+    const struct child_config config = {
+        .argv = argv, .ended = synced, .user = pgctl, .deadline_ms = NO_DEADLINE_WAITS_FOR_DISK};
     struct error error;
     pgctl->slots.checkpointed = false;
     slots_look_soon(pgctl);

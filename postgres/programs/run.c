@@ -44,7 +44,12 @@ static int run(const char *const argv[], struct subprocess subprocess, struct er
 }
 
 status run_program(const char *const argv[], struct error *error) {
-    return run(argv, (struct subprocess){.output = STDOUT_FILENO, .errors = STDERR_FILENO}, error) == 0 ? OK : FAILED;
+    return run(argv,
+               (struct subprocess){
+                   .output = STDOUT_FILENO, .errors = STDERR_FILENO, .deadline_ms = NO_DEADLINE_USER_WATCHES},
+               error) == 0
+               ? OK
+               : FAILED;
 }
 
 status run_and_read(const char *const argv[], char *ret_output, size_t size, struct error *error) {
@@ -67,7 +72,8 @@ static struct subprocess work(int output, char *text, size_t size, bool keeps_en
                                .kept_size = size,
                                .keeps_end = keeps_end,
                                .is_bound = true,
-                               .group = work_group};
+                               .group = work_group,
+                               .deadline_ms = NO_DEADLINE_GROWS_WITH_DATA};
 }
 
 status run_and_read_all(const char *const argv[], char *ret_output, size_t size, struct error *error) {

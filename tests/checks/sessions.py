@@ -10,15 +10,13 @@ from clocks import FOLDERS
 from tap import report
 
 LOGINS = re.compile(r"\bPQ(?:connectdb|connectStart|setdb|reset)\w*\s*\(")
-STARTS = re.compile(r"\b(?:exec[lv]p?e?|execveat|fexecve|posix_spawnp?|uv_spawn|popen|system|subprocess_run|subprocess_ask)\(")
+STARTS = re.compile(r"\b(?:exec[lv]p?e?|subprocess_(?:run|ask|start))\(")  # one_process.py forbids the other ways
+CLIENTS = re.compile(r'"(?:psql|pgbackrest|pg_(?:amcheck|basebackup|dump|dumpall|restore|rewind))"')
 MAY_LOG_IN = {"net/sql.c"}
-USERS_COMMANDS = {"publish/hook.c", "daemon/container/first_database.c"}
+USERS_COMMANDS = {"cli/config/config_text.c", "publish/hook.c", "daemon/container/first_database.c"}
 START_NO_CLIENT = {  # Every other file that starts a program must ask sql_program_variable.
     "base/platform/lasting.c": "a program that inherits the settings which its caller has set",
-    "base/process/subprocess.c": "what its callers name",
-    "base/process/subprocess.h": "what its callers name",
     "base/platform/firewalld.c": "firewall-cmd",
-    "base/platform/helper.c": "what its callers name",
     "base/platform/layout.c": "pg_config, and postgres --version",
     "base/platform/service.c": "systemctl and journalctl",
     "base/platform/units.c": "systemctl",
@@ -32,13 +30,11 @@ START_NO_CLIENT = {  # Every other file that starts a program must ask sql_progr
     "cli/connect/psql.c": "the user's own psql",
     "daemon/container/first_database.c": "initdb, a server, and the user's init scripts, which need PostgreSQL's defaults",
     "daemon/main.c": "the command of a container",
-    "guard/client.c": "the guard",
     "guard/instance.c": "the server",
     "pgctl/check.c": "postgres, to read settings",
     "pgctl/settings/parameters.c": "postgres, to read settings",
     "pgctl/host/version.c": "postgres --version",
     "pgctl/settings/rejected.c": "postgres -C",
-    "publish/hook.c": "the user's hooks",
     "router/main.c": "its own successor",
     "upgrade/archive/archive.c": "pgbackrest, for a cluster that is down",
     "upgrade/check/installed.c": "postgres, to read settings",
@@ -49,7 +45,9 @@ def main(root: pathlib.Path) -> int:
     texts = {str(path.relative_to(root)): path.read_text(encoding="utf-8")
              for folder in FOLDERS for path in (root / folder).rglob("*.[ch]")}
     logins = {name for name, text in texts.items() if LOGINS.search(text)}
-    starts = {name for name, text in texts.items() if STARTS.search(text) and "sql_program_variable(" not in text}
+    starts = {name for name, text in texts.items()
+              if (STARTS.search(text) or "child_spawn(" in text and CLIENTS.search(text))
+              and "sql_program_variable(" not in text and not name.startswith("base/process/")}
     single = [name for name, text in texts.items() if '"--single"' in text and "SQL_SINGLE_USER_ARGUMENTS" not in text]
     shells = [name for name, text in texts.items() if re.search(r'"(/bin/)?(ba)?sh",', text)]
     return report([("only sql_connect opens a connection", sorted(logins - MAY_LOG_IN)),
