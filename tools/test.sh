@@ -50,6 +50,6 @@ setup() { # all that `./dev test all` needs when another user than root runs it
     need "${test_build_packages[@]}" "${unit_packages[@]}" "${model_packages[@]}" "${new_lint_packages[@]}"
     setup_servers
     setup_clients
-    setup_postgres_versions 14 15 17 18
+    setup_postgres_versions 14 15 16 17 18
     prepare minio
 }
