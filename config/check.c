@@ -47,9 +47,9 @@ static void find_programs(struct loader *loader) {
         return;
     if (!programs_find(config->postgresql.data_directory, config->postgresql.bin_directory,
                        sizeof config->postgresql.bin_directory))
-        complain_with_hint(loader, FILE_START,
-                           "Install PostgreSQL, or set postgresql.bin_directory to the directory of its initdb.",
-                           "postgresql.bin_directory: no PostgreSQL is installed in " LAYOUT_SEARCHED);
+        complain_of_with_hint(loader, FILE_START,
+                              "Install PostgreSQL, or set postgresql.bin_directory to the directory of its initdb.",
+                              "postgresql.bin_directory", "no PostgreSQL is installed in " LAYOUT_SEARCHED);
 }
 
 /* A default in data_directory is left out if that setting is wrong. */
@@ -127,7 +127,7 @@ static void find_self(struct loader *loader) {
     }
     if (config->members_count == 0 || own->key.line == 0 || own->bad)
         return;
-    complain(loader, own->value, "member: \"%s\" is not in the list of members", config->member);
+    complain_of(loader, own->value, "member", "\"%s\" is not in the list of members", config->member);
     complain_hint(loader, "Use one of %s.", names);
 }
 
@@ -207,10 +207,10 @@ static void check_member(struct loader *loader, unsigned i) {
 /* Complains at the first member that is one too many. */
 static void check_count(struct loader *loader, unsigned count, unsigned most, unsigned member, const char *what) {
     if (count == most + 1)
-        complain_with_hint(
+        complain_of_with_hint(
             loader, loader->section[member].line > 0 ? loader->section[member] : loader->members,
-            most == DATA_MEMBERS_MAX ? "Make it an observer without \"postgres\"." : "Make it an observer.",
-            "members: only %u members can %s, and %s is one more", most, what, loader->config->members[member].name);
+            most == DATA_MEMBERS_MAX ? "Make it an observer without \"postgres\"." : "Make it an observer.", "members",
+            "only %u members can %s, and %s is one more", most, what, loader->config->members[member].name);
 }
 
 static void check_members(struct loader *loader) {
@@ -237,11 +237,12 @@ static void check_members(struct loader *loader) {
                            "m1: {peer: 10.0.0.1:7432, postgres: 10.0.0.1:5432}.",
                            "members is missing");
     else if (config->members_count > 0 && voting_data == 0)
-        complain_with_hint(loader, loader->members, "Remove \"witness: true\" or \"observer: true\" from one member.",
-                           "members: no member has both a PostgreSQL and a vote");
+        complain_of_with_hint(loader, loader->members,
+                              "Remove \"witness: true\" or \"observer: true\" from one member.", "members",
+                              "no member has both a PostgreSQL and a vote");
     else if (config->members_count > 0 && eligible == 0)
-        complain_with_hint(loader, loader->members, "Set a priority above 0 for at least one member.",
-                           "members: no member can become primary, because all have priority 0");
+        complain_of_with_hint(loader, loader->members, "Set a priority above 0 for at least one member.", "members",
+                              "no member can become primary, because all have priority 0");
 }
 
 /* ---- settings that hang together ---- */
@@ -275,9 +276,8 @@ static void check_directories(struct loader *loader) {
     if (theirs->key.line == 0 || theirs->bad || given_path(loader, "data_directory")->bad ||
         !path_lies_in(config->data_directory, config->postgresql.data_directory))
         return;
-    complain_with_hint(loader, theirs->value, "Change one of the two directories.",
-                       "postgresql.data_directory: it contains ttorch's own data_directory (%s)",
-                       config->data_directory);
+    complain_of_with_hint(loader, theirs->value, "Change one of the two directories.", "postgresql.data_directory",
+                          "it contains ttorch's own data_directory (%s)", config->data_directory);
 }
 
 /* ---- published files ---- */
@@ -298,9 +298,9 @@ static void check_accesses(struct loader *loader) {
     char found[QUOTED_MAX];
     for (unsigned i = 0; i < accesses->count && !place->bad; i++)
         if (!is_published(loader->config, accesses->list[i].path))
-            complain_with_hint(loader, place->value, "Use the path of a file that ttorch publishes.",
-                               "publish.file_access: ttorch does not publish %s",
-                               quoted(accesses->list[i].path, found));
+            complain_of_with_hint(loader, place->value, "Use the path of a file that ttorch publishes.",
+                                  "publish.file_access", "ttorch does not publish %s",
+                                  quoted(accesses->list[i].path, found));
 }
 
 /* ---- DNS ---- */
@@ -331,11 +331,11 @@ static void check_dns_update(struct loader *loader) {
     const struct given *server = given_path(loader, "dns.update.server"), *zone = given_path(loader, "dns.update.zone");
     const struct config *config = loader->config;
     if (server->key.line > 0 && !server->bad && !host_is_numeric(config->dns.update.server_host))
-        complain(loader, server->value,
-                 "dns.update.server: expected an IP address and a port such as 10.0.0.53:53, not a name");
+        complain_of(loader, server->value, "dns.update.server",
+                    "expected an IP address and a port such as 10.0.0.53:53, not a name");
     if (zone->key.line > 0 && !zone->bad && !given_path(loader, "dns.zone")->bad &&
         !name_lies_in(config->dns.zone, config->dns.update.zone))
-        complain(loader, zone->value, "dns.update.zone: dns.zone (%s) is not in this zone", config->dns.zone);
+        complain_of(loader, zone->value, "dns.update.zone", "dns.zone (%s) is not in this zone", config->dns.zone);
 }
 
 static void check_dns(struct loader *loader) {
@@ -397,7 +397,7 @@ static status check_secret(const struct secret *secret, const char *path, struct
 static void complain_of_file(struct loader *loader, struct place place, const char *setting, const char *path,
                              const struct error *error) {
     char found[QUOTED_MAX];
-    complain_with_hint(loader, place, error->hint, "%s: %s %s", setting, quoted(path, found), error->text);
+    complain_of_with_hint(loader, place, error->hint, setting, "%s %s", quoted(path, found), error->text);
 }
 
 /* Complains if the file is named and cannot be used. */
@@ -432,8 +432,8 @@ static void check_router_token(struct loader *loader) {
     check_secret_file(loader, &a_token, setting, loader->config->routers_token_file);
     if (loader->outside && place->key.line > 0 && !place->bad &&
         router_token_load(&token, loader->config->routers_token_file, &error) == FAILED)
-        complain_with_hint(loader, place->value, "Create one with: echo router.app.$(openssl rand -hex 32)", "%s: %s",
-                           setting, error.text);
+        complain_of_with_hint(loader, place->value, "Create one with: echo router.app.$(openssl rand -hex 32)", setting,
+                              "%s", error.text);
     explicit_bzero(&token, sizeof token);
 }
 
@@ -462,19 +462,19 @@ static void check_key_file(struct loader *loader) {
     struct keys keys;
     bool is_given = place->key.line > 0, certified = given_path(loader, "peer.certificate_file")->key.line > 0;
     if (is_given && certified)
-        complain_with_hint(loader, place->key, "Remove key_file or peer.certificate_file.",
-                           "key_file: the members already identify each other by certificates");
+        complain_of_with_hint(loader, place->key, "Remove key_file or peer.certificate_file.", "key_file",
+                              "the members already identify each other by certificates");
     if (certified || (!is_given && remote == NULL))
         config->key_file[0] = '\0';
     if (!loader->outside || place->bad || config->key_file[0] == '\0')
         return;
     if (!is_given && access(config->key_file, F_OK) != 0 && errno == ENOENT) {
-        complain_with_hint(loader, FILE_START,
-                           loader->has_no_file ? "Set TTORCH_KEY_FILE or TTORCH_KEY to the same key on all members: "
-                                                 "\"openssl rand -hex 32\" prints one."
-                                               : "Create it with \"ttorch key\", and copy it to all hosts.",
-                           "key_file: there is no cluster key in %s, and members on several hosts need one",
-                           config->key_file);
+        complain_of_with_hint(loader, FILE_START,
+                              loader->has_no_file ? "Set TTORCH_KEY_FILE or TTORCH_KEY to the same key on all members: "
+                                                    "\"openssl rand -hex 32\" prints one."
+                                                  : "Create it with \"ttorch key\", and copy it to all hosts.",
+                              "key_file", "there is no cluster key in %s, and members on several hosts need one",
+                              config->key_file);
         return;
     }
     if (check_secret(&a_cluster_key, config->key_file, &error) == OK &&
@@ -565,9 +565,9 @@ static void check_groups(struct loader *loader) {
         return;
     for (unsigned i = 0; i < sizeof groups / sizeof *groups; i++)
         if (given_path(loader, groups[i])->key.line != 0)
-            complain_with_hint(loader, given_path(loader, groups[i])->key, "Add \"runtime_directory: /run/ttorch\".",
-                               "%s: the group cannot reach the socket, because only ttorchd can open data_directory",
-                               groups[i]);
+            complain_of_with_hint(loader, given_path(loader, groups[i])->key, "Add \"runtime_directory: /run/ttorch\".",
+                                  groups[i],
+                                  "the group cannot reach the socket, because only ttorchd can open data_directory");
 }
 
 /* Members come first, because a witness needs fewer settings. */

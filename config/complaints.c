@@ -32,11 +32,23 @@ void complain(struct loader *loader, struct place place, const char *format, ...
     }
     struct complaint *complaint = &loader->complaints[loader->complaints_count++];
     complaint->place = place.line > 0 ? place : (struct place){1, 1};
-    complaint->hint[0] = '\0';
+    complaint->hint[0] = complaint->setting[0] = '\0';
+    complaint->is_syntax = false;
     va_list arguments;
     va_start(arguments, format);
     vsnprintf(complaint->text, sizeof complaint->text, format, arguments);
     va_end(arguments);
+}
+
+void complain_of(struct loader *loader, struct place place, const char *setting, const char *format, ...) {
+    char text[ERROR_TEXT_MAX];
+    va_list arguments;
+    va_start(arguments, format);
+    vsnprintf(text, sizeof text, format, arguments);
+    va_end(arguments);
+    complain(loader, place, "%s: %s", setting, text);
+    if (!loader->complaints_left_out)
+        snprintf(loader->complaints[loader->complaints_count - 1].setting, KEY_TEXT_MAX, "%s", setting);
 }
 
 void complain_hint(struct loader *loader, const char *format, ...) {
@@ -50,7 +62,7 @@ void complain_hint(struct loader *loader, const char *format, ...) {
 }
 
 void complain_error(struct loader *loader, struct place place, const char *setting, const struct error *error) {
-    complain(loader, place, "%s: %s", setting, error->text);
+    complain_of(loader, place, setting, "%s", error->text);
     complain_hint(loader, "%s", error->hint);
 }
 
@@ -68,9 +80,8 @@ static int compare_places(const void *left, const void *right) {
 /* The wrong word may look right. After a mistake in the syntax the cause can also be at the end of the line before. */
 static void explain_lookalike(const struct loader *loader, struct complaint *complaint) {
     unsigned line = (unsigned)complaint->place.line;
-    bool is_syntax = strncmp(complaint->text, "invalid YAML", strlen("invalid YAML")) == 0;
     if (loader->bytes != NULL && complaint->place.variable == 0)
-        (void)lookalike_explain(loader->bytes, loader->length, is_syntax && line > 1 ? line - 1 : line, line,
+        (void)lookalike_explain(loader->bytes, loader->length, complaint->is_syntax && line > 1 ? line - 1 : line, line,
                                 complaint->hint, sizeof complaint->hint);
 }
 

@@ -114,7 +114,7 @@ static const char *find_value(const struct config_parameters *list, const char *
 }
 
 static void complain_twice(struct loader *loader, struct place at, const struct setting *setting, const char *name) {
-    complain_with_hint(loader, at, "Remove one of them.", "%s: %s is set twice", setting->path, name);
+    complain_of_with_hint(loader, at, "Remove one of them.", setting->path, "%s is set twice", name);
 }
 
 /* The list is full, and has no room for the entry at this place. */
@@ -130,9 +130,9 @@ static void complain_of_surplus(struct loader *loader, const struct setting *set
     int most = setting->type->most;
     size_t unread = count > ENTRIES_MAX ? count - ENTRIES_MAX : 0;
     if (loader->surplus + unread > 0)
-        complain_with_hint(loader, loader->surplus > 0 ? loader->first_surplus : place_of_mark(node->start_mark), hint,
-                           "%s: more than %d entries, found %zu", setting->path, most,
-                           count > 0 ? count : (size_t)most + loader->surplus);
+        complain_of_with_hint(loader, loader->surplus > 0 ? loader->first_surplus : place_of_mark(node->start_mark),
+                              hint, setting->path, "more than %d entries, found %zu", most,
+                              count > 0 ? count : (size_t)most + loader->surplus);
     loader->surplus = 0;
 }
 
@@ -149,8 +149,8 @@ static void read_entries(struct loader *loader, const struct setting *setting, c
     if (node_is_empty(node))
         return;
     if (node->type != YAML_MAPPING_NODE) {
-        complain(loader, place_of_mark(node->start_mark), "%s: expected %s, found %s", setting->path,
-                 setting->type->expected, node_kind(node));
+        complain_of(loader, place_of_mark(node->start_mark), setting->path, "expected %s, found %s",
+                    setting->type->expected, node_kind(node));
         return;
     }
     size_t count = (size_t)(node->data.mapping.pairs.top - node->data.mapping.pairs.start);
@@ -200,15 +200,15 @@ static void read_parameter(struct loader *loader, const struct setting *setting,
         return;
     struct config_parameter *parameter = &list->list[list->count];
     if (!is_parameter_name(name))
-        complain(loader, at, "%s: expected the name of a parameter such as work_mem, found %s", setting->path,
-                 quoted(name, found));
+        complain_of(loader, at, setting->path, "expected the name of a parameter such as work_mem, found %s",
+                    quoted(name, found));
     else if ((ours = find_managed(name, value)) != NULL)
-        complain_with_hint(loader, at, ours->hint, "%s: %s cannot be set: %s", setting->path, name, ours->why);
+        complain_of_with_hint(loader, at, ours->hint, setting->path, "%s cannot be set: %s", name, ours->why);
     else if (find_value(list, name, NULL) != NULL)
         complain_twice(loader, at, setting, name);
     else if (strlen(value) >= sizeof parameter->value || !is_one_line(value))
-        complain(loader, value_at, "%s: %s must be one line of at most %zu bytes", setting->path, name,
-                 sizeof parameter->value - 1);
+        complain_of(loader, value_at, setting->path, "%s must be one line of at most %zu bytes", name,
+                    sizeof parameter->value - 1);
     else if (list->count == CONFIG_LIST_MAX)
         note_surplus(loader, at);
     else {
@@ -242,14 +242,13 @@ void check_minimums(struct loader *loader) {
         if (standby >= primary)
             continue;
         if (loader->minimums[OF_STANDBYS][i].line > 0) {
-            complain(loader, loader->minimums[OF_STANDBYS][i],
-                     "postgresql.standby_parameters: %s is %u, but %u on the primary, and a standby needs as much",
-                     name, standby, primary);
+            complain_of(loader, loader->minimums[OF_STANDBYS][i], "postgresql.standby_parameters",
+                        "%s is %u, but %u on the primary, and a standby needs as much", name, standby, primary);
             complain_hint(loader, "Set it to at least %u, or remove it.", primary);
         } else
-            complain_with_hint(loader, loader->minimums[OF_PRIMARIES][i], "Set it in postgresql.parameters instead.",
-                               "postgresql.primary_parameters: %s is %u, but %u on standbys, and they need as much",
-                               name, primary, standby);
+            complain_of_with_hint(loader, loader->minimums[OF_PRIMARIES][i], "Set it in postgresql.parameters instead.",
+                                  "postgresql.primary_parameters",
+                                  "%s is %u, but %u on standbys, and they need as much", name, primary, standby);
     }
 }
 
@@ -262,13 +261,13 @@ static void take_line(struct loader *loader, const struct setting *setting, stru
     struct config_lines *lines = &loader->config->postgresql.hba;
     char found[QUOTED_MAX];
     if (strlen(line) >= sizeof lines->list[0] || !is_one_line(line))
-        complain(loader, at, "%s: each entry must be one line of at most %zu bytes", setting->path,
-                 sizeof lines->list[0] - 1);
+        complain_of(loader, at, setting->path, "each entry must be one line of at most %zu bytes",
+                    sizeof lines->list[0] - 1);
     else if (!is_hba_line(line))
-        complain(loader, at,
-                 "%s: expected a line that begins with local, host, hostssl, hostnossl, hostgssenc or hostnogssenc, "
-                 "found %s",
-                 setting->path, quoted(line, found));
+        complain_of(loader, at, setting->path,
+                    "expected a line that begins with local, host, hostssl, hostnossl, hostgssenc or hostnogssenc, "
+                    "found %s",
+                    quoted(line, found));
     else if (lines->count == CONFIG_LIST_MAX)
         note_surplus(loader, at);
     else
@@ -296,8 +295,8 @@ static void read_lines(struct loader *loader, const struct setting *setting, con
         return;
     }
     if (node->type != YAML_SEQUENCE_NODE) {
-        complain(loader, place_of_mark(node->start_mark), "%s: expected %s, found %s", setting->path,
-                 setting->type->expected, node_kind(node));
+        complain_of(loader, place_of_mark(node->start_mark), setting->path, "expected %s, found %s",
+                    setting->type->expected, node_kind(node));
         return;
     }
     size_t count = (size_t)(node->data.sequence.items.top - node->data.sequence.items.start);
@@ -330,11 +329,11 @@ static void read_template(struct loader *loader, const struct setting *setting, 
         !node_text(loader, node, setting->path, "the path of its template", &source))
         return;
     if (!is_path(target))
-        complain(loader, at, "%s: expected the absolute path of the file to create, found %s", setting->path,
-                 quoted(target, found));
+        complain_of(loader, at, setting->path, "expected the absolute path of the file to create, found %s",
+                    quoted(target, found));
     else if (!is_path(source) || strcmp(source, target) == 0)
-        complain(loader, value_at, "%s: expected the absolute path of a template, found %s", setting->path,
-                 quoted(source, found));
+        complain_of(loader, value_at, setting->path, "expected the absolute path of a template, found %s",
+                    quoted(source, found));
     else if (is_listed(list->list, sizeof *list->list, list->count, target))
         complain_twice(loader, at, setting, quoted(target, found));
     else if (list->count == CONFIG_TEMPLATE_MAX)
@@ -370,12 +369,12 @@ static void read_access(struct loader *loader, const struct setting *setting, vo
         !node_text(loader, node, setting->path, "its mode, optionally with an owner", &access))
         return;
     if (!is_path(path))
-        complain(loader, at, "%s: expected the absolute path of a published file, found %s", setting->path,
-                 quoted(path, found));
+        complain_of(loader, at, setting->path, "expected the absolute path of a published file, found %s",
+                    quoted(path, found));
     else if (!read_mode_and_owner(access, &entry))
-        complain(loader, place_of_mark(node->start_mark),
-                 "%s: expected a mode, optionally with an owner, such as 0640 or \"0640 postgres:pgbouncer\", found %s",
-                 setting->path, quoted(access, found));
+        complain_of(loader, place_of_mark(node->start_mark), setting->path,
+                    "expected a mode, optionally with an owner, such as 0640 or \"0640 postgres:pgbouncer\", found %s",
+                    quoted(access, found));
     else if (is_listed(list->list, sizeof *list->list, list->count, path))
         complain_twice(loader, at, setting, quoted(path, found));
     else if (list->count == CONFIG_ACCESS_MAX)
@@ -401,10 +400,10 @@ static void read_pooler(struct loader *loader, const struct setting *setting, vo
     if (here.type->parse(&here, name, entry.name, &error) != OK)
         complain_error(loader, at, setting->path, &error);
     else if (!pooler_address(address, entry.host, &entry.port))
-        complain(loader, place_of_mark(node->start_mark),
-                 "%s: expected an IP address and a port such as 10.0.1.1:6432, or the directory of a socket and a port "
-                 "such as /run/postgresql:6432, found %s",
-                 setting->path, quoted(address, found));
+        complain_of(loader, place_of_mark(node->start_mark), setting->path,
+                    "expected an IP address and a port such as 10.0.1.1:6432, or the directory of a socket and a port "
+                    "such as /run/postgresql:6432, found %s",
+                    quoted(address, found));
     else if (is_listed(list->list, sizeof *list->list, list->count, name))
         complain_twice(loader, at, setting, name);
     else if (list->count == CONFIG_POOLER_MAX)
@@ -430,7 +429,7 @@ static void read_words(struct loader *loader, const struct setting *setting, con
         str_append(all, sizeof all, "%s%s", i > 0 ? ", " : "", text);
     }
     if (setting->type->parse(setting, all, loader->config, &error) != OK)
-        complain(loader, place_of_mark(node->start_mark), "%s: %s", setting->path, error.text);
+        complain_of(loader, place_of_mark(node->start_mark), setting->path, "%s", error.text);
 }
 
 bool read_list(struct loader *loader, const struct setting *setting, const yaml_node_t *node) {

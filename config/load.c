@@ -168,8 +168,12 @@ static status try_values(const char *file, const char *text, const char *draft, 
     require(config != NULL);
     while (result == OK && draft != NULL && (changed = common_replace(text, &draft, name, sizeof name)) != NULL) {
         struct error first = {""};
-        bool is_read = config_parse(config, file, changed, strlen(changed), false, keep_first, &first) == OK;
-        if (!is_read && strstr(first.text, STR_FORMAT(" %s:", name)) != NULL) {
+        struct loader *loader = loader_new(file, false);
+        parse(loader, changed, strlen(changed));
+        bool is_at_fault =
+            complaints_tell(loader, keep_first, &first) != OK && strcmp(loader->complaints[0].setting, name) == 0;
+        bool is_read = loader_end(loader, config, keep_first, &first) == OK;
+        if (is_at_fault) {
             *error = first;
             result = FAILED;
         }

@@ -26,6 +26,8 @@ enum parameter_list { OF_ALL, OF_PRIMARIES, OF_STANDBYS, PARAMETER_LISTS };
 
 struct complaint {
     struct place place;
+    char setting[KEY_TEXT_MAX]; /* whose value is wrong; or "" */
+    bool is_syntax;             /* the file is not YAML */
     char text[ERROR_TEXT_MAX];
     char hint[ERROR_TEXT_MAX]; /* may list all names of a section */
 };
@@ -62,6 +64,11 @@ void complain_hint(struct loader *loader, const char *format, ...) __attribute__
 /* The same with a hint without conversions, in one statement. */
 #define complain_with_hint(loader, place, hint, ...) \
     (complain(loader, place, __VA_ARGS__), complain_hint(loader, "%s", hint))
+/* The same about one setting, whose name begins the message. */
+void complain_of(struct loader *loader, struct place place, const char *setting, const char *format, ...)
+    __attribute__((format(printf, 4, 5)));
+#define complain_of_with_hint(loader, place, hint, setting, ...) \
+    (complain_of(loader, place, setting, __VA_ARGS__), complain_hint(loader, "%s", hint))
 /* Complains of the value of one setting, which `error` describes. */
 void complain_error(struct loader *loader, struct place place, const char *setting, const struct error *error);
 struct place place_of_mark(yaml_mark_t mark);

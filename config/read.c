@@ -50,14 +50,14 @@ static const char *entry_key(struct loader *loader, const yaml_node_t *section, 
 static size_t section_entries(struct loader *loader, const yaml_node_t *node, const char *what) {
     if (node->type != YAML_MAPPING_NODE) {
         if (!node_is_empty(node))
-            complain(loader, place_of_mark(node->start_mark), "%s: expected a section of \"key: value\", found %s",
-                     what, node_kind(node));
+            complain_of(loader, place_of_mark(node->start_mark), what, "expected a section of \"key: value\", found %s",
+                        node_kind(node));
         return 0;
     }
     size_t count = (size_t)(node->data.mapping.pairs.top - node->data.mapping.pairs.start);
     if (count <= ENTRIES_MAX)
         return count;
-    complain(loader, place_of_mark(node->start_mark), "%s: more than %d entries", what, ENTRIES_MAX);
+    complain_of(loader, place_of_mark(node->start_mark), what, "more than %d entries", ENTRIES_MAX);
     return 0;
 }
 
@@ -141,7 +141,7 @@ static unsigned collect_members(struct loader *loader, const yaml_node_t *node, 
         if (text == NULL || !member_name(loader, key, text))
             continue;
         if (good == MEMBERS_MAX) {
-            complain(loader, place_of_mark(key->start_mark), "members: more than %d members", MEMBERS_MAX);
+            complain_of(loader, place_of_mark(key->start_mark), "members", "more than %d members", MEMBERS_MAX);
             break;
         }
         entries[good++] = (struct entry){text, value};

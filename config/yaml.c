@@ -30,11 +30,11 @@ bool node_text(struct loader *loader, const yaml_node_t *node, const char *what,
                const char **ret_text) {
     struct place place = place_of_mark(node->start_mark);
     if (node->type != YAML_SCALAR_NODE || node_is_empty(node)) {
-        complain(loader, place, "%s: expected %s, found %s", what, expected, node_kind(node));
+        complain_of(loader, place, what, "expected %s, found %s", expected, node_kind(node));
         return false;
     }
     if (strlen((const char *)node->data.scalar.value) != node->data.scalar.length) {
-        complain(loader, place, "%s: expected %s, found a text with a zero byte", what, expected);
+        complain_of(loader, place, what, "expected %s, found a text with a zero byte", expected);
         return false;
     }
     *ret_text = (const char *)node->data.scalar.value;
@@ -106,6 +106,8 @@ static void complain_syntax(struct loader *loader, const yaml_parser_t *parser) 
                                     : "docs/CONFIGURATION.md has examples.",
                        "invalid YAML: %s%s%s", problem, parser->context != NULL ? " " : "",
                        parser->context != NULL ? parser->context : "");
+    if (!loader->complaints_left_out)
+        loader->complaints[loader->complaints_count - 1].is_syntax = true;
 }
 
 static void complain_more_documents(struct loader *loader, yaml_parser_t *parser) {

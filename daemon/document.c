@@ -11,6 +11,7 @@
 #include "config/common.h"
 #include "daemon/propose.h"
 #include "daemon/stored/saved_settings.h"
+#include "model/formats/change_record.h"
 #include "model/jobs.h"
 #include "orchestrator/suspicion.h"
 
@@ -178,7 +179,7 @@ void document_request(struct daemon *daemon, const struct api_request *request, 
         command->body.change_document.settings = settings_ask(topology, &request->settings, request->has_durability,
                                                               request->has_max_loss, request->has_failover);
     if (request->document.step == DOCUMENT_RECORD)
-        command_set_reason(command, "%s changed settings: %.120s", request->by, request->reason);
+        command_set_reason(command, CHANGE_RECORD_HEAD "%.120s", request->by, request->reason);
     daemon->document_asked.answer = answer;
     daemon->document_asked.context = context;
     propose_command(daemon, command, 5000, recorded);

@@ -9,6 +9,7 @@
 #include "base/names.h"
 #include "base/redact.h"
 #include "base/str.h"
+#include "model/formats/change_record.h"
 
 /* ---- lines ---- */
 
@@ -252,19 +253,17 @@ static bool is_only_of_topology(const char *at) {
     return at != first;
 }
 
-/* The entries that release 0.3 has stored have no other mark than these words. */
 void document_public_reason(const struct document *document, uint64_t index, const char *reason,
                             char ret_text[static REASON_MAX_LENGTH + 1]) {
-    static const char changed[] = " changed settings";
     struct document_line line, last = {.name = ""};
     snprintf(ret_text, REASON_MAX_LENGTH + 1, "%s", reason);
-    char *values = strstr(ret_text, changed);
-    const char *at = values != NULL ? find_change(document, index) : "";
-    if (values == NULL || is_only_of_topology(at)) {
+    size_t head_length = change_record_decode(ret_text).head_length;
+    const char *at = head_length != 0 ? find_change(document, index) : "";
+    if (head_length == 0 || is_only_of_topology(at)) {
         redact_text(ret_text);
         return;
     }
-    values[strlen(changed)] = '\0';
+    ret_text[head_length] = '\0';
     for (; *at != '\0' && *at != '=' && document_next(at + 1, &line) != NULL; at = str_next_line(at)) {
         if (strcmp(line.name, last.name) != 0)
             str_append(ret_text, REASON_MAX_LENGTH + 1, "%s %s", *last.name == '\0' ? ":" : ",", line.name);

@@ -15,7 +15,7 @@ model_sources = files('topology.c', 'judge.c', 'command.c', 'codec.c', 'apply/ap
                       'sites/outage.c', 'apply/site_backup.c', 'apply/version_backup.c', 'sites/site_state.c', 'sites.c',
                       'move.c', 'move_plan.c', 'sites/placement.c', 'sites/followers.c', 'sites/histories.c', 'sites/recovery.c', 'relays.c',
                       'apply/apply_exchange.c', 'apply/failover_list.c', 'apply/apply_upgrade.c', 'upgrade/upgrade.c',
-                      'operations/conflicts.c', 'operations/progress.c')
+                      'operations/conflicts.c', 'operations/progress.c', 'formats/change_record.c')
 model_lib = static_library('model', model_sources, ttorch_pb[1], link_with: ttorch_pb_lib,
                            dependencies: [base_dep, nanopb_dep])
 model_dep = declare_dependency(link_with: model_lib, sources: ttorch_pb[1], include_directories: include_directories('.'),

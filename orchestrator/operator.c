@@ -5,6 +5,7 @@
 
 #include "base/str.h"
 #include "model/delay/delay.h"
+#include "model/formats/change_record.h"
 #include "model/job_plans.h"
 #include "model/jobs.h"
 #include "model/move.h"
@@ -133,7 +134,7 @@ static void fill_settings(const struct core *core, const struct event *event, co
     const Settings *settings = &command->body.change_settings.settings, *now = &core->topology.settings;
     char text[140] = "", undoes[40] = "";
     if (event->request.number != 0)
-        snprintf(undoes, sizeof undoes, "undo %llu: ", (unsigned long long)event->request.number);
+        snprintf(undoes, sizeof undoes, CHANGE_RECORD_UNDO "%llu: ", (unsigned long long)event->request.number);
     if (settings->durability != now->durability)
         str_append(text, sizeof text, ", durability %s -> %s", durability_name(now->durability),
                    durability_name(settings->durability));
@@ -145,7 +146,7 @@ static void fill_settings(const struct core *core, const struct event *event, co
     if (settings->failover != now->failover)
         str_append(text, sizeof text, ", failover %s -> %s", failover_mode_name(now->failover),
                    failover_mode_name(settings->failover));
-    command_set_reason(command, "%s changed settings: %s%s", who, undoes, text[0] != '\0' ? text + 2 : "nothing new");
+    command_set_reason(command, CHANGE_RECORD_HEAD "%s%s", who, undoes, text[0] != '\0' ? text + 2 : "nothing new");
 }
 
 static void fill_pause(const Topology *topology, const struct event *event, const char *who, Command *command) {

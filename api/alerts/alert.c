@@ -6,6 +6,7 @@
 #include "base/amount.h"
 #include "base/str.h"
 #include "model/apply/failover_list.h"
+#include "model/formats/remedy.h"
 #include "publish/json.h"
 
 const char *severity_name(enum severity severity) {
@@ -14,9 +15,7 @@ const char *severity_name(enum severity severity) {
 }
 
 const char *condition_host(const struct alert *alert) {
-    char program[16] = "";
-    (void)sscanf(alert->remedy, "%15s", program);
-    if (strcmp(program, "ttorch") == 0 || strcmp(program, "on") == 0)
+    if (remedy_place_of(alert->remedy) != REMEDY_AT_PROBLEM)
         return "";
     return alert->cause[0] != '\0' ? alert->cause : alert->member;
 }

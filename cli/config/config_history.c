@@ -11,9 +11,7 @@
 #include "cli/config/config_request.h"
 #include "client/text.h"
 #include "model/document.h"
-
-#define CHANGED " changed settings: "
-#define UNDO    "undo "
+#include "model/formats/change_record.h"
 
 /* ---- history ---- */
 
@@ -33,12 +31,13 @@ int config_history(const struct config_request *request) {
     struct table *table = table_new(columns);
     for (size_t i = json_array_size(changes); i-- > 0;) {
         const json_t *entry = json_array_get(changes, i);
-        const char *reason = text_of(entry, "reason"), *what = strstr(reason, CHANGED);
+        const char *reason = text_of(entry, "reason");
+        struct change_record record = change_record_decode(reason);
         table_cell(table, BOLD, STR_FORMAT("%" PRId64, number_of(entry, "number")));
         table_cell(table, PLAIN, text_time(number_of(entry, "time_ms"), 0, text));
-        snprintf(who, sizeof who, "%.*s", what != NULL ? (int)(what - reason) : 0, reason);
+        snprintf(who, sizeof who, "%.*s", (int)record.author_length, reason);
         table_cell(table, PLAIN, who);
-        table_cell(table, PLAIN, what != NULL ? what + strlen(CHANGED) : reason);
+        table_cell(table, PLAIN, record.summary);
     }
     table_print(table, stdout, text_colours(stdout));
     table_free(table);
@@ -48,10 +47,7 @@ int config_history(const struct config_request *request) {
 /* ---- undo ---- */
 
 /* The number of the change that this one undid; 0: it is another kind of change. */
-static int64_t undone_by(const json_t *entry) {
-    const char *what = strstr(text_of(entry, "reason"), CHANGED UNDO);
-    return what != NULL ? strtoll(what + strlen(CHANGED UNDO), NULL, 10) : 0;
-}
+static int64_t undone_by(const json_t *entry) { return change_record_decode(text_of(entry, "reason")).undoes; }
 
 /* Whether a later change has undone this one, and was not undone itself. */
 static bool is_undone(const json_t *changes, size_t at) {
@@ -158,5 +154,5 @@ int config_undo(const struct config_request *request) {
     if (print_reverse(request, json_object_get(found, "lines"), &error) != OK)
         return cli_failed(&error);
     undoing.undoes = number_of(found, "number");
-    return config_change_written(&undoing, STR_FORMAT(UNDO "%" PRId64, undoing.undoes));
+    return config_change_written(&undoing, STR_FORMAT(CHANGE_RECORD_UNDO "%" PRId64, undoing.undoes));
 }

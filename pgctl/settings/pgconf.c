@@ -15,6 +15,7 @@
 #include "pgctl/host/room.h"
 #include "pgctl/settings/archiving.h"
 #include "pgctl/settings/cluster_settings.h"
+#include "pgctl/settings/pgconf_state.h"
 #include "pgctl/settings/rejected.h"
 #include "pgctl/settings/text.h"
 #include "postgres/files/conf_line.h"
@@ -425,6 +426,7 @@ status pgconf_write(const struct pgconf *pgconf, const struct minimums *minimums
             pgconf->primary        ? "primary"
             : pgconf->replay_first ? "standby" REPLAY_FIRST
                                    : "standby");
+    pgconf_state_print(out, pgconf);
     conf_print(out, "cluster_name", config->member);
     for (size_t i = 0; i < sizeof defaults / sizeof *defaults; i++)
         conf_print(out, defaults[i].name, defaults[i].value);
@@ -482,13 +484,7 @@ bool pgconf_read(struct pgconf *ret_pgconf, const char *path) {
     if (timeout != NULL)
         *timeout = '\0';
     read.replay = replay_conf_read(text);
-    read.primary = strstr(text, " As a primary.\n") != NULL;
-    read.replay_first = strstr(text, " As a standby" REPLAY_FIRST ".\n") != NULL;
-    read.passes_feedback = strstr(text, PASSES_FEEDBACK) != NULL;
-    read.keeps_logical = strstr(text, KEEPS_LOGICAL) != NULL;
-    read.copies = strstr(text, BY_TTORCH) != NULL ? COPY_BY_TTORCH
-                  : strstr(text, BY_THEM) != NULL ? COPY_BY_POSTGRESQL
-                                                  : COPY_NONE;
+    pgconf_state_read(&read, text);
     free(text);
     if (complete)
         *ret_pgconf = read;

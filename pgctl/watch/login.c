@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/str.h"
+#include "model/formats/remedy.h"
 #include "pgctl/state/internal.h"
 #include "postgres/log/log_text.h"
 
@@ -15,10 +16,11 @@ void login_tell_refusal(const struct pgctl *pgctl, struct problems *problems, co
     if (full) /* psql would be rejected too */
         snprintf(remedy, sizeof remedy, "ps -o pid,etime,args --ppid %d", (int)pgctl->guard_state.postmaster_pid);
     else if (strcmp(refusal, "28000") == 0 && strstr(error->text, "does not exist") != NULL)
-        snprintf(remedy, sizeof remedy, "on the primary, as another superuser: CREATE ROLE \"%s\" SUPERUSER LOGIN",
-                 user);
+        snprintf(remedy, sizeof remedy,
+                 REMEDY_ON("the primary") ", as another superuser: CREATE ROLE \"%s\" SUPERUSER LOGIN", user);
     else if (strcmp(refusal, "28000") == 0)
-        snprintf(remedy, sizeof remedy, "on the primary, as another superuser: ALTER ROLE \"%s\" LOGIN", user);
+        snprintf(remedy, sizeof remedy, REMEDY_ON("the primary") ", as another superuser: ALTER ROLE \"%s\" LOGIN",
+                 user);
     else
         snprintf(remedy, sizeof remedy, "tail %.140s", pgctl->log_path);
     problem_add(problems, kind, weight, remedy, "PostgreSQL rejects new sessions of ttorchd: %.120s",
@@ -28,6 +30,6 @@ void login_tell_refusal(const struct pgctl *pgctl, struct problems *problems, co
 void login_tell_rights(const struct pgctl *pgctl, struct problems *problems, enum problem_weight weight) {
     const char *user = pgctl->config->postgresql.superuser;
     problem_add(problems, "login", weight,
-                STR_FORMAT("on the primary, as another superuser: ALTER ROLE \"%s\" SUPERUSER", user),
+                STR_FORMAT(REMEDY_ON("the primary") ", as another superuser: ALTER ROLE \"%s\" SUPERUSER", user),
                 "the role %.60s, which ttorchd uses, is no superuser", user);
 }

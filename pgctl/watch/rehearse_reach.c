@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "base/str.h"
+#include "model/formats/remedy.h"
 #include "pgctl/state/internal.h"
 #include "pgctl/watch/rehearse_reach.h"
 
@@ -63,7 +64,7 @@ static void tell(struct pgctl *pgctl, const struct slot *peer, int error) {
         return;
     reach->unreached[reach->unreached_count++] = peer->id;
     problem_add(&pgctl->rehearsal.found, "unreachable", PROBLEM_CRITICAL,
-                STR_FORMAT("on %s: let this host reach TCP port %u", peer->member, peer->port),
+                STR_FORMAT(REMEDY_ON("%s") ": let this host reach TCP port %u", peer->member, peer->port),
                 "this host does not reach PostgreSQL of %s at %.80s: %s", peer->member, peer->host,
                 strerror(error == EINPROGRESS ? ETIMEDOUT : error));
 }

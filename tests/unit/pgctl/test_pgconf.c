@@ -48,12 +48,17 @@ static void settings_are_read_back(void **state) {
     assert_null(strstr(text, PASSWORD));
     assert_null(strstr(text, "restart_after_crash = 'on'")); /* the user's; ours wins */
     assert_non_null(strstr(text, "work_mem = '5MB'"));
+    *strstr(text, "state: ") = '#'; /* earlier releases wrote no such line */
+    assert_int_equal(file_write(path, 0600, text, &error), OK);
+    assert_true(pgconf_read(&read, path));
+    assert_true(read.primary);
     free(text);
     unlink(path);
 }
 
 static const char settings_of_a_standby[] =
     "# Written by ttorchd; changes made here are lost. As a standby.\n"
+    "# state: primary=0 replay_first=0 passes_feedback=0 keeps_logical=0 copies=0\n"
     "cluster_name = 'm1'\n"
     "wal_level = 'replica'\n"
     "max_wal_senders = '48'\n"
