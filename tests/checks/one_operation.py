@@ -1,0 +1,35 @@
+"""Holds long operations to one waiter and one table of conflicts, and stored sentences to one reader.
+
+usage: one_operation.py SOURCE_ROOT. Prints TAP.
+"""
+import pathlib
+import re
+import sys
+
+from clocks import FOLDERS
+from tap import report
+
+# What must hold, in which folders, the pattern that breaks it, and the paths that may have the pattern.
+RULES = [
+    ("commands sleep only in client/waiter.c", ("cli/",),
+     r"\b(?:(?:u|nano|clock_nano)?sleep\(|cli_wait\(\)|poll\(NULL)", ()),
+    ("only the table refuses an operation because of another one", ("model/", "orchestrator/", "api/", "daemon/"),
+     r'(?<!#define )\b(?:PAUSED|UPGRADING)_WORDS|"another [\w\' ]+ is (?:in progress|already scheduled)',
+     ("model/operations/conflicts.c",)),
+    ("the API takes phases from model/operations/progress.h", ("api/",), r"\bupgrade_phase_name\(|->mark\b != 0", ()),
+    ("the record of a change has one writer and one reader", ("",), r'"[^"\n]* changed settings[:"]', ("model/formats/",)),
+    ("nothing else takes a remedy or a complaint apart", ("",),
+     r"\b(?:strstr|sscanf|strncmp|str_starts_with)\([\w>.-]*(?:remedy|complaint->text),", ("model/formats/",)),
+]
+
+
+def main(root: pathlib.Path) -> int:
+    texts = {str(path.relative_to(root)): path.read_text(encoding="utf-8")
+             for folder in FOLDERS for path in (root / folder).rglob("*.[ch]")}
+    return report([(rule, sorted(name for name, text in texts.items()
+                                 if name.startswith(folders) and not name.startswith(owners) and re.search(pattern, text)))
+                   for rule, folders, pattern, owners in RULES])
+
+
+if __name__ == "__main__":
+    sys.exit(main(pathlib.Path(sys.argv[1])))
