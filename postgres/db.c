@@ -13,11 +13,15 @@ const char *db_state(const PGresult *result) {
     return state != NULL ? state : "";
 }
 
+static const char *find_message(const PGconn *connection, const PGresult *result) {
+    const char *text = PQresultErrorField(result, PG_DIAG_MESSAGE_PRIMARY);
+    return text != NULL ? text : PQerrorMessage(connection);
+}
+
 status db_fail(PGconn *connection, const PGresult *result, struct error *error) {
     if (error == NULL)
         return FAILED;
-    const char *text = PQresultErrorField(result, PG_DIAG_MESSAGE_PRIMARY);
-    text = text != NULL ? text : PQerrorMessage(connection);
+    const char *text = find_message(connection, result);
     error_set(error, "database %s: %.*s", PQdb(connection), (int)strcspn(text, "\n"), text);
     error->is_timeout = strcmp(db_state(result), LOCK_NOT_AVAILABLE) == 0;
     return FAILED;
@@ -81,6 +85,12 @@ status db_run_each(PGconn *connection, const char *sql, const char *const *param
 
 /* ---- several servers ---- */
 
+static status fail_with_version(PGconn *connection, const PGresult *result, struct error *error) {
+    const char *text = find_message(connection, result);
+    return error_set(error, "database %s, PostgreSQL %d: %.*s", PQdb(connection), PQserverVersion(connection) / 10000,
+                     (int)strcspn(text, "\n"), text);
+}
+
 bool db_send(PGconn *connection, const char *sql, const char *const *parameters) {
     return PQsendQueryParams(connection, sql, count_parameters(parameters), NULL, parameters, NULL, NULL, 0) != 0;
 }
@@ -94,7 +104,12 @@ bool db_send_prepared(PGconn *connection, const char *name) {
 }
 
 PGresult *db_collect(PGconn *connection, struct error *error) {
-    PGresult *result = check(connection, PQgetResult(connection), error);
+    PGresult *result = PQgetResult(connection);
+    if (!db_has_succeeded(result)) {
+        (void)fail_with_version(connection, result, error);
+        PQclear(result);
+        result = NULL;
+    }
     for (PGresult *more; PQstatus(connection) == CONNECTION_OK && (more = PQgetResult(connection)) != NULL;)
         PQclear(more);
     return result;
@@ -102,7 +117,7 @@ PGresult *db_collect(PGconn *connection, struct error *error) {
 
 static status begin_copy(PGconn *connection, const char *sql, ExecStatusType expected, struct error *error) {
     PGresult *result = db_try(connection, sql);
-    status outcome = PQresultStatus(result) == expected ? OK : db_fail(connection, result, error);
+    status outcome = PQresultStatus(result) == expected ? OK : fail_with_version(connection, result, error);
     PQclear(result);
     return outcome;
 }

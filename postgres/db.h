@@ -24,9 +24,6 @@ status db_ask_number(PGconn *connection, const char *sql, const char *const *par
                      struct error *error) must_check;
 /* Asks for statements, which `format()` has quoted, and runs each row's. */
 status db_run_each(PGconn *connection, const char *sql, const char *const *parameters, struct error *error) must_check;
-/* Passes the rows of a COPY TO STDOUT on `source` to a COPY FROM STDIN on `target`. */
-status db_copy(PGconn *source, const char *copy_to, PGconn *target, const char *copy_from,
-               struct error *error) must_check;
 
 /* ---- calls whose result the caller judges ---- */
 
@@ -42,7 +39,7 @@ const char *db_state(const PGresult *result);
 /* Puts the failure of `result`, or else of the connection, into `error`. Returns FAILED. */
 status db_fail(PGconn *connection, const PGresult *result, struct error *error);
 
-/* ---- several servers at the same time ---- */
+/* ---- several servers at the same time; an error also names the major version ---- */
 
 /* These calls send one statement and return. False: it was not sent, which db_collect reports too. */
 bool db_send(PGconn *connection, const char *sql, const char *const *parameters);
@@ -50,3 +47,6 @@ bool db_send_prepare(PGconn *connection, const char *name, const char *sql);
 bool db_send_prepared(PGconn *connection, const char *name);
 /* Waits for the answer to the statement that was sent. Returns NULL after an error. */
 PGresult *db_collect(PGconn *connection, struct error *error);
+/* Passes the rows of a COPY TO STDOUT on `source` to a COPY FROM STDIN on `target`. */
+status db_copy(PGconn *source, const char *copy_to, PGconn *target, const char *copy_from,
+               struct error *error) must_check;

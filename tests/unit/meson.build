@@ -140,6 +140,8 @@ unit_tests = {
                             link_args: '-Wl,--wrap=client_get,--wrap=client_post,--wrap=cli_settings_file,--wrap=settings_write')],
   'guard/test_guard': [guard_world_dep],
   'guard/test_guard_postgres': [guard_world_dep],
+  'postgres/test_log_text': [postgres_dep],
+  'postgres/test_private_server': [postgres_dep],
   'guard/test_guard_again': [guard_world_dep],
   'guard/test_watchdog': [guard_world_dep, guard_server_dep],
   'pgctl/test_pgctl': [pgctl_world_dep],

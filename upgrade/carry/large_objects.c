@@ -58,7 +58,7 @@ static status copy_contents(const struct database *database, const char *oids, s
         return FAILED;
     sql_owned char *copy_sql =
         sql_format("COPY (SELECT * FROM pg_largeobject WHERE loid = ANY ('{%s}')) TO STDOUT (FORMAT binary)", oids);
-    return copy_across(database, copy_sql, "COPY pg_largeobject FROM STDIN (FORMAT binary)", error);
+    return db_copy(database->live, copy_sql, database->side, "COPY pg_largeobject FROM STDIN (FORMAT binary)", error);
 }
 
 static status carry_batch(const struct database *database, const char *batch, struct error *error) {

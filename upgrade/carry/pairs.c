@@ -8,30 +8,9 @@
 
 #define STALLED_ROUNDS_MAX 3 /* a statement can remove facts that depend on it, which the next round restores */
 
-static status fail(PGconn *connection, const PGresult *result, struct error *error) {
-    const char *text = PQresultErrorField(result, PG_DIAG_MESSAGE_PRIMARY);
-    text = text != NULL ? text : PQerrorMessage(connection);
-    return error_set(error, "database %s, PostgreSQL %d: %.*s", PQdb(connection), PQserverVersion(connection) / 10000,
-                     (int)strcspn(text, "\n"), text);
-}
-
-/* Returns NULL after an error. */
-static PGresult *collect(PGconn *connection, struct error *error) {
-    PGresult *result = PQgetResult(connection);
-    bool is_good = db_has_succeeded(result);
-    if (!is_good)
-        (void)fail(connection, result, error);
-    for (PGresult *more; PQstatus(connection) == CONNECTION_OK && (more = PQgetResult(connection)) != NULL;)
-        PQclear(more);
-    if (is_good)
-        return result;
-    PQclear(result);
-    return NULL;
-}
-
 status answers_collect(struct answers *ret_answers, const struct database *database, struct error *error) {
-    struct answers answers = {.side = collect(database->side, error)};
-    answers.live = collect(database->live, error);
+    struct answers answers = {.side = db_collect(database->side, error)};
+    answers.live = db_collect(database->live, error);
     if (answers.live == NULL || answers.side == NULL) {
         answers_clear(&answers);
         return FAILED;
@@ -176,31 +155,4 @@ status mirror_facts(const struct mirror *mirror, PGresult *wanted, struct error 
         fewest = count < fewest ? count : fewest;
     }
     return error_set_hint(error, "Undo that, and try again.", "%s", complaint.text);
-}
-
-/* ---- COPY ---- */
-
-static status begin_copy(PGconn *connection, const char *sql, ExecStatusType expected, struct error *error) {
-    PGresult *result = db_try(connection, sql);
-    status outcome = PQresultStatus(result) == expected ? OK : fail(connection, result, error);
-    PQclear(result);
-    return outcome;
-}
-
-status copy_across(const struct database *database, const char *copy_to, const char *copy_from, struct error *error) {
-    if (begin_copy(database->side, copy_from, PGRES_COPY_IN, error) != OK)
-        return FAILED;
-    PGresult *sent = NULL;
-    if (begin_copy(database->live, copy_to, PGRES_COPY_OUT, error) == OK) {
-        char *line;
-        for (int length; (length = PQgetCopyData(database->live, &line, 0)) > 0; PQfreemem(line))
-            (void)PQputCopyData(database->side, line, length);
-        sent = collect(database->live, error);
-    }
-    (void)PQputCopyEnd(database->side, sent != NULL ? NULL : "the source has failed");
-    PGresult *taken = collect(database->side, sent != NULL ? error : NULL);
-    status result = sent != NULL && taken != NULL ? OK : FAILED;
-    PQclear(sent);
-    PQclear(taken);
-    return result;
 }

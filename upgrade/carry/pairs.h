@@ -49,7 +49,3 @@ struct mirror {
 
 /* Changes the side until it has the facts in `wanted`, which the live server has answered to names_ask. */
 status mirror_facts(const struct mirror *mirror, PGresult *wanted, struct error *error) must_check;
-
-/* Passes the output of a COPY on the live server to a COPY on the side. */
-status copy_across(const struct database *database, const char *copy_to, const char *copy_from,
-                   struct error *error) must_check;

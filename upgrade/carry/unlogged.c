@@ -21,7 +21,8 @@ static status empty_table(const struct pass *pass, const struct database *databa
 static status copy_table(const struct database *database, const PGresult *tables, int row, struct error *error) {
     status result = both_run(database, "BEGIN; " DIGEST_SAME_OUTPUT_SQL, error);
     if (result == OK)
-        result = copy_across(database, row_text(tables, row, "copy_to"), row_text(tables, row, "copy_from"), error);
+        result = db_copy(database->live, row_text(tables, row, "copy_to"), database->side,
+                         row_text(tables, row, "copy_from"), error);
     if (result == OK)
         result = db_run(database->side, "COMMIT", error);
     both_roll_back(database);
