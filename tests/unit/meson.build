@@ -55,6 +55,7 @@ wide_dep = declare_dependency(sources: wide_pb[1],
                               link_with: static_library('wide_pb', wide_pb, dependencies: model_dep, c_args: ['-w', wide_offsets]))
 # folder/name: dependencies. The folder is that of the source
 unit_tests = {
+  'postgres/test_sql_text': [postgres_dep],
   'model/test_model': [model_dep],
   'model/test_recovery': [model_dep],
   'model/test_wide_state': [wide_dep, model_dep],
