@@ -1,7 +1,7 @@
 #include <stdio.h>
 
 #include "cli/common/ask.h"
-#include "cli/inspect/alert_post.h"
+#include "client/alert_post.h"
 #include "client/text.h"
 
 static struct { bool json, test, post; } given;

@@ -1,4 +1,4 @@
-#include "cli/inspect/alert_post.h"
+#include "client/alert_post.h"
 
 #define CURL_DISABLE_DEPRECATION /* CURLOPT_PROTOCOLS is the only way in libcurl 7.76 */
 #include <curl/curl.h>
