@@ -66,8 +66,7 @@ if portable
   # Debian gives libcurl's symbols a version, and RHEL does not. A program that asks for none runs on both, so the linker gets
   # a library that has only the names. Add a function here if libcurl 7.76 has it.
   curl_names = configure_file(output: 'curl_names.c', capture: true, command: ['printf', 'void curl_%s(void) {} ',
-    'easy_cleanup', 'easy_escape', 'easy_getinfo', 'easy_init', 'easy_perform', 'easy_setopt', 'easy_strerror', 'free',
-    'global_init', 'slist_append', 'slist_free_all', 'url', 'url_cleanup', 'url_get', 'url_set'])
+    'easy_escape', 'free'])
   curl_dep = declare_dependency(link_with: shared_library('curl_names', curl_names, c_args: '-w', link_args: '-Wl,-soname,libcurl.so.4'))
 endif
 if portable or get_option('static_raft') # its .pc file does not tell what it needs then
@@ -85,6 +84,7 @@ sql_files = files(run_command(embed_sql, check: true).stdout().split())
 run_command(embed_sql, meson.project_build_root(), sql_files, check: true)
 
 subdir('base')
+subdir('worker')
 subdir('model')
 subdir('orchestrator')
 subdir('net')
@@ -97,6 +97,7 @@ subdir('upgrade')
 subdir('client')
 subdir('backup')
 subdir('move_in')
+subdir('tasks')
 subdir('publish')
 subdir('api')
 subdir('systemd')

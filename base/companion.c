@@ -35,11 +35,3 @@ status companion_find_guard(char *ret_path, size_t size, struct error *error) {
         return OK;
     return error_set(error, "the program ttorch-guard is missing in %s; check the installation", here);
 }
-
-status companion_find_ttorch(char *ret_path, size_t size, struct error *error) {
-    static const char *const places[] = {"ttorch", "../bin/ttorch", "../cli/ttorch", NULL};
-    char here[PATH_MAX_LENGTH + 1];
-    if (find_own_directory(here) && companion_find_in(here, places, ret_path, size))
-        return OK;
-    return error_set(error, "the program ttorch is missing beside ttorchd; check the installation");
-}

@@ -8,5 +8,3 @@
 bool companion_find_in(const char *directory, const char *const places[], char *ret_path, size_t size);
 /* The whole path of ttorch-guard: beside ttorchd, or in the build tree where meson puts it. */
 status companion_find_guard(char *ret_path, size_t size, struct error *error) must_check;
-/* The whole path of `ttorch`. */
-status companion_find_ttorch(char *ret_path, size_t size, struct error *error) must_check;

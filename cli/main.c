@@ -1,4 +1,3 @@
-#include <curl/curl.h>
 #include <fcntl.h>
 #include <locale.h>
 #include <signal.h>
@@ -6,11 +5,11 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "backup/repository/backup_remote.h"
 #include "base/environment.h"
 #include "base/panic.h"
 #include "cli/common/cli.h"
 #include "config/container/defaults.h"
+#include "tasks/table.h"
 
 /* Every user of the host can read a program's arguments. The words behind "join" have a token, and those behind "set"
  * and "init" can have a password. So this program continues with copies, and overwrites what the list of processes
@@ -38,23 +37,17 @@ static void fill_closed_streams(void) {
         close(nothing);
 }
 
-static const char *find_settings_file(void) {
-    const char *of_backup = getenv(BACKUP_REMOTE_VARIABLE);
-    return of_backup != NULL ? of_backup : cli_settings_file();
-}
-
 int main(int argc, char **argv) {
     fill_closed_streams();
+    tasks_run_if_worker(argv);
     if (argc > 0)
         hide_arguments(argv);
     signal(SIGPIPE, SIG_IGN);
     signal(SIGCHLD, SIG_DFL); /* if the caller ignores it, no exit status of a program could be read */
     (void)container_stand_alone(argv);
-    variables_take(find_settings_file);
+    variables_take(cli_settings_file);
     container_add_defaults();
     environment_clean();
     setlocale(LC_CTYPE, ""); /* which characters the terminal shows; numbers and messages are the same everywhere */
-    curl_global_init(CURL_GLOBAL_DEFAULT);
-    const char *settings_file = getenv(BACKUP_REMOTE_VARIABLE);
-    return settings_file != NULL ? backup_remote_run(settings_file, argv) : program_run(&ttorch, argv);
+    return program_run(&ttorch, argv);
 }

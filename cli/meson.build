@@ -1,5 +1,5 @@
 # One file a verb. What every program of this folder needs is a library, so that tests can have it.
-cli_deps = [backup_dep, move_in_dep, client_dep, upgrade_dep, model_dep, peers_dep, routes_dep, config_dep, router_config_dep, net_dep, curl_dep, jansson_dep, pq_dep, seccomp_dep]
+cli_deps = [tasks_dep, backup_dep, move_in_dep, client_dep, upgrade_dep, model_dep, peers_dep, routes_dep, config_dep, router_config_dep, net_dep, curl_dep, jansson_dep, pq_dep, seccomp_dep]
 cli_sources = files(run_command(list_sources, meson.current_source_dir(), '^(demo/|main|verbs)', check: true).stdout().split())
 cli_lib = static_library('cli', cli_sources, dependencies: [cli_deps, permit_dep], include_directories: root)
 cli_dep = declare_dependency(link_with: cli_lib, dependencies: cli_deps)

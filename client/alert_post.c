@@ -1,13 +1,12 @@
 #include "client/alert_post.h"
 
-#define CURL_DISABLE_DEPRECATION /* CURLOPT_PROTOCOLS is the only way in libcurl 7.76 */
-#include <curl/curl.h>
 #include <stdlib.h>
 
 #include "base/file.h"
 #include "base/str.h"
-#include "cli/common/cli.h"
+#include "client/libcurl.h"
 #include "model/webhook_status.h"
+#include "worker/worker.h"
 
 #define TIMEOUT_S 10L
 
@@ -17,11 +16,11 @@ static struct curl_slist *take_options(CURL *curl, char *options) {
     for (char *line; (line = strsep(&options, "\n")) != NULL;) {
         const char *name = strsep(&line, "\""), *value = strsep(&line, "\"");
         if (value != NULL && str_starts_with(name, "url"))
-            curl_easy_setopt(curl, CURLOPT_URL, value);
+            libcurl.easy_setopt(curl, CURLOPT_URL, value);
         else if (value != NULL)
-            headers = curl_slist_append(headers, value);
+            headers = libcurl.slist_append(headers, value);
     }
-    curl_easy_setopt(curl, CURLOPT_HTTPHEADER, headers);
+    libcurl.easy_setopt(curl, CURLOPT_HTTPHEADER, headers);
     return headers;
 }
 
@@ -29,9 +28,9 @@ static struct curl_slist *take_options(CURL *curl, char *options) {
 static void take_authorities(CURL *curl) {
     const char *file = getenv(getenv("CURL_CA_BUNDLE") != NULL ? "CURL_CA_BUNDLE" : "SSL_CERT_FILE");
     if (file != NULL)
-        curl_easy_setopt(curl, CURLOPT_CAINFO, file);
+        libcurl.easy_setopt(curl, CURLOPT_CAINFO, file);
     if (getenv("SSL_CERT_DIR") != NULL)
-        curl_easy_setopt(curl, CURLOPT_CAPATH, getenv("SSL_CERT_DIR"));
+        libcurl.easy_setopt(curl, CURLOPT_CAPATH, getenv("SSL_CERT_DIR"));
 }
 
 static size_t drop_answer(const char *bytes, size_t size, size_t count, void *user) {
@@ -45,30 +44,33 @@ static int post(CURL *curl, char *options, const char *body) {
     long http_status = 0;
     struct curl_slist *headers = take_options(curl, options);
     take_authorities(curl);
-    curl_easy_setopt(curl, CURLOPT_PROTOCOLS, (long)(CURLPROTO_HTTP | CURLPROTO_HTTPS));
-    curl_easy_setopt(curl, CURLOPT_POSTFIELDS, body);
-    curl_easy_setopt(curl, CURLOPT_USERAGENT, "ttorch");
-    curl_easy_setopt(curl, CURLOPT_TIMEOUT, TIMEOUT_S);
-    curl_easy_setopt(curl, CURLOPT_WRITEFUNCTION, drop_answer);
-    curl_easy_setopt(curl, CURLOPT_ERRORBUFFER, why);
-    CURLcode code = curl_easy_perform(curl);
-    curl_easy_getinfo(curl, CURLINFO_RESPONSE_CODE, &http_status);
+    libcurl.easy_setopt(curl, CURLOPT_PROTOCOLS, (long)(CURLPROTO_HTTP | CURLPROTO_HTTPS));
+    libcurl.easy_setopt(curl, CURLOPT_POSTFIELDS, body);
+    libcurl.easy_setopt(curl, CURLOPT_USERAGENT, "ttorch");
+    libcurl.easy_setopt(curl, CURLOPT_TIMEOUT, TIMEOUT_S);
+    libcurl.easy_setopt(curl, CURLOPT_WRITEFUNCTION, drop_answer);
+    libcurl.easy_setopt(curl, CURLOPT_ERRORBUFFER, why);
+    CURLcode code = libcurl.easy_perform(curl);
+    libcurl.easy_getinfo(curl, CURLINFO_RESPONSE_CODE, &http_status);
     if (code == CURLE_OK)
         fprintf(stderr, WEBHOOK_STATUS_IS "%ld\n", http_status);
     else
-        fprintf(stderr, "%s\n", why[0] != '\0' ? why : curl_easy_strerror(code));
-    curl_easy_setopt(curl, CURLOPT_ERRORBUFFER, NULL);
-    curl_slist_free_all(headers);
-    return code == CURLE_OK ? EXIT_DONE : EXIT_FAILED;
+        fprintf(stderr, "%s\n", why[0] != '\0' ? why : libcurl.easy_strerror(code));
+    libcurl.easy_setopt(curl, CURLOPT_ERRORBUFFER, NULL);
+    libcurl.slist_free_all(headers);
+    return code == CURLE_OK ? EXIT_SUCCESS : EXIT_FAILURE;
 }
 
 /* The input is a socket, which cannot be opened by a path. */
 int alert_post(void) {
+    struct error error = {.text = "there is no message", .hint = "Only ttorchd uses --post."};
+    if (libcurl_load(&error) != OK)
+        return worker_failed(&error);
     char *options = file_read("/dev/fd/3"), *body = NULL;
     size_t size = 0;
-    CURL *curl = options != NULL && getdelim(&body, &size, '\0', stdin) > 0 ? curl_easy_init() : NULL;
-    int code = curl != NULL ? post(curl, options, body) : cli_fail("Only ttorchd uses --post.", "there is no message");
-    curl_easy_cleanup(curl);
+    CURL *curl = options != NULL && getdelim(&body, &size, '\0', stdin) > 0 ? libcurl.easy_init() : NULL;
+    int code = curl != NULL ? post(curl, options, body) : worker_failed(&error);
+    libcurl.easy_cleanup(curl);
     free(options);
     free(body);
     return code;

@@ -1,4 +1,4 @@
-/* `ttorch alert --post`: ttorchd runs this for each message to alerts.webhook, so that it needs no curl on the host. */
+/* The task that sends one message to alerts.webhook. A ttorchd of release 0.4 starts it as `ttorch alert --post`. */
 #pragma once
 
 /* Sends its standard input. It reads the URL and the headers from descriptor 3, as api/alerts/webhook.h writes them.

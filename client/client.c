@@ -1,8 +1,6 @@
 #include "client/client.h"
 
 #include <arpa/inet.h>
-#define CURL_DISABLE_DEPRECATION /* CURLOPT_PROTOCOLS is the only way in libcurl 7.76 */
-#include <curl/curl.h>
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -11,6 +9,7 @@
 
 #include "base/panic.h"
 #include "base/platform/service.h"
+#include "client/libcurl.h"
 #include "client/text.h"
 
 #define TIMEOUT_DEFAULT_MS 5000u
@@ -41,18 +40,20 @@ static size_t on_bytes(char *bytes, size_t one, size_t length, void *user) {
 /* ---- asking ---- */
 
 bool client_is_private(const char *url) {
-    CURLU *parts = curl_url();
+    if (libcurl_load(NULL) != OK)
+        return false;
+    CURLU *parts = libcurl.url();
     char *scheme = NULL, *host = NULL;
-    bool known = parts != NULL && curl_url_set(parts, CURLUPART_URL, url, CURLU_GUESS_SCHEME) == CURLUE_OK &&
-                 curl_url_get(parts, CURLUPART_SCHEME, &scheme, 0) == CURLUE_OK &&
-                 curl_url_get(parts, CURLUPART_HOST, &host, 0) == CURLUE_OK;
+    bool known = parts != NULL && libcurl.url_set(parts, CURLUPART_URL, url, CURLU_GUESS_SCHEME) == CURLUE_OK &&
+                 libcurl.url_get(parts, CURLUPART_SCHEME, &scheme, 0) == CURLUE_OK &&
+                 libcurl.url_get(parts, CURLUPART_HOST, &host, 0) == CURLUE_OK;
     struct in_addr address;
     bool is_private =
         known && (strcmp(scheme, "https") == 0 || strcmp(host, "localhost") == 0 || strcmp(host, "[::1]") == 0 ||
                   (inet_pton(AF_INET, host, &address) == 1 && ntohl(address.s_addr) >> 24 == 127));
-    curl_free(scheme);
-    curl_free(host);
-    curl_url_cleanup(parts);
+    libcurl.free(scheme);
+    libcurl.free(host);
+    libcurl.url_cleanup(parts);
     return is_private;
 }
 
@@ -63,34 +64,34 @@ static void aim(CURL *curl, const struct client *client, const char *path, struc
     while (length > 0 && client->url[length - 1] == '/') /* the path begins with one */
         length--;
     require(asprintf(&url, "%.*s%s", local ? 20 : (int)length, local ? "http://ttorchd" : client->url, path) >= 0);
-    curl_easy_setopt(curl, CURLOPT_URL, url);
+    libcurl.easy_setopt(curl, CURLOPT_URL, url);
     free(url);
     if (local)
-        curl_easy_setopt(curl, CURLOPT_UNIX_SOCKET_PATH, client->socket_path);
+        libcurl.easy_setopt(curl, CURLOPT_UNIX_SOCKET_PATH, client->socket_path);
     /* libcurl before 7.85 would refuse CURLOPT_PROTOCOLS_STR, and then allow every protocol. */
-    curl_easy_setopt(curl, CURLOPT_PROTOCOLS, (long)(CURLPROTO_HTTP | CURLPROTO_HTTPS));
-    curl_easy_setopt(curl, CURLOPT_NOPROXY, "*"); /* daemons are not asked through a proxy of the environment */
-    curl_easy_setopt(curl, CURLOPT_NOSIGNAL, 1L);
-    curl_easy_setopt(curl, CURLOPT_TIMEOUT_MS,
-                     (long)(client->timeout_ms > 0 ? client->timeout_ms : TIMEOUT_DEFAULT_MS));
-    curl_easy_setopt(curl, CURLOPT_WRITEFUNCTION, on_bytes);
-    curl_easy_setopt(curl, CURLOPT_WRITEDATA, answer);
+    libcurl.easy_setopt(curl, CURLOPT_PROTOCOLS, (long)(CURLPROTO_HTTP | CURLPROTO_HTTPS));
+    libcurl.easy_setopt(curl, CURLOPT_NOPROXY, "*"); /* daemons are not asked through a proxy of the environment */
+    libcurl.easy_setopt(curl, CURLOPT_NOSIGNAL, 1L);
+    libcurl.easy_setopt(curl, CURLOPT_TIMEOUT_MS,
+                        (long)(client->timeout_ms > 0 ? client->timeout_ms : TIMEOUT_DEFAULT_MS));
+    libcurl.easy_setopt(curl, CURLOPT_WRITEFUNCTION, on_bytes);
+    libcurl.easy_setopt(curl, CURLOPT_WRITEDATA, answer);
     if (client->ca != NULL)
-        curl_easy_setopt(curl, CURLOPT_CAINFO, client->ca);
-    curl_easy_setopt(curl, CURLOPT_SSLCERT, client->cert);
-    curl_easy_setopt(curl, CURLOPT_SSLKEY, client->key);
+        libcurl.easy_setopt(curl, CURLOPT_CAINFO, client->ca);
+    libcurl.easy_setopt(curl, CURLOPT_SSLCERT, client->cert);
+    libcurl.easy_setopt(curl, CURLOPT_SSLKEY, client->key);
 }
 
 /* The daemon ended, or was too slow, after it had got the request. */
 static bool may_have_asked(CURL *curl, CURLcode code) {
     long sent = 0;
-    curl_easy_getinfo(curl, CURLINFO_REQUEST_SIZE, &sent);
+    libcurl.easy_getinfo(curl, CURLINFO_REQUEST_SIZE, &sent);
     return sent > 0 && (code == CURLE_GOT_NOTHING || code == CURLE_RECV_ERROR || code == CURLE_OPERATION_TIMEDOUT);
 }
 
 static status unreachable(CURL *curl, const struct client *client, CURLcode code, struct error *error) {
     long why = 0;
-    curl_easy_getinfo(curl, CURLINFO_OS_ERRNO, &why);
+    libcurl.easy_getinfo(curl, CURLINFO_OS_ERRNO, &why);
     bool local = client->url[0] == '\0';
     const char *at = local ? client->socket_path : client->url;
     if (code == CURLE_OPERATION_TIMEDOUT)
@@ -105,10 +106,10 @@ static status unreachable(CURL *curl, const struct client *client, CURLcode code
         return error_set_hint(error, "Use --ca FILE to name its CA.",
                               "could not verify the certificate of ttorchd at %s", at);
     if (code == CURLE_SSL_CACERT_BADFILE)
-        return error_set(error, "--ca: %s", curl_easy_strerror(code));
+        return error_set(error, "--ca: %s", libcurl.easy_strerror(code));
     if (code == CURLE_SSL_CERTPROBLEM)
-        return error_set(error, "--cert and --key: %s", curl_easy_strerror(code));
-    return error_set(error, "could not connect to ttorchd at %s: %s", at, curl_easy_strerror(code));
+        return error_set(error, "--cert and --key: %s", libcurl.easy_strerror(code));
+    return error_set(error, "could not connect to ttorchd at %s: %s", at, libcurl.easy_strerror(code));
 }
 
 /* ---- what was answered ---- */
@@ -138,35 +139,37 @@ static char caught_up[sizeof(struct client)]; /* the address of the daemon that 
 
 static status ask(const struct client *client, const char *path, const char *body, long *ret_http_status,
                   json_t **ret_json, struct error *error) {
-    CURL *curl = curl_easy_init();
+    if (libcurl_load(error) != OK)
+        return FAILED;
+    CURL *curl = libcurl.easy_init();
     if (curl == NULL)
         return error_set(error, "out of memory");
     struct answer answer = {0};
     aim(curl, client, path, &answer);
-    struct curl_slist *headers = curl_slist_append(NULL, "Content-Type: application/json");
+    struct curl_slist *headers = libcurl.slist_append(NULL, "Content-Type: application/json");
     const char *address = client->url[0] != '\0' ? client->url : client->socket_path;
     bool catches_up = client->timeout_ms == 0 && strcmp(address, caught_up) != 0;
     if (catches_up)
-        headers = curl_slist_append(headers, "Ttorch-Catch-Up: 1");
-    curl_easy_setopt(curl, CURLOPT_HTTPHEADER, headers);
+        headers = libcurl.slist_append(headers, "Ttorch-Catch-Up: 1");
+    libcurl.easy_setopt(curl, CURLOPT_HTTPHEADER, headers);
     if (client->token[0] != '\0') {
-        curl_easy_setopt(curl, CURLOPT_HTTPAUTH, CURLAUTH_BEARER);
-        curl_easy_setopt(curl, CURLOPT_XOAUTH2_BEARER, client->token);
+        libcurl.easy_setopt(curl, CURLOPT_HTTPAUTH, CURLAUTH_BEARER);
+        libcurl.easy_setopt(curl, CURLOPT_XOAUTH2_BEARER, client->token);
     }
     if (body != NULL)
-        curl_easy_setopt(curl, CURLOPT_POSTFIELDS, body);
-    CURLcode code = curl_easy_perform(curl);
+        libcurl.easy_setopt(curl, CURLOPT_POSTFIELDS, body);
+    CURLcode code = libcurl.easy_perform(curl);
     if (catches_up && code == CURLE_OK)
         snprintf(caught_up, sizeof caught_up, "%s", address);
     *ret_http_status = 0;
-    curl_easy_getinfo(curl, CURLINFO_RESPONSE_CODE, ret_http_status);
+    libcurl.easy_getinfo(curl, CURLINFO_RESPONSE_CODE, ret_http_status);
     status result = code != CURLE_OK ? unreachable(curl, client, code, error)
                                      : read_answer(&answer, *ret_http_status, ret_json, error);
     if (body != NULL && may_have_asked(curl, code))
         result = error_set_hint(error, "\"ttorch status\" and \"ttorch history\" show whether it was recorded.",
                                 "ttorchd ended or was too slow before it answered this request");
-    curl_slist_free_all(headers);
-    curl_easy_cleanup(curl);
+    libcurl.slist_free_all(headers);
+    libcurl.easy_cleanup(curl);
     free(answer.text);
     return result;
 }

@@ -1,5 +1,4 @@
-/* One request to a daemon, over its unix socket or TCP: HTTP and JSON, answered or failed before it returns. Needs
- * curl_global_init. */
+/* One request to a daemon, over its unix socket or TCP: HTTP and JSON, answered or failed before it returns. */
 #pragma once
 #include <jansson.h>
 #include <stdbool.h>

@@ -12,7 +12,6 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
-#include "base/companion.h"
 #include "base/file.h"
 #include "base/log.h"
 #include "base/panic.h"
@@ -28,6 +27,7 @@
 #include "model/backup_options.h"
 #include "orchestrator/backup.h"
 #include "orchestrator/data/checksums.h"
+#include "worker/worker.h"
 
 #define SETTINGS_FILE   "%s/pgbackrest.conf"
 #define FIRST_LINE      "# Written by ttorchd for the backups of "
@@ -235,12 +235,10 @@ static void on_line(void *user, const char *line) {
 
 static status spawn(struct daemon *daemon, struct child **ret_child, const char *name,
                     void (*ended)(void *user, const struct child_result *result)) {
-    char program[PATH_MAX];
     struct error error;
-    const char *const argv[] = {program, "--config", daemon->config->file, "backup", "run", name, NULL};
+    const char *const argv[] = WORKER_ARGV(WORKER_BACKUP, daemon->config->file, name);
     const struct child_config child = {.argv = argv, .line = on_line, .ended = ended, .user = daemon};
-    if (companion_find_ttorch(program, sizeof program, &error) == OK &&
-        child_spawn(ret_child, daemon->loop, &child, &error) == OK)
+    if (child_spawn(ret_child, daemon->loop, &child, &error) == OK)
         return OK;
     log_error("backup: %s", error.text);
     return FAILED;

@@ -1,5 +1,5 @@
 /* Backups by pgBackRest. Each member has its settings file as the replicated state says, and PostgreSQL archives by it.
- * When one is due, `ttorch backup run` makes it, as a child process. */
+ * When one is due, a worker makes it, as a child process. */
 #pragma once
 #include "daemon/internal.h"
 

@@ -8,7 +8,6 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "base/companion.h"
 #include "base/file.h"
 #include "base/names.h"
 #include "base/panic.h"
@@ -21,6 +20,7 @@
 #include "net/sql.h"
 #include "net/tunnel.h"
 #include "orchestrator/backup.h"
+#include "worker/worker.h"
 
 #define BACKLOG_MAX (1 << 20) /* bytes that the other host has not taken yet: then pgBackRest has to wait */
 #define LOOK_MS     10
@@ -219,12 +219,10 @@ static status start_pgbackrest(const struct daemon *daemon, struct connection *c
 }
 
 /* See backup/repository/backup_primary.h and backup/tasks/backup_members.h. */
-static status start_ttorch(const struct daemon *daemon, struct connection *connection, const char *what,
+static status start_worker(const struct daemon *daemon, struct connection *connection, const char *what,
                            struct error *error) {
-    char program[PATH_MAX];
-    const char *const argv[] = {program, "--config", daemon->config->file, "backup", "run", what, NULL};
-    return companion_find_ttorch(program, sizeof program, error) == OK ? start(daemon, connection, argv, error)
-                                                                       : FAILED;
+    const char *const argv[] = WORKER_ARGV(WORKER_BACKUP, daemon->config->file, what);
+    return start(daemon, connection, argv, error);
 }
 
 /* Sends a short answer, and closes the connection. */
@@ -291,7 +289,7 @@ static status begin(const struct daemon *daemon, struct connection *connection, 
     if (connection->of_observer && !is_for_rules) /* it gets those two files with any clone */
         return error_set(error, "a program of an observer may not ask for that");
     if (daemon->pgctl != NULL && str_starts_with(text, HOST_CHECK))
-        return start_ttorch(daemon, connection, text, error);
+        return start_worker(daemon, connection, text, error);
     if (daemon->pgctl == NULL || daemon->core.history.backup.settings.size == 0)
         return error_set(error, "no backups are made here");
     if (is_for_rules)
@@ -301,13 +299,13 @@ static status begin(const struct daemon *daemon, struct connection *connection, 
     if (strcmp(text, RESTORE_LOCK_REQUEST) == 0)
         return tell(connection, restore_lock_is_held(daemon->config) ? "done\n" : "no\n");
     if (strcmp(text, ARCHIVE_FILL) == 0)
-        return start_ttorch(
+        return start_worker(
             daemon, connection,
             STR_FORMAT(ARCHIVE_FILL "%s", lsn_text(backup_find_fill_limit(&daemon->core), (char[LSN_TEXT_MAX]){""})),
             error);
     if (strcmp(text, "archive") == 0 || str_starts_with(text, REPOSITORY_CHECK) ||
         (strncmp(text, "try:", 4) == 0 && name_is_valid(text + 4)))
-        return start_ttorch(daemon, connection, text, error);
+        return start_worker(daemon, connection, text, error);
     if (sscanf(text, "%31s %63s %31s", command, exec_id, process) != 3 || !is_harmless(exec_id) ||
         !is_harmless(process) ||
         !STR_IS_ONE_OF(command, "backup:remote", "stanza-create:remote", "stanza-upgrade:remote"))

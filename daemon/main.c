@@ -24,7 +24,7 @@
 #include "daemon/memory.h"
 #include "daemon/stored/last_good.h"
 #include "model/topology.h"
-#include "upgrade/tasks/process.h"
+#include "tasks/table.h"
 
 static struct {
     const char *config;
@@ -191,8 +191,7 @@ static const struct program ttorchd = {
 int main(int argc, char **argv) {
     if (argc > 1 && strcmp(argv[1], "--entrypoint") == 0)
         return run_entrypoint(argv + 2);
-    if (argc == 2 && strcmp(argv[1], TASK_OPTION) == 0)
-        return tasks_run();
+    tasks_run_if_worker(argv);
     if (container_stand_alone(argv))
         complain(NULL, "TTORCH_MEMBERS is not set, so this container is a single server without failover", "");
     variables_take(settings_file);

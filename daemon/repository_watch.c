@@ -1,16 +1,16 @@
-/* Runs `ttorch backup run reach` and `newest`: see daemon/repository_watch.h. */
+/* Runs the backup task `reach` and `newest`: see daemon/repository_watch.h. */
 #include "daemon/repository_watch.h"
 
 #include <limits.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/companion.h"
 #include "base/file.h"
 #include "base/log.h"
 #include "base/str.h"
 #include "model/backup_access.h"
 #include "model/sites.h"
+#include "worker/worker.h"
 
 #define EVERY       msec(300000)
 #define AGAIN       msec(5000)  /* after a failure, which keeps a switchover from this member */
@@ -63,14 +63,12 @@ static void on_ended(void *user, const struct child_result *result) {
 }
 
 static void start(struct daemon *daemon, struct repository_watch *watch) {
-    char program[PATH_MAX];
     struct error error;
-    const char *const argv[] = {program, "--config", daemon->config->file, "backup", "run", REACH_CHECK, NULL};
+    const char *const argv[] = WORKER_ARGV(WORKER_BACKUP, daemon->config->file, REACH_CHECK);
     const struct child_config child = {.argv = argv, .deadline_ms = DEADLINE_MS, .ended = on_ended, .user = daemon};
     watch->again_at = time_now() + EVERY;
     watch->backup_ms = daemon->core.history.backup.last.ended_ms;
-    if (companion_find_ttorch(program, sizeof program, &error) != OK ||
-        child_spawn(&watch->child, daemon->loop, &child, &error) != OK)
+    if (child_spawn(&watch->child, daemon->loop, &child, &error) != OK)
         log_error("could not try the repository of the backups: %s", error.text);
 }
 
@@ -119,17 +117,15 @@ static void on_listed(void *user, const struct child_result *result) {
 }
 
 static void start_listing(struct daemon *daemon, struct first_listing *listing) {
-    char program[PATH_MAX];
     struct error error;
-    const char *const argv[] = {program, "--config", daemon->config->file, "backup", "run", ARCHIVE_NEWEST, NULL};
+    const char *const argv[] = WORKER_ARGV(WORKER_BACKUP, daemon->config->file, ARCHIVE_NEWEST);
     const struct child_config child = {
         .argv = argv, .deadline_ms = LISTING_MS, .line = on_listing_line, .ended = on_listed, .user = listing};
     listing->has_begun = true;
     listing->again_at = 0;
     if (!file_exists(STR_FORMAT("%s/pgbackrest.conf", daemon->config->data_directory)))
         return;
-    if (companion_find_ttorch(program, sizeof program, &error) != OK ||
-        child_spawn(&listing->child, daemon->loop, &child, &error) != OK)
+    if (child_spawn(&listing->child, daemon->loop, &child, &error) != OK)
         log_error("could not list the timelines of the archive: %s", error.text);
 }
 

@@ -6,12 +6,12 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "base/companion.h"
 #include "base/file.h"
 #include "base/names.h"
 #include "base/str.h"
 #include "model/follow/source.h"
 #include "orchestrator/follow/follower.h"
+#include "worker/worker.h"
 
 #define LOOK_EVERY       msec(3000)
 #define LOOK_SOON        msec(1000) /* while this member does not stream */
@@ -114,16 +114,13 @@ static char *describe_look(const struct daemon *daemon) {
 }
 
 static status begin_look(struct daemon *daemon, struct error *error) {
-    char program[PATH_MAX];
-    const char *const argv[] = {program, "follow", "run", "look", NULL};
+    const char *const argv[] = WORKER_ARGV(WORKER_SOURCE_LOOK, "", "");
     bool is_new = daemon->source.number != daemon->core.history.source.number;
     daemon->source.number = daemon->core.history.source.number;
     daemon->source.began_at = time_now();
     if (is_new || daemon->core.following.report.state != SOURCE_WRITES)
         if (write_password(daemon, error) == FAILED)
             return FAILED;
-    if (companion_find_ttorch(program, sizeof program, error) == FAILED)
-        return FAILED;
     char *input = describe_look(daemon);
     const struct child_config config = {.argv = argv,
                                         .input = input,

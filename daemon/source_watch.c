@@ -1,4 +1,4 @@
-/* Runs `ttorch follow run danger`: see daemon/source_watch.h. */
+/* Runs the task source-danger: see daemon/source_watch.h. */
 #include "daemon/source_watch.h"
 
 #include <jansson.h>
@@ -7,12 +7,12 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "base/companion.h"
 #include "base/file.h"
 #include "base/log.h"
 #include "base/names.h"
 #include "base/str.h"
 #include "model/follow/source.h"
+#include "worker/worker.h"
 
 #define EVERY       msec(10000)
 #define DEADLINE_MS 60000
@@ -59,17 +59,16 @@ static char *describe_look(const struct daemon *daemon, const char *conninfo) {
 }
 
 static void begin_look(struct daemon *daemon, const char *conninfo) {
-    char program[PATH_MAX], *input = describe_look(daemon, conninfo);
+    char *input = describe_look(daemon, conninfo);
     struct error error;
-    const char *const argv[] = {program, "follow", "run", "danger", NULL};
+    const char *const argv[] = WORKER_ARGV(WORKER_SOURCE_DANGER, "", "");
     const struct child_config child = {.argv = argv,
                                        .input = input,
                                        .drops_errors = true,
                                        .deadline_ms = DEADLINE_MS,
                                        .ended = on_ended,
                                        .user = &daemon->source_watch};
-    if (companion_find_ttorch(program, sizeof program, &error) != OK ||
-        child_spawn(&daemon->source_watch.child, daemon->loop, &child, &error) != OK)
+    if (child_spawn(&daemon->source_watch.child, daemon->loop, &child, &error) != OK)
         log_warning("could not check the source: %s", error.text);
     free(input);
 }

@@ -19,27 +19,27 @@
 #define ARCHIVE_PUSH_START "pgbackrest --config=%s/pgbackrest.conf --stanza="
 #define ARCHIVE_PUSH       ARCHIVE_PUSH_START "%s archive-push %%p"
 
-/* Requests to another member, which runs `ttorch backup run REQUEST`: backup/tasks/backup_members.h, and
+/* Requests to another member, which runs the backup task `REQUEST`: backup/tasks/backup_members.h, and
  * backup/repository/backup_primary.h. */
 #define HOST_CHECK       "host:"
 #define REPOSITORY_CHECK "sees:"
 
-/* `ttorch backup run reach` fails, and prints why, unless this host can write to the repository with the last backup.
+/* The backup task `reach` fails, and prints why, unless this host can write to the repository with the last backup.
  */
 #define REACH_CHECK "reach"
 
-/* `ttorch backup run newest` prints UNARCHIVE_NEWEST and the timeline that a new primary must exceed. It fails, and
+/* The backup task `newest` prints UNARCHIVE_NEWEST and the timeline that a new primary must exceed. It fails, and
  * prints why, if this host cannot read the archive. */
 #define ARCHIVE_NEWEST "newest"
 
-/* `ttorch backup run "check:FROM TO"` exits with this if the archive lacks WAL between those positions. */
+/* The backup task `"check:FROM TO"` exits with this if the archive lacks WAL between those positions. */
 #define ARCHIVE_CHECK    "check:"
 #define EXIT_ARCHIVE_GAP 3
 /* It exits with this if the archive has other WAL under the names of the cluster's. */
 #define EXIT_ARCHIVE_MIXED 5
-/* `ttorch backup run fill:LSN`: see backup/repository/archive_fill.h. A request to another member has no LSN. */
+/* The backup task `fill:LSN`: see backup/repository/archive_fill.h. A request to another member has no LSN. */
 #define ARCHIVE_FILL "fill:"
-/* `ttorch backup run "unarchive:TIMELINE LSN LAST_TIMELINE"`, and the beginnings of the lines that it prints: see
+/* The backup task `"unarchive:TIMELINE LSN LAST_TIMELINE"`, and the beginnings of the lines that it prints: see
  * backup/repository/continuation.h. */
 #define UNARCHIVE           "unarchive:"
 #define UNARCHIVE_NEWEST    "newest timeline: "
@@ -47,7 +47,7 @@
 #define UNARCHIVE_REMARK    "remark: "
 #define UNARCHIVE_RETRY     "trying again"
 #define UNARCHIVE_TEMPORARY "pg_wal/xlogtemp.ttorch" /* the segment that is on its way */
-/* `ttorch backup run full` or `incremental` has stored a backup with damaged pages. */
+/* The backup task `full` or `incremental` has stored a backup with damaged pages. */
 #define EXIT_DAMAGED 4
 
 /* WAL is missing behind the last backup. */

@@ -8,14 +8,13 @@
 #include "base/panic.h"
 #include "base/path.h"
 #include "base/str.h"
-#include "cli/adopt/running.h"
-#include "cli/common/cli.h"
 #include "config/libraries.h"
 #include "config/needs.h"
 #include "net/row.h"
 #include "postgres/db.h"
 #include "postgres/files/conf_line.h"
 #include "postgres/files/names.h"
+#include "worker/worker.h"
 
 /* ---- parameters ---- */
 
@@ -175,9 +174,9 @@ int copy_settings_into(const char *directory) {
     struct error error;
     if (fgets(conninfo, sizeof conninfo, stdin) == NULL || fgets(passfile, sizeof passfile, stdin) == NULL ||
         !file_exists(STR_FORMAT("%s/" PG_BACKUP_LABEL, directory)))
-        return cli_fail("", "\"ttorch follow run\" is only for ttorchd");
+        return worker_fail("\"ttorch follow run\" is only for ttorchd");
     if (address_read(&address, conninfo, &error) == FAILED)
-        return cli_failed(&error);
+        return worker_failed(&error);
     address.passfile = passfile;
     PGconn *primary = address_connect(&address, NULL, NULL, false);
     bool is_done = PQstatus(primary) == CONNECTION_OK || fail_with(primary, "the settings", &error) == OK;
@@ -186,5 +185,5 @@ int copy_settings_into(const char *directory) {
               write_rules(primary, directory, "ident_file", PG_IDENT_CONF, &error) == OK &&
               write_needs(&address, primary, directory, &error) == OK && remove_leftovers(directory, &error) == OK;
     PQfinish(primary);
-    return is_done ? EXIT_DONE : cli_failed(&error);
+    return is_done ? EXIT_SUCCESS : worker_failed(&error);
 }

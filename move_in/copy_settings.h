@@ -17,5 +17,5 @@ bool copy_settings_inherits(const char *name);
  * of the source's C library, if a database sorts by it. Returns how many databases could not be asked. */
 unsigned copy_settings_print_needs(FILE *out, const struct source_address *address, PGconn *primary,
                                    bool with_sort_order);
-/* `ttorch follow run DIRECTORY`, which ttorchd starts with the source's connection string as its input. */
+/* The task source-settings, which ttorchd starts with the source's connection string as its input. */
 int copy_settings_into(const char *directory);

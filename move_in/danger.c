@@ -2,9 +2,10 @@
 #include "move_in/danger.h"
 
 #include "base/str.h"
-#include "cli/common/cli.h"
+#include "client/cluster_status.h"
 #include "move_in/address.h"
 #include "postgres/db.h"
+#include "worker/worker.h"
 
 bool danger_takes_any_standby(PGconn *connection) {
     PGresult *found =
@@ -38,9 +39,9 @@ int danger_find_host(void) {
     json_auto_t *input = json_loadf(stdin, 0, NULL);
     if (json_unpack(input, "{s:s, s:s, s:b, s:o}", "conninfo", &conninfo, "passfile", &passfile, "follows", &follows,
                     "members", &members) != 0)
-        return cli_fail("", "\"ttorch follow run\" is only for ttorchd");
+        return worker_fail("\"ttorch follow run\" is only for ttorchd");
     if (address_read(&address, conninfo, &error) == FAILED)
-        return cli_failed(&error);
+        return worker_failed(&error);
     address.passfile = passfile;
     for (const struct source_host *host = address.hosts; host < address.hosts + address.count; host++)
         if (follows ? counts_on_members(&address, host)
@@ -48,5 +49,5 @@ int danger_find_host(void) {
             puts(host->text);
             break;
         }
-    return EXIT_DONE;
+    return EXIT_SUCCESS;
 }

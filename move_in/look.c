@@ -10,10 +10,11 @@
 #include "base/names.h"
 #include "base/process/subprocess.h"
 #include "base/str.h"
-#include "cli/common/cli.h"
+#include "client/cluster_status.h"
 #include "move_in/address.h"
 #include "net/row.h"
 #include "postgres/db.h"
+#include "worker/worker.h"
 
 #define WAL_PAGE          8192
 #define CHECKPOINT_FITS   160 /* bytes of a page that hold its header and a checkpoint record */
@@ -178,10 +179,10 @@ int look_at_source(void) {
                     &passfile, "system_identifier", &look.system_identifier, "step", &look.step, "slot_prefix",
                     &look.slot_prefix, "slot", &look.slot, "kept", &look.kept, "programs", &programs, "data_directory",
                     &data_directory, "timeline", &timeline, "lsn", &lsn) != 0)
-        return cli_fail("", "\"ttorch follow run\" is only for ttorchd");
+        return worker_fail("\"ttorch follow run\" is only for ttorchd");
     if (address_read(&look.address, conninfo, &error) == FAILED) {
         puts(error.text);
-        return EXIT_FAILED;
+        return EXIT_FAILURE;
     }
     look.address.passfile = passfile;
     for (unsigned i = 0; i < look.address.count; i++)
@@ -194,5 +195,5 @@ int look_at_source(void) {
                                     (json_int_t)found->newest.timeline, "lsn", (json_int_t)found->newest.lsn,
                                     "ends_cleanly", ends_cleanly, "is_shut_out", found->was_shut_out, "has_slots",
                                     found->has_slots, "reason", found->reason);
-    return json_dumpf(output, stdout, JSON_COMPACT) == 0 ? EXIT_DONE : EXIT_FAILED;
+    return json_dumpf(output, stdout, JSON_COMPACT) == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -1,21 +1,16 @@
 #include "move_in/source_check.h"
 
-#include <errno.h>
 #include <gnu/libc-version.h>
 #include <pwd.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/random.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/environment.h"
 #include "base/panic.h"
-#include "base/path.h"
 #include "base/platform/layout.h"
 #include "base/str.h"
-#include "cli/adopt/host.h"
-#include "cli/common/cli.h"
 #include "config/server/join_needs.h"
 #include "model/follow/source.h"
 #include "move_in/copy_settings.h"
@@ -28,11 +23,11 @@
 #define CLONE_SENDERS 2 /* pg_basebackup streams WAL beside the files */
 #define SUBSCRIBE     "use a subscription instead; see MOVE_IN.md"
 
-static void report(struct survey *survey, const char *remedy, const char *text) {
-    fprintf(stderr, "ttorch: %s\nhint: %s\n", text, remedy);
-    survey->faults++;
+static void report(struct source_check *check, const char *remedy, const char *text) {
+    check->dialog->show_fault(text, remedy);
+    check->faults++;
 }
-#define FAULT(survey, remedy, ...) report(survey, remedy, STR_FORMAT(__VA_ARGS__))
+#define FAULT(check, remedy, ...) report(check, remedy, STR_FORMAT(__VA_ARGS__))
 
 /* Root can use every file, so it asks with the rights of PostgreSQL's user. */
 static bool daemon_can(const char *path, int mode) {
@@ -52,12 +47,13 @@ static void use_callers_password(void) {
         unsetenv(names[i]);
 }
 
-static PGconn *log_in(struct source_address *address, const struct source_host *host) {
+static PGconn *log_in(struct source_check *check, const struct source_host *host) {
+    struct source_address *address = &check->address;
     char *password = address->source.password;
     PGconn *connection = address_connect(address, host, NULL, false);
-    if (PQconnectionNeedsPassword(connection) && isatty(STDIN_FILENO)) {
-        const char *typed = getpass(STR_FORMAT("Password of %s on the source: ", address->user));
-        snprintf(password, sizeof address->source.password, "%s", typed != NULL ? typed : "");
+    const char *typed = PQconnectionNeedsPassword(connection) ? check->dialog->ask_password(address->user) : NULL;
+    if (typed != NULL) {
+        snprintf(password, sizeof address->source.password, "%s", typed);
         PQfinish(connection);
         connection = address_connect(address, host, NULL, false);
     }
@@ -66,17 +62,17 @@ static PGconn *log_in(struct source_address *address, const struct source_host *
     return connection;
 }
 
-static void report_login(struct survey *survey, const struct source_host *host, const PGconn *connection,
+static void report_login(struct source_check *check, const struct source_host *host, const PGconn *connection,
                          const char *database) {
     char why[ERROR_TEXT_MAX];
-    const char *user = survey->address.user;
+    const char *user = check->address.user;
     const char *remedy =
         strstr(address_error(connection, why, sizeof why), "does not support SSL") != NULL
             ? "Set ssl = on there, with a certificate. Or leave sslmode out, which sends the data unencrypted."
             : STR_FORMAT("Check that PostgreSQL runs and listens there, and the password (PGPASSWORD or ~/.pgpass). "
                          "Its pg_hba.conf needs this line for each member: host %s %s ADDRESS/32 scram-sha-256",
                          database, user);
-    FAULT(survey, remedy, "could not log in to %s as %s for %s: %s", host->text, user, database, why);
+    FAULT(check, remedy, "could not log in to %s as %s for %s: %s", host->text, user, database, why);
 }
 
 static const char role_sql[] =
@@ -86,35 +82,35 @@ static const char role_sql[] =
     "has_function_privilege('pg_show_all_file_settings()', 'EXECUTE') AS reads_settings "
     "FROM pg_control_system(), pg_roles WHERE rolname = session_user";
 
-static void check_rights(struct survey *survey, const PGresult *row) {
-    const char *role = row_text(row, 0, "role"), *database = survey->address.database;
+static void check_rights(struct source_check *check, const PGresult *row) {
+    const char *role = row_text(row, 0, "role"), *database = check->address.database;
     if (!row_bool(row, 0, "replicates"))
-        FAULT(survey,
+        FAULT(check,
               STR_FORMAT("On the source, run: ALTER ROLE %s REPLICATION; If a cloud does not allow that, " SUBSCRIBE
                          ".",
                          role),
               "the role %s may not replicate", role);
     if (!row_bool(row, 0, "reads_settings")) {
-        FAULT(survey,
+        FAULT(check,
               STR_FORMAT("In the source's database %s, run: GRANT pg_read_all_settings TO %s; GRANT SELECT ON "
                          "pg_file_settings TO %s; GRANT EXECUTE ON FUNCTION pg_show_all_file_settings() TO %s;",
                          database, role, role, role),
               "the role %s may not read the source's settings", role);
         return;
     }
-    PGresult *files = db_ask(survey->primary,
+    PGresult *files = db_ask(check->primary,
                              "SELECT count(*) FROM pg_settings WHERE name IN ('hba_file', "
                              "'ident_file') AND NOT " SOURCE_FILE_IS_USUAL("name"),
                              NULL, NULL);
     bool are_outside = files == NULL || row_number(files, 0, ONLY_COLUMN) > 0;
-    PGresult *text = are_outside ? db_ask(survey->primary,
+    PGresult *text = are_outside ? db_ask(check->primary,
                                           "SELECT pg_read_file(current_setting('hba_file')) = '' OR "
                                           "pg_read_file(current_setting('ident_file')) = ''",
                                           NULL, NULL)
                                  : NULL;
     if (are_outside && text == NULL)
         FAULT(
-            survey,
+            check,
             STR_FORMAT("In the source's database %s, run: GRANT pg_read_server_files TO %s; GRANT EXECUTE ON FUNCTION "
                        "pg_read_file(text) TO %s;",
                        database, role, role),
@@ -123,65 +119,65 @@ static void check_rights(struct survey *survey, const PGresult *row) {
     PQclear(text);
 }
 
-static void check_replication(struct survey *survey, const struct source_host *host) {
-    PGconn *connection = address_connect(&survey->address, host, NULL, true);
+static void check_replication(struct source_check *check, const struct source_host *host) {
+    PGconn *connection = address_connect(&check->address, host, NULL, true);
     if (PQstatus(connection) != CONNECTION_OK)
-        report_login(survey, host, connection, "replication");
+        report_login(check, host, connection, "replication");
     PQfinish(connection);
 }
 
 /* After a failover of the source, the members need the same from any of its hosts. */
-static void check_host(struct survey *survey, const struct source_host *host) {
-    Source *source = &survey->address.source;
-    PGconn *connection = log_in(&survey->address, host);
+static void check_host(struct source_check *check, const struct source_host *host) {
+    Source *source = &check->address.source;
+    PGconn *connection = log_in(check, host);
     bool is_old = PQstatus(connection) == CONNECTION_OK && PQserverVersion(connection) < OLDEST_SERVER;
     PGresult *row = PQstatus(connection) == CONNECTION_OK && !is_old ? db_ask(connection, role_sql, NULL, NULL) : NULL;
     uint64_t identifier = row != NULL ? row_number(row, 0, "system_identifier") : 0;
     if (is_old) {
-        FAULT(survey, "Upgrade it, or " SUBSCRIBE ".", "%s is older than PostgreSQL 14", host->text);
+        FAULT(check, "Upgrade it, or " SUBSCRIBE ".", "%s is older than PostgreSQL 14", host->text);
     } else if (row == NULL) {
-        report_login(survey, host, connection, survey->address.database);
+        report_login(check, host, connection, check->address.database);
     } else if (source->system_identifier != 0 && identifier != source->system_identifier) {
-        FAULT(survey, "List only a primary and its standbys.", "%s has another database system", host->text);
+        FAULT(check, "List only a primary and its standbys.", "%s has another database system", host->text);
     } else {
         source->system_identifier = identifier;
         if (row_bool(row, 0, "replicates"))
-            check_replication(survey, host);
-        if (!row_bool(row, 0, "is_standby") && survey->primary != NULL) {
-            FAULT(survey, "Stop the wrong one.", "both %s and %s are primaries", survey->primary_host, host->text);
+            check_replication(check, host);
+        if (!row_bool(row, 0, "is_standby") && check->primary != NULL) {
+            FAULT(check, "Stop the wrong one.", "both %s and %s are primaries", check->primary_host, host->text);
         } else if (!row_bool(row, 0, "is_standby")) {
-            survey->primary = connection;
+            check->primary = connection;
             connection = NULL;
-            snprintf(survey->primary_host, sizeof survey->primary_host, "%s", host->text);
-            check_rights(survey, row);
+            snprintf(check->primary_host, sizeof check->primary_host, "%s", host->text);
+            check_rights(check, row);
         }
     }
     PQclear(row);
     PQfinish(connection);
 }
 
-status survey_source(struct survey *ret_survey, const char *conninfo) {
-    struct source_address *address = &ret_survey->address;
+status source_check_begin(struct source_check *ret_check, const char *conninfo, const struct source_dialog *dialog) {
+    struct source_address *address = &ret_check->address;
     struct error error;
     uint32_t tag;
-    *ret_survey = (struct survey){0};
+    *ret_check = (struct source_check){.dialog = dialog};
     use_callers_password();
     if (address_read(address, conninfo, &error) == FAILED) {
-        (void)cli_failed(&error);
+        report(ret_check, error.hint, error.text);
         return FAILED;
     }
     for (size_t i = 0; i < sizeof address->files / sizeof *address->files; i++)
         if (address->files[i][0] != '\0' && !daemon_can(address->files[i], R_OK))
-            FAULT(ret_survey, "Each member needs this file, readable for the user who runs ttorchd.",
+            FAULT(ret_check, "Each member needs this file, readable for the user who runs ttorchd.",
                   "ttorchd cannot read %s", address->files[i]);
     for (unsigned i = 0; i < address->count; i++)
-        check_host(ret_survey, &address->hosts[i]);
-    if (ret_survey->primary == NULL && ret_survey->faults == 0)
-        FAULT(ret_survey, "List all of its hosts, such as host=db1,db2.", "no host of the source is a primary");
+        check_host(ret_check, &address->hosts[i]);
+    if (ret_check->primary == NULL && ret_check->faults == 0)
+        FAULT(ret_check, "List all of its hosts, such as host=db1,db2.", "no host of the source is a primary");
     require(getrandom(&tag, sizeof tag, 0) == sizeof tag);
     snprintf(address->source.slot_prefix, sizeof address->source.slot_prefix, "move_%06x_", tag & 0xffffff);
-    address->source.server_version = (uint32_t)PQserverVersion(ret_survey->primary);
-    return ret_survey->faults == 0 ? OK : FAILED;
+    address->source.server_version = (uint32_t)PQserverVersion(ret_check->primary);
+    return ret_check->faults == 0 ? OK : FAILED;
 }
 
 /* ---- this host ---- */
@@ -193,83 +189,83 @@ static const char room_sql[] =
     "current_setting('wal_level') = 'logical' AS is_logical, (SELECT rolname FROM pg_roles WHERE rolsuper AND "
     "rolcanlogin ORDER BY rolname <> 'postgres', oid LIMIT 1) AS superuser";
 
-static void check_room(struct survey *survey) {
+static void check_room(struct source_check *check) {
     char why[ERROR_TEXT_MAX];
-    PGresult *row = db_ask(survey->primary, room_sql, NULL, NULL);
+    PGresult *row = db_ask(check->primary, room_sql, NULL, NULL);
     if (row == NULL) {
-        FAULT(survey, "Repeat this command.", "the source: %s", address_error(survey->primary, why, sizeof why));
+        FAULT(check, "Repeat this command.", "the source: %s", address_error(check->primary, why, sizeof why));
         return;
     }
     if (row_number(row, 0, "senders") < CLONE_SENDERS)
-        FAULT(survey, "Raise max_wal_senders there by 2 for each member, and restart it.",
+        FAULT(check, "Raise max_wal_senders there by 2 for each member, and restart it.",
               "the source has too few free WAL senders");
     if (row_number(row, 0, "slots") == 0)
-        FAULT(survey, "Raise max_replication_slots there by 1 for each member, and restart it.",
+        FAULT(check, "Raise max_replication_slots there by 1 for each member, and restart it.",
               "the source has no free replication slot");
     if (row_is_null(row, 0, "superuser"))
-        FAULT(survey, "Create one there.", "the source has no superuser that can log in, which ttorchd needs");
-    survey->is_logical = row_bool(row, 0, "is_logical");
-    snprintf(survey->superuser, sizeof survey->superuser, "%s", row_text(row, 0, "superuser"));
+        FAULT(check, "Create one there.", "the source has no superuser that can log in, which ttorchd needs");
+    check->is_logical = row_bool(row, 0, "is_logical");
+    snprintf(check->superuser, sizeof check->superuser, "%s", row_text(row, 0, "superuser"));
     PQclear(row);
 }
 
 /* The copy replays CREATE TABLESPACE, and is cloned, with the source's paths. */
-static void check_tablespaces(struct survey *survey) {
-    PGresult *rows = db_ask(survey->primary,
+static void check_tablespaces(struct source_check *check) {
+    PGresult *rows = db_ask(check->primary,
                             "SELECT spcname, pg_tablespace_location(oid) AS place FROM pg_tablespace "
                             "WHERE pg_tablespace_location(oid) LIKE '/%'",
                             NULL, NULL);
     for (int row = 0; row < PQntuples(rows); row++) {
         const char *place = row_text(rows, row, "place");
         if (!daemon_can(place, W_OK))
-            FAULT(survey, STR_FORMAT("On each member, run: install -d -m 700 -o " LAYOUT_USER " %s", place),
+            FAULT(check, STR_FORMAT("On each member, run: install -d -m 700 -o " LAYOUT_USER " %s", place),
                   "this host has no directory %s for the tablespace %s", place, row_text(rows, row, "spcname"));
     }
     PQclear(rows);
 }
 
-static void check_needs(struct survey *survey, const char *programs, bool accepts_problems) {
+static void check_needs(struct source_check *check, const char *programs, bool accepts_problems) {
     struct host_lacks lacks;
     char *needs = NULL;
     size_t length;
     FILE *out = open_memstream(&needs, &length);
     require(out != NULL);
-    unsigned unknown = copy_settings_print_needs(out, &survey->address, survey->primary, true);
-    unsigned faults = survey->faults;
+    unsigned unknown = copy_settings_print_needs(out, &check->address, check->primary, true);
+    unsigned faults = check->faults;
     fclose(out);
     join_find_lacks(&lacks, needs, programs, false);
     free(needs);
     if (unknown > 0)
-        fprintf(stderr,
-                "warning: %s may not connect to %u database%s, so ttorch has not checked the extensions there\n",
-                survey->address.user, unknown, plural(unknown));
+        check->dialog->show_warning(
+            STR_FORMAT("%s may not connect to %u database%s, so ttorch has not checked the extensions there",
+                       check->address.user, unknown, plural(unknown)));
     if (*lacks.missing != '\0')
-        FAULT(survey, "Provide that on each member. To continue without it, add --accept-problems.",
+        FAULT(check, "Provide that on each member. To continue without it, add --accept-problems.",
               "this host lacks what the source has: %s", lacks.missing);
     if (*lacks.other_glibc != '\0')
-        FAULT(survey,
+        FAULT(check,
               "Use the same release, or " SUBSCRIBE ". Or add --accept-problems, and run REINDEX after the takeover.",
               "this host has glibc %s, and the source has %s, so its indexes of text can miss rows here",
               gnu_get_libc_version(), lacks.other_glibc);
     if (accepts_problems)
-        survey->faults = faults;
+        check->faults = faults;
 }
 
-static void check_confirmations(struct survey *survey, bool accepts_problems) {
-    if (!danger_takes_any_standby(survey->primary))
+static void check_confirmations(struct source_check *check, bool accepts_problems) {
+    if (!danger_takes_any_standby(check->primary))
         return;
-    FAULT(survey,
+    FAULT(check,
           "Replace the * with the names of the source's own standbys. To continue with it, add --accept-problems.",
-          "%s " SOURCE_ANY_STANDBY_WORDS, survey->primary_host);
-    survey->faults -= accepts_problems;
+          "%s " SOURCE_ANY_STANDBY_WORDS, check->primary_host);
+    check->faults -= accepts_problems;
 }
 
-status survey_host(struct survey *survey, const char *programs, bool accepts_problems) {
-    check_room(survey);
-    check_tablespaces(survey);
-    check_confirmations(survey, accepts_problems);
-    check_needs(survey, programs, accepts_problems);
-    return survey->faults == 0 ? OK : FAILED;
+status source_check_host(struct source_check *check, const char *programs, bool accepts_problems) {
+    check_room(check);
+    check_tablespaces(check);
+    check_confirmations(check, accepts_problems);
+    check_needs(check, programs, accepts_problems);
+    return check->faults == 0 ? OK : FAILED;
 }
 
 /* ---- the plan ---- */
@@ -286,52 +282,21 @@ static const char notes_sql[] =
     "((SELECT 'These subscriptions start on the new primary after the takeover: ' || string_agg(subname, ', ') || '.' "
     "FROM pg_subscription WHERE subenabled))) notes (note) WHERE note IS NOT NULL";
 
-void survey_print_plan(const struct survey *survey, const char *member) {
-    const Source *source = &survey->address.source;
+void source_check_show_plan(const struct source_check *check, const char *member) {
+    const Source *source = &check->address.source;
     char slot[SOURCE_SLOT_MAX];
-    printf("It follows PostgreSQL %u on %s, and takes no writes before \"ttorch switchover\".\nOn the source, ttorch "
-           "creates one replication slot for each member, first %s, and nothing else.\n",
-           source->server_version / 10000, survey->primary_host, source_slot_name(source, member, slot));
-    PGresult *notes = db_ask(survey->primary, notes_sql, NULL, NULL);
+    check->dialog->show_plan(STR_FORMAT(
+        "It follows PostgreSQL %u on %s, and takes no writes before \"ttorch switchover\".\nOn the source, ttorch "
+        "creates one replication slot for each member, first %s, and nothing else.",
+        source->server_version / 10000, check->primary_host, source_slot_name(source, member, slot)));
+    PGresult *notes = db_ask(check->primary, notes_sql, NULL, NULL);
     for (int row = 0; row < PQntuples(notes); row++)
-        puts(row_text(notes, row, ONLY_COLUMN));
+        check->dialog->show_plan(row_text(notes, row, ONLY_COLUMN));
     PQclear(notes);
 }
 
-static status write_first_file(const Source *source, const char *directory, struct error *error) {
-    const struct file_options owner = host_file_options(0600);
-    bool is_new = !file_exists(directory);
-    if (is_new && (!path_create_directory(directory, 0700) || chown(directory, owner.uid, owner.gid) != 0))
-        return error_set(error, "could not create %s: %s", directory, strerror(errno));
-    json_auto_t *json =
-        json_pack("{s:s, s:s, s:s, s:s, s:I, s:I}", "conninfo", source->conninfo, "password", source->password, "hosts",
-                  source->hosts, "slot_prefix", source->slot_prefix, "server_version",
-                  (json_int_t)source->server_version, "system_identifier", (json_int_t)source->system_identifier);
-    char *text = json_dumps(json, JSON_COMPACT);
-    status result = text != NULL ? file_replace(STR_FORMAT("%s/" SOURCE_FIRST_FILE, directory), &owner, text, error)
-                                 : error_set(error, "the source and its password must be UTF-8");
-    free(text);
-    return result;
-}
-
-status survey_hand_over(const struct survey *survey, const char *settings_file, const char *settings,
-                        struct error *error) {
-    struct config *config = calloc(1, sizeof *config);
-    require(config != NULL);
-    status result = config_load_text(config, settings_file, settings, cli_print_complaint, NULL);
-    const char *path = STR_FORMAT("%s/" SOURCE_FIRST_FILE, config->data_directory);
-    if (result == FAILED)
-        (void)error_set(error, "the new settings would be invalid; nothing was written");
-    else if (survey != NULL)
-        result = write_first_file(&survey->address.source, config->data_directory, error);
-    else if (file_exists(path))
-        result = path_remove(path, error);
-    free(config);
-    return result;
-}
-
-void survey_end(struct survey *survey) {
+void source_check_end(struct source_check *check) {
     unsetenv("PGPASSWORD");
-    PQfinish(survey->primary);
-    explicit_bzero(survey, sizeof *survey);
+    PQfinish(check->primary);
+    explicit_bzero(check, sizeof *check);
 }

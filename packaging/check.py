@@ -35,6 +35,10 @@ def find_faults(program: str) -> list[str]:
     faults += [f"lacks {what}" for what, pattern in HARDENING.items() if not re.search(pattern, elf)]
     faults += [f"has {entry}" for entry in re.findall(r"\((RPATH|RUNPATH|TEXTREL)\)", elf)]
     faults += sorted({f"has {name}, which is only for tests" for name, _ in symbols if name.startswith("__wrap_")})
+    if program.endswith("/ttorchd") and "[libcurl." in elf:
+        faults.append("links libcurl, which only its workers may load")
+    if program.endswith("/ttorch") and "[libcurl." not in elf:
+        faults.append("does not link libcurl, so the packages would not require it")
     if ".symtab" not in elf:
         faults.append("has no symbol table, so its contents are unknown")
     return [f"{program} {fault}" for fault in faults]

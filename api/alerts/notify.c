@@ -5,12 +5,12 @@
 
 #include "api/alerts/incidents.h"
 #include "api/alerts/webhook.h"
-#include "base/companion.h"
 #include "base/redact.h"
 #include "base/str.h"
 #include "model/webhook_status.h"
 #include "publish/closer.h"
 #include "publish/hook.h"
+#include "worker/worker.h"
 
 #define TIMEOUT_MS 15000
 #define LACKS_KEY  "PagerDuty needs its integration key in alerts.key"
@@ -165,12 +165,9 @@ static void take_webhook(struct notify *notify) {
     redact_text(notify->webhook_name);
 }
 
-/* ttorchd has no HTTP client, so it runs `ttorch`. It looks for that program beside itself, and then in the PATH. */
+/* ttorchd itself loads no HTTP client, so a worker posts to the webhook. */
 status notify_reload(struct notify *notify, struct error *error) {
-    static char program_path[PATH_MAX];
-    static char *const post[] = {program_path, "alert", "--post", NULL};
-    if (companion_find_ttorch(program_path, sizeof program_path, NULL) == FAILED)
-        snprintf(program_path, sizeof program_path, "ttorch");
+    static char *const post[] = WORKER_ARGV(WORKER_WEBHOOK, "", "");
     const struct hook_program programs[ALERT_WAYS] = {
         [ALERT_BY_COMMAND] = {.name = "alerts.command", .timeout_ms = TIMEOUT_MS},
         [ALERT_BY_WEBHOOK] = {.name = "alerts.webhook",

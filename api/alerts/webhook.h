@@ -19,6 +19,6 @@ struct alert_message {
 
 /* Returns the body, to be freed; NULL when memory ran out. It can have the key. */
 char *webhook_body(enum config_alert_format format, const struct alert_message *message);
-/* Writes the URL and the headers for `ttorch alert --post`, each as a line name = "value". They are secret. */
+/* Writes the URL and the headers for the webhook task, each as a line name = "value". They are secret. */
 #define WEBHOOK_OPTIONS_MAX 1280
 void webhook_options(const struct alert_message *message, char ret_options[static WEBHOOK_OPTIONS_MAX]);

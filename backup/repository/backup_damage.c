@@ -9,7 +9,8 @@
 #include "base/file.h"
 #include "base/str.h"
 #include "base/time.h"
-#include "cli/common/cli.h"
+#include "client/cluster_status.h"
+#include "client/waiter.h"
 #include "model/backup_access.h"
 
 #define ERROR_OF_LOCK "ERROR: [050]" /* pgBackRest's */
@@ -17,11 +18,13 @@
 #define LOCK_AGAIN_S  2
 #define LOCK_TRIES    15
 
-static bool is_open(const struct backup_set *set) { return set->is_damaged && !set->is_repaired && !set->is_elsewhere; }
+bool backup_damage_is_open(const struct backup_set *set) {
+    return set->is_damaged && !set->is_repaired && !set->is_elsewhere;
+}
 
 const struct backup_set *backup_damage_find(const struct backup_set *sets, unsigned count) {
     for (unsigned i = 0; i < count; i++)
-        if (is_open(&sets[i]))
+        if (backup_damage_is_open(&sets[i]))
             return &sets[i];
     return NULL;
 }
@@ -126,13 +129,6 @@ status backup_damage_mark_unrestorable(const struct backups *backups, const char
     return FAILED;
 }
 
-static status check_writable(const struct backups *backups, struct error *error) {
-    char *settings = file_read(backups->settings);
-    bool is_ours = settings != NULL && strstr(settings, BACKUP_READ_ONLY_LINE) == NULL;
-    free(settings);
-    return is_ours ? OK : error_set(error, "the repository belongs to another cluster");
-}
-
 /* pgBackRest locks only the hosts of a backup, and a backup ends by writing the catalogue as it was at its beginning.
  */
 static status check_no_backup_runs(const struct client *client, struct error *error) {
@@ -152,19 +148,10 @@ static status check_no_backup_runs(const struct client *client, struct error *er
 }
 
 status backup_damage_wait_for_backups(const struct client *client, struct error *error) {
-    for (nsec deadline = time_now() + EXITS_WITHIN; check_no_backup_runs(client, error) != OK; cli_wait())
+    for (nsec deadline = time_now() + EXITS_WITHIN; check_no_backup_runs(client, error) != OK; waiter_pause(msec(100)))
         if (time_now() >= deadline)
             return FAILED;
     return OK;
-}
-
-static void print_plan(const struct backup_set *sets, unsigned count) {
-    for (unsigned i = 0; i < count; i++)
-        if (is_open(&sets[i]))
-            printf("The backup %s has %s.\n", sets[i].label,
-                   sets[i].has_bad_pages ? "damaged pages" : backup_damage_words(&sets[i]));
-    printf("ttorch does not check that your data is right again. If you confirm that it is, the next intact backup "
-           "removes all backups that the retention does not keep, also those from before the damage.\n");
 }
 
 /* Marks only the backups that the plan has named. */
@@ -173,51 +160,25 @@ static status mark_all(const struct backups *backups, const struct backup_set *s
     for (unsigned i = 0; i < count; i++) {
         const char *set = STR_FORMAT("--set=%s", sets[i].label);
         const char *const options[] = {FIRST_REPOSITORY, set, "--annotation=" BACKUP_REPAIRED "=yes", NULL};
-        if (is_open(&sets[i]) && backups_run(backups, "annotate", options, error) != OK)
+        if (backup_damage_is_open(&sets[i]) && backups_run(backups, "annotate", options, error) != OK)
             return FAILED;
     }
     return OK;
 }
 
-static int ask_and_mark(const struct backups *backups, const struct backup_set *sets, unsigned count, bool yes) {
+status backup_damage_mark_repaired(const struct backups *backups, const struct backup_set *sets, unsigned count,
+                                   struct error *error) {
     const struct client client = backups_client(backups);
-    struct error error;
     struct backup_set *after;
-    if (backup_damage_find(sets, count) == NULL) {
-        puts("No damaged backup holds back the retention.");
-        return EXIT_DONE;
-    }
-    print_plan(sets, count);
-    if (!yes && !cli_confirmed())
-        return EXIT_FAILED;
-    if (backup_damage_wait_for_backups(&client, &error) != OK || check_annotating(backups, &error) != OK)
-        return cli_failed(&error);
-    if (mark_all(backups, sets, count, &error) != OK || check_no_backup_runs(&client, &error) != OK ||
-        backups_list_first(backups, &after, &count, &error) != OK) {
-        error_prefix(&error, "the mark may be written, so that old backups can expire");
-        return cli_failed(&error);
-    }
+    if (backup_damage_wait_for_backups(&client, error) != OK || check_annotating(backups, error) != OK)
+        return FAILED;
+    if (mark_all(backups, sets, count, error) != OK || check_no_backup_runs(&client, error) != OK ||
+        backups_list_first(backups, &after, &count, error) != OK)
+        return error_prefix(error, "the mark may be written, so that old backups can expire");
     bool has_damage = backup_damage_find(after, count) != NULL;
     free(after);
     if (has_damage)
-        return cli_fail("Run this command again.",
-                        "a backup has ended meanwhile, and the repository still has damage that is not marked");
-    puts("Recorded. A backup that ttorch cannot see, such as your own, undoes this if it is running now.\n"
-         "The problem backup_expiry ends with the next intact backup: ttorch backup now --full");
-    return EXIT_DONE;
-}
-
-int backup_damage_mark_repaired(bool yes) {
-    struct backups backups;
-    struct error error;
-    struct backup_set *sets = NULL;
-    unsigned count;
-    if (backups_open(&backups, &error) != OK)
-        return cli_failed(&error);
-    bool is_listed =
-        check_writable(&backups, &error) == OK && backups_list_first(&backups, &sets, &count, &error) == OK;
-    int code = is_listed ? ask_and_mark(&backups, sets, count, yes) : cli_failed(&error);
-    free(sets);
-    backups_close(&backups);
-    return code;
+        return error_set_hint(error, "Run this command again.",
+                              "a backup has ended meanwhile, and the repository still has damage that is not marked");
+    return OK;
 }

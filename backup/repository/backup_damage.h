@@ -28,5 +28,8 @@ status backup_damage_mark_unrestorable(const struct backups *backups, const char
 /* Fails if a backup or restore test still runs on any member after about 2 s. One that has reported its result needs a
  * moment to exit. */
 status backup_damage_wait_for_backups(const struct client *client, struct error *error) must_check;
-/* `ttorch backup repaired`. Returns the exit status. */
-int backup_damage_mark_repaired(bool yes);
+/* Whether this backup of the first repository is damaged, and not marked as repaired. */
+bool backup_damage_is_open(const struct backup_set *set);
+/* Marks each such backup among `sets`. Fails if a backup runs, or if the repository then has other damage. */
+status backup_damage_mark_repaired(const struct backups *backups, const struct backup_set *sets, unsigned count,
+                                   struct error *error) must_check;

@@ -10,8 +10,9 @@
 #include "backup/repository/lineage.h"
 #include "base/file.h"
 #include "base/time.h"
-#include "cli/common/cli.h"
+#include "client/cluster_status.h"
 #include "client/text.h"
+#include "client/waiter.h"
 #include "config/restore_lock.h"
 
 /* An operator who has restored to the wrong time needs the earlier backups again. */
@@ -78,7 +79,7 @@ static bool has_reached_standby(const struct cluster_status *cluster, const stru
 
 static bool wait_for_standby(const struct backups *backups, const struct backup_set *set) {
     const struct client client = backups_client(backups);
-    for (nsec deadline = time_now() + STANDBY_WITHIN; time_now() < deadline; cli_wait()) {
+    for (nsec deadline = time_now() + STANDBY_WITHIN; time_now() < deadline; waiter_pause(msec(100))) {
         auto_status *cluster = NULL;
         if (status_get(&client, &cluster, NULL) == OK && has_reached_standby(cluster, set))
             return true;

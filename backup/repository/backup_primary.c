@@ -13,13 +13,14 @@
 #include "base/file.h"
 #include "base/platform/layout.h"
 #include "base/str.h"
-#include "cli/common/cli.h"
+#include "client/cluster_status.h"
+#include "client/waiter.h"
 #include "model/backup_access.h"
 #include "net/row.h"
 #include "net/sql.h"
 #include "postgres/db.h"
 
-#define ARCHIVE_TRIES 150 /* of cli_wait() */
+#define ARCHIVE_TRIES 150 /* of 100 ms each */
 
 /* ---- the repository ---- */
 
@@ -113,7 +114,7 @@ static status switch_and_wait(const struct backups *backups, PGconn *connection,
         histories = left;
         PQclear(count);
         if (waits)
-            cli_wait();
+            waiter_pause(msec(100));
     }
     return waits ? error_set(error, "archive_command fails, or is slow") : check_archived(backups, name, error);
 }
@@ -156,5 +157,5 @@ int backup_help_standby(const struct backups *backups, const char *what) {
     else
         result = archive_as_primary(backups, &error);
     puts(result == OK ? "done" : error.text);
-    return EXIT_DONE;
+    return EXIT_SUCCESS;
 }

@@ -1,5 +1,5 @@
 /* What a backup or a restore on a standby's host needs of the primary's: whether it uses the same repository, and the
- * WAL that is not archived yet. ttorchd there runs `ttorch backup run sees:STATE` or `archive`, which print "done" or
+ * WAL that is not archived yet. ttorchd there runs the backup task `sees:STATE` or `archive`, which print "done" or
  * what is wrong. */
 #pragma once
 #include <libpq-fe.h>
@@ -22,5 +22,5 @@ void backup_archive_now(const struct backups *backups, const char *primary);
 /* For a restore that cannot ask the primary to archive. */
 void backup_warn_unarchived(const char *why);
 
-/* `ttorch backup run sees:STATE`, `try:NAME` and `archive` on the primary's host. */
+/* The backup task `sees:STATE`, `try:NAME` and `archive` on the primary's host. */
 int backup_help_standby(const struct backups *backups, const char *what);

@@ -8,10 +8,10 @@
 #include <unistd.h>
 
 #include "base/str.h"
-#include "cli/common/cli.h"
 #include "config/peer_keys.h"
 #include "net/conversation.h"
 #include "net/tls.h"
+#include "worker/worker.h"
 
 #define ANSWER_S 60 /* also of a busy host */
 
@@ -184,7 +184,7 @@ int backup_remote_run(const char *settings_file, char **argv) {
             host = strchr(argv[count], '@') + 1;
     struct config *config = host != NULL ? backups_load_config(settings_file) : NULL;
     if (config == NULL)
-        return EXIT_FAILED;
+        return EXIT_FAILURE;
     shorten(argv[count - 1], request, sizeof request);
     status result = dial(&call, config, host, request, &error);
     if (result == OK) {
@@ -192,5 +192,5 @@ int backup_remote_run(const char *settings_file, char **argv) {
         hang_up(&call);
     }
     free(config);
-    return result == OK ? EXIT_DONE : cli_failed(&error);
+    return result == OK ? EXIT_SUCCESS : worker_failed(&error);
 }

@@ -1,5 +1,5 @@
 /* On a standby's host pgBackRest reaches the one of the primary's host through the port at which members meet. It would
- * call ssh: it calls `ttorch` instead, which carries the bytes. */
+ * call ssh: it calls this program instead, which carries the bytes. */
 #pragma once
 #include "backup/repository/pgbackrest.h"
 
@@ -12,7 +12,7 @@ status backup_remote_ask_place(const struct config *config, const char *primary,
 /* The primary's pg_hba.conf or pg_ident.conf. The caller frees `ret_text`. */
 status backup_remote_ask_rules(const struct config *config, const char *primary, const char *name, char **ret_text,
                                struct error *error) must_check;
-/* Has `ttorch backup run REQUEST` run on that host, see backup_primary.h. FAILED with what it complains of. */
+/* Has the backup task `REQUEST` run on that host, see backup_primary.h. FAILED with what it complains of. */
 status backup_remote_ask(const struct config *config, const char *primary, const char *request,
                          struct error *error) must_check;
 /* The same for a request that has an answer. */

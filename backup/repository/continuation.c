@@ -15,13 +15,14 @@
 #include "base/file.h"
 #include "base/path.h"
 #include "base/str.h"
-#include "cli/common/cli.h"
+#include "client/cluster_status.h"
 #include "client/text.h"
 #include "model/backup_access.h"
 #include "model/restore.h"
 #include "postgres/files/names.h"
 #include "postgres/files/wal_names.h"
 #include "postgres/files/wal_pages.h"
+#include "worker/worker.h"
 
 #define WAL_PAGE  8192
 #define TRIES_MAX 4
@@ -272,7 +273,7 @@ int continuation_fetch(const struct client *client, const struct backups *backup
                           .temporary = STR_FORMAT("%s/" UNARCHIVE_TEMPORARY, data_directory),
                           .segment_size = archive_find_segment_size(data_directory)};
     if (sscanf(request, "%u %31s %u", &fetch.from.timeline, lsn, &fetch.last_timeline) != 3 || read_lsn(lsn) == 0)
-        return cli_fail("", "\"ttorch backup run\" is only for ttorchd");
+        return worker_fail("\"ttorch backup run\" is only for ttorchd");
     fetch.from.lsn = read_lsn(lsn);
     setvbuf(stdout, NULL, _IOLBF, 0);
     status result = status_get(client, &fetch.own, &error) == OK ? fetch_all(&fetch, &error) : FAILED;
@@ -280,5 +281,5 @@ int continuation_fetch(const struct client *client, const struct backups *backup
         printf("%.*s\n", (int)strcspn(error.text, "\n"), error.text);
     status_free(fetch.own);
     lineage_free(fetch.later);
-    return result == OK ? EXIT_DONE : EXIT_FAILED;
+    return result == OK ? EXIT_SUCCESS : EXIT_FAILURE;
 }

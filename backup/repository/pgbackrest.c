@@ -14,7 +14,7 @@
 #include "base/platform/packages.h"
 #include "base/redact.h"
 #include "base/str.h"
-#include "cli/common/cli.h"
+#include "client/cluster_status.h"
 #include "client/text.h"
 #include "model/backup_access.h"
 #include "model/backup_remedy.h"
@@ -28,9 +28,16 @@
 #define WARNINGS_MAX 10
 #define FIRST_LINE   "# Written by ttorchd for the backups of "
 
+static void print_complaint(void *user, const char *line, const char *hint) {
+    (void)user;
+    fprintf(stderr, "%s\n", line);
+    if (hint[0] != '\0')
+        fprintf(stderr, "hint: %s\n", hint);
+}
+
 struct config *backups_load_config(const char *settings_file) {
     struct config *config = calloc(1, sizeof *config);
-    if (config != NULL && config_load_for_client(config, settings_file, cli_print_complaint, NULL) == OK)
+    if (config != NULL && config_load_for_client(config, settings_file, print_complaint, NULL) == OK)
         return config;
     free(config);
     return NULL;
@@ -44,14 +51,12 @@ static status become_owner(struct backups *backups, const struct stat *directory
     return run_as(backups->user, backups->group, error);
 }
 
-status backups_open_host(struct backups *ret_backups, struct error *error) {
-    if (cli_check_same_cluster(error) != OK)
-        return FAILED;
-    struct config *config = backups_load_config(cli_settings_file());
+status backups_open_host(struct backups *ret_backups, const char *settings_file, struct error *error) {
+    struct config *config = backups_load_config(settings_file);
     struct stat owner;
     if (config == NULL)
         return error_set_hint(error, "Run this on a member of the cluster, or name its file: --config FILE.",
-                              "invalid settings file \"%s\"", cli_settings_file());
+                              "invalid settings file \"%s\"", settings_file);
     *ret_backups = (struct backups){.config = config};
     snprintf(ret_backups->settings, sizeof ret_backups->settings, "%s/pgbackrest.conf", config->data_directory);
     status result = OK;
@@ -68,8 +73,8 @@ status backups_open_host(struct backups *ret_backups, struct error *error) {
     return result;
 }
 
-status backups_open(struct backups *ret_backups, struct error *error) {
-    if (backups_open_host(ret_backups, error) != OK)
+status backups_open(struct backups *ret_backups, const char *settings_file, struct error *error) {
+    if (backups_open_host(ret_backups, settings_file, error) != OK)
         return FAILED;
     status result = OK;
     char *text = file_read(ret_backups->settings);
@@ -228,12 +233,13 @@ status backups_info(const struct backups *backups, json_t **ret_info, struct err
     return read_info(backups, "--io-timeout=10", ret_info, error);
 }
 
-status backups_try(const char *stanza, const char *settings, char ret_other[static NAME_MAX_LENGTH + 1],
-                   json_t **ret_info, void (*look)(const struct backups *tried, const json_t *info, void *user),
-                   void *user, struct error *error) {
+status backups_try(const char *settings_file, const char *stanza, const char *settings,
+                   char ret_other[static NAME_MAX_LENGTH + 1], json_t **ret_info,
+                   void (*look)(const struct backups *tried, const json_t *info, void *user), void *user,
+                   struct error *error) {
     *ret_info = NULL;
     ret_other[0] = '\0';
-    struct config *config = backups_load_config(cli_settings_file());
+    struct config *config = backups_load_config(settings_file);
     struct backups tried = {.config = config};
     struct stat owner;
     char *text = NULL;
@@ -263,9 +269,9 @@ status backups_try(const char *stanza, const char *settings, char ret_other[stat
     return result;
 }
 
-bool backups_are_set(const char *stanza, const char *settings) {
+bool backups_are_set(const char *settings_file, const char *stanza, const char *settings) {
     char found[NAME_MAX_LENGTH + 1] = "";
-    struct config *config = backups_load_config(cli_settings_file());
+    struct config *config = backups_load_config(settings_file);
     bool is_member = config != NULL && config_member_has_data(&config->members[config->self]);
     char *text = is_member ? file_read(STR_FORMAT("%s/pgbackrest.conf", config->data_directory)) : NULL;
     bool is_set = !is_member || (text != NULL && strstr(text, settings) != NULL &&

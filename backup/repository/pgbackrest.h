@@ -22,11 +22,11 @@ struct config *backups_load_config(const char *settings_file);
 
 /* Becomes the user of ttorchd. FAILED: this host is no member with data, or the cluster has no backups. Free it by
  * backups_close. */
-status backups_open(struct backups *ret_backups, struct error *error) must_check;
+status backups_open(struct backups *ret_backups, const char *settings_file, struct error *error) must_check;
 /* The same for a restore that needs no repository. */
-status backups_open_host(struct backups *ret_backups, struct error *error) must_check;
+status backups_open_host(struct backups *ret_backups, const char *settings_file, struct error *error) must_check;
 void backups_close(struct backups *backups);
-/* This host's ttorchd. Unlike cli_connect, it reads no file: the user of ttorchd may lack the right to. */
+/* This host's ttorchd. This reads no file: the user of ttorchd may lack the right to. */
 struct client backups_client(const struct backups *backups);
 
 /* An option of `restore`. A newer pgBackRest allows one restore for each stanza and lock path, but restores into
@@ -68,12 +68,13 @@ status backups_find_archive(const struct backups *backups, unsigned server, stru
 /* Whether pgBackRest can look into a repository, before the cluster uses it. OK also if this host has no member.
  * `ret_other`: a stanza that is there while `stanza` is not; "" = there is none. `ret_info`: what `pgbackrest info`
  * says of the stanza, which the caller frees; NULL if this host has no member. `look` can read the repository. */
-status backups_try(const char *stanza, const char *settings, char ret_other[static NAME_MAX_LENGTH + 1],
-                   json_t **ret_info, void (*look)(const struct backups *tried, const json_t *info, void *user),
-                   void *user, struct error *error) must_check;
+status backups_try(const char *settings_file, const char *stanza, const char *settings,
+                   char ret_other[static NAME_MAX_LENGTH + 1], json_t **ret_info,
+                   void (*look)(const struct backups *tried, const json_t *info, void *user), void *user,
+                   struct error *error) must_check;
 
 /* Whether ttorchd has written these settings on this host: it takes about a second. True if this host has no member. */
-bool backups_are_set(const char *stanza, const char *settings);
+bool backups_are_set(const char *settings_file, const char *stanza, const char *settings);
 
 /* One backup, oldest first. */
 struct backup_set {

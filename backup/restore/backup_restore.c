@@ -17,6 +17,7 @@
 #include "backup/restore/watcher.h"
 #include "base/platform/layout.h"
 #include "cli/common/cli.h"
+#include "cli/common/host_backups.h"
 #include "net/row.h"
 #include "postgres/files/features.h"
 #include "postgres/programs/run.h"
@@ -418,7 +419,7 @@ int backup_restore(const struct restore_words *words, const struct restore_targe
     struct backups backups;
     struct dump_file file = {.fd = -1};
     struct error error;
-    if (restore_check_output(&file, words, &error) != OK || backups_open(&backups, &error) != OK)
+    if (restore_check_output(&file, words, &error) != OK || cli_open_backups(&backups, &error) != OK)
         return cli_failed(&error);
     status result = restored_lock(&backups, "restored", &error); /* before the question: it holds the expiry */
     if (result == OK && file.has_data && !yes) {

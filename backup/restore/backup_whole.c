@@ -32,6 +32,7 @@
 #include "base/str.h"
 #include "base/time.h"
 #include "cli/common/cli.h"
+#include "cli/common/host_backups.h"
 #include "cli/common/job.h"
 #include "cli/common/plan.h"
 #include "client/text.h"
@@ -780,7 +781,7 @@ int backup_restore_whole(const struct client *client, const struct restore_targe
         puts("The cluster is already being restored.");
         return watch(client, 0, false);
     }
-    if (backups_open(&backups, &error) != OK)
+    if (cli_open_backups(&backups, &error) != OK)
         return cli_failed(&error);
     int code = restore_here(client, &backups, own, target, consent);
     backups_close(&backups);

@@ -9,7 +9,6 @@
 #include "base/file.h"
 #include "base/platform/layout.h"
 #include "base/str.h"
-#include "cli/adopt/running.h"
 #include "config/server/conf_files.h"
 #include "model/saved_settings.h"
 #include "net/row.h"

@@ -14,11 +14,13 @@
 #include "backup/restore/restored.h"
 #include "base/file.h"
 #include "base/str.h"
-#include "cli/common/cli.h"
+#include "client/cluster_status.h"
+#include "client/waiter.h"
 #include "postgres/files/control.h"
 #include "postgres/files/controldata.h"
 #include "postgres/files/names.h"
 #include "postgres/programs/run.h"
+#include "worker/worker.h"
 
 /* ---- what a data directory has ---- */
 
@@ -143,11 +145,12 @@ static status check_stopped(const struct config *config, struct error *error) {
 }
 
 /* A ttorchd that has just come to the cluster writes pgBackRest's settings within a second. */
-static status open_backups(struct backups *ret_backups, const struct cluster_status *own, struct error *error) {
-    status result = backups_open(ret_backups, error);
+static status open_backups(struct backups *ret_backups, const char *settings_file, const struct cluster_status *own,
+                           struct error *error) {
+    status result = backups_open(ret_backups, settings_file, error);
     for (unsigned i = 0; result != OK && i < 100 && own->backup != NULL; i++) {
-        cli_wait();
-        result = backups_open(ret_backups, error);
+        waiter_pause(msec(100));
+        result = backups_open(ret_backups, settings_file, error);
     }
     return result;
 }
@@ -165,19 +168,19 @@ static status fetch_data(const struct backups *backups, const char *primary, uin
     return has_data && catches_up(backups, &line) ? OK : restore(backups, primary, &line, timeline, error);
 }
 
-int backup_clone(const struct client *client) {
+int backup_clone(const struct client *client, const char *settings_file) {
     struct backups backups;
     struct error error;
     auto_status *own = NULL;
     if (status_get(client, &own, &error) != OK)
-        return cli_failed(&error);
+        return worker_failed(&error);
     if (versions_await_backup(own))
-        return cli_fail("", "the present version of PostgreSQL has no backup yet, so the data is cloned from a member");
-    status result =
-        own->timeline > 0 ? open_backups(&backups, own, &error) : error_set(&error, "there is no primary to follow");
+        return worker_fail("the present version of PostgreSQL has no backup yet, so the data is cloned from a member");
+    status result = own->timeline > 0 ? open_backups(&backups, settings_file, own, &error)
+                                      : error_set(&error, "there is no primary to follow");
     if (result == OK) {
         result = fetch_data(&backups, own->primary, (uint32_t)own->timeline, &error);
         backups_close(&backups);
     }
-    return result == OK ? EXIT_DONE : cli_failed(&error);
+    return result == OK ? EXIT_SUCCESS : worker_failed(&error);
 }

@@ -4,4 +4,4 @@
 
 /* If the archive has the WAL that the present data directory lacks, that is added to it. Else the latest backup is
  * restored beside it, into the directory where a clone is made. Returns the exit status. */
-int backup_clone(const struct client *client);
+int backup_clone(const struct client *client, const char *settings_file);

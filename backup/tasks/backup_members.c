@@ -11,7 +11,7 @@
 #include "base/platform/layout.h"
 #include "base/platform/packages.h"
 #include "base/str.h"
-#include "cli/common/cli.h"
+#include "client/cluster_status.h"
 #include "model/backup_access.h"
 #include "postgres/programs/run.h"
 #include "upgrade/archive/archive.h"
@@ -41,14 +41,14 @@ static struct host look_at_host(const struct config *config, const char *file) {
     return host;
 }
 
-int backup_members_answer(const char *file) {
-    struct config *config = backups_load_config(cli_settings_file());
+int backup_members_answer(const char *settings_file, const char *file) {
+    struct config *config = backups_load_config(settings_file);
     if (config == NULL)
-        return EXIT_FAILED;
+        return EXIT_FAILURE;
     struct host host = look_at_host(config, file);
     printf("%s %u %u %u\n", host.version, host.unknown_major, host.sees, host.can_write);
     free(config);
-    return EXIT_DONE;
+    return EXIT_SUCCESS;
 }
 
 static status check_program(const char *member, const struct host *host, struct error *error) {
@@ -131,8 +131,9 @@ static status check_all(const struct config *config, const struct cluster_status
     return result;
 }
 
-status backup_members_check(const struct cluster_status *own, const char *settings, struct error *error) {
-    struct config *config = backups_load_config(cli_settings_file());
+status backup_members_check(const char *settings_file, const struct cluster_status *own, const char *settings,
+                            struct error *error) {
+    struct config *config = backups_load_config(settings_file);
     struct stat owner;
     status result = OK;
     if (config == NULL || stat(config->data_directory, &owner) != 0)

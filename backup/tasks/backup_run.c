@@ -22,11 +22,10 @@
 #include "backup/restore/watcher.h"
 #include "backup/tasks/backup_clone.h"
 #include "backup/tasks/backup_members.h"
-#include "base/companion.h"
 #include "base/file.h"
 #include "base/str.h"
 #include "base/time.h"
-#include "cli/common/cli.h"
+#include "client/cluster_status.h"
 #include "client/text.h"
 #include "model/backup_access.h"
 #include "model/backup_remedy.h"
@@ -34,6 +33,7 @@
 #include "postgres/files/controldata.h"
 #include "postgres/files/wal_names.h"
 #include "postgres/programs/run.h"
+#include "worker/worker.h"
 
 /* Grows with each history file in the archive; 0 if the archive cannot be read. */
 static size_t measure_archive(const struct backups *backups) {
@@ -130,15 +130,15 @@ static status make_backup_with(const struct backups *backups, const struct clust
 static status make_backup_of_standby(const struct backups *backups, const struct cluster_status *own, const char *kind,
                                      struct aftermath *aftermath, struct error *error) {
     char place[BACKUP_REMOTE_PLACE_MAX], self[PATH_MAX], *rest = NULL;
-    if (backup_remote_ask_place(backups->config, own->primary, place, error) != OK ||
-        companion_find_ttorch(self, sizeof self, error) != OK)
+    if (backup_remote_ask_place(backups->config, own->primary, place, error) != OK)
         return FAILED;
+    worker_find_program(self, sizeof self);
     const char *options[OPTIONS_MAX] = {STR_FORMAT("--cmd-ssh=%s", self), STR_FORMAT("--pg2-host=%s", own->primary)};
     unsigned count = 2;
     for (char *line = strtok_r(place, "\n", &rest); line != NULL && count < 8; line = strtok_r(NULL, "\n", &rest))
         if (str_starts_with(line, "--pg2-"))
             options[count++] = line;
-    setenv(BACKUP_REMOTE_VARIABLE, cli_settings_file(), 1);
+    setenv(BACKUP_REMOTE_VARIABLE, backups->config->file, 1);
     status result = make_backup_with(backups, own, kind, options, count, aftermath, error);
     unsetenv(BACKUP_REMOTE_VARIABLE);
     return result;
@@ -279,29 +279,29 @@ static status drill(const struct client *client, const struct backups *backups, 
 /* ---- what came of it ---- */
 
 /* The repository, as the cluster's history sees it. */
-struct survey {
+struct inventory {
     struct cluster_status *own;
     struct lineage *lineage;
     struct backup_set *sets;
     unsigned count;
 };
 
-static void survey_free(struct survey *survey) {
-    status_free(survey->own);
-    lineage_free(survey->lineage);
-    free(survey->sets);
+static void inventory_free(struct inventory *inventory) {
+    status_free(inventory->own);
+    lineage_free(inventory->lineage);
+    free(inventory->sets);
 }
 
 /* What could not be read stays empty. */
-static status survey_make(struct survey *survey, const struct client *client, const struct backups *backups,
-                          struct error *error) {
-    if (status_get(client, &survey->own, error) != OK) { /* first: its last backup must be in the list */
-        survey->own = status_decode(NULL);
+static status inventory_make(struct inventory *inventory, const struct client *client, const struct backups *backups,
+                             struct error *error) {
+    if (status_get(client, &inventory->own, error) != OK) { /* first: its last backup must be in the list */
+        inventory->own = status_decode(NULL);
         return FAILED;
     }
-    if (backups_list_to_judge(backups, &survey->sets, &survey->count, error) != OK)
+    if (backups_list_to_judge(backups, &inventory->sets, &inventory->count, error) != OK)
         return FAILED;
-    return lineage_find(&survey->lineage, backups, survey->own, 0, error);
+    return lineage_find(&inventory->lineage, backups, inventory->own, 0, error);
 }
 
 static Position start_of(const struct backup_set *set) {
@@ -309,8 +309,8 @@ static Position start_of(const struct backup_set *set) {
 }
 
 /* A restore avoids such a backup, and begins with an earlier one. */
-static bool is_passed_over(const struct survey *survey, const struct backup_set *set) {
-    return set->is_damaged || set->is_elsewhere || !backup_is_in_history(survey->lineage, set);
+static bool is_passed_over(const struct inventory *inventory, const struct backup_set *set) {
+    return set->is_damaged || set->is_elsewhere || !backup_is_in_history(inventory->lineage, set);
 }
 
 static Position read_trusted(const struct cluster_status *own) {
@@ -322,79 +322,81 @@ static Position read_trusted(const struct cluster_status *own) {
 
 /* Just behind the beginning of the latest backup. If it is not listed although the run has succeeded, the cause is a
  * temporary one, and this takes the backup that ttorchd knows. */
-static Position find_behind_backups(const struct survey *survey, bool is_done) {
-    for (unsigned i = survey->lineage != NULL ? survey->count : 0; i-- > 0;)
-        if (backup_is_in_history(survey->lineage, &survey->sets[i]))
-            return (Position){.timeline = survey->sets[i].timeline, .lsn = survey->sets[i].start_lsn + 1};
-    int64_t timeline = survey->own->timeline;
-    int64_t lsn = number_of(survey->own->backup, "last_stop_lsn");
+static Position find_behind_backups(const struct inventory *inventory, bool is_done) {
+    for (unsigned i = inventory->lineage != NULL ? inventory->count : 0; i-- > 0;)
+        if (backup_is_in_history(inventory->lineage, &inventory->sets[i]))
+            return (Position){.timeline = inventory->sets[i].timeline, .lsn = inventory->sets[i].start_lsn + 1};
+    int64_t timeline = inventory->own->timeline;
+    int64_t lsn = number_of(inventory->own->backup, "last_stop_lsn");
     return is_done && timeline > 0 && lsn > 0 ? (Position){.timeline = (uint32_t)timeline, .lsn = (uint64_t)lsn}
                                               : (Position){0};
 }
 
 /* The first backup that begins at `trusted` or later, and from which the archive leads to the latest one. Returns NULL
  * if there is none, or if the archive cannot be read. */
-static const struct backup_set *find_oldest(const struct survey *survey, const struct backups *backups,
+static const struct backup_set *find_oldest(const struct inventory *inventory, const struct backups *backups,
                                             Position trusted) {
     struct error error;
     unsigned complete;
     char *settings = file_read(backups->settings);
-    unsigned kept = backup_plan_find_oldest(settings != NULL ? settings : "", survey->sets, survey->count);
+    unsigned kept = backup_plan_find_oldest(settings != NULL ? settings : "", inventory->sets, inventory->count);
     free(settings);
-    if (survey->lineage == NULL ||
-        gaps_find_oldest(survey->lineage, survey->sets + kept, survey->count - kept, &complete, &error) != OK)
+    if (inventory->lineage == NULL ||
+        gaps_find_oldest(inventory->lineage, inventory->sets + kept, inventory->count - kept, &complete, &error) != OK)
         return NULL;
-    for (const struct backup_set *set = &survey->sets[kept + complete]; set < survey->sets + survey->count; set++)
-        if (position_compare(start_of(set), trusted) >= 0 && !is_passed_over(survey, set))
+    for (const struct backup_set *set = &inventory->sets[kept + complete]; set < inventory->sets + inventory->count;
+         set++)
+        if (position_compare(start_of(set), trusted) >= 0 && !is_passed_over(inventory, set))
             return set;
     return NULL;
 }
 
 /* A test restores only the latest state, so one that passes does not show that an earlier failure was harmless. No
  * backup counts that was made before a test has passed again. */
-static void add_oldest(const struct survey *survey, const struct backups *backups, bool is_done, json_t *report) {
+static void add_oldest(const struct inventory *inventory, const struct backups *backups, bool is_done, json_t *report) {
     bool is_in_doubt =
-        flag_of(survey->own->backup, "in_doubt") || (!is_done && strcmp(text_of(report, "kind"), "drill") == 0);
-    Position trusted = is_in_doubt ? find_behind_backups(survey, is_done) : read_trusted(survey->own);
+        flag_of(inventory->own->backup, "in_doubt") || (!is_done && strcmp(text_of(report, "kind"), "drill") == 0);
+    Position trusted = is_in_doubt ? find_behind_backups(inventory, is_done) : read_trusted(inventory->own);
     const struct backup_set *oldest =
-        is_done && !is_in_doubt && survey->count > 0 ? find_oldest(survey, backups, trusted) : NULL;
+        is_done && !is_in_doubt && inventory->count > 0 ? find_oldest(inventory, backups, trusted) : NULL;
     if (is_done)
         json_object_set_new(report, "oldest_ms",
                             json_integer((json_int_t)(oldest != NULL ? oldest->ended_ms : time_wall_ms())));
     if (oldest != NULL) /* so a gap stays known after a restore has left its timeline */
         trusted = start_of(oldest);
-    if (survey->own->protocol >= PROTOCOL_OF_GRANTS)
+    if (inventory->own->protocol >= PROTOCOL_OF_GRANTS)
         json_object_set_new(
             report, "trusted",
             json_pack("{s:I, s:I}", "timeline", (json_int_t)trusted.timeline, "lsn", (json_int_t)trusted.lsn));
 }
 
-static void add_survey(const struct client *client, const struct backups *backups, bool is_done, json_t *report) {
+static void add_inventory(const struct client *client, const struct backups *backups, bool is_done, json_t *report) {
     struct error error;
-    struct survey survey = {0};
+    struct inventory inventory = {0};
     /* A ttorchd of release 0.3 would reject the fields that depend on the protocol. */
-    if (survey_make(&survey, client, backups, &error) == OK && survey.own->protocol >= PROTOCOL_OF_GRANTS)
-        json_object_set_new(report, "archive_timeline", json_integer(archive_index_newest_wal(&survey.lineage->index)));
-    unsigned last = survey.count;
-    while (last > 0 && survey.sets[last - 1].is_elsewhere)
+    if (inventory_make(&inventory, client, backups, &error) == OK && inventory.own->protocol >= PROTOCOL_OF_GRANTS)
+        json_object_set_new(report, "archive_timeline",
+                            json_integer(archive_index_newest_wal(&inventory.lineage->index)));
+    unsigned last = inventory.count;
+    while (last > 0 && inventory.sets[last - 1].is_elsewhere)
         last--;
-    if (last > 0 && survey.own->protocol >= PROTOCOL_OF_GRANTS)
-        json_object_set_new(report, "stop_lsn", json_integer((json_int_t)survey.sets[last - 1].stop_lsn));
-    if (survey.count > 0)
-        json_object_set_new(report, "bytes", json_integer((json_int_t)survey.sets[survey.count - 1].bytes));
-    add_oldest(&survey, backups, is_done, report);
-    survey_free(&survey);
+    if (last > 0 && inventory.own->protocol >= PROTOCOL_OF_GRANTS)
+        json_object_set_new(report, "stop_lsn", json_integer((json_int_t)inventory.sets[last - 1].stop_lsn));
+    if (inventory.count > 0)
+        json_object_set_new(report, "bytes", json_integer((json_int_t)inventory.sets[inventory.count - 1].bytes));
+    add_oldest(&inventory, backups, is_done, report);
+    inventory_free(&inventory);
 }
 
 /* ---- whether the archive has what PostgreSQL has given to it ---- */
 
 /* Whether the first repository has the last backup, or a later one of the user's. A wrong volume or an old snapshot
  * lacks it. Only backups of the cluster's history count, because LSNs repeat after a restore. */
-static bool has_last_backup(const struct survey *survey, const struct backups *backups) {
-    int64_t lsn = number_of(survey->own->backup, "last_stop_lsn");
-    for (unsigned i = survey->count; i-- > 0;) {
-        const struct backup_set *set = &survey->sets[i];
-        if ((int64_t)set->stop_lsn >= lsn && !set->is_elsewhere && backup_is_in_history(survey->lineage, set) &&
+static bool has_last_backup(const struct inventory *inventory, const struct backups *backups) {
+    int64_t lsn = number_of(inventory->own->backup, "last_stop_lsn");
+    for (unsigned i = inventory->count; i-- > 0;) {
+        const struct backup_set *set = &inventory->sets[i];
+        if ((int64_t)set->stop_lsn >= lsn && !set->is_elsewhere && backup_is_in_history(inventory->lineage, set) &&
             backup_damage_has_manifests(backups, set))
             return true;
     }
@@ -412,41 +414,42 @@ static bool has_lost_catalogue(const struct backups *backups) {
 
 static int fill_archive(const struct client *client, const struct backups *backups, uint64_t limit) {
     struct error error;
-    struct survey survey = {0};
-    status result = survey_make(&survey, client, backups, &error);
+    struct inventory inventory = {0};
+    status result = inventory_make(&inventory, client, backups, &error);
     if (result != OK)
-        (void)cli_failed(&error);
+        (void)worker_failed(&error);
     else
-        result = survey.own->fresh ? archive_fill(survey.lineage, survey.sets, survey.count, limit) : FAILED;
-    survey_free(&survey);
-    return result == OK ? EXIT_DONE : EXIT_FAILED;
+        result =
+            inventory.own->fresh ? archive_fill(inventory.lineage, inventory.sets, inventory.count, limit) : FAILED;
+    inventory_free(&inventory);
+    return result == OK ? EXIT_SUCCESS : EXIT_FAILURE;
 }
 
-static void fill_from(const struct survey *survey, const char *member, uint64_t limit) {
-    const struct config *config = survey->lineage->backups->config;
+static void fill_from(const struct inventory *inventory, const char *member, uint64_t limit) {
+    const struct config *config = inventory->lineage->backups->config;
     struct error error;
     char answer[ERROR_TEXT_MAX];
     if (strcmp(member, config->member) == 0)
-        (void)archive_fill(survey->lineage, survey->sets, survey->count, limit);
+        (void)archive_fill(inventory->lineage, inventory->sets, inventory->count, limit);
     else
         printf("%s: %s\n", member,
                backup_remote_ask_line(config, member, ARCHIVE_FILL, answer, &error) == OK ? answer : error.text);
 }
 
 /* `ret_gap`: as of gaps_find_recent, after the members have added what they have. */
-static status find_lasting_gap(struct survey *survey, const char *range, uint64_t *ret_gap, struct error *error) {
-    struct lineage *lineage = survey->lineage;
+static status find_lasting_gap(struct inventory *inventory, const char *range, uint64_t *ret_gap, struct error *error) {
+    struct lineage *lineage = inventory->lineage;
     uint64_t from = read_lsn(range), to = read_lsn(range + strcspn(range, " "));
-    if (gaps_find_recent(lineage, survey->sets, survey->count, from, to, ret_gap, error) != OK)
+    if (gaps_find_recent(lineage, inventory->sets, inventory->count, from, to, ret_gap, error) != OK)
         return FAILED;
-    for (const struct member_status *member = survey->own->members; *ret_gap != 0 && member < survey->own->members_end;
-         member++) {
-        if (strcmp(member->name, survey->own->self) != 0 && strcmp(member->state, "streaming") != 0)
+    for (const struct member_status *member = inventory->own->members;
+         *ret_gap != 0 && member < inventory->own->members_end; member++) {
+        if (strcmp(member->name, inventory->own->self) != 0 && strcmp(member->state, "streaming") != 0)
             continue;
-        fill_from(survey, member->name, to);
+        fill_from(inventory, member->name, to);
         archive_index_free(&lineage->index);
         if (archive_index_read(&lineage->index, lineage->backups, error) != OK ||
-            gaps_find_recent(lineage, survey->sets, survey->count, from, to, ret_gap, error) != OK)
+            gaps_find_recent(lineage, inventory->sets, inventory->count, from, to, ret_gap, error) != OK)
             return FAILED;
     }
     return OK;
@@ -456,40 +459,40 @@ static int check_archive(const struct client *client, const struct backups *back
     struct error error;
     char lsn[LSN_TEXT_MAX];
     uint64_t gap = 0;
-    struct survey survey = {0};
-    status result = survey_make(&survey, client, backups, &error);
-    if (result == OK && rival_has_taken_names(survey.lineage, client, read_lsn(range + strcspn(range, " ")))) {
-        survey_free(&survey);
+    struct inventory inventory = {0};
+    status result = inventory_make(&inventory, client, backups, &error);
+    if (result == OK && rival_has_taken_names(inventory.lineage, client, read_lsn(range + strcspn(range, " ")))) {
+        inventory_free(&inventory);
         return EXIT_ARCHIVE_MIXED;
     }
     if (result == OK)
-        result = find_lasting_gap(&survey, range, &gap, &error);
-    bool has_last = result == OK && has_last_backup(&survey, backups);
-    survey_free(&survey);
+        result = find_lasting_gap(&inventory, range, &gap, &error);
+    bool has_last = result == OK && has_last_backup(&inventory, backups);
+    inventory_free(&inventory);
     if (result != OK && !has_lost_catalogue(backups))
-        return cli_failed(&error);
+        return worker_failed(&error);
     if (!has_last)
         puts("the repository lacks the last backup");
     else if (gap != 0)
         printf("no backup and WAL in the repository lead to %s\n", lsn_text(gap, lsn));
-    return gap != 0 || !has_last ? EXIT_ARCHIVE_GAP : EXIT_DONE;
+    return gap != 0 || !has_last ? EXIT_ARCHIVE_GAP : EXIT_SUCCESS;
 }
 
 /* See daemon/repository_watch.h. A remote standby that is cut off may not know the present timeline. That is no
  * fault of the repository. */
 static int check_reach(const struct client *client, const struct backups *backups) {
     struct error error;
-    struct survey survey = {0};
+    struct inventory inventory = {0};
     status result = backup_try_repository(backups, &error);
-    if (result == OK && survey_make(&survey, client, backups, &error) != OK)
-        result = survey.own->fresh ? FAILED : OK;
-    else if (result == OK && survey.own->fresh && !versions_await_backup(survey.own) &&
-             !has_last_backup(&survey, backups))
+    if (result == OK && inventory_make(&inventory, client, backups, &error) != OK)
+        result = inventory.own->fresh ? FAILED : OK;
+    else if (result == OK && inventory.own->fresh && !versions_await_backup(inventory.own) &&
+             !has_last_backup(&inventory, backups))
         result = error_set(&error, "the repository that this host sees lacks the last backup");
-    survey_free(&survey);
+    inventory_free(&inventory);
     if (result != OK)
         printf("%.*s\n", (int)strcspn(error.text, "\n"), error.text);
-    return result == OK ? EXIT_DONE : EXIT_FAILED;
+    return result == OK ? EXIT_SUCCESS : EXIT_FAILURE;
 }
 
 /* Leaves out the far timelines of restores and recoveries, and the empty history files that lead to them. */
@@ -497,15 +500,15 @@ static int print_newest_timeline(const struct backups *backups) {
     struct archive_index index;
     struct error error;
     if (backups->is_read_only)
-        return EXIT_DONE;
+        return EXIT_SUCCESS;
     if (archive_index_read(&index, backups, &error) != OK) {
         printf("%.*s\n", (int)strcspn(error.text, "\n"), error.text);
-        return EXIT_FAILED;
+        return EXIT_FAILURE;
     }
     uint32_t newest = archive_index_newest(&index), far = lineage_find_local_timeline(backups) + TIMELINES_FREE - 1;
     printf(UNARCHIVE_NEWEST "%u\n", newest < far ? newest : archive_index_find_wal_below(&index, far));
     archive_index_free(&index);
-    return EXIT_DONE;
+    return EXIT_SUCCESS;
 }
 
 /* PostgreSQL on this host goes first, with the processor and with the disk. The programs that follow inherit this. */
@@ -516,13 +519,14 @@ static void be_modest(void) {
 }
 
 /* Small tasks of ttorchd, of which the cluster needs no report. */
-static int help(const struct client *client, const char *kind) {
+static int help(const struct client *client, const char *settings_file, const char *kind) {
     struct backups backups;
     struct error error;
     bool cleans = strcmp(kind, "clean") == 0; /* also the copy of a rehearsal, which needs no repository */
-    if ((cleans ? backups_open_host(&backups, &error) : backups_open(&backups, &error)) != OK)
-        return cli_failed(&error);
-    int code = EXIT_DONE;
+    if ((cleans ? backups_open_host(&backups, settings_file, &error) : backups_open(&backups, settings_file, &error)) !=
+        OK)
+        return worker_failed(&error);
+    int code = EXIT_SUCCESS;
     if (cleans)
         restored_clean(&backups);
     else if (strcmp(kind, REACH_CHECK) == 0)
@@ -562,25 +566,25 @@ static void add_text(json_t *report, const char *name, const char *text, int mos
     json_object_set_new(report, name, json_string(cut));
 }
 
-int backup_run(const struct client *client, const char *kind) {
+int backup_run(const struct client *client, const char *settings_file, const char *kind) {
     if (strcmp(kind, "clone") == 0)
-        return backup_clone(client);
+        return backup_clone(client, settings_file);
     if (str_starts_with(kind, HOST_CHECK))
-        return backup_members_answer(kind + strlen(HOST_CHECK));
+        return backup_members_answer(settings_file, kind + strlen(HOST_CHECK));
     struct backups backups;
     struct error error = {""};
     if (STR_IS_ONE_OF(kind, "archive", "clean", REACH_CHECK, ARCHIVE_NEWEST) || str_starts_with(kind, "try:") ||
         str_starts_with(kind, REPOSITORY_CHECK) || str_starts_with(kind, ARCHIVE_CHECK) ||
         str_starts_with(kind, ARCHIVE_FILL) || str_starts_with(kind, UNARCHIVE))
-        return help(client, kind);
+        return help(client, settings_file, kind);
     struct aftermath aftermath = {0};
     be_modest();
-    json_t *report = json_pack("{s:s, s:I}", "kind", kind, "began_ms", (json_int_t)time_wall_ms());
-    status result = backups_open(&backups, &error);
+    json_auto_t *report = json_pack("{s:s, s:I}", "kind", kind, "began_ms", (json_int_t)time_wall_ms());
+    status result = backups_open(&backups, settings_file, &error);
     if (result == OK) {
         result = strcmp(kind, "drill") == 0 ? drill(client, &backups, &aftermath, &error)
                                             : make_backup(client, &backups, kind, &aftermath, &error);
-        add_survey(client, &backups, result == OK, report);
+        add_inventory(client, &backups, result == OK, report);
         backups_close(&backups);
     }
     json_object_set_new(report, "ended_ms", json_integer((json_int_t)time_wall_ms()));
@@ -591,10 +595,12 @@ int backup_run(const struct client *client, const char *kind) {
             remedy = error.hint;
         if (remedy[0] != '\0' && daemon_takes_remedy(client))
             add_text(report, "remedy", remedy, 150);
-        cli_failed(&error);
+        worker_failed(&error);
     }
     if (aftermath.unexpired.text[0] != '\0')
         add_text(report, "unexpired", aftermath.unexpired.text, 150);
-    int code = cli_post(client, "/v1/backup/done", report);
-    return result == OK ? code : aftermath.is_damaged ? EXIT_DAMAGED : EXIT_FAILED;
+    json_auto_t *answer = NULL;
+    int code =
+        client_post(client, "/v1/backup/done", report, &answer, &error) == OK ? EXIT_SUCCESS : worker_failed(&error);
+    return result == OK ? code : aftermath.is_damaged ? EXIT_DAMAGED : EXIT_FAILURE;
 }

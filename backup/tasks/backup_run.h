@@ -3,4 +3,4 @@
 #include "client/client.h"
 
 /* `kind` is full, incremental or drill. Tells the cluster what came of it. Returns the exit status. */
-int backup_run(const struct client *client, const char *kind);
+int backup_run(const struct client *client, const char *settings_file, const char *kind);

@@ -32,7 +32,7 @@ status carry_read(struct carry *ret_carry, const struct config *config, bool is_
     return OK;
 }
 
-void carry_free(struct carry *carry) { saved_free(&carry->cluster); }
+void carry_release(struct carry *carry) { saved_free(&carry->cluster); }
 
 /* ---- parameters ---- */
 

@@ -11,10 +11,10 @@ struct carry {
     struct saved cluster; /* the settings of `ttorch config` */
 };
 
-/* FAILED: this host's copy of the cluster's settings cannot be read. Else free it with carry_free. */
+/* FAILED: this host's copy of the cluster's settings cannot be read. Else free it with carry_release. */
 status carry_read(struct carry *ret_carry, const struct config *config, bool is_primary,
                   struct error *error) must_check;
-void carry_free(struct carry *carry);
+void carry_release(struct carry *carry);
 /* Lines of postgresql.conf. The host's own come after the cluster's, and override them. */
 void carry_print_parameters(FILE *out, const struct carry *carry);
 /* The text of pg_hba.conf or pg_ident.conf with the users' rules, and without what only ttorch needs. `hba` is the text

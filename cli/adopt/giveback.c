@@ -336,7 +336,7 @@ status giveback_settings(const struct running *running, const struct config *con
         result = carry_keep_waiting(config, home->directory, error);
     if (result == OK)
         carry_tell_rest(config, !running->standby, home->directory);
-    carry_free(&carry);
+    carry_release(&carry);
     run_as_root();
     return result;
 }

@@ -17,8 +17,10 @@
 #include "base/str.h"
 #include "base/time.h"
 #include "cli/backup/backup_host.h"
+#include "cli/backup/repaired.h"
 #include "cli/backup/search.h"
 #include "cli/common/cli.h"
+#include "cli/common/host_backups.h"
 #include "cli/common/plan.h"
 #include "cli/operate/restart.h"
 #include "client/moment.h"
@@ -294,10 +296,11 @@ static status make_body(const struct cluster_status *own, json_t **ret_body, boo
     if (!name_is_valid(plan.stanza))
         return error_set(error, "--stanza: invalid name \"%s\"", plan.stanza);
     if (backup_host_check(plan.settings.lines, error) != OK ||
-        backup_members_check(own, plan.settings.lines, error) != OK)
+        backup_members_check(cli_settings_file(), own, plan.settings.lines, error) != OK)
         return FAILED;
     struct judging judging = {own, &plan, .author = WAL_AUTHOR_US};
-    status result = backups_try(plan.stanza, plan.settings.lines, other, &info, judge_repository, &judging, error);
+    status result = backups_try(cli_settings_file(), plan.stanza, plan.settings.lines, other, &info, judge_repository,
+                                &judging, error);
     plan.info = info;
     if (result != OK || backup_plan_make(&plan, error) != OK)
         return FAILED;
@@ -432,7 +435,7 @@ static int enable(const struct client *client, struct cluster_status *before) {
     if (cli_post(client, "/v1/backup", json_incref(body)) != EXIT_DONE)
         return EXIT_FAILED;
     for (struct waiter waiter = waiter_within(msec(5000)); waiter_next(&waiter);)
-        if (backups_are_set(text_of(body, "stanza"), text_of(body, "settings")))
+        if (backups_are_set(cli_settings_file(), text_of(body, "stanza"), text_of(body, "settings")))
             break; /* what one types next reads the settings */
     if (restarts && restart_all(client) != EXIT_DONE)
         return EXIT_FAILED;
@@ -468,7 +471,7 @@ static int list(void) {
     char text[TEXT_MAX];
     unsigned count;
     struct backup_set *sets;
-    if (backups_open(&backups, &error) != OK)
+    if (cli_open_backups(&backups, &error) != OK)
         return cli_failed(&error);
     status result = backups_list_for_people(&backups, &sets, &count, &error);
     if (result == OK)
@@ -631,6 +634,13 @@ static int change(const struct client *client, const char *action) {
     return ask(client, own, strcmp(action, "drill") == 0 ? "drill" : given.full ? "full" : "incremental");
 }
 
+/* A ttorchd of release 0.3 or 0.4 starts this command instead of a worker. */
+static int run_task(const struct client *client) {
+    struct error error;
+    return cli_check_same_cluster(&error) == OK ? backup_run(client, cli_settings_file(), given.kind)
+                                                : cli_failed(&error);
+}
+
 static int run(void) {
     const char *action = given.action != NULL ? given.action : "list", *stray = find_stray_option(action);
     struct client client;
@@ -646,12 +656,12 @@ static int run(void) {
     if (strcmp(action, "restore") == 0)
         return restore();
     if (strcmp(action, "repaired") == 0)
-        return backup_damage_mark_repaired(given.yes);
+        return repaired_run(given.yes);
     if (strcmp(action, "run") == 0 && given.kind == NULL)
         return complain("only ttorchd uses \"run\"; to make a backup, run \"ttorch backup now\"");
     if (cli_connect(&client) != OK)
         return EXIT_FAILED;
-    return strcmp(action, "run") == 0 ? backup_run(&client, given.kind) : change(&client, action);
+    return strcmp(action, "run") == 0 ? run_task(&client) : change(&client, action);
 }
 
 const struct program verb_backup = {

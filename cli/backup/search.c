@@ -9,6 +9,7 @@
 #include "base/time.h"
 #include "cli/backup/loss_print.h"
 #include "cli/common/cli.h"
+#include "cli/common/host_backups.h"
 #include "client/text.h"
 
 #define PLACE            "search"
@@ -170,8 +171,8 @@ int search_run(const struct search_words *words) {
     struct error error, no_backups;
     if (read_range(&search, words, &error) != OK)
         return cli_failed(&error);
-    bool has_backups = backups_open(&backups, &no_backups) == OK;
-    if (!has_backups && backups_open_host(&backups, &error) != OK)
+    bool has_backups = cli_open_backups(&backups, &no_backups) == OK;
+    if (!has_backups && cli_open_host(&backups, &error) != OK)
         return cli_failed(&error);
     if (!has_backups)
         fprintf(stderr, "ttorch: warning: reading only this host's pg_wal: %s\n", no_backups.text);

@@ -6,6 +6,7 @@
 #include "backup/restore/disks.h"
 #include "backup/restore/restored.h"
 #include "backup/restore/tables.h"
+#include "cli/common/host_backups.h"
 #include "client/text.h"
 #include "net/row.h"
 
@@ -65,8 +66,7 @@ static status announce_copy(const struct restored *replica, const struct restore
 status rescue_open(struct rescue *ret_rescue, const char *member, const struct restore_words *words,
                    struct error *error) {
     ret_rescue->file = (struct dump_file){.fd = -1};
-    if (restore_check_output(&ret_rescue->file, words, error) != OK ||
-        backups_open_host(&ret_rescue->backups, error) != OK)
+    if (restore_check_output(&ret_rescue->file, words, error) != OK || cli_open_host(&ret_rescue->backups, error) != OK)
         return FAILED;
     if (strcmp(ret_rescue->backups.config->member, member) != 0)
         (void)error_set_hint(error, "Run the same command there.", "rows can be fetched only on the host of %s",

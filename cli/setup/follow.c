@@ -3,11 +3,11 @@
 
 #include "base/str.h"
 #include "cli/common/ask.h"
+#include "cli/setup/source_setup.h"
 #include "client/text.h"
 #include "move_in/copy_settings.h"
 #include "move_in/danger.h"
 #include "move_in/look.h"
-#include "move_in/source_check.h"
 
 static struct {
     const char *action, *word;
@@ -47,13 +47,13 @@ static void print_source(const struct cluster_status *cluster) {
 }
 
 static int set(const struct client *client, const struct cluster_status *cluster) {
-    static struct survey survey;
-    const Source *source = &survey.address.source;
-    int code = survey_source(&survey, given.word) == OK ? EXIT_DONE : EXIT_FAILED;
+    static struct source_check checked;
+    const Source *source = &checked.address.source;
+    int code = source_check_begin(&checked, given.word, &source_terminal) == OK ? EXIT_DONE : EXIT_FAILED;
     if (code == EXIT_DONE && strcmp(STR_FORMAT("%llu", (unsigned long long)source->system_identifier),
                                     text_of(cluster->following, "system_identifier")) != 0)
         code = cli_fail("To follow that one, create another cluster with \"ttorch init --follow\".",
-                        "%s has another database system than the members' copies", survey.primary_host);
+                        "%s has another database system than the members' copies", checked.primary_host);
     if (code == EXIT_DONE && !given.dry_run)
         code = cli_post(client, "/v1/follow",
                         json_pack("{s:s, s:s, s:s, s:s}", "step", "follow", "conninfo", source->conninfo, "password",
@@ -61,7 +61,7 @@ static int set(const struct client *client, const struct cluster_status *cluster
     if (code == EXIT_DONE)
         fprintf(for_people(), "The source %s %s. \"ttorch status\" shows which members stream.\n",
                 given.dry_run ? "would be" : "is now", source->hosts);
-    survey_end(&survey);
+    source_check_end(&checked);
     return code;
 }
 

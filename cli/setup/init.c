@@ -16,9 +16,9 @@
 #include "cli/common/cli.h"
 #include "cli/setup/former.h"
 #include "cli/setup/invite.h"
+#include "cli/setup/source_setup.h"
 #include "config/edit.h"
 #include "model/sites.h"
-#include "move_in/source_check.h"
 #include "net/keys.h"
 
 #define OTHERS_MAX 2
@@ -71,8 +71,8 @@ static const struct option options[] = {
      .letter = 'y'},
     {0}};
 
-static struct patroni patroni; /* given.patroni */
-static struct survey survey;   /* given.follow */
+static struct patroni patroni;      /* given.patroni */
+static struct source_check checked; /* given.follow */
 
 /* A key that is there already is used: `ttorch key` made it, or an earlier try that was broken off.
  * Writes no settings file unless Patroni is paused, because ttorchd could start with it. And it pauses no Patroni for
@@ -91,7 +91,7 @@ static status write_files(const char *settings, const struct running *running, s
     const char *keys = former != NULL ? former : line;
     status result = host_check(given.file, settings, given.key_file, keys, error);
     if (result == OK)
-        result = survey_hand_over(given.follow != NULL ? &survey : NULL, given.file, settings, error);
+        result = source_hand_over(given.follow != NULL ? &checked : NULL, given.file, settings, error);
     if (result == OK && given.patroni != NULL)
         result = takeover_pause_patroni(running, &patroni, false, error);
     if (result == OK && (result = host_write(given.file, settings, given.key_file, keys, error)) != OK &&
@@ -178,7 +178,7 @@ struct place {
 
 /* The programs decide where the data is. A database that is there already needs those of its own version. */
 static status choose_place(struct place *ret_place, struct error *error) {
-    unsigned major = given.follow != NULL           ? survey.address.source.server_version / 10000
+    unsigned major = given.follow != NULL           ? checked.address.source.server_version / 10000
                      : given.data_directory != NULL ? layout_read_major(given.data_directory)
                                                     : 0;
     if (programs_choose(ret_place->programs, given.bin_directory, NULL, major, error) == FAILED)
@@ -244,8 +244,8 @@ static status write_following(const struct place *place, const char *member, con
     char *settings = write_head(member, address, given.port, error);
     bool done =
         settings != NULL && describe_place(&settings, place, error) == OK &&
-        settings_set(&settings, "postgresql.superuser", survey.superuser, error) == OK &&
-        (!survey.is_logical || settings_set(&settings, "postgresql.parameters.wal_level", "logical", error) == OK) &&
+        settings_set(&settings, "postgresql.superuser", checked.superuser, error) == OK &&
+        (!checked.is_logical || settings_set(&settings, "postgresql.parameters.wal_level", "logical", error) == OK) &&
         write_files(settings, NULL, error) == OK;
     free(settings);
     return done ? host_take_directory(given.file, 0, error) : FAILED;
@@ -254,23 +254,23 @@ static status write_following(const struct place *place, const char *member, con
 static int begin_following(const char *member, const char *address) {
     struct place place;
     struct error error;
-    if (survey_source(&survey, given.follow) == FAILED)
+    if (source_check_begin(&checked, given.follow, &source_terminal) == FAILED)
         return EXIT_FAILED;
     if (check_following(&place, &error) == FAILED)
         return cli_failed(&error);
-    if (survey_host(&survey, place.programs, given.accepts_problems) == FAILED)
+    if (source_check_host(&checked, place.programs, given.accepts_problems) == FAILED)
         return EXIT_FAILED;
     printf("This host becomes %s, the first member of the cluster %s. ttorch copies the source into %s. Other hosts "
            "connect to %s, port %u.\n",
            member, given.cluster, place.data_directory, address, given.port);
-    survey_print_plan(&survey, member);
+    source_check_show_plan(&checked, member);
     if (given.dry_run)
         return EXIT_DONE;
     if (!given.yes && !cli_confirmed())
         return EXIT_FAILED;
     if (write_following(&place, member, address, &error) == FAILED)
         return cli_failed(&error);
-    survey_end(&survey);
+    source_check_end(&checked);
     int code = host_start(given.file, given.timeout);
     return code == EXIT_DONE ? invite_others(member) : code;
 }

@@ -6,13 +6,14 @@
 #include <unistd.h>
 
 #include "backup/repository/pgbackrest.h"
-#include "base/companion.h"
 #include "base/process/subprocess.h"
 #include "base/str.h"
+#include "cli/common/host_backups.h"
 #include "cli/sites/following.h"
 #include "client/text.h"
 #include "client/waiter.h"
 #include "model/backup_access.h"
+#include "worker/worker.h"
 
 #define IN_FLIGHT_MS 1000 /* a majority that is heard so long after the command's start is not lost */
 #define PLAN_WAIT_S  30
@@ -35,16 +36,16 @@ static bool has_backups(const struct cluster_status *own) {
     struct error error;
     if (json_is_object(json_object_get(own->backup, "last")))
         return true;
-    if (access(cli_settings_file(), R_OK) != 0 || backups_open(&backups, &error) != OK)
+    if (access(cli_settings_file(), R_OK) != 0 || cli_open_backups(&backups, &error) != OK)
         return false;
     backups_close(&backups);
     return true;
 }
 
 void recover_try_archive(const struct cluster_status *own) {
-    char program[PATH_MAX], output[2 * ERROR_TEXT_MAX] = "";
+    char output[2 * ERROR_TEXT_MAX] = "";
     struct error error;
-    const char *const argv[] = {program, "--config", cli_settings_file(), "backup", "run", ARCHIVE_NEWEST, NULL};
+    const char *const argv[] = WORKER_ARGV(WORKER_BACKUP, cli_settings_file(), ARCHIVE_NEWEST);
     const struct subprocess listing = {.argv = argv,
                                        .output = STREAM_KEPT,
                                        .errors = STREAM_KEPT,
@@ -54,8 +55,7 @@ void recover_try_archive(const struct cluster_status *own) {
                                        .deadline_ms = ARCHIVE_MS,
                                        .is_bound = true};
     fflush(stdout);
-    if (!has_backups(own) ||
-        (companion_find_ttorch(program, sizeof program, &error) == OK && subprocess_run(&listing, &error) == 0))
+    if (!has_backups(own) || subprocess_run(&listing, &error) == 0)
         return;
     const char *why = *output != '\0' ? output : error.text;
     fprintf(

@@ -5,6 +5,7 @@
 #include "backup/repository/pgbackrest.h"
 #include "base/str.h"
 #include "cli/common/cli.h"
+#include "cli/common/host_backups.h"
 #include "cli/upgrade/findings_print.h"
 #include "client/text.h"
 #include "upgrade/check/overview.h"
@@ -31,7 +32,7 @@ static status look_here(struct look *look, const struct cluster_status *cluster,
     struct backups host;
     if (!cli_can_read_settings())
         return error_set(error, "this user cannot read the settings of a member on this host");
-    if (backups_open_host(&host, error) != OK)
+    if (cli_open_host(&host, error) != OK)
         return FAILED;
     struct task *task = malloc(sizeof *task);
     status result = task != NULL ? OK : error_set(error, "out of memory");

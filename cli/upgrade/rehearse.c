@@ -13,6 +13,7 @@
 #include "base/panic.h"
 #include "base/time.h"
 #include "cli/common/cli.h"
+#include "cli/common/host_backups.h"
 #include "cli/upgrade/findings_print.h"
 #include "cli/upgrade/tether.h"
 #include "client/text.h"
@@ -191,7 +192,7 @@ static int rehearse(struct rehearsal *rehearsal, const struct backups *host) {
 int upgrade_rehearse(unsigned to_major, bool in_place, bool as_json) {
     struct backups host;
     struct error error;
-    if (backups_open_host(&host, &error) != OK)
+    if (cli_open_host(&host, &error) != OK)
         return cli_failed(&error);
     struct rehearsal *rehearsal =
         mmap(NULL, sizeof *rehearsal, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);

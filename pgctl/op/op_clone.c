@@ -6,7 +6,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/companion.h"
 #include "base/file.h"
 #include "base/names.h"
 #include "base/platform/helper.h"
@@ -22,6 +21,7 @@
 #include "pgctl/watch/files.h"
 #include "postgres/files/features.h"
 #include "postgres/log/log_text.h"
+#include "worker/worker.h"
 
 /* Both ends wait ten minutes for a network or a disk. A source that has rebooted answers the next keepalive with a
  * reset. */
@@ -134,13 +134,10 @@ static void clone_progress(void *user, const char *line) {
     op_progress_kb(pgctl, pgctl->op.state == CLONE_TRY ? "clone, checking the source" : "clone", done, all);
 }
 
-/* Without an upstream: `ttorch` gets the data from a backup. */
+/* Without an upstream: a worker gets the data from a backup. */
 static void clone_from_backup(struct pgctl *pgctl) {
-    char program[PATH_MAX];
-    struct error error;
-    const char *const argv[] = {program, "--config", pgctl->config->file, "backup", "run", "clone", NULL};
-    if (op_need_ok(pgctl, companion_find_ttorch(program, sizeof program, &error), &error) == OK)
-        op_spawn(pgctl, argv, NULL);
+    const char *const argv[] = WORKER_ARGV(WORKER_BACKUP, pgctl->config->file, "clone");
+    op_spawn(pgctl, argv, NULL);
 }
 
 static void clone_tablespaces(struct pgctl *pgctl) {
@@ -370,13 +367,10 @@ static void clone_ended(struct pgctl *pgctl, const struct child_result *result) 
 
 /* See move_in/copy_settings.h. */
 static void clone_settings(struct pgctl *pgctl) {
-    char program[PATH_MAX];
-    struct error error;
-    const char *const argv[] = {program, "follow", "run", pgctl->fresh_directory, NULL};
+    const char *const argv[] = WORKER_ARGV(WORKER_SOURCE_SETTINGS, "", pgctl->fresh_directory);
     const char *input = STR_FORMAT("%s\n%s/" SOURCE_PASSWORD_FILE, pgctl->op.operation.upstream.conninfo,
                                    pgctl->config->data_directory);
-    if (op_need_ok(pgctl, companion_find_ttorch(program, sizeof program, &error), &error) == OK)
-        op_run_program(pgctl, (struct child_config){.argv = argv, .input = input});
+    op_run_program(pgctl, (struct child_config){.argv = argv, .input = input});
 }
 
 static void clone_settings_written(struct pgctl *pgctl, const struct child_result *result) {

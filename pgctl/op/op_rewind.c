@@ -20,7 +20,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/companion.h"
 #include "base/file.h"
 #include "base/mounted.h"
 #include "base/str.h"
@@ -37,6 +36,7 @@
 #include "postgres/files/controldata.h"
 #include "postgres/files/features.h"
 #include "postgres/files/wal_names.h"
+#include "worker/worker.h"
 
 struct rewind_state {
     Position diverged;      /* where the histories part */
@@ -389,16 +389,13 @@ static void rewind_started(struct pgctl *pgctl, const PGresult *result) {
 
 /* pg_rewind removes the segments that the new primary lacks, also those that this member has never archived. */
 static void rewind_archive(struct pgctl *pgctl) {
-    char program[PATH_MAX], lsn[LSN_TEXT_MAX];
-    struct error error;
+    char lsn[LSN_TEXT_MAX];
     uint64_t fork = pgctl->op.operation.base.lsn, archived = pgctl->slots.wanted.archived.lsn;
     uint64_t limit = archived != 0 && archived < fork ? archived : fork;
-    const char *const argv[] = {program,  "--config", pgctl->config->file,
-                                "backup", "run",      STR_FORMAT(ARCHIVE_FILL "%s", lsn_text(limit, lsn)),
-                                NULL};
+    const char *const argv[] =
+        WORKER_ARGV(WORKER_BACKUP, pgctl->config->file, STR_FORMAT(ARCHIVE_FILL "%s", lsn_text(limit, lsn)));
     if (file_exists(STR_FORMAT("%s/pgbackrest.conf", pgctl->config->data_directory)) &&
-        archive_waits_before(pgctl->config->postgresql.data_directory, limit) &&
-        companion_find_ttorch(program, sizeof program, &error) == OK)
+        archive_waits_before(pgctl->config->postgresql.data_directory, limit))
         op_run_program(pgctl, (struct child_config){.argv = argv, .deadline_ms = ARCHIVE_MS});
     else
         op_next(pgctl);

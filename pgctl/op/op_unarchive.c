@@ -4,11 +4,11 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "base/companion.h"
 #include "base/str.h"
 #include "model/backup_access.h"
 #include "pgctl/repair/fetched_wal.h"
 #include "pgctl/state/internal.h"
+#include "worker/worker.h"
 
 #define SILENCE_S 10
 
@@ -34,16 +34,15 @@ static void read_line(void *user, const char *line) {
 /* This step is entered again when the program has been silent for too long. */
 static void fetch_wal(struct pgctl *pgctl) {
     const struct operation *operation = &pgctl->op.operation;
-    char program[PATH_MAX], lsn[LSN_TEXT_MAX];
-    struct error error;
+    char lsn[LSN_TEXT_MAX];
     const char *request = STR_FORMAT(UNARCHIVE "%u %s %u", operation->base.timeline, lsn_text(operation->base.lsn, lsn),
                                      operation->timeline);
-    const char *const argv[] = {program, "--config", pgctl->config->file, "backup", "run", request, NULL};
+    const char *const argv[] = WORKER_ARGV(WORKER_BACKUP, pgctl->config->file, request);
     if (pgctl->op.child != NULL) {
         child_cancel(&pgctl->op.child);
         (void)error_set(&pgctl->op.result.error, "it may have more, but did not answer for %d s", SILENCE_S);
         op_enter(pgctl, UNARCHIVE_TAKE);
-    } else if (op_need_ok(pgctl, companion_find_ttorch(program, sizeof program, &error), &error) == OK) {
+    } else {
         op_again(pgctl, SILENCE_S * 1000);
         op_spawn(pgctl, argv, read_line);
     }

@@ -10,7 +10,7 @@ import sys
 from tap import report
 
 FOLDERS = ("base", "model", "net", "orchestrator", "raft", "guard", "pgctl", "config", "publish", "api", "systemd", "daemon", "cli",
-           "router", "upgrade", "postgres", "client", "backup", "move_in", "worker")
+           "router", "upgrade", "postgres", "client", "backup", "move_in", "worker", "tasks")
 OTHER_CLOCKS = re.compile(r"\bCLOCK_(?!BOOTTIME)[A-Z_]+|\bgettimeofday\b|\btime\((?:NULL|&)|\btime_wall_ms\b")
 ALLOWED = {
     "base/log.c": "the time of a line",

@@ -9,6 +9,8 @@ test('purity', system_python, args: [files('purity.py'), pure_libraries], protoc
 test('clocks', system_python, args: [files('clocks.py'), meson.project_source_root()], protocol: 'tap', suite: 'checks')
 test('sessions', system_python, args: [files('sessions.py'), meson.project_source_root()], protocol: 'tap',
      suite: 'checks')
+test('one_worker', system_python, args: [files('one_worker.py'), meson.project_source_root()], protocol: 'tap',
+     suite: 'checks')
 test('platforms', system_python, args: [files('platforms.py'), meson.project_source_root()], protocol: 'tap',
      suite: 'checks')
 test('fields', system_python, args: [files('fields.py'), meson.project_source_root()], protocol: 'tap', suite: 'checks')

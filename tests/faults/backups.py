@@ -70,7 +70,7 @@ def with_second_try(host, begin, finish, rng):
     def settle():
         if finish(command):
             return "done"
-        host.cluster.wait(lambda: not host.pids(r"ttorch .*backup (run|restore)"), 60, f"no backup or restore runs on {host}")
+        host.cluster.wait(lambda: not host.pids(r"--worker backup|ttorch .*backup restore"), 60, f"no backup or restore runs on {host}")
         restore_sockets(host)
         again = begin()
         assert finish(again), f"it fails without a fault, too: {again.said()}"

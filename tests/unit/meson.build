@@ -119,6 +119,7 @@ unit_tests = {
   'api/test_rights': [publish_world_dep],
   'api/test_api_tls': [publish_world_dep, certificates_dep],
   'cli/test_cli': [verbs_dep],
+  'worker/test_worker': [worker_dep],
   'cli/test_conf_files': [verbs_dep],
   'cli/test_waiter': [client_dep, declare_dependency(link_args: '-Wl,--wrap=time_now,--wrap=nanosleep,--wrap=client_get')],
   'cli/test_conf_append': [verbs_dep],

@@ -1,12 +1,8 @@
 #include "upgrade/tasks/process.h"
 
-#include <fcntl.h>
-#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/socket.h>
 #include <sys/stat.h>
-#include <unistd.h>
 
 #include "net/sql.h"
 #include "pgctl/host/side_files.h"
@@ -18,6 +14,8 @@
 #include "upgrade/task.h"
 #include "upgrade/tasks/logical.h"
 #include "upgrade/tasks/physical.h"
+#include "worker/channel.h"
+#include "worker/worker.h"
 
 #define LOCK_WAIT_MS          30000 /* the last task was killed, but may still wait for a disk */
 #define ARCHIVE_WAIT_MS       5000  /* a switch has 15 s for all of its preparation */
@@ -84,21 +82,16 @@ static status run_with_neighbours(struct task *task, struct error *error) {
     return is_switch ? archive_await_last(task, error) : OK;
 }
 
-static bool receive(int channel, void *ret_bytes, size_t length) {
-    return recv(channel, ret_bytes, length, MSG_WAITALL) == (ssize_t)length;
-}
-
-int tasks_run(void) {
+int upgrade_run_task(void) {
     static struct config config;
     static struct task task = {.config = &config, .renewed = &config};
     struct error error = {""};
-    task.channel = fcntl(STDIN_FILENO, F_DUPFD_CLOEXEC, 3);
-    if (freopen("/dev/null", "r", stdin) == NULL || !receive(task.channel, &config, sizeof config) ||
-        !receive(task.channel, &task.order, sizeof task.order)) {
-        fprintf(stderr, "ttorchd: only ttorchd itself can use " TASK_OPTION "\n");
+    task.channel = worker_channel_accept();
+    if (task.channel < 0 || !worker_channel_receive(task.channel, &config, sizeof config) ||
+        !worker_channel_receive(task.channel, &task.order, sizeof task.order)) {
+        fprintf(stderr, "ttorchd: only ttorchd itself can use " WORKER_OPTION "\n");
         return EXIT_FAILURE;
     }
-    signal(SIGPIPE, SIG_IGN);
     umask(0077);
     sql_set_major(task.order.live_major);
     task_find_servers(&task);

@@ -130,7 +130,7 @@ def test_no_secret_is_shown(pair):
                     request += connection.recv(1 << 16)
                 connection.sendall(b"HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n")
     head, _, alert = request.decode().partition("\r\n\r\n")
-    assert head.startswith("POST /hooks/hush5?key=hush6 ") and "alert --post" in processes
+    assert head.startswith("POST /hooks/hush5?key=hush6 ") and "--worker webhook" in processes
     found = outputs(pair) | {"an alert": alert, "processes": processes}
     assert {where: SECRET.findall(text) for where, text in found.items() if "hush" in text or token in text} == {}
     assert "changed settings: alerts.webhook" in found["ttorch history"]

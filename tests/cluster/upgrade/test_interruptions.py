@@ -85,7 +85,7 @@ class Writer:
 def frozen_task(member):
     def is_task(pid):
         with contextlib.suppress(OSError):
-            return b"--upgrade-task" in pathlib.Path(f"/proc/{pid}/cmdline").read_bytes()
+            return b"--worker\0upgrade" in pathlib.Path(f"/proc/{pid}/cmdline").read_bytes()
         return False
     pid = next(filter(is_task, processes.descendants(member.daemon.pid)))
     processes.send([pid], signal.SIGSTOP)

@@ -1,0 +1,9 @@
+/* Opens the backups of the member that the command line names. Both functions fail if --url or --socket names a daemon
+ * of another cluster. The caller calls backups_close. */
+#pragma once
+#include "backup/repository/pgbackrest.h"
+
+/* See backups_open. */
+status cli_open_backups(struct backups *ret_backups, struct error *error) must_check;
+/* See backups_open_host. */
+status cli_open_host(struct backups *ret_backups, struct error *error) must_check;

@@ -1,0 +1,73 @@
+#include "tasks/table.h"
+
+#include <locale.h>
+#include <signal.h>
+#include <sys/prctl.h>
+
+#include "backup/repository/backup_remote.h"
+#include "backup/tasks/backup_run.h"
+#include "base/environment.h"
+#include "base/str.h"
+#include "client/alert_post.h"
+#include "config/container/defaults.h"
+#include "move_in/copy_settings.h"
+#include "move_in/danger.h"
+#include "move_in/look.h"
+#include "upgrade/tasks/process.h"
+#include "worker/worker.h"
+
+#define PROCESS_NAME "ttorch-worker" /* scripts that look for ttorchd by its name must not find a worker */
+
+static struct worker_call call;
+
+static int run_backup(void) {
+    struct client client = {0};
+    struct config *config = backups_load_config(call.settings_file);
+    if (config == NULL)
+        return worker_fail(STR_FORMAT("%s is invalid, and it says where ttorchd listens", call.settings_file));
+    config_socket_path(config, client.socket_path, sizeof client.socket_path);
+    free(config);
+    return backup_run(&client, call.settings_file, call.order);
+}
+
+static int copy_source_settings(void) { return copy_settings_into(call.order); }
+
+static const struct {
+    const char *name;
+    int (*run)(void); /* returns the exit status */
+} tasks[] = {
+    {WORKER_UPGRADE, upgrade_run_task},
+    {WORKER_BACKUP, run_backup},
+    {WORKER_SOURCE_LOOK, look_at_source},
+    {WORKER_SOURCE_DANGER, danger_find_host},
+    {WORKER_SOURCE_SETTINGS, copy_source_settings},
+    {WORKER_WEBHOOK, alert_post},
+};
+
+static const char *get_settings_file(void) { return call.settings_file; }
+
+/* A worker inherits the umask, the time zone, and the variables that override or replace the settings file. */
+static void prepare_process(void) {
+    (void)prctl(PR_SET_NAME, PROCESS_NAME);
+    signal(SIGPIPE, SIG_IGN);
+    signal(SIGCHLD, SIG_DFL);
+    variables_take(get_settings_file);
+    container_add_defaults();
+    environment_clean();
+    setlocale(LC_CTYPE, ""); /* libcurl converts international host names by it */
+}
+
+void tasks_run_if_worker(char **argv) {
+    call.settings_file = getenv(BACKUP_REMOTE_VARIABLE);
+    if (call.settings_file != NULL) { /* pgBackRest has chosen the arguments */
+        prepare_process();
+        exit(backup_remote_run(call.settings_file, argv));
+    }
+    if (!worker_read_call(argv, &call))
+        return;
+    prepare_process();
+    for (size_t i = 0; i < sizeof tasks / sizeof *tasks; i++)
+        if (strcmp(call.task, tasks[i].name) == 0)
+            exit(tasks[i].run());
+    exit(worker_fail(STR_FORMAT("there is no task \"%s\"", call.task)));
+}
