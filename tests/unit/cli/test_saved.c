@@ -155,7 +155,7 @@ static void test_release_keeps_the_users_rules(void **state) {
         free(hba);
         free(ident);
     }
-    carry_free(&carry);
+    carry_release(&carry);
 }
 
 static void test_release_of_a_hidden_server_admits_nobody_else(void **state) {
@@ -170,7 +170,7 @@ static void test_release_of_a_hidden_server_admits_nobody_else(void **state) {
     char *released = carry_rules(&carry, hba, hba, false);
     assert_string_equal(released, "hostssl all ann all md5\nhostssl all old all md5\nhostnossl all ann all reject\n");
     free(released);
-    carry_free(&carry);
+    carry_release(&carry);
 }
 
 static void test_two_backups_are_compared_by_groups(void **state) {
