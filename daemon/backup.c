@@ -237,7 +237,8 @@ static status spawn(struct daemon *daemon, struct child **ret_child, const char 
                     void (*ended)(void *user, const struct child_result *result)) {
     struct error error;
     const char *const argv[] = WORKER_ARGV(WORKER_BACKUP, daemon->config->file, name);
-    const struct child_config child = {.argv = argv, .line = on_line, .ended = ended, .user = daemon};
+    const struct child_config child = {
+        .argv = argv, .line = on_line, .ended = ended, .user = daemon, .deadline_ms = NO_DEADLINE_GROWS_WITH_DATA};
     if (child_spawn(ret_child, daemon->loop, &child, &error) == OK)
         return OK;
     log_error("backup: %s", error.text);

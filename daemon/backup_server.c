@@ -2,16 +2,15 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/socket.h>
 #include <unistd.h>
 
 #include "base/file.h"
 #include "base/names.h"
-#include "base/panic.h"
-#include "base/platform/helper.h"
+#include "base/process/child.h"
 #include "base/str.h"
 #include "config/restore_lock.h"
 #include "daemon/internal.h"
@@ -29,12 +28,11 @@
 
 struct remote {
     struct connection *connection; /* NULL: closed */
-    uv_process_t process;
+    struct child *child;           /* NULL: it has ended */
     uv_pipe_t input, output;
     uv_timer_t wait;
     unsigned handles; /* not yet closed */
-    bool ended;
-    bool is_tunnel; /* the pipes are a socket of PostgreSQL, and there is no process */
+    bool is_tunnel;   /* the pipes are a socket of PostgreSQL, and there is no process */
     char chunk[16384];
 };
 
@@ -110,33 +108,20 @@ static void on_handle_closed(uv_handle_t *handle) {
         free(remote);
 }
 
-static void close_if_done(struct remote *remote) {
-    if (!remote->ended || remote->connection != NULL)
-        return;
+static void close_remote(struct remote *remote) {
+    remote->connection = NULL;
     if (remote->is_tunnel)
         tunnels_count--;
-    else
-        uv_close((uv_handle_t *)&remote->process, on_handle_closed);
+    child_cancel(&remote->child); /* it only reads, and the next backup needs its lock at once */
     uv_close((uv_handle_t *)&remote->input, on_handle_closed);
     uv_close((uv_handle_t *)&remote->output, on_handle_closed);
     uv_close((uv_handle_t *)&remote->wait, on_handle_closed);
 }
 
-static void on_exit_status(uv_process_t *process, int64_t exit_status, int term_signal) {
-    struct remote *remote = process->data;
-    (void)exit_status;
-    (void)term_signal;
-    remote->ended = true;
-    close_if_done(remote);
-}
-
 static void hang_up(struct connection *connection) {
     struct remote *remote = connection->program;
     connection->program = NULL;
-    remote->connection = NULL;
-    if (!remote->ended)
-        kill(-remote->process.pid, SIGKILL); /* it only reads, and the next backup needs its lock at once */
-    close_if_done(remote);
+    close_remote(remote);
 }
 
 /* ---- its start ---- */
@@ -148,23 +133,30 @@ static bool is_harmless(const char *option) {
            value[1 + strspn(value + 1, "0123456789abcdef-")] == '\0';
 }
 
+/* Returns the program's end of a new socket, or -1. */
+static int open_channel(uv_pipe_t *own) {
+    int ends[2];
+    if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends) != 0)
+        return -1;
+    uv_pipe_open(own, ends[0]);
+    return ends[1];
+}
+
 static status spawn(struct remote *remote, const struct daemon *daemon, const char *const argv[], struct error *error) {
-    uv_stdio_container_t stdio[3] = {
-        {.flags = UV_CREATE_PIPE | UV_READABLE_PIPE, .data.stream = (uv_stream_t *)&remote->input},
-        {.flags = UV_CREATE_PIPE | UV_WRITABLE_PIPE, .data.stream = (uv_stream_t *)&remote->output},
-        {.flags = UV_INHERIT_FD, .data.fd = 2}};
-    const char **bound = helper_bind(argv);
-    require(bound != NULL);
-    const uv_process_options_t options = {.file = bound[0],
-                                          .args = (char **)(uintptr_t)bound,
-                                          .cwd = "/",
-                                          .exit_cb = on_exit_status,
-                                          .flags = UV_PROCESS_DETACHED,
-                                          .stdio = stdio,
-                                          .stdio_count = 3};
-    int code = uv_spawn(daemon->loop, &remote->process, &options);
-    free(bound);
-    return code == 0 ? OK : error_set(error, "could not start a program: %s", uv_strerror(code));
+    int input = open_channel(&remote->input), output = input >= 0 ? open_channel(&remote->output) : -1;
+    const struct child_config config = {.argv = argv,
+                                        .channel = input,
+                                        .output_channel = output,
+                                        .environment = environ,
+                                        .deadline_ms = NO_DEADLINE_GROWS_WITH_DATA};
+    status result = output >= 0 ? child_spawn(&remote->child, daemon->loop, &config, NULL) : FAILED;
+    if (result != OK)
+        (void)error_set(error, "could not start a program: %s", uv_strerror(uv_translate_sys_error(errno)));
+    if (input >= 0)
+        close(input);
+    if (output >= 0)
+        close(output);
+    return result;
 }
 
 static struct remote *new_remote(const struct daemon *daemon, struct connection *connection) {
@@ -185,17 +177,13 @@ static status start(const struct daemon *daemon, struct connection *connection, 
     struct remote *remote = new_remote(daemon, connection);
     if (remote == NULL)
         return error_set(error, "out of memory");
-    remote->handles++;
     status result = spawn(remote, daemon, argv, error);
-    remote->process.data = remote;
     if (result == OK) {
         connection->program = remote;
         uv_read_start((uv_stream_t *)&remote->output, on_chunk_wanted, on_chunk);
         return OK;
     }
-    remote->connection = NULL;
-    remote->ended = true;
-    close_if_done(remote);
+    close_remote(remote);
     return FAILED;
 }
 
@@ -248,7 +236,7 @@ static status start_tunnel(const struct daemon *daemon, struct connection *conne
         return tell(connection, "its ttorchd is out of memory or file descriptors");
     }
     tunnels_count++;
-    remote->is_tunnel = remote->ended = true;
+    remote->is_tunnel = true;
     connection->program = remote;
     uv_pipe_open(&remote->input, server);
     uv_pipe_open(&remote->output, copy);

@@ -92,7 +92,11 @@ status worker_channel_open(struct worker_channel **ret_channel, uv_loop_t *loop,
     channel->pipe.data = channel;
     uv_pipe_open(&channel->pipe, ends[0]);
     const char *const argv[] = WORKER_ARGV(config->task, "", "");
-    const struct child_config child = {.argv = argv, .channel = ends[1], .ended = on_ended, .user = channel};
+    const struct child_config child = {.argv = argv,
+                                       .channel = ends[1],
+                                       .ended = on_ended,
+                                       .user = channel,
+                                       .deadline_ms = NO_DEADLINE_GROWS_WITH_DATA};
     status result = child_spawn(&channel->child, loop, &child, error);
     close(ends[1]);
     if (result != OK) {

@@ -21,4 +21,3 @@ extern const char helper_option[];
 /* Returns the start of a command line for a unit. Followed by a postmaster and its parent, it moves both and the
  * postmaster's children into that unit. It works while this process lives. */
 struct words helper_name_entering(void);
-#define helper_bind binding_wrap

@@ -370,7 +370,8 @@ static void clone_settings(struct pgctl *pgctl) {
     const char *const argv[] = WORKER_ARGV(WORKER_SOURCE_SETTINGS, "", pgctl->fresh_directory);
     const char *input = STR_FORMAT("%s\n%s/" SOURCE_PASSWORD_FILE, pgctl->op.operation.upstream.conninfo,
                                    pgctl->config->data_directory);
-    op_run_program(pgctl, (struct child_config){.argv = argv, .input = input});
+    op_run_program(pgctl,
+                   (struct child_config){.argv = argv, .input = input, .deadline_ms = NO_DEADLINE_CALLER_CANCELS});
 }
 
 static void clone_settings_written(struct pgctl *pgctl, const struct child_result *result) {

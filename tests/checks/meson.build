@@ -11,6 +11,8 @@ test('sessions', system_python, args: [files('sessions.py'), meson.project_sourc
      suite: 'checks')
 test('one_worker', system_python, args: [files('one_worker.py'), meson.project_source_root()], protocol: 'tap',
      suite: 'checks')
+test('one_process', system_python, args: [files('one_process.py'), meson.project_source_root()], protocol: 'tap',
+     suite: 'checks')
 test('platforms', system_python, args: [files('platforms.py'), meson.project_source_root()], protocol: 'tap',
      suite: 'checks')
 test('fields', system_python, args: [files('fields.py'), meson.project_source_root()], protocol: 'tap', suite: 'checks')

@@ -35,6 +35,8 @@ START_NO_CLIENT = {  # Every other file that starts a program must ask sql_progr
     "pgctl/settings/parameters.c": "postgres, to read settings",
     "pgctl/host/version.c": "postgres --version",
     "pgctl/settings/rejected.c": "postgres -C",
+    "postgres/server/private_server.c": "a private server",
+    "pgctl/repair/leftovers.c": "the helper, to remove files",
     "router/main.c": "its own successor",
     "upgrade/archive/archive.c": "pgbackrest, for a cluster that is down",
     "upgrade/check/installed.c": "postgres, to read settings",

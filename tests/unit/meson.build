@@ -196,6 +196,7 @@ unit_tests = {
   'config/test_router_settings': [router_config_dep],
   'config/test_edit': [config_dep],
   'base/test_subprocess': [base_dep],
+  'base/test_process': [base_dep],
   'base/test_platform': [base_dep],
   'base/test_secret': [base_dep],
   'base/test_shorten': [base_dep],
