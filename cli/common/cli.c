@@ -11,6 +11,7 @@
 #include "base/secret.h"
 #include "base/str.h"
 #include "cli/common/router_place.h"
+#include "client/waiter.h"
 #include "config/config.h"
 #include "config/variable_values.h"
 
@@ -258,7 +259,7 @@ bool cli_confirmed_or(const char *otherwise) {
     return false;
 }
 
-void cli_wait(void) { nanosleep(&(struct timespec){.tv_nsec = 100 * 1000000l}, NULL); }
+void cli_wait(void) { waiter_pause(msec(100)); }
 
 void cli_print_json(const json_t *json) {
     json_dumpf(json, stdout, JSON_INDENT(2));

@@ -11,6 +11,7 @@
 #include "base/process/fork.h"
 #include "base/process/supervisor.h"
 #include "base/str.h"
+#include "client/waiter.h"
 
 static void forget_libpq_variables(void) {
     for (unsigned i = 0; environ[i] != NULL;)
@@ -39,7 +40,7 @@ status tether_run(void (*work)(void *user), void *user, bool (*must_end)(void), 
     if (supervisor_fork(&supervisor, true) == 0)
         supervise(work, user, supervisor.link);
     while (supervisor_is_running(&supervisor) && !must_end())
-        (void)poll(NULL, 0, SUPERVISOR_LOOK_MS);
+        waiter_pause(msec(SUPERVISOR_LOOK_MS));
     return supervisor_stop(&supervisor, SIGKILL) ? OK
                                                  : error_set(error, "the process that does the work has ended early");
 }
