@@ -3,7 +3,7 @@
 #include <string.h>
 
 #define MARK   "# state: "
-#define FIELDS "primary=%d replay_first=%d passes_feedback=%d keeps_logical=%d copies=%d"
+#define FIELDS "primary=%d replay_first=%d relay=%d upgrade=%d copies=%d"
 
 void pgconf_state_print(FILE *out, const struct pgconf *pgconf) {
     bool is_standby = !pgconf->primary;

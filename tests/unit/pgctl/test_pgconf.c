@@ -58,7 +58,7 @@ static void settings_are_read_back(void **state) {
 
 static const char settings_of_a_standby[] =
     "# Written by ttorchd; changes made here are lost. As a standby.\n"
-    "# state: primary=0 replay_first=0 passes_feedback=0 keeps_logical=0 copies=0\n"
+    "# state: primary=0 replay_first=0 relay=0 upgrade=0 copies=0\n"
     "cluster_name = 'm1'\n"
     "wal_level = 'replica'\n"
     "max_wal_senders = '48'\n"
