@@ -83,6 +83,7 @@ embed_sql = [system_python, files('tools/embed_sql.py'), meson.project_source_ro
 sql_files = files(run_command(embed_sql, check: true).stdout().split())
 run_command(embed_sql, meson.project_build_root(), sql_files, check: true)
 
+subdir('postgres/files')
 subdir('base')
 subdir('worker')
 subdir('model')

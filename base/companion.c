@@ -10,7 +10,7 @@
 
 bool companion_find_in(const char *directory, const char *const places[], char *ret_path, size_t size) {
     for (; *places != NULL; places++) {
-        snprintf(ret_path, size, "%s/%s", directory, *places);
+        path_format(ret_path, size, "%s/%s", directory, *places);
         if (access(ret_path, X_OK) == 0)
             return true;
     }

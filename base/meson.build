@@ -1,11 +1,3 @@
-# Knowledge of PostgreSQL's files. It needs only base/, without base/platform/, which uses it: so base_dep links it.
-postgres_files = []
-foreach name : run_command(list_sources, meson.project_source_root() / 'postgres/files', check: true).stdout().split()
-  postgres_files += files('../postgres/files' / name)
-endforeach
-postgres_files_lib = static_library('postgres_files',
-  postgres_files,
-  include_directories: root, implicit_include_directories: false)
 # Only these files are compiled anew for another version.
 base_lib = static_library('base', run_command(list_sources, meson.current_source_dir(), check: true).stdout().split(),
   c_args: '-DTTORCH_VERSION="@0@"'.format(meson.project_version()), include_directories: root,

@@ -19,6 +19,7 @@
 #include "net/sql.h"
 #include "net/tunnel.h"
 #include "orchestrator/backup.h"
+#include "postgres/files/names.h"
 #include "worker/worker.h"
 
 #define BACKLOG_MAX (1 << 20) /* bytes that the other host has not taken yet: then pgBackRest has to wait */
@@ -271,7 +272,7 @@ static status tell_file(const struct config *config, struct connection *connecti
  * --exec-id=9515-68a2da11 --process=0". */
 static status begin(const struct daemon *daemon, struct connection *connection, const char *text, struct error *error) {
     char command[32], exec_id[64], process[32];
-    bool is_for_rules = STR_IS_ONE_OF(text, "pg_hba.conf", "pg_ident.conf");
+    bool is_for_rules = STR_IS_ONE_OF(text, PG_HBA_CONF, PG_IDENT_CONF);
     if (str_starts_with(text, TUNNEL_REQUEST))
         return start_tunnel(daemon, connection, text + strlen(TUNNEL_REQUEST));
     if (connection->of_observer && !is_for_rules) /* it gets those two files with any clone */

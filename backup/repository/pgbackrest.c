@@ -10,6 +10,7 @@
 
 #include "base/file.h"
 #include "base/names.h"
+#include "base/path.h"
 #include "base/platform/layout.h"
 #include "base/platform/packages.h"
 #include "base/redact.h"
@@ -58,7 +59,7 @@ status backups_open_host(struct backups *ret_backups, const char *settings_file,
         return error_set_hint(error, "Run this on a member of the cluster, or name its file: --config FILE.",
                               "invalid settings file \"%s\"", settings_file);
     *ret_backups = (struct backups){.config = config};
-    snprintf(ret_backups->settings, sizeof ret_backups->settings, "%s/pgbackrest.conf", config->data_directory);
+    path_format(ret_backups->settings, sizeof ret_backups->settings, "%s/pgbackrest.conf", config->data_directory);
     status result = OK;
     if (stat(config->data_directory, &owner) != 0)
         result = error_set(error, "%s: %s", config->data_directory, strerror(errno));
@@ -247,7 +248,7 @@ status backups_try(const char *settings_file, const char *stanza, const char *se
         free(config);
         return OK; /* this is no member's host: the first backup will tell */
     }
-    snprintf(tried.settings, sizeof tried.settings, "%s/pgbackrest.tried.conf", config->data_directory);
+    path_format(tried.settings, sizeof tried.settings, "%s/pgbackrest.tried.conf", config->data_directory);
     snprintf(tried.stanza, sizeof tried.stanza, "%s", stanza);
     status result = run_as(owner.st_uid, owner.st_gid, error);
     if (result == OK && asprintf(&text, "[global]\nlog-level-file=off\n%s\n", settings) < 0)
@@ -287,8 +288,6 @@ const char *text_after(const char *text, const char *label) {
     const char *at = strstr(text, label);
     return at != NULL ? at + strlen(label) : "";
 }
-
-uint64_t read_number_after(const char *text, const char *label) { return strtoull(text_after(text, label), NULL, 10); }
 
 /* Each repository numbers the servers that a stanza has had. */
 static bool is_of_former_server(const json_t *stanza, const json_t *database) {

@@ -116,6 +116,5 @@ status backups_find_last(const struct backups *backups, struct backup_set *ret_l
 status backups_look_for_tablespaces(const struct backups *backups, const char *label, bool *ret_found,
                                     struct error *error) must_check;
 
-/* What follows the first `label` in a program's output; "" and 0 if it has no such label. */
+/* What follows the first `label` in a program's output; "" if it has no such label. */
 const char *text_after(const char *text, const char *label);
-uint64_t read_number_after(const char *text, const char *label);

@@ -110,7 +110,7 @@ static void move_steps(struct losses *losses, uint32_t xid, struct transaction *
 
 /* ---- commits ---- */
 
-static void add_loss(struct losses *losses, struct loss loss, const struct wal_record *commit) {
+static void add_loss(struct losses *losses, struct loss loss, const struct waldump_record *commit) {
     if (commit->commit_us < losses->since_us || !has_room(losses, loss.kind, losses->count, FOUND_MAX))
         return;
     if (losses->found == NULL)
@@ -121,7 +121,7 @@ static void add_loss(struct losses *losses, struct loss loss, const struct wal_r
     losses->found[losses->count++] = loss;
 }
 
-static const char *find_list(const struct wal_record *record, const char *label) {
+static const char *find_list(const struct waldump_record *record, const char *label) {
     const char *at = strstr(record->description, label);
     return at != NULL ? at + strlen(label) : "";
 }
@@ -162,7 +162,7 @@ static void name_truncated_file(struct losses *losses, const struct transaction 
         old_names_add_file(&losses->names, table, file);
 }
 
-static void add_removals(struct losses *losses, const struct transaction *whole, const struct wal_record *commit) {
+static void add_removals(struct losses *losses, const struct transaction *whole, const struct waldump_record *commit) {
     uint32_t kind, database, oid;
     const char *list = find_list(commit, "; dropped stats:");
     while (read_listed(&list, &kind) && read_listed(&list, &database) && read_listed(&list, &oid))
@@ -185,7 +185,7 @@ static int compare_losses(const void *one, const void *other) {
     return (first->number > second->number) - (first->number < second->number);
 }
 
-static void add_commit(struct losses *losses, const struct transaction *whole, const struct wal_record *commit) {
+static void add_commit(struct losses *losses, const struct transaction *whole, const struct waldump_record *commit) {
     unsigned before = losses->count;
     if (*find_list(commit, "; rels:") != '\0')
         add_removals(losses, whole, commit);
@@ -204,7 +204,7 @@ static void add_commit(struct losses *losses, const struct transaction *whole, c
 }
 
 /* A subtransaction that is rolled back has an abort record of its own, and is not in its parent's list. */
-static void end_transaction(struct losses *losses, const struct wal_record *record) {
+static void end_transaction(struct losses *losses, const struct waldump_record *record) {
     struct transaction whole = {0};
     uint32_t xid = record->xid;
     const char *list = find_list(record, "; subxacts:");
@@ -218,26 +218,26 @@ static void end_transaction(struct losses *losses, const struct wal_record *reco
 
 /* ---- records ---- */
 
-static bool parse_step(const struct wal_record *record, struct loss *loss) {
+static bool parse_step(const struct waldump_record *record, struct loss *loss) {
     const char *text = record->description;
     *loss = (struct loss){LOSS_DELETE, record->database, record->file, .rows = 1};
-    if (wal_record_is(record, "Heap", "DELETE"))
+    if (waldump_record_is(record, "Heap", "DELETE"))
         return true;
     loss->kind = LOSS_UPDATE;
-    if (wal_record_is(record, "Heap", "UPDATE") || wal_record_is(record, "Heap", "HOT_UPDATE"))
+    if (waldump_record_is(record, "Heap", "UPDATE") || waldump_record_is(record, "Heap", "HOT_UPDATE"))
         return true;
     *loss = (struct loss){LOSS_LOCK};
-    if (wal_record_is(record, "Standby", "LOCK"))
+    if (waldump_record_is(record, "Standby", "LOCK"))
         return sscanf(text, "LOCK xid %*u db %u rel %u", &loss->database, &loss->number) == 2;
     loss->kind = LOSS_TRUNCATE;
-    if (wal_record_is(record, "Storage", "CREATE"))
+    if (waldump_record_is(record, "Storage", "CREATE"))
         return sscanf(text, "CREATE base/%u/%u", &loss->database, &loss->number) == 2 ||
                sscanf(text, "CREATE pg_tblspc/%*u/%*[^/]/%u/%u", &loss->database, &loss->number) == 2;
     loss->kind = LOSS_DATABASE;
-    return wal_record_is(record, "Database", "DROP") && sscanf(text, "DROP dir %*u/%u", &loss->database) == 1;
+    return waldump_record_is(record, "Database", "DROP") && sscanf(text, "DROP dir %*u/%u", &loss->database) == 1;
 }
 
-void losses_take(struct losses *losses, const struct wal_record *record) {
+void losses_take(struct losses *losses, const struct waldump_record *record) {
     struct loss loss;
     if (record->xid == 0)
         return;
@@ -246,7 +246,7 @@ void losses_take(struct losses *losses, const struct wal_record *record) {
     } else if (parse_step(record, &loss)) {
         add_step(losses, record->xid, loss);
     } else if (record->file >= FIRST_USER_OID && !str_starts_with(record->manager, "Heap") &&
-               !wal_record_is(record, "XLOG", "FPI_FOR_HINT")) {
+               !waldump_record_is(record, "XLOG", "FPI_FOR_HINT")) {
         struct step *created = find_step(find_transaction(losses, record->xid), LOSS_TRUNCATE, record->file);
         if (created != NULL)
             created->is_filled = true;

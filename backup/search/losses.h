@@ -33,5 +33,5 @@ struct losses {
     unsigned steps;     /* of all those */
 };
 
-void losses_take(struct losses *losses, const struct wal_record *record);
+void losses_take(struct losses *losses, const struct waldump_record *record);
 void losses_free(struct losses *losses);

@@ -96,7 +96,7 @@ static void learn_relation(struct old_names *names, struct old_name *name, const
 }
 
 /* Returns the transaction that wrote the row at `offset` of the record. A page image also has rows of other ones. */
-static uint32_t find_writer(const struct wal_record *record, const char *row, size_t offset) {
+static uint32_t find_writer(const struct waldump_record *record, const char *row, size_t offset) {
     if (offset < PAGE_ROWS_FROM)
         return record->xid;
     bool is_short = row[HEADER_LENGTH_AT - SHORT_HEADER_BYTES] == SHORT_HEADER_BYTES;
@@ -104,18 +104,18 @@ static uint32_t find_writer(const struct wal_record *record, const char *row, si
 }
 
 /* Until a catalog is moved, the number of its file is its OID. */
-static uint32_t find_catalog(const struct old_names *names, const struct wal_record *record) {
+static uint32_t find_catalog(const struct old_names *names, const struct waldump_record *record) {
     const struct old_name *moved = old_names_find(names, CATALOG_BY_FILE, record->database, record->file);
     return moved != NULL ? moved->catalog : record->file;
 }
 
-bool old_names_are_in(const struct old_names *names, const struct wal_record *record) {
+bool old_names_are_in(const struct old_names *names, const struct waldump_record *record) {
     uint32_t catalog = find_catalog(names, record);
     return catalog == PG_CLASS || catalog == PG_DATABASE || catalog == PG_NAMESPACE;
 }
 
 /* A page fills from its end. So the search goes backwards, and a row's newest version comes last. */
-void old_names_learn(struct old_names *names, const struct wal_record *record, const char *bytes, size_t length) {
+void old_names_learn(struct old_names *names, const struct waldump_record *record, const char *bytes, size_t length) {
     uint32_t catalog = find_catalog(names, record);
     enum name_key by = catalog == PG_CLASS ? RELATION_BY_OID : catalog == PG_DATABASE ? DATABASE_BY_OID : SCHEMA_BY_OID;
     for (size_t rest = NAME_AT + OLD_NAME_BYTES; rest <= length; rest++) {

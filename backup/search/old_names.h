@@ -36,9 +36,9 @@ struct old_names {
 /* Records the file to which VACUUM FULL has moved a catalog. `database` is 0 for pg_database. */
 void old_names_add_catalog(struct old_names *names, uint32_t database, uint32_t catalog, uint32_t file);
 /* Returns true if the record changes pg_class, pg_namespace or pg_database. */
-bool old_names_are_in(const struct old_names *names, const struct wal_record *record);
+bool old_names_are_in(const struct old_names *names, const struct waldump_record *record);
 /* Stores the names in a record that old_names_are_in() accepts. `bytes` is the raw record, including its header. */
-void old_names_learn(struct old_names *names, const struct wal_record *record, const char *bytes, size_t length);
+void old_names_learn(struct old_names *names, const struct waldump_record *record, const char *bytes, size_t length);
 /* Records that `file` belongs to `relation` too, for example after a TRUNCATE. */
 void old_names_add_file(struct old_names *names, const struct old_name *relation, uint32_t file);
 /* Looks up an OID or a file number, and returns NULL if it is unknown. With DATABASE_BY_OID, pass 0 as `database`. */

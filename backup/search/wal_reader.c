@@ -27,7 +27,8 @@ struct reading {
                   wal_name_segment((reader)->source->line.newest, (segment) * (reader)->source->segment_size, \
                                    (reader)->source->segment_size, (char[SEGMENT_NAME_MAX]){0}))
 
-size_t wal_reader_copy(const struct wal_reader *reader, const struct wal_record *record, char *ret_bytes, size_t size) {
+size_t wal_reader_copy(const struct wal_reader *reader, const struct waldump_record *record, char *ret_bytes,
+                       size_t size) {
     uint64_t lsn = record->lsn, segment_size = reader->source->segment_size;
     size_t copied = 0, wanted = record->length < size ? record->length : size;
     while (copied < wanted) {
@@ -50,11 +51,11 @@ size_t wal_reader_copy(const struct wal_reader *reader, const struct wal_record 
 static void take_lines(struct reading *reading, FILE *text, uint64_t end_lsn) {
     char *line = NULL;
     size_t size = 0;
-    struct wal_record record;
+    struct waldump_record record;
     uint64_t start_lsn = reading->from_lsn;
     rewind(text);
     while (!reading->has_ended && getline(&line, &size, text) > 0) {
-        if (!wal_record_parse(line, &record) || record.lsn <= start_lsn || record.lsn >= end_lsn)
+        if (!waldump_record_parse(line, &record) || record.lsn <= start_lsn || record.lsn >= end_lsn)
             continue;
         reading->from_lsn = record.lsn;
         reading->has_ended = !reading->reader->take(reading->reader->user, &record);
@@ -139,7 +140,7 @@ status wal_reader_run(const struct wal_reader *reader, uint64_t first, uint64_t 
     return read_segments((struct reading){.reader = reader}, first, last, error);
 }
 
-static bool take_first_commit(void *user, const struct wal_record *record) {
+static bool take_first_commit(void *user, const struct waldump_record *record) {
     *(int64_t *)user = record->commit_us;
     return record->commit_us == 0;
 }

@@ -9,7 +9,7 @@ struct wal_reader {
     const struct wal_source *source;
     const struct restored *place; /* an empty directory, and PostgreSQL's programs */
     /* Gets each record once, in order. Returns false to end the reading. */
-    bool (*take)(void *user, const struct wal_record *record);
+    bool (*take)(void *user, const struct waldump_record *record);
     /* The WAL after the last record is missing or invalid. The reading continues with the next segment. */
     void (*skip)(void *user, const char *why);
     void *user;
@@ -20,4 +20,5 @@ uint64_t wal_reader_seek(const struct wal_reader *reader, int64_t time_us);
 /* Reads these segments. FAILED also after Ctrl-C. */
 status wal_reader_run(const struct wal_reader *reader, uint64_t first, uint64_t last, struct error *error) must_check;
 /* Within `take`: copies the first bytes of the record, and returns how many. */
-size_t wal_reader_copy(const struct wal_reader *reader, const struct wal_record *record, char *ret_bytes, size_t size);
+size_t wal_reader_copy(const struct wal_reader *reader, const struct waldump_record *record, char *ret_bytes,
+                       size_t size);

@@ -8,6 +8,7 @@
 
 #include "backup/repository/backup_remote.h"
 #include "backup/repository/repository_url.h"
+#include "base/path.h"
 #include "base/platform/layout.h"
 #include "base/platform/packages.h"
 #include "base/str.h"
@@ -106,7 +107,7 @@ static status check_other(const struct checking *checking, const struct member_s
 static void create_file(struct checking *checking, const char *settings) {
     if (!repository_url_directory(settings, checking->directory, sizeof checking->directory))
         return;
-    snprintf(checking->file, sizeof checking->file, "%s/ttorch.trial-XXXXXX", checking->directory);
+    path_format(checking->file, sizeof checking->file, "%s/ttorch.trial-XXXXXX", checking->directory);
     int fd = mkostemp(checking->file, O_CLOEXEC);
     if (fd < 0)
         checking->file[0] = '\0';

@@ -42,7 +42,7 @@ static void note_commit(struct search *search, int64_t commit_us) {
         search->gaps[search->gaps_count - 1].before_us = commit_us;
 }
 
-static bool take_record(void *user, const struct wal_record *record) {
+static bool take_record(void *user, const struct waldump_record *record) {
     struct search *search = user;
     if (record->commit_us != 0)
         note_commit(search, record->commit_us);

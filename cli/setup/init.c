@@ -20,6 +20,7 @@
 #include "config/edit.h"
 #include "model/sites.h"
 #include "net/keys.h"
+#include "postgres/files/names.h"
 
 #define OTHERS_MAX 2
 
@@ -207,7 +208,7 @@ static int begin(const struct place *place, const char *member, const char *addr
     struct error error;
     if (former_check(data_directory, given.state_directory, 0, &error) == FAILED)
         return cli_failed(&error);
-    bool is_new = !file_exists(STR_FORMAT("%s/PG_VERSION", data_directory));
+    bool is_new = !file_exists(STR_FORMAT("%s/" PG_VERSION_FILE, data_directory));
     printf("This host becomes %s, the first member of the cluster %s. %s in %s, with the programs in %s. Other hosts "
            "connect to %s, port %u.\n",
            member, given.cluster, is_new ? "ttorch creates a new PostgreSQL" : "ttorch uses the existing database",
@@ -233,7 +234,7 @@ static status check_following(struct place *ret_place, struct error *error) {
     if (choose_place(ret_place, error) == FAILED ||
         former_check(ret_place->data_directory, given.state_directory, 0, error) == FAILED)
         return FAILED;
-    if (file_exists(STR_FORMAT("%s/PG_VERSION", ret_place->data_directory)))
+    if (file_exists(STR_FORMAT("%s/" PG_VERSION_FILE, ret_place->data_directory)))
         return error_set_hint(error, "Choose an empty place for the copy with --data-directory.",
                               "%s has a database already", ret_place->data_directory);
     return given.dry_run ? OK : host_clear_port(given.port, found, error);

@@ -198,8 +198,8 @@ static void take_transaction_record(struct transactions *transactions, uint32_t 
 }
 
 void transactions_take(struct transactions *transactions, const char *line) {
-    struct wal_record record;
-    if (!wal_record_parse(line, &record))
+    struct waldump_record record;
+    if (!waldump_record_parse(line, &record))
         return;
     const char *rmgr = record.manager, *description = record.description;
     uint32_t total = record.length, xid = record.xid;

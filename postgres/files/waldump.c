@@ -8,12 +8,12 @@
 #define WAL_PAGE    8192
 #define PAGE_HEADER 40
 
-bool wal_record_is(const struct wal_record *record, const char *manager, const char *start) {
+bool waldump_record_is(const struct waldump_record *record, const char *manager, const char *start) {
     return strcmp(record->manager, manager) == 0 && str_starts_with(record->description, start);
 }
 
 /* Reads "COMMIT 2027-01-01 18:02:06.228118 UTC", or "COMMIT_PREPARED 727: 2027-...", or the same with ABORT. */
-static void parse_end(struct wal_record *record) {
+static void parse_end(struct waldump_record *record) {
     struct tm utc = {0};
     int microseconds, skipped = 0;
     unsigned prepared;
@@ -28,8 +28,8 @@ static void parse_end(struct wal_record *record) {
     record->commit_us = timegm(&utc) * USEC_PER_S + microseconds;
 }
 
-bool wal_record_parse(const char *line, struct wal_record *ret_record) {
-    struct wal_record record = {.description = strstr(line, "desc: ")};
+bool waldump_record_parse(const char *line, struct waldump_record *ret_record) {
+    struct waldump_record record = {.description = strstr(line, "desc: ")};
     unsigned high, low;
     if (record.description == NULL || sscanf(line, "rmgr: %31s len (rec/tot): %*u/ %u, tx: %u, lsn: %X/%X,",
                                              record.manager, &record.length, &record.xid, &high, &low) != 5)
@@ -39,8 +39,8 @@ bool wal_record_parse(const char *line, struct wal_record *ret_record) {
     const char *block = strstr(record.description, "blkref #0: rel ");
     if (block != NULL)
         (void)sscanf(block, "blkref #0: rel %*u/%u/%u", &record.database, &record.file);
-    record.is_abort = wal_record_is(&record, "Transaction", "ABORT");
-    if (record.is_abort || wal_record_is(&record, "Transaction", "COMMIT"))
+    record.is_abort = waldump_record_is(&record, "Transaction", "ABORT");
+    if (record.is_abort || waldump_record_is(&record, "Transaction", "COMMIT"))
         parse_end(&record);
     *ret_record = record;
     return true;

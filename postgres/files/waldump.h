@@ -6,7 +6,7 @@
 #define FIRST_USER_OID 16384 /* FirstNormalObjectId; the same limit holds for the numbers of files */
 #define USEC_PER_S     INT64_C(1000000)
 
-struct wal_record {
+struct waldump_record {
     char manager[32];        /* such as "Heap" */
     const char *description; /* points into the line */
     uint64_t lsn;
@@ -18,8 +18,8 @@ struct wal_record {
 };
 
 /* Returns false if the line is no record. */
-bool wal_record_parse(const char *line, struct wal_record *ret_record);
+bool waldump_record_parse(const char *line, struct waldump_record *ret_record);
 /* Whether the record is of that resource manager, and its description begins with `start`. */
-bool wal_record_is(const struct wal_record *record, const char *manager, const char *start);
+bool waldump_record_is(const struct waldump_record *record, const char *manager, const char *start);
 /* Updates `end`, which starts as 0, if this line of "pg_waldump --stats" reports where the WAL ends. */
 void waldump_find_end(const char *line, uint64_t *end);

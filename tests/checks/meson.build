@@ -6,6 +6,8 @@ endif
 test('includes', system_python, args: [files('includes.py'), meson.project_source_root()], protocol: 'tap',
      suite: 'checks')
 test('purity', system_python, args: [files('purity.py'), pure_libraries], protocol: 'tap', suite: 'checks')
+test('one_postgres', system_python, args: [files('one_postgres.py'), meson.project_source_root()], protocol: 'tap',
+     suite: 'checks')
 test('clocks', system_python, args: [files('clocks.py'), meson.project_source_root()], protocol: 'tap', suite: 'checks')
 test('sessions', system_python, args: [files('sessions.py'), meson.project_source_root()], protocol: 'tap',
      suite: 'checks')

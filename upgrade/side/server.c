@@ -22,6 +22,7 @@
 #include "postgres/files/conf_line.h"
 #include "postgres/files/features.h"
 #include "postgres/files/names.h"
+#include "postgres/files/pid_file.h"
 #include "postgres/log/log_cause.h"
 #include "postgres/log/log_file.h"
 #include "postgres/server/private_server.h"
@@ -35,7 +36,6 @@
 #define LOG_MAX_BYTES  (1 << 20) /* a start begins a new log after so much */
 #define LOG_TAIL_BYTES 8192
 #define FIRST_LINE_MAX 1200
-#define STATUS_LINE    8 /* of postmaster.pid */
 #define SPARE_WORKERS  3 /* the launcher, and two that copy tables */
 
 /* ---- settings ---- */
@@ -229,20 +229,10 @@ pid_t server_find_postmaster(const struct pg_server *server) {
     return found.hand == HAND_SERVER ? found.pid : 0;
 }
 
-static bool has_status(const struct pg_server *server, const char *word) {
-    char *text = file_read(INSIDE(server, PG_PID_FILE));
-    const char *line = text;
-    for (unsigned number = 1; line != NULL && number < STATUS_LINE; number++)
-        line = str_next_line(line);
-    bool has = line != NULL && str_starts_with(line, word);
-    free(text);
-    return has;
-}
-
 enum server_state server_look(const struct pg_server *server) {
     if (server_find_postmaster(server) == 0)
         return SERVER_STATE_DOWN;
-    return has_status(server, "ready") ? SERVER_STATE_ACCEPTS : SERVER_STATE_STARTS;
+    return pid_file_read(server->data_directory).state == PID_FILE_READY ? SERVER_STATE_ACCEPTS : SERVER_STATE_STARTS;
 }
 
 #define START_LINE "ttorch starts the server\n"
@@ -303,7 +293,7 @@ static bool runs_as(const struct pg_server *server, const char *first_line) {
     bool is_same = text != NULL && str_starts_with(text, first_line) &&
                    proc_has_word(server_find_postmaster(server), "cmdline",
                                  STR_FORMAT("config_file=%s", BESIDE(server, "conf"))) &&
-                   !has_status(server, "stopping");
+                   pid_file_read(server->data_directory).state != PID_FILE_STOPPING;
     free(text);
     return is_same;
 }
@@ -372,7 +362,7 @@ static status attend_start(void *user, struct error *error) {
     const struct pg_server *server = start->server;
     if (server_find_postmaster(server) == 0)
         return server_explain_end(server, error);
-    if (!start->must_promote || !has_status(server, "standby") ||
+    if (!start->must_promote || pid_file_read(server->data_directory).state != PID_FILE_STANDBY ||
         !datadir_has(server->data_directory, PG_STANDBY_SIGNAL))
         return OK;
     start->must_promote = false;

@@ -68,7 +68,7 @@ static void test_the_start_is_found_in_few_steps_and_never_too_late(void **state
     }
 }
 
-static bool count_record(void *user, const struct wal_record *record) {
+static bool count_record(void *user, const struct waldump_record *record) {
     (void)record;
     return ++*(unsigned *)user < 20;
 }
@@ -86,11 +86,11 @@ static void test_many_updates_do_not_crowd_out_a_drop(void **state) {
     struct losses losses = {.rows_min = 1, .names.major = 15};
     (void)state;
     for (unsigned i = 0; i < 110000; i++) {
-        losses_take(&losses, &(struct wal_record){"Heap", "UPDATE", .xid = 7, .database = 5, .file = 20000});
-        losses_take(&losses, &(struct wal_record){"Transaction", "COMMIT", .xid = 7, .commit_us = 1});
+        losses_take(&losses, &(struct waldump_record){"Heap", "UPDATE", .xid = 7, .database = 5, .file = 20000});
+        losses_take(&losses, &(struct waldump_record){"Transaction", "COMMIT", .xid = 7, .commit_us = 1});
     }
-    losses_take(&losses, &(struct wal_record){"Transaction", "COMMIT; rels: base/5/20000; dropped stats: 2/5/20000",
-                                              .xid = 8, .commit_us = 2});
+    losses_take(&losses, &(struct waldump_record){"Transaction", "COMMIT; rels: base/5/20000; dropped stats: 2/5/20000",
+                                                  .xid = 8, .commit_us = 2});
     assert_true(losses.is_incomplete);
     assert_int_equal(losses.steps, 0);
     assert_int_equal(losses.found[losses.count - 1].kind, LOSS_DROP);
