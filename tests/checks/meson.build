@@ -18,6 +18,8 @@ test('one_process', system_python, args: [files('one_process.py'), meson.project
 test('platforms', system_python, args: [files('platforms.py'), meson.project_source_root()], protocol: 'tap',
      suite: 'checks')
 test('fields', system_python, args: [files('fields.py'), meson.project_source_root()], protocol: 'tap', suite: 'checks')
+test('one_operation', system_python, args: [files('one_operation.py'), meson.project_source_root()], protocol: 'tap',
+     suite: 'checks')
 test('scenarios', system_python, args: [files('scenarios.py'), meson.project_source_root()], protocol: 'tap',
      suite: 'checks')
 test('documents', system_python, args: [files('documents.py'), meson.project_source_root()], protocol: 'tap',
