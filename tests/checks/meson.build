@@ -15,6 +15,9 @@ test('one_worker', system_python, args: [files('one_worker.py'), meson.project_s
      suite: 'checks')
 test('one_process', system_python, args: [files('one_process.py'), meson.project_source_root()], protocol: 'tap',
      suite: 'checks')
+foreach name : ['one_launcher', 'one_libpq', 'one_log']
+  test(name, system_python, args: [files(name + '.py'), meson.project_source_root()], protocol: 'tap', suite: 'checks')
+endforeach
 test('platforms', system_python, args: [files('platforms.py'), meson.project_source_root()], protocol: 'tap',
      suite: 'checks')
 test('fields', system_python, args: [files('fields.py'), meson.project_source_root()], protocol: 'tap', suite: 'checks')
