@@ -10,6 +10,7 @@
 #include "base/str.h"
 #include "config/libraries.h"
 #include "config/needs.h"
+#include "move_in/copy_settings.sql.h"
 #include "net/row.h"
 #include "postgres/db.h"
 #include "postgres/files/conf_line.h"
@@ -43,12 +44,7 @@ static status fail_with(const PGconn *connection, const char *what, struct error
 }
 
 static status write_parameters(PGconn *connection, const char *directory, struct error *error) {
-    PGresult *rows = db_ask(connection,
-                            "SELECT DISTINCT ON (1) lower(name) AS name, setting FROM (SELECT name, setting, "
-                            "seqno FROM pg_file_settings WHERE error IS NULL OR lower(name) IN (SELECT name FROM "
-                            "pg_settings WHERE pending_restart) UNION ALL SELECT name, setting, NULL FROM "
-                            "pg_settings WHERE source = 'command line') s ORDER BY 1, seqno DESC NULLS FIRST",
-                            NULL, NULL);
+    PGresult *rows = db_ask(connection, COPY_SETTINGS_PARAMETERS_SQL, NULL, NULL);
     if (rows == NULL)
         return fail_with(connection, "the settings", error);
     char *text = NULL;
@@ -74,7 +70,7 @@ static status write_parameters(PGconn *connection, const char *directory, struct
 static status write_rules(PGconn *connection, const char *directory, const char *parameter, const char *file,
                           struct error *error) {
     const char *path = STR_FORMAT("%s/%s", directory, file);
-    PGresult *place = db_ask(connection, "SELECT " SOURCE_FILE_IS_USUAL("$1"), DB_PARAMETERS(parameter), NULL);
+    PGresult *place = db_ask(connection, COPY_SETTINGS_IS_USUAL_FILE_SQL, DB_PARAMETERS(parameter), NULL);
     bool is_copied = place != NULL && row_bool(place, 0, ONLY_COLUMN) && file_exists(path);
     PQclear(place);
     if (is_copied)
@@ -98,10 +94,7 @@ static void print_need(FILE *out, enum need_kind kind, const char *name, const c
 
 static bool print_libraries(FILE *out, const struct source_address *address, const char *database, const char *path) {
     PGconn *connection = address_connect(address, NULL, database, false);
-    PGresult *rows = db_ask(connection,
-                            "SELECT DISTINCT probin FROM pg_proc WHERE probin <> '' AND oid >= 16384 AND "
-                            "prolang = (SELECT oid FROM pg_language WHERE lanname = 'c')",
-                            NULL, NULL);
+    PGresult *rows = db_ask(connection, COPY_SETTINGS_LIBRARIES_SQL, NULL, NULL);
     bool is_known = rows != NULL;
     for (int row = 0; row < PQntuples(rows); row++)
         print_need(out, NEED_LIBRARY, row_text(rows, row, ONLY_COLUMN), path, STR_FORMAT("the database %s", database));
@@ -110,17 +103,10 @@ static bool print_libraries(FILE *out, const struct source_address *address, con
     return is_known;
 }
 
-static const char databases_sql[] =
-    "SELECT datname, datcollate, datctype, datallowconn, current_setting('dynamic_library_path') AS path, "
-    "current_setting('shared_preload_libraries') AS preloads, substring(version() FROM ' on ([^-]+)-') AS processor, "
-    "(SELECT pg_collation_actual_version(c.oid) FROM pg_collation c WHERE collprovider = 'c' AND "
-    "lower(replace(collcollate, '-', '')) = lower(replace(datcollate, '-', '')) LIMIT 1) AS libc "
-    "FROM pg_database ORDER BY oid";
-
 unsigned copy_settings_print_needs(FILE *out, const struct source_address *address, PGconn *primary,
                                    bool with_sort_order) {
     char library[LIBRARY_NAME_MAX];
-    PGresult *rows = db_ask(primary, databases_sql, NULL, NULL);
+    PGresult *rows = db_ask(primary, COPY_SETTINGS_DATABASES_SQL, NULL, NULL);
     if (rows == NULL)
         return 1;
     unsigned unknown = 0;

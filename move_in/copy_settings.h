@@ -6,11 +6,6 @@
 
 #include "move_in/address.h"
 
-/* SQL: the parameter hba_file or ident_file names the usual file in the data directory. */
-#define SOURCE_FILE_IS_USUAL(parameter)                                                                  \
-    "current_setting(" parameter ") = current_setting('data_directory') || '/pg_' || replace(" parameter \
-    ", '_file', '.conf')"
-
 /* Whether the copy takes over this parameter of the source. `name` is in lower case. */
 bool copy_settings_inherits(const char *name);
 /* Prints what the source's databases need from a host, as config/needs.h has it. `with_sort_order`: also the version

@@ -4,14 +4,12 @@
 #include "base/str.h"
 #include "client/cluster_status.h"
 #include "move_in/address.h"
+#include "move_in/danger.sql.h"
 #include "postgres/db.h"
 #include "worker/worker.h"
 
 bool danger_takes_any_standby(PGconn *connection) {
-    PGresult *found =
-        db_ask(connection,
-               "SELECT WHERE NOT pg_is_in_recovery() AND strpos(current_setting('synchronous_standby_names'), '*') > 0",
-               NULL, NULL);
+    PGresult *found = db_ask(connection, DANGER_TAKES_ANY_STANDBY_SQL, NULL, NULL);
     bool takes_any = PQntuples(found) > 0;
     PQclear(found);
     return takes_any;

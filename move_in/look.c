@@ -12,6 +12,7 @@
 #include "base/str.h"
 #include "client/cluster_status.h"
 #include "move_in/address.h"
+#include "move_in/look.sql.h"
 #include "net/row.h"
 #include "postgres/db.h"
 #include "worker/worker.h"
@@ -85,10 +86,7 @@ static void note_failed_login(struct look *look, const struct source_host *host,
 
 /* Removes the slots of former members, and on the primary a slot that has lost its WAL. */
 static void drop_slots(struct look *look, PGconn *connection) {
-    PGresult *slots = db_ask(connection,
-                             "SELECT slot_name, wal_status = 'lost' AS is_lost FROM pg_replication_slots "
-                             "WHERE starts_with(slot_name, $1)",
-                             DB_PARAMETERS(look->slot_prefix), NULL);
+    PGresult *slots = db_ask(connection, LOOK_SLOTS_SQL, DB_PARAMETERS(look->slot_prefix), NULL);
     look->found.has_slots |= slots == NULL;
     for (int row = 0; row < PQntuples(slots); row++) {
         const char *name = row_text(slots, row, "slot_name");
@@ -107,10 +105,7 @@ static void look_at_primary(struct look *look, const struct source_host *host, P
         note_state(look, SOURCE_RUNS, host, "is its primary");
         return;
     }
-    PGresult *made = db_ask(connection,
-                            "SELECT pg_create_physical_replication_slot($1, true) WHERE NOT EXISTS "
-                            "(SELECT FROM pg_replication_slots WHERE slot_name = $1)",
-                            DB_PARAMETERS(look->slot), NULL);
+    PGresult *made = db_ask(connection, LOOK_CREATE_SLOT_SQL, DB_PARAMETERS(look->slot), NULL);
     if (made != NULL) {
         note_state(look, SOURCE_WRITES, host, "is its primary");
     } else if (look->found.state != SOURCE_WRITES) {
@@ -121,16 +116,10 @@ static void look_at_primary(struct look *look, const struct source_host *host, P
     PQclear(made);
 }
 
-static const char position_sql[] =
-    "SELECT system_identifier::text = $1 AS is_same, is_standby, "
-    "CASE WHEN NOT is_standby THEN pg_current_wal_flush_lsn() - '0/0' END AS lsn, "
-    "CASE WHEN NOT is_standby THEN left(pg_walfile_name(pg_current_wal_flush_lsn()), 8) END AS timeline "
-    "FROM pg_control_system(), pg_is_in_recovery() AS is_standby";
-
 static void look_at_host(struct look *look, const struct source_host *host) {
     PGconn *connection = address_connect(&look->address, host, NULL, false);
     PGresult *row = PQstatus(connection) == CONNECTION_OK
-                        ? db_ask(connection, position_sql,
+                        ? db_ask(connection, LOOK_POSITION_SQL,
                                  DB_PARAMETERS(STR_FORMAT("%lld", (long long)look->system_identifier)), NULL)
                         : NULL;
     if (row == NULL) {

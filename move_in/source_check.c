@@ -15,6 +15,7 @@
 #include "model/follow/source.h"
 #include "move_in/copy_settings.h"
 #include "move_in/danger.h"
+#include "move_in/source_check.sql.h"
 #include "net/row.h"
 #include "postgres/db.h"
 #include "postgres/programs/run.h"
@@ -75,13 +76,6 @@ static void report_login(struct source_check *check, const struct source_host *h
     FAULT(check, remedy, "could not log in to %s as %s for %s: %s", host->text, user, database, why);
 }
 
-static const char role_sql[] =
-    "SELECT pg_is_in_recovery() AS is_standby, system_identifier, rolsuper OR rolreplication AS replicates, "
-    "quote_ident(rolname) AS role, pg_has_role('pg_read_all_settings', 'USAGE') AND "
-    "has_table_privilege('pg_file_settings', 'SELECT') AND "
-    "has_function_privilege('pg_show_all_file_settings()', 'EXECUTE') AS reads_settings "
-    "FROM pg_control_system(), pg_roles WHERE rolname = session_user";
-
 static void check_rights(struct source_check *check, const PGresult *row) {
     const char *role = row_text(row, 0, "role"), *database = check->address.database;
     if (!row_bool(row, 0, "replicates"))
@@ -98,16 +92,9 @@ static void check_rights(struct source_check *check, const PGresult *row) {
               "the role %s may not read the source's settings", role);
         return;
     }
-    PGresult *files = db_ask(check->primary,
-                             "SELECT count(*) FROM pg_settings WHERE name IN ('hba_file', "
-                             "'ident_file') AND NOT " SOURCE_FILE_IS_USUAL("name"),
-                             NULL, NULL);
+    PGresult *files = db_ask(check->primary, SOURCE_CHECK_UNUSUAL_FILES_SQL, NULL, NULL);
     bool are_outside = files == NULL || row_number(files, 0, ONLY_COLUMN) > 0;
-    PGresult *text = are_outside ? db_ask(check->primary,
-                                          "SELECT pg_read_file(current_setting('hba_file')) = '' OR "
-                                          "pg_read_file(current_setting('ident_file')) = ''",
-                                          NULL, NULL)
-                                 : NULL;
+    PGresult *text = are_outside ? db_ask(check->primary, SOURCE_CHECK_READ_FILES_SQL, NULL, NULL) : NULL;
     if (are_outside && text == NULL)
         FAULT(
             check,
@@ -131,7 +118,8 @@ static void check_host(struct source_check *check, const struct source_host *hos
     Source *source = &check->address.source;
     PGconn *connection = log_in(check, host);
     bool is_old = PQstatus(connection) == CONNECTION_OK && PQserverVersion(connection) < OLDEST_SERVER;
-    PGresult *row = PQstatus(connection) == CONNECTION_OK && !is_old ? db_ask(connection, role_sql, NULL, NULL) : NULL;
+    PGresult *row =
+        PQstatus(connection) == CONNECTION_OK && !is_old ? db_ask(connection, SOURCE_CHECK_ROLE_SQL, NULL, NULL) : NULL;
     uint64_t identifier = row != NULL ? row_number(row, 0, "system_identifier") : 0;
     if (is_old) {
         FAULT(check, "Upgrade it, or " SUBSCRIBE ".", "%s is older than PostgreSQL 14", host->text);
@@ -182,16 +170,9 @@ status source_check_begin(struct source_check *ret_check, const char *conninfo, 
 
 /* ---- this host ---- */
 
-static const char room_sql[] =
-    "SELECT current_setting('max_wal_senders')::int - (SELECT count(*) FROM pg_stat_replication "
-    "WHERE application_name <> 'ttorch') AS senders, "
-    "current_setting('max_replication_slots')::int - (SELECT count(*) FROM pg_replication_slots) AS slots, "
-    "current_setting('wal_level') = 'logical' AS is_logical, (SELECT rolname FROM pg_roles WHERE rolsuper AND "
-    "rolcanlogin ORDER BY rolname <> 'postgres', oid LIMIT 1) AS superuser";
-
 static void check_room(struct source_check *check) {
     char why[ERROR_TEXT_MAX];
-    PGresult *row = db_ask(check->primary, room_sql, NULL, NULL);
+    PGresult *row = db_ask(check->primary, SOURCE_CHECK_ROOM_SQL, NULL, NULL);
     if (row == NULL) {
         FAULT(check, "Repeat this command.", "the source: %s", address_error(check->primary, why, sizeof why));
         return;
@@ -211,10 +192,7 @@ static void check_room(struct source_check *check) {
 
 /* The copy replays CREATE TABLESPACE, and is cloned, with the source's paths. */
 static void check_tablespaces(struct source_check *check) {
-    PGresult *rows = db_ask(check->primary,
-                            "SELECT spcname, pg_tablespace_location(oid) AS place FROM pg_tablespace "
-                            "WHERE pg_tablespace_location(oid) LIKE '/%'",
-                            NULL, NULL);
+    PGresult *rows = db_ask(check->primary, SOURCE_CHECK_TABLESPACES_SQL, NULL, NULL);
     for (int row = 0; row < PQntuples(rows); row++) {
         const char *place = row_text(rows, row, "place");
         if (!daemon_can(place, W_OK))
@@ -270,18 +248,6 @@ status source_check_host(struct source_check *check, const char *programs, bool 
 
 /* ---- the plan ---- */
 
-static const char notes_sql[] =
-    "SELECT note FROM (VALUES "
-    "(CASE WHEN current_setting('max_slot_wal_keep_size') = '-1' THEN 'While a member is down, its slot can fill "
-    "the source''s disk; max_slot_wal_keep_size there limits that.' END), "
-    "('Unlogged tables arrive empty. To keep their rows, run ALTER TABLE ... SET LOGGED on the source.'), "
-    "(CASE WHEN current_setting('archive_mode') <> 'off' THEN 'The copy does not use the source''s archive. After the "
-    "takeover, run \"ttorch backup enable\".' END), "
-    "((SELECT 'The copy lacks the source''s logical slots, so their subscribers must start again: ' || "
-    "string_agg(slot_name, ', ') || '.' FROM pg_replication_slots WHERE slot_type = 'logical')), "
-    "((SELECT 'These subscriptions start on the new primary after the takeover: ' || string_agg(subname, ', ') || '.' "
-    "FROM pg_subscription WHERE subenabled))) notes (note) WHERE note IS NOT NULL";
-
 void source_check_show_plan(const struct source_check *check, const char *member) {
     const Source *source = &check->address.source;
     char slot[SOURCE_SLOT_MAX];
@@ -289,7 +255,7 @@ void source_check_show_plan(const struct source_check *check, const char *member
         "It follows PostgreSQL %u on %s, and takes no writes before \"ttorch switchover\".\nOn the source, ttorch "
         "creates one replication slot for each member, first %s, and nothing else.",
         source->server_version / 10000, check->primary_host, source_slot_name(source, member, slot)));
-    PGresult *notes = db_ask(check->primary, notes_sql, NULL, NULL);
+    PGresult *notes = db_ask(check->primary, SOURCE_CHECK_NOTES_SQL, NULL, NULL);
     for (int row = 0; row < PQntuples(notes); row++)
         check->dialog->show_plan(row_text(notes, row, ONLY_COLUMN));
     PQclear(notes);

@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "backup/repository/archive_wal.h"
+#include "backup/repository/backup_primary.sql.h"
 #include "backup/repository/backup_remote.h"
 #include "backup/repository/repository_url.h"
 #include "base/file.h"
@@ -100,10 +101,7 @@ static status switch_and_wait(const struct backups *backups, PGconn *connection,
         return error_set(error, "%s", PQerrorMessage(connection));
     snprintf(name, sizeof name, "%s", row_text(segment, 0, ONLY_COLUMN));
     PQclear(segment);
-    const char *sql =
-        STR_FORMAT("SELECT count(*) FILTER (WHERE name = '%s.ready') AS segments, "
-                   "count(*) FILTER (WHERE name ~ 'history.ready') AS histories FROM pg_ls_archive_statusdir()",
-                   name);
+    sql_owned char *sql = BACKUP_PRIMARY_WAITING_SQL(STR_FORMAT("%s.ready", name));
     bool waits = true;
     int histories = 0; /* they go first, and a restore leaves hundreds: the time counts only while none is archived */
     for (unsigned i = 0; waits && i < ARCHIVE_TRIES; i++) {

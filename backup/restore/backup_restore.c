@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "backup/repository/backup_primary.h"
+#include "backup/restore/backup_restore.sql.h"
 #include "backup/restore/dependents.h"
 #include "backup/restore/disks.h"
 #include "backup/restore/dump_file.h"
@@ -24,20 +25,6 @@
 
 /* ---- what the dump has ---- */
 
-/* A dump has amounts in the format of lc_monetary, and does not record that setting. */
-static const char monetary[] =
-    "SELECT regexp_replace(current_setting('lc_monetary'), '[^[:alnum:]_.@-]', '', 'g') WHERE EXISTS (SELECT FROM "
-    "pg_attribute JOIN pg_type t ON t.oid = atttypid WHERE 'money'::regtype IN (t.oid, typbasetype, typelem))";
-
-/* The database's client_encoding can lack characters, or map two to one. Only pg_dump --create has the privileges and
- * settings of the database itself. */
-static const char of_database[] = "SELECT getdatabaseencoding() AS encoding, EXISTS (SELECT FROM pg_class WHERE "
-                                  "relpersistence = 'u') AS has_unlogged, "
-                                  "datacl IS NOT NULL OR datconnlimit <> -1 OR EXISTS (SELECT FROM pg_db_role_setting "
-                                  "WHERE setdatabase = d.oid) AS has_own_rights, "
-                                  "EXISTS (SELECT FROM pg_largeobject_metadata) AS has_large_objects FROM pg_database "
-                                  "d WHERE datname = current_database()";
-
 struct contents {
     struct tables tables;
     char encoding[48];   /* the option of pg_dump */
@@ -48,7 +35,7 @@ struct contents {
 };
 
 static status find_monetary(const struct restored *restored, struct contents *contents, struct error *error) {
-    PGresult *found = restored_ask(restored, contents->tables.database, monetary, error);
+    PGresult *found = restored_ask(restored, contents->tables.database, BACKUP_RESTORE_MONETARY_SQL, error);
     if (found == NULL)
         return FAILED;
     snprintf(contents->monetary, sizeof contents->monetary, "%s",
@@ -58,7 +45,7 @@ static status find_monetary(const struct restored *restored, struct contents *co
 }
 
 static status look_at_database(const struct restored *restored, struct contents *contents, struct error *error) {
-    PGresult *found = restored_ask(restored, contents->tables.database, of_database, error);
+    PGresult *found = restored_ask(restored, contents->tables.database, BACKUP_RESTORE_DATABASE_SQL, error);
     if (found == NULL)
         return FAILED;
     snprintf(contents->encoding, sizeof contents->encoding, "--encoding=%s", row_text(found, 0, "encoding"));
@@ -73,10 +60,7 @@ static status look_at_database(const struct restored *restored, struct contents 
 
 /* People close a database before they drop it. */
 static status open_databases(const struct restored *restored, struct error *error) {
-    PGresult *done = restored_ask(restored, "postgres",
-                                  "UPDATE pg_database SET datallowconn = true WHERE NOT datallowconn AND datname <> "
-                                  "'template0' AND datconnlimit <> -2",
-                                  error);
+    PGresult *done = restored_ask(restored, "postgres", BACKUP_RESTORE_OPEN_DATABASES_SQL, error);
     PQclear(done);
     return done != NULL ? OK : FAILED;
 }

@@ -17,6 +17,7 @@
 #include <unistd.h>
 
 #include "backup/repository/backup_primary.h"
+#include "backup/restore/backup_whole.sql.h"
 #include "backup/restore/disks.h"
 #include "backup/restore/place.h"
 #include "backup/restore/restore_job.h"
@@ -263,11 +264,7 @@ static status make_ours(const struct restored *restored, bool is_foreign, struct
 /* They would take the rows that the publishers keep for the other cluster. ALTER SUBSCRIPTION would run the users'
  * event triggers, which can fail in ttorch's sessions. */
 static status disable_subscriptions(const struct restored *restored, struct error *error) {
-    PGresult *found =
-        restored_ask(restored, "postgres",
-                     "UPDATE pg_subscription SET subenabled = false FROM pg_database d "
-                     "WHERE d.oid = subdbid AND subenabled RETURNING datname, quote_ident(subname) AS name",
-                     error);
+    PGresult *found = restored_ask(restored, "postgres", BACKUP_WHOLE_DISABLE_SUBSCRIPTIONS_SQL, error);
     if (found == NULL)
         return FAILED;
     for (int i = 0; i < PQntuples(found); i++)
@@ -279,13 +276,7 @@ static status disable_subscriptions(const struct restored *restored, struct erro
 
 /* Names what the operator has to finish in the restored cluster. */
 static status print_open_work(const struct restored *restored, struct error *error) {
-    PGresult *found = restored_ask(
-        restored, "postgres",
-        "SELECT format('The prepared transaction %L in database %I is open again, with its locks. End it with COMMIT "
-        "PREPARED or ROLLBACK PREPARED.', gid, database) FROM pg_prepared_xacts UNION ALL "
-        "SELECT format('The subscription %I in database %I lacks the rows that it received after the target. Compare "
-        "its tables with the publisher.', subname, datname) FROM pg_subscription JOIN pg_database d ON d.oid = subdbid",
-        error);
+    PGresult *found = restored_ask(restored, "postgres", BACKUP_WHOLE_OPEN_WORK_SQL, error);
     if (found == NULL)
         return FAILED;
     for (int i = 0; i < PQntuples(found); i++)

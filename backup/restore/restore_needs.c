@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "backup/restore/restore_needs.sql.h"
 #include "base/file.h"
 #include "base/panic.h"
 #include "base/platform/layout.h"
@@ -18,23 +19,6 @@
 /* ---- the running copy ---- */
 
 #define OPEN_DATABASES "WHERE datallowconn AND datconnlimit <> -2"
-
-/* Each value once, and one database that has it. */
-static const char locales_sql[] = "SELECT name, min(datname::text) AS database FROM pg_database, "
-                                  "unnest(ARRAY[datcollate::text, datctype::text]) name " OPEN_DATABASES " GROUP BY 1";
-
-static const char of_indexes_sql[] =
-    "SELECT FROM pg_collation WHERE CASE WHEN oid IN (SELECT unnest(indcollation::oid[]) FROM pg_index) "
-    "THEN collversion <> pg_collation_actual_version(oid) END";
-/* PostgreSQL 14 records no version for a database's default. */
-static const char of_default_sql[] = " UNION ALL SELECT FROM pg_database WHERE CASE datname WHEN current_database() "
-                                     "THEN datcollversion <> pg_database_collation_actual_version(oid) END";
-
-/* PostgreSQL 18 looks for a function's "$libdir/name" in dynamic_library_path. */
-static const char libraries_sql[] =
-    "SELECT DISTINCT CASE WHEN current_setting('server_version_num')::int >= 180000 AND probin ~ '^[$]libdir/[^/]+$' "
-    "THEN substr(probin, 9) ELSE probin END AS name, current_setting('dynamic_library_path') AS path "
-    "FROM pg_proc WHERE oid >= 16384 AND prolang = 13";
 
 /* Each need once. False if there is no room. */
 static bool add_need(struct kept *kept, const struct need *need) {
@@ -67,7 +51,7 @@ static void list_settings(const struct restored *restored, struct kept *kept) {
 }
 
 static status list_locales(const struct restored *restored, struct kept *kept, struct error *error) {
-    PGresult *found = restored_ask(restored, "postgres", locales_sql, error);
+    PGresult *found = restored_ask(restored, "postgres", RESTORE_NEEDS_LOCALES_SQL, error);
     if (found == NULL)
         return FAILED;
     for (int i = 0; i < PQntuples(found); i++) {
@@ -86,7 +70,7 @@ static bool list_libraries(const struct restored *restored, const char *database
     char path[1024] = "";
     if (kept->is_foreign)
         inherited_read_of_backup(restored->directory, "dynamic_library_path", path, sizeof path);
-    PGresult *found = restored_ask(restored, database, libraries_sql, &refusal);
+    PGresult *found = restored_ask(restored, database, RESTORE_NEEDS_LIBRARIES_SQL, &refusal);
     bool has_all = found != NULL;
     for (int i = 0; has_all && i < PQntuples(found); i++) {
         struct need need = {.kind = NEED_LIBRARY};
@@ -102,9 +86,9 @@ static bool list_libraries(const struct restored *restored, const char *database
 
 /* A database without its locale admits nobody. The list of locales covers that. */
 static status search_databases(const struct restored *restored, struct kept *kept, struct error *error) {
-    const char *sql =
-        STR_FORMAT("%s%s", of_indexes_sql,
-                   pg_has(layout_read_major(restored->directory), PG_DATABASE_COLLATION_VERSION) ? of_default_sql : "");
+    const char *sql = pg_has(layout_read_major(restored->directory), PG_DATABASE_COLLATION_VERSION)
+                          ? RESTORE_NEEDS_CHANGED_COLLATIONS_SQL " UNION ALL " RESTORE_NEEDS_CHANGED_DEFAULT_SQL
+                          : RESTORE_NEEDS_CHANGED_COLLATIONS_SQL;
     PGresult *names = restored_ask(restored, "postgres", "SELECT datname FROM pg_database " OPEN_DATABASES, error);
     struct error refusal;
     if (names == NULL)

@@ -1,5 +1,6 @@
 /* Runs SQL and client programs on a restored server. */
 #include "backup/restore/restored.h"
+#include "backup/restore/restored_sessions.sql.h"
 #include "backup/restore/watcher.h"
 #include "base/str.h"
 #include "net/row.h"
@@ -73,10 +74,7 @@ static status roll_back(const struct restored *restored, const char *database, c
     PGconn *connection = restored_connect(restored, database, error);
     if (connection == NULL)
         return FAILED;
-    PGresult *sql = db_ask(connection,
-                           "SELECT format('ROLLBACK PREPARED %L', gid) FROM pg_prepared_xacts "
-                           "WHERE transaction = $1::xid",
-                           DB_PARAMETERS(xid), NULL);
+    PGresult *sql = db_ask(connection, RESTORED_SESSIONS_ROLLBACK_SQL, DB_PARAMETERS(xid), NULL);
     PGresult *done = PQntuples(sql) == 1 ? db_try(connection, row_text(sql, 0, ONLY_COLUMN)) : NULL;
     status result = PQresultStatus(done) == PGRES_COMMAND_OK
                         ? OK
@@ -92,8 +90,7 @@ status restored_roll_back_prepared(const struct restored *restored, struct error
     PGconn *connection = restored_connect(restored, "postgres", error);
     if (connection == NULL)
         return FAILED;
-    PGresult *found = db_try(connection, "SELECT database, transaction FROM pg_prepared_xacts "
-                                         "JOIN pg_database ON datname = database WHERE datallowconn");
+    PGresult *found = db_try(connection, RESTORED_SESSIONS_PREPARED_SQL);
     status result = PQresultStatus(found) == PGRES_TUPLES_OK ? OK : error_set(error, "%s", PQerrorMessage(connection));
     for (int i = 0; result == OK && i < PQntuples(found); i++)
         result = roll_back(restored, row_text(found, i, "database"), row_text(found, i, "transaction"), error);

@@ -3,6 +3,7 @@
 #include "backup/restore/disks.h"
 #include "backup/restore/restored.h"
 #include "backup/restore/restored_server.h"
+#include "backup/restore/restored_target.sql.h"
 #include "backup/restore/watcher.h"
 #include "base/directory.h"
 #include "base/platform/layout.h"
@@ -137,13 +138,7 @@ static status reach_transaction(struct restored *restored, struct restore_plan *
 /* True if DROP DATABASE, or the creation or removal of a tablespace, has changed files but has not committed. */
 static bool has_half_statement(const struct restored *restored) {
     struct error error;
-    PGresult *found =
-        restored_ask(restored, "postgres",
-                     "SELECT FROM pg_database WHERE datconnlimit = -2 UNION ALL SELECT "
-                     "FROM (SELECT oid::text AS name FROM pg_tablespace WHERE spcname !~ '^pg_') known "
-                     "FULL JOIN (SELECT name FROM pg_ls_dir('pg_tblspc') name WHERE name ~ '^[0-9]+$') linked "
-                     "USING (name) WHERE known.name IS NULL OR linked.name IS NULL",
-                     &error);
+    PGresult *found = restored_ask(restored, "postgres", RESTORED_TARGET_HALF_STATEMENT_SQL, &error);
     bool has = PQntuples(found) > 0;
     PQclear(found);
     return has;

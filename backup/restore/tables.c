@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "backup/restore/table_name.h"
+#include "backup/restore/tables.sql.h"
 #include "base/nearest.h"
 #include "base/panic.h"
 #include "net/row.h"
@@ -12,42 +13,6 @@
 #include "postgres/db.h"
 
 #define SERVE_INSTEAD "Restore with --serve instead of --table and --into, and copy the rows from there."
-
-#define USERS_TABLES                                                                                          \
-    "FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace WHERE relkind IN ('r', 'p', 'v', 'm', 'f') " \
-    "AND nspname !~ '^pg_' AND nspname <> 'information_schema'"
-
-/* The best kind of match counts: the name as it is; in lower case, as SQL reads it; as a pattern. The type name cuts a
- * long name off as CREATE TABLE does. `left_out` names the kinds whose rows pg_dump leaves out without a word. */
-static const char matches[] =
-    "WITH w (text, db, db_low, s, s_low, s_like, t, t_low, t_like) AS (SELECT $1::text, $2::name, $3::name, $4::name, "
-    "$5::name, $6::text, $7::name, $8::name, $9::text), "
-    "tables AS (SELECT c.oid, relname, nspname, nspname || '.' || relname AS whole, CASE relkind "
-    "WHEN 'm' THEN 'a materialized view' WHEN 'f' THEN 'a foreign table' WHEN 'v' THEN 'a view' "
-    "ELSE (SELECT 'part of an extension' FROM pg_depend WHERE classid = 'pg_class'::regclass AND objid = c.oid "
-    "AND deptype = 'e' LIMIT 1) END AS left_out " USERS_TABLES "), "
-    "ranked AS (SELECT oid, format('%I.%I', nspname, relname) AS quoted, left_out, CASE "
-    "WHEN text IN (relname::text, whole) THEN 1 "
-    "WHEN db NOT IN ('', current_database()) AND db_low <> current_database() THEN NULL "
-    "WHEN s IN ('', nspname) AND t = relname THEN 1 "
-    "WHEN lower(text) IN (relname::text, whole) OR (s_low IN ('', nspname) AND t_low = relname) THEN 2 "
-    "WHEN t_like <> '' AND nspname ~ s_like AND relname ~ t_like AND left_out IS NULL THEN 3 END AS rank "
-    "FROM tables, w) "
-    "SELECT oid, quoted, left_out, rank = 3 AS by_pattern FROM ranked WHERE rank = (SELECT min(rank) FROM ranked) "
-    "ORDER BY quoted";
-
-/* pg_dump leaves partitions out unless they are named. It also leaves out the large objects that a table refers to. */
-static const char with_partitions[] =
-    "WITH RECURSIVE tree(id) AS (SELECT unnest($1::oid[]) UNION SELECT inhrelid FROM pg_inherits JOIN tree ON "
-    "inhparent = id) "
-    "SELECT id, format('%I.%I', nspname, relname) AS name, relpersistence = 'u' AND relkind <> 'p' AS unlogged, "
-    "relispartition AND id IN (SELECT inhrelid FROM pg_inherits WHERE inhparent NOT IN (TABLE tree)) AS lacks_parent, "
-    "id IN (SELECT conrelid FROM pg_constraint WHERE contype = 'f' AND conparentid = 0 "
-    "AND confrelid NOT IN (TABLE tree)) AS refers_to_others, "
-    "nspname = '_timescaledb_internal' AS is_chunk, EXISTS (SELECT FROM pg_largeobject_metadata) AND "
-    "EXISTS (SELECT FROM pg_attribute JOIN pg_type t ON t.oid = atttypid "
-    "WHERE attrelid = c.oid AND attnum > 0 AND 'oid'::regtype IN (t.oid, typbasetype, typelem)) AS has_large_objects "
-    "FROM tree JOIN pg_class c ON c.oid = id JOIN pg_namespace n ON n.oid = relnamespace ORDER BY name";
 
 struct search {
     const struct restored *restored; /* NULL: it is in this host's PostgreSQL */
@@ -98,19 +63,19 @@ static PGresult *match(PGconn *connection, const char *text) {
                                   name.table.folded,
                                   name.is_pattern ? name.table.pattern : ""};
     db_run_unchecked(connection, "SET client_encoding = 'UTF8'");
-    PGresult *found = db_try_values(connection, matches, 9, values);
+    PGresult *found = db_try_values(connection, TABLES_MATCHES_SQL, 9, values);
     db_run_unchecked(connection, "SELECT set_config('client_encoding', getdatabaseencoding(), false)");
     if (!is_untranslatable(found))
         return found;
     PQclear(found);
-    return db_try_values(connection, matches, 9, values);
+    return db_try_values(connection, TABLES_MATCHES_SQL, 9, values);
 }
 
 static void find_nearest(PGconn *connection, const char *text, char ret_name[static 64]) {
     struct table_name name;
     if (table_name_parse(&name, text, NULL) != OK)
         return;
-    PGresult *found = db_try(connection, "SELECT relname " USERS_TABLES);
+    PGresult *found = db_try(connection, TABLES_NAMES_SQL);
     const char **names = calloc((size_t)PQntuples(found) + 1, sizeof *names);
     require(names != NULL);
     for (int i = 0; i < PQntuples(found); i++)
@@ -191,11 +156,7 @@ static status tell_missing(struct search *search, struct error *error) {
 /* A connection limit of -2 marks a database that was being dropped. */
 static status choose_database(struct search *search, PGconn *connection, struct error *error) {
     const char *only = search->words->database;
-    PGresult *names =
-        db_try_values(connection,
-                      "SELECT datname FROM pg_database WHERE datname <> 'template0' AND datconnlimit <> -2 "
-                      "AND datname = coalesce($1::text, datname) ORDER BY datname",
-                      1, &only);
+    PGresult *names = db_try_values(connection, TABLES_DATABASES_SQL, 1, &only);
     bool has_tables = search->words->tables[0] != NULL;
     status result = PQresultStatus(names) == PGRES_TUPLES_OK ? OK : error_set(error, "%s", PQerrorMessage(connection));
     search->is_incomplete = result != OK;
@@ -246,7 +207,7 @@ static status list_tables(const struct search *search, PGconn *connection, struc
     fputs("}", oids);
     fclose(oids);
     if (result == OK)
-        search->tables->names = db_ask(connection, with_partitions, DB_PARAMETERS(text), NULL);
+        search->tables->names = db_ask(connection, TABLES_WITH_PARTITIONS_SQL, DB_PARAMETERS(text), NULL);
     free(text);
     return result == OK && PQntuples(search->tables->names) == 0
                ? error_set(error, "could not list the tables: %s", PQerrorMessage(connection))
@@ -303,8 +264,7 @@ status tables_find(struct tables *ret_tables, const struct restored *restored, c
 static bool restores_present(PGconn *connection, const struct restore_plan *plan) {
     if (plan->target.value != NULL || plan->target.follow != 0 || plan->target.backup != NULL)
         return false;
-    PGresult *found = db_try(connection, "SELECT WHERE NOT pg_is_in_recovery() AND NOT EXISTS "
-                                         "(SELECT FROM pg_ls_archive_statusdir() WHERE name LIKE '%.ready')");
+    PGresult *found = db_try(connection, TABLES_ALL_ARCHIVED_SQL);
     bool is_archived = PQntuples(found) == 1;
     PQclear(found);
     return is_archived;

@@ -2,19 +2,10 @@
 
 #include <stdlib.h>
 
+#include "backup/search/loss_names.sql.h"
 #include "base/panic.h"
 #include "net/row.h"
 #include "postgres/db.h"
-
-#define RELATION                                                                                                       \
-    "SELECT relname, relnamespace, relkind IN ('r', 'p') AND relpersistence <> 't' AND oid >= 16384 AS is_table FROM " \
-    "pg_class WHERE "
-static const char by_oid[] = RELATION "oid = $1";
-static const char by_file[] =
-    RELATION "oid = ANY (ARRAY(SELECT pg_filenode_relation(t.oid, $1)::oid FROM pg_tablespace t))";
-static const char moved_catalogs[] =
-    "SELECT oid, relisshared, pg_relation_filenode(oid) AS file FROM pg_class WHERE pg_relation_filenode(oid) <> oid "
-    "AND oid IN ('pg_class'::regclass, 'pg_namespace'::regclass, 'pg_database'::regclass)";
 
 struct naming {
     const struct losses *losses;
@@ -53,8 +44,8 @@ static void name_table(const struct naming *naming, const struct loss *loss, str
     bool has_oid = loss->kind == LOSS_DROP || loss->kind == LOSS_LOCK;
     const struct old_name *old = undo_renames(
         old_names_find(names, has_oid ? RELATION_BY_OID : RELATION_BY_FILE, loss->database, loss->number), loss);
-    PGresult *found =
-        db_ask(naming->connection, has_oid ? by_oid : by_file, DB_PARAMETERS(STR_FORMAT("%u", loss->number)), NULL);
+    PGresult *found = db_ask(naming->connection, has_oid ? LOSS_NAMES_BY_OID_SQL : LOSS_NAMES_BY_FILE_SQL,
+                             DB_PARAMETERS(STR_FORMAT("%u", loss->number)), NULL);
     bool exists = PQntuples(found) == 1;
     if (exists || old != NULL) {
         uint32_t schema = exists ? (uint32_t)row_number(found, 0, "relnamespace") : old->schema;
@@ -100,7 +91,7 @@ void loss_names_locate_catalogs(struct old_names *names, const struct restored *
         live, "postgres", "SELECT oid, datname FROM pg_database WHERE datallowconn AND datconnlimit <> -2");
     for (int i = 0; i < PQntuples(databases) && !restored_is_interrupted(); i++) {
         uint32_t database = (uint32_t)row_number(databases, i, "oid");
-        PGresult *moved = ask_database(live, row_text(databases, i, "datname"), moved_catalogs);
+        PGresult *moved = ask_database(live, row_text(databases, i, "datname"), LOSS_NAMES_MOVED_CATALOGS_SQL);
         for (int row = 0; row < PQntuples(moved); row++)
             old_names_add_catalog(names, row_bool(moved, row, "relisshared") ? 0 : database,
                                   (uint32_t)row_number(moved, row, "oid"), (uint32_t)row_number(moved, row, "file"));

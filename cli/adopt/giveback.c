@@ -15,6 +15,7 @@
 #include "base/silence.h"
 #include "base/str.h"
 #include "cli/adopt/carry.h"
+#include "cli/adopt/giveback.sql.h"
 #include "cli/adopt/patroni.h"
 #include "config/needs.h"
 #include "config/programs.h"
@@ -142,19 +143,6 @@ static status keep_certificate(const struct running *running, const struct confi
     free(text);
     return result;
 }
-
-/* A standby does not start with less of the first ones than its primary has. Without an archive_command PostgreSQL
- * would keep all WAL, as long as archive_mode is on. */
-static const char limits_question[] =
-    "SELECT coalesce(string_agg(format('%s = %L%s', name, setting, chr(10)), ''), '') FROM (SELECT DISTINCT ON (name) "
-    "name, "
-    "setting FROM pg_file_settings WHERE name IN ('max_connections', 'max_worker_processes', 'max_wal_senders', "
-    "'max_prepared_transactions', 'max_locks_per_transaction', 'max_replication_slots', 'max_slot_wal_keep_size', "
-    "'max_active_replication_origins', 'wal_level', "
-    "'archive_mode', 'archive_command', 'archive_library', 'archive_timeout', 'recovery_min_apply_delay') "
-    "AND (name, setting) <> ('recovery_min_apply_delay', '0') "
-    "AND NOT starts_with(setting, '" ARCHIVE_GUARD "') "
-    "ORDER BY name, seqno DESC) last";
 
 static char *settings_in_force(const struct running *running, const struct carry *carry, const struct home *home,
                                const char *certificate, const char *limits) {
@@ -298,6 +286,9 @@ static status write_settings(const struct running *running, const struct carry *
     owner.mode = 0600;
     if (keep_certificate(running, config, &certificate, error) == FAILED)
         return FAILED;
+    /* A standby does not start with less of the first ones than its primary has. Without an archive_command PostgreSQL
+     * would keep all WAL, as long as archive_mode is on. */
+    sql_owned char *limits_question = GIVEBACK_LIMITS_SQL(ARCHIVE_GUARD);
     if (running_ask(running, config->postgresql.superuser, limits_question, limits, sizeof limits, error) == FAILED)
         return FAILED;
     char *more = settings_in_force(running, carry, home, certificate, limits);

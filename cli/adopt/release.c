@@ -16,6 +16,7 @@
 #include "base/time.h"
 #include "cli/adopt/giveback.h"
 #include "cli/adopt/patroni.h"
+#include "cli/adopt/release.sql.h"
 #include "cli/common/cli.h"
 #include "client/text.h"
 #include "client/waiter.h"
@@ -243,10 +244,8 @@ static void tell_of_backups(const struct config *config) {
 /* Only ttorchd advanced a standby's slots for the other members, so they would keep all WAL from now on. */
 static status drop_slots(const struct running *running, const struct config *config, char *ret_idle, size_t size,
                          struct error *error) {
-    static const char drop[] = "SELECT count(pg_drop_replication_slot(slot_name)) FROM pg_replication_slots "
-                               "WHERE NOT active AND starts_with(slot_name, 'ttorch_') AND pg_is_in_recovery()";
-    static const char idle[] =
-        "SELECT coalesce(string_agg(slot_name, ', '), '') FROM pg_replication_slots WHERE NOT active";
+    static const char drop[] = RELEASE_DROP_SLOTS_SQL;
+    static const char idle[] = RELEASE_IDLE_SLOTS_SQL;
     const char *user = config->postgresql.superuser;
     return running_ask(running, user, drop, ret_idle, size, error) == OK
                ? running_ask(running, user, idle, ret_idle, size, error)

@@ -15,6 +15,7 @@
 #include "base/time.h"
 #include "cli/adopt/host.h"
 #include "cli/adopt/patroni.h"
+#include "cli/adopt/takeover.sql.h"
 #include "cli/common/cli.h"
 #include "client/waiter.h"
 #include "config/config.h"
@@ -288,8 +289,7 @@ static status run_for_unit(const char *verb, const char *unit, struct error *err
 
 status takeover_pause_patroni(const struct running *running, const struct patroni *patroni, bool has_led,
                               struct error *error) {
-    static const char question[] =
-        "SELECT CASE WHEN pg_is_in_recovery() THEN '0' ELSE left(pg_walfile_name(pg_current_wal_lsn()), 8) END";
+    static const char question[] = TAKEOVER_TIMELINE_SQL;
     char timeline[16]; /* hexadecimal; 0 for a standby */
     bool is_replaced;
     if (patroni == NULL) /* a standby's cluster was paused when its primary was adopted */

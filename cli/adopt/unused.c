@@ -7,21 +7,14 @@
 #include "base/platform/starter.h"
 #include "base/time.h"
 #include "cli/adopt/running.h"
+#include "cli/adopt/unused.sql.h"
 #include "cli/common/cli.h"
 #include "client/waiter.h"
 
 #define STOP_MS 60000
 
 /* What PostgreSQL makes itself has smaller numbers than 16384. */
-static const char question[] =
-    "SELECT NOT pg_is_in_recovery() AND NOT EXISTS (SELECT FROM pg_database WHERE oid >= 16384)"
-    " AND NOT EXISTS (SELECT FROM pg_roles WHERE oid >= 16384)"
-    " AND NOT EXISTS (SELECT FROM pg_tablespace WHERE oid >= 16384)"
-    " AND NOT EXISTS (SELECT FROM pg_class WHERE oid >= 16384)"
-    " AND NOT EXISTS (SELECT FROM pg_proc WHERE oid >= 16384)"
-    " AND NOT EXISTS (SELECT FROM pg_replication_slots)"
-    " AND NOT EXISTS (SELECT FROM pg_stat_activity"
-    " WHERE backend_type IN ('client backend', 'walsender') AND pid <> pg_backend_pid())";
+static const char question[] = UNUSED_SERVER_SQL;
 
 /* RPM packages start no server, so one that runs there is somebody's choice. */
 static bool find_unused(unsigned port, struct server *ret_server, struct running *ret_running) {

@@ -12,6 +12,7 @@
 #include "cli/config/config_lines.h"
 #include "cli/config/config_request.h"
 #include "cli/config/machine.h"
+#include "cli/config/tune.sql.h"
 #include "net/row.h"
 #include "postgres/db.h"
 #include "postgres/files/pid_file.h"
@@ -28,20 +29,6 @@ static const struct option options[] = {
     {0}};
 
 /* ---- what PostgreSQL has ---- */
-
-/* Each value is that of the files, which can still wait for a restart. The cluster's value counts if it is higher,
- * because it applies on the other hosts. `amount` and `standard` are bytes, or plain numbers. initdb chooses 128MB for
- * shared_buffers, which is more than the default of PostgreSQL 14. */
-static const char present_sql[] =
-    "SELECT DISTINCT ON (name) name, written, amount, CASE name WHEN 'shared_buffers' THEN 134217728 ELSE "
-    "boot_val::numeric * factor END AS standard FROM pg_settings s, "
-    "LATERAL (SELECT coalesce(pg_size_bytes(CASE unit WHEN 'kB' THEN '1kB' ELSE unit END), 1) AS factor) u, "
-    "LATERAL (VALUES ($1::json ->> name), (coalesce((SELECT f.setting FROM pg_file_settings f WHERE lower(f.name) = "
-    "s.name ORDER BY seqno DESC LIMIT 1), s.setting))) v (written), "
-    "LATERAL (SELECT CASE WHEN written ~ '^[0-9.]+$' THEN written::numeric * factor WHEN written ~ '^[0-9.]+ "
-    "*[kMGT]B$' "
-    "THEN pg_size_bytes(written) ELSE s.setting::numeric * factor END AS amount) a "
-    "WHERE $1::jsonb ? name AND written IS NOT NULL ORDER BY name, amount DESC";
 
 static char *print_cluster_values(const json_t *config) {
     static const char *const names[] = {"shared_buffers",
@@ -69,7 +56,7 @@ static status read_present(const struct config *own, const struct stat *data, co
     char *values = print_cluster_values(config);
     PGresult *present = NULL;
     if (PQstatus(connection) == CONNECTION_OK)
-        present = db_ask(connection, present_sql, DB_PARAMETERS(values), NULL);
+        present = db_ask(connection, TUNE_PRESENT_SQL, DB_PARAMETERS(values), NULL);
     const char *reason = PQerrorMessage(connection);
     status result =
         PQresultStatus(present) == PGRES_TUPLES_OK ? OK : error_set(error, "%.*s", (int)strcspn(reason, "\n"), reason);

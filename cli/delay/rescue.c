@@ -7,17 +7,11 @@
 #include "backup/restore/restored.h"
 #include "backup/restore/tables.h"
 #include "cli/common/host_backups.h"
+#include "cli/delay/rescue.sql.h"
 #include "client/text.h"
 #include "net/row.h"
 
 #define PLACE "restored"
-
-/* The replay holds only this kind of lock. Objects below 16384 are PostgreSQL's catalogs. */
-#define LOCKS "SELECT FROM pg_locks WHERE mode = 'AccessExclusiveLock' AND granted"
-static const char cannot_be_searched[] =
-    LOCKS " AND relation < 16384 UNION ALL SELECT FROM pg_database WHERE NOT datallowconn AND datname <> 'template0'";
-static const char has_locks[] =
-    LOCKS " AND database = (SELECT oid FROM pg_database WHERE datname = current_database())";
 
 static status has_rows(const struct restored *replica, const char *database, const char *sql, bool *ret_has,
                        struct error *error) {
@@ -34,13 +28,13 @@ static status needs_copy(const struct restored *replica, const struct restore_wo
                          struct error *error) {
     struct tables tables = {.names = NULL};
     *ret_needs = words->into == NULL;
-    if (!*ret_needs && has_rows(replica, "postgres", cannot_be_searched, ret_needs, error) != OK)
+    if (!*ret_needs && has_rows(replica, "postgres", RESCUE_CANNOT_BE_SEARCHED_SQL, ret_needs, error) != OK)
         return FAILED;
     if (*ret_needs)
         return OK;
     status result = tables_find(&tables, replica, words, error);
     PQclear(tables.names);
-    return result == OK ? has_rows(replica, tables.database, has_locks, ret_needs, error) : FAILED;
+    return result == OK ? has_rows(replica, tables.database, RESCUE_LOCKS_SQL, ret_needs, error) : FAILED;
 }
 
 /* The tablespaces of the copy lie beside its directory, too. */
@@ -80,8 +74,7 @@ status rescue_open(struct rescue *ret_rescue, const char *member, const struct r
 /* ttorchd can have an old session, while new ones wait for a lock on a catalog. */
 static status check_session(const struct restored *replica, struct error *error) {
     bool has_any;
-    return has_rows(replica, "postgres", STR_FORMAT("SET lock_timeout = '10s'; %s", cannot_be_searched), &has_any,
-                    error);
+    return has_rows(replica, "postgres", "SET lock_timeout = '10s'; " RESCUE_CANNOT_BE_SEARCHED_SQL, &has_any, error);
 }
 
 static status copy_if_needed(struct restored *replica, const struct restore_words *words,

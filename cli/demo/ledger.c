@@ -11,6 +11,7 @@
 
 #include "base/panic.h"
 #include "base/str.h"
+#include "cli/demo/ledger.sql.h"
 #include "net/row.h"
 #include "net/sql.h"
 #include "postgres/db.h"
@@ -360,9 +361,7 @@ static status ask_once(const char *conninfo, const char *sql, ExecStatusType exp
 
 status ledger_create(const char *conninfo, const char *password, struct error *error) {
     PGresult *result;
-    const char *sql = STR_FORMAT("ALTER ROLE postgres PASSWORD '%s';"
-                                 "CREATE TABLE public.ledger (n bigint PRIMARY KEY, at timestamptz NOT NULL)",
-                                 password);
+    sql_owned char *sql = LEDGER_CREATE_SQL(password);
     if (ask_once(conninfo, sql, PGRES_COMMAND_OK, &result, error) != OK)
         return FAILED;
     PQclear(result);

@@ -16,7 +16,7 @@ COVERED = ("upgrade",)
 LENGTH_MAX = 90  # of SQL in C, with the names of macros between its strings
 STRING = r'"(?:[^"\\\n]|\\.)*"'
 TEXT = re.compile(rf"""/\*.*?\*/|//[^\n]*|'(?:\\.|[^'\\])'|(?P<text>{STRING}(?:(?:\s|\\\n|\b[A-Z]\w+\b)*{STRING})*)""", re.DOTALL)
-SQL = re.compile(r'"[ (;]*(SELECT|WITH|INSERT INTO|UPDATE \S+ SET|DELETE FROM|CREATE|ALTER|DROP|GRANT|REVOKE|SET|RESET|SHOW|DO|COPY'
+SQL = re.compile(r'"[ (;]*(SELECT|WITH|INSERT INTO|UPDATE \S+ SET|DELETE FROM|CREATE|ALTER|DROP(?! \.)|GRANT|REVOKE|SET|RESET|SHOW|DO|COPY'
                  r'|BEGIN|LOCK|VACUUM|ANALYZE|REFRESH|TRUNCATE (ONLY|TABLE|%s)|COMMENT ON|DEALLOCATE|FROM|WHERE|AND|UNION|CASE)\b')
 CUTS = r'\b(?:STR_FORMAT\(|(?:snprintf|str_append)\([^;"]*,)\s*'
 SHOWN = "/* for the user to type */"  # marks a line whose SQL is part of a message
