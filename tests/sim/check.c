@@ -271,6 +271,26 @@ static bool is_getting_votes(const struct world *world) {
     return false;
 }
 
+static void note_two_voters(struct world *world) {
+    unsigned count = 0, running = 0;
+    for (unsigned i = 0; i < world->servers.count; i++) {
+        count += world->servers.list[i].votes;
+        for (unsigned j = 0; j < world->members_count && world->servers.list[i].votes; j++)
+            if (world->members[j].config.raft_id == world->servers.list[i].raft_id && daemon_runs(world, j))
+                running |= 1u << j;
+    }
+    if (!world->has_two_voters)
+        world->needed_voters = running;
+    world->has_two_voters = count == 2;
+}
+
+/* Raft also has two voters on its way from three to one. A voter that was already lost at that step is no excuse: the
+ * leader should have taken its vote first. */
+static bool set_lacks_second_voter(const struct world *world, unsigned set) {
+    return world->has_two_voters && world->leader < 0 && world->topology.rules_count == 1 &&
+           world->topology.rules[0].voters_count == 1 && (world->needed_voters & ~set) != 0;
+}
+
 /* Just after a move, Raft still needs the old site. */
 static bool has_remote_votes(const struct world *world) {
     for (unsigned i = 0; i < world->servers.count; i++)
@@ -308,7 +328,7 @@ static bool can_serve(const struct world *world, unsigned set, unsigned voters) 
                 return false;
     }
     return (world->leader < 0 || set_has(set, (unsigned)world->leader)) && set_covers(world, set) &&
-           !set_lacks_votes(world, set);
+           !set_lacks_votes(world, set) && !set_lacks_second_voter(world, set);
 }
 
 void check_served(struct world *world) { world->served_at = world->now; }
@@ -538,6 +558,7 @@ void check_step(struct world *world) {
     losses_watch(world);
     check_site_step(world);
     check_relays(world);
+    note_two_voters(world);
     if (!judges_time || world->plan.episode != EPISODE_NONE || world->now < world->looked_at + LOOK_EVERY)
         return;
     world->looked_at = world->now;

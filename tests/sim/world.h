@@ -564,6 +564,8 @@ struct world {
     uint32_t made_ms[WORLD_CONTENTS];     /* when a primary wrote it */
     bool was_always_strict;
     bool votes_were_heard;        /* a majority of the newest rule's voters, when it was recorded */
+    bool has_two_voters;          /* in Raft */
+    unsigned needed_voters;       /* the hosts of those two whose daemons ran when Raft came to have two */
     bool weakened;                /* the log says that the rule was overridden, and not yet that it holds again */
     uint8_t seen[WORLD_CONTENTS]; /* PROMISED: by readers, where it is promised that it stays */
     uint32_t acknowledged_count;
