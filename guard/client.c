@@ -19,6 +19,11 @@
 
 _Static_assert(sizeof(((struct sockaddr_un *)0)->sun_path) == GUARD_SOCKET_PATH_MAX + 1, "sun_path");
 
+/* A guard before 0.5.0 sends no cause, and can outlive an upgrade of the package. */
+static enum guard_cause convert_former_refusal(const char *refusal) {
+    return strstr(refusal, GUARD_NO_WATCHDOG) != NULL ? GUARD_CAUSE_WATCHDOG : GUARD_CAUSE_OTHER;
+}
+
 /* One connection. When its close callback comes, there may be another one already. */
 struct link {
     uv_poll_t poll;
@@ -100,6 +105,8 @@ static void arm_answered(struct guard *guard, const struct guard_report *report,
     state->arming = !newest;
     memcpy(state->refusal, report->refusal, sizeof state->refusal);
     state->refusal[GUARD_TEXT_MAX] = '\0';
+    uint32_t cause = report->cause != GUARD_CAUSE_UNKNOWN ? report->cause : convert_former_refusal(state->refusal);
+    state->lacks_watchdog = cause == GUARD_CAUSE_WATCHDOG;
 }
 
 static void report_take(struct guard *guard, const struct guard_report *report) {
@@ -116,6 +123,7 @@ static void report_take(struct guard *guard, const struct guard_report *report) 
     state.epoch = told->epoch;
     state.deadline = told->deadline;
     state.arming = guard->state.arming;
+    state.lacks_watchdog = guard->state.lacks_watchdog;
     memcpy(state.refusal, guard->state.refusal, sizeof state.refusal);
     bool of_arm = (report->serial & ARM_SERIAL) != 0;
     if (guard->link != NULL && report->serial == guard->link->signal_serial)

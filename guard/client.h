@@ -24,6 +24,7 @@ struct guard_state {
     uint32_t epoch;                   /* of the last lease */
     nsec deadline;                    /* CLOCK_BOOTTIME; NSEC_NEVER = none */
     bool arming;                      /* the guard has not answered the last guard_arm yet */
+    bool lacks_watchdog;              /* the cause of `refusal` is GUARD_CAUSE_WATCHDOG */
     char refusal[GUARD_TEXT_MAX + 1]; /* why the guard did not take the last lease; "" = it did */
     char failure[GUARD_TEXT_MAX + 1]; /* why the last start, signal or kill failed, or why no guard answers */
 };

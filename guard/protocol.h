@@ -44,8 +44,15 @@ struct guard_start_request {
     char arguments[GUARD_ARGUMENT_BYTES]; /* each ends with NUL; the first is the program's path */
 };
 
-/* A refusal to arm begins with this when a watchdog is required and cannot be used. Asking again soon does not help. */
+/* Daemons before 0.5.0 know GUARD_CAUSE_WATCHDOG only by this beginning of the refusal. */
 #define GUARD_NO_WATCHDOG "watchdog: "
+
+/* Why the guard has refused a request. */
+enum guard_cause {
+    GUARD_CAUSE_UNKNOWN,  /* sent by guards before 0.5.0 */
+    GUARD_CAUSE_OTHER,    /* also if the guard has obeyed */
+    GUARD_CAUSE_WATCHDOG, /* a watchdog is required and cannot be used. Asking again soon does not help */
+};
 
 enum guard_server {
     GUARD_DOWN,
@@ -68,7 +75,7 @@ struct guard_told {
 
 struct guard_report {
     uint32_t protocol;
-    uint32_t reserved;
+    uint32_t cause;  /* enum guard_cause */
     uint64_t serial; /* of the request that this answers, 0 = pushed */
     struct guard_told told;
     char refusal[GUARD_TEXT_MAX + 1]; /* why the guard did not obey the request; "" = it did */

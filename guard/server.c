@@ -71,8 +71,9 @@ static void client_accept(struct server *server) {
 
 /* False if the client does not read what it gets: it may connect again and will get the newest. A client that is gone
  * is not noticed here, as what it sent last must still be read. */
-static bool client_report(struct client *client, const struct guard_told *told, uint64_t serial, const char *refusal) {
-    struct guard_report report = {.protocol = GUARD_PROTOCOL, .serial = serial, .told = *told};
+static bool client_report(struct client *client, const struct guard_told *told, uint64_t serial, enum guard_cause cause,
+                          const char *refusal) {
+    struct guard_report report = {.protocol = GUARD_PROTOCOL, .cause = cause, .serial = serial, .told = *told};
     snprintf(report.refusal, sizeof report.refusal, "%.*s", GUARD_TEXT_MAX, refusal);
     client->sent = *told;
     client->greeted = true;
@@ -92,7 +93,7 @@ static void publish(struct server *server) {
     const struct guard_told *told = &server->instance.told;
     for (unsigned i = server->count; i-- > 0;) {
         struct client *client = &server->clients[i];
-        if (!knows(client, told) && !client_report(client, told, 0, ""))
+        if (!knows(client, told) && !client_report(client, told, 0, GUARD_CAUSE_OTHER, ""))
             client_drop(server, i);
     }
 }
@@ -129,17 +130,20 @@ static nsec deadline_in_force(const struct instance *instance) {
 }
 
 /* If a watchdog is required and cannot be used, there is no lease. */
-static status arm(struct server *server, const struct guard_request *request, struct error *error) {
+static status arm(struct server *server, const struct guard_request *request, enum guard_cause *cause,
+                  struct error *error) {
     bool begins = request->deadline != NSEC_NEVER && server->instance.phase == INSTANCE_RUNNING;
-    if (begins && watchdog_begin(&server->watchdog, error) != OK)
+    if (begins && watchdog_begin(&server->watchdog, error) != OK) {
+        *cause = GUARD_CAUSE_WATCHDOG;
         return FAILED;
+    }
     if (request->signal == GUARD_LOWERS)
         instance_forget_deadline(&server->instance, request->epoch);
     return instance_arm(&server->instance, request->epoch, request->deadline, error);
 }
 
 static status obey(struct server *server, struct client *client, struct guard_start_request *message,
-                   struct error *error) {
+                   enum guard_cause *cause, struct error *error) {
     const struct guard_request *request = &message->request;
     struct instance *instance = &server->instance;
     if (request->command != GUARD_COMMAND_ATTACH && !client->obeyed)
@@ -156,7 +160,7 @@ static status obey(struct server *server, struct client *client, struct guard_st
         instance_kill(instance);
         return OK;
     case GUARD_COMMAND_ARM:
-        return arm(server, request, error);
+        return arm(server, request, cause, error);
     case GUARD_COMMAND_END:
         server->ending = true;
         instance_kill(instance);
@@ -188,10 +192,11 @@ static bool client_serve(struct server *server, struct client *client) {
         return false;
     }
     struct error refusal = {""};
+    enum guard_cause cause = GUARD_CAUSE_OTHER;
     instance_tick(&server->instance); /* a deadline that has passed counts before whatever waits in the socket */
-    if (obey(server, client, &message, &refusal) == OK)
+    if (obey(server, client, &message, &cause, &refusal) == OK)
         refusal.text[0] = '\0';
-    return client_report(client, &server->instance.told, message.request.serial, refusal.text);
+    return client_report(client, &server->instance.told, message.request.serial, cause, refusal.text);
 }
 
 /* ---- signals ---- */

@@ -286,14 +286,13 @@ static void on_behind(uv_timer_t *timer) {
 
 static void take_refusal(struct pgctl_thread *thread) {
     const struct guard_state *lease = &thread->lease;
-    const char *watchdog = strstr(lease->refusal, GUARD_NO_WATCHDOG);
     bool is_news = lease->refusal[0] != '\0' && strcmp(lease->refusal, thread->refusal) != 0;
     if (lease->arming)
         return;
     memcpy(thread->refusal, lease->refusal, sizeof thread->refusal);
-    snprintf(thread->unfenced, sizeof thread->unfenced, "%s", watchdog != NULL ? watchdog : "");
-    const char *what =
-        watchdog != NULL ? "no watchdog, so this member cannot become primary" : "the guard did not take the lease";
+    snprintf(thread->unfenced, sizeof thread->unfenced, "%s", lease->lacks_watchdog ? lease->refusal : "");
+    const char *what = lease->lacks_watchdog ? "no watchdog, so this member cannot become primary"
+                                             : "the guard did not take the lease";
     if (is_news)
         thread->callbacks.notice(thread->user, STR_FORMAT("%s: %s", what, lease->refusal));
 }

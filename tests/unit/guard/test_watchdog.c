@@ -117,8 +117,10 @@ static void required_watchdog_is_the_condition(void **state) {
     await(&client, client.state.server == GUARD_RUNNING);
     assert_int_equal(arm_and_hear(&client, 1, time_now() + msec(5000), &error), FAILED);
     assert_non_null(strstr(error.text, GUARD_NO_WATCHDOG "/nowhere/watchdog: "));
+    assert_true(client.state.lacks_watchdog);
     assert_int_equal(client.state.deadline, NSEC_NEVER);
     assert_int_equal(arm_and_hear(&client, 1, NSEC_NEVER, &error), OK); /* as a standby it may run */
+    assert_false(client.state.lacks_watchdog);
     client_end(&client);
 }
 
