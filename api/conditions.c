@@ -127,6 +127,13 @@ find(struct conditions *found, enum kind kind, const char *member, const char *r
     return add_row(found, &row);
 }
 
+static struct alert *find_with_cure(struct conditions *found, enum kind kind, const char *member,
+                                    const struct cure *cure, const char *text) {
+    struct alert *row = find(found, kind, member, cure->remedy, "%s", text);
+    row->names_host = cure->names_host;
+    return row;
+}
+
 static enum severity beyond(int64_t value, unsigned warning, unsigned critical) {
     return value > critical ? SEVERITY_CRITICAL : value > warning ? SEVERITY_WARNING : SEVERITY_OK;
 }
@@ -320,13 +327,14 @@ static void find_waiting_commits(struct conditions *found, const struct view *vi
     if (is_known && view_lacks_standby(view) && member_is_left_behind(cure.member)) /* its host may be lost for good */
         str_append(cure.remedy, sizeof cure.remedy, "; to write before that: ttorch config set durability=quorum");
     if (have_waited)
-        find(found, COMMITS_WAIT, primary->name, cure.remedy,
-             "commits on %s have been waiting for standbys for %u s%s%.120s", primary->name,
-             (unsigned)seen->commits_wait_ms / 1000, is_known ? ": " : "", cure.why);
+        find_with_cure(found, COMMITS_WAIT, primary->name, &cure,
+                       STR_FORMAT("commits on %s have been waiting for standbys for %u s%s%.120s", primary->name,
+                                  (unsigned)seen->commits_wait_ms / 1000, is_known ? ": " : "", cure.why));
     else
-        find(found, COMMITS_WAIT, primary->name, cure.remedy,
-             "every commit on %s waits, because durability is strict and no standby streams%s%.100s", primary->name,
-             is_known ? ": " : "", cure.why);
+        find_with_cure(
+            found, COMMITS_WAIT, primary->name, &cure,
+            STR_FORMAT("every commit on %s waits, because durability is strict and no standby streams%s%.100s",
+                       primary->name, is_known ? ": " : "", cure.why));
 }
 
 /* A remote member that hears nothing of the primary's site cannot tell whether clients can write. */
@@ -546,11 +554,11 @@ static void find_of_server(struct conditions *found, const struct view *view, co
     if (view->topology->follows && member->delay_s != 0 && seen->data == DATA_EMPTY)
         return; /* it is cloned after the takeover */
     if (fails && is_known)
-        find(found, DOWN, member->name, cure.remedy, "%s", cure.why);
+        find_with_cure(found, DOWN, member->name, &cure, cure.why);
     else if (member != view_primary(view) && strcmp(state, "streaming") != 0 && !lacks_link && !has_stopped_following &&
              !replay_explains_state(seen))
-        find(found, NOT_STREAMING, member->name, cure.remedy, "%s does not follow the primary; its state is \"%s\"",
-             member->name, state)
+        find_with_cure(found, NOT_STREAMING, member->name, &cure,
+                       STR_FORMAT("%s does not follow the primary; its state is \"%s\"", member->name, state))
             ->is_quiet = is_being_made || lacks_primary;
     else if (seen->trouble[0] != '\0' && seen->problems_count == 0)
         find(found, TROUBLE, member->name, "ttorch why", "%s reports: %.140s", member->name, seen->trouble);
@@ -567,6 +575,7 @@ static void find_of_server(struct conditions *found, const struct view *view, co
 static void find_problems(struct conditions *found, const Member *member, const Problem *list, unsigned count) {
     for (const Problem *problem = list; problem < list + count; problem++) {
         struct alert row = {.severity = problem->critical ? SEVERITY_CRITICAL : SEVERITY_WARNING,
+                            .names_host = problem_names_host(problem),
                             .reason_at = (unsigned)strlen(member->name) + 2,
                             .delay_ms = period_ms(PERIOD_ALERT_START)};
         snprintf(row.kind, sizeof row.kind, "%s", problem->kind);
@@ -648,8 +657,10 @@ const struct conditions *conditions_find(const struct view *view, const struct c
     struct cure cure;
     bool is_known = of_cluster > 0 && cure_any(view, config, &cure);
     for (unsigned i = 0; i < of_cluster && is_known; i++)
-        if (strcmp(found.list[i].remedy, cure.remedy) == 0)
+        if (strcmp(found.list[i].remedy, cure.remedy) == 0) {
             snprintf(found.list[i].cause, sizeof found.list[i].cause, "%s", cure.member->name);
+            found.list[i].names_host = cure.names_host;
+        }
     if (view->fresh && topology_has_sites(view->topology)) {
         find_silent_sites(&found, view, config);
         find_lagging_sites(&found, view, config);

@@ -23,6 +23,7 @@ __attribute__((format(printf, 3, 4))) static bool fill(struct cure *cure, const 
     vsnprintf(cure->why, sizeof cure->why, format, arguments);
     va_end(arguments);
     snprintf(cure->remedy, sizeof cure->remedy, "%s", remedy);
+    cure->names_host = false;
     return true;
 }
 
@@ -109,8 +110,11 @@ bool cure_member(const struct view *view, const Member *member, const struct con
     if (topology_is_paused(view->topology) && !works)
         return cure_in_pause(view, member, seen, ret_cure);
     const Problem *problem = worst_problem(seen);
-    if (problem != NULL)
-        return fill(ret_cure, problem->remedy, "%s: %.150s", member->name, problem->text);
+    if (problem != NULL) {
+        fill(ret_cure, problem->remedy, "%s: %.150s", member->name, problem->text);
+        ret_cure->names_host = problem_names_host(problem);
+        return true;
+    }
     if (seen->hand != HAND_NONE)
         return fill(ret_cure, "ttorch status", "%s waits for another program in its data directory", member->name);
     /* A job needs a primary that accepts writes, and this member may have the only copy. */

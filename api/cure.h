@@ -9,6 +9,7 @@ struct cure {
     const Member *member;
     char why[REASON_MAX_LENGTH + 1]; /* "m2 is not heard" */
     char remedy[REMEDY_MAX];         /* typed on the member's host if it is about a service */
+    bool names_host;                 /* the remedy is for another host, and says which */
 };
 
 /* How to start the ttorchd of a member that does not answer, and so cannot tell which service manager it has. */

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/redact.h"
+#include "base/str.h"
 
 static int weight_of(const Problem *problem) {
     return problem->no_takeover ? 4 : problem->critical + problem->unfit + problem->barred;
@@ -22,23 +23,47 @@ static Problem *find_place(struct problems *problems, int weight) {
     return weight_of(least) < weight ? least : NULL;
 }
 
-void problem_add(struct problems *problems, const char *kind, enum problem_weight weight, const char *remedy,
-                 const char *format, ...) {
-    Problem problem = {.critical = weight >= PROBLEM_CRITICAL,
+__attribute__((format(printf, 6, 0))) static void add(struct problems *problems, const char *kind,
+                                                      enum problem_weight weight, RemedyPlace remedy_place,
+                                                      const char *remedy, const char *format, va_list arguments) {
+    Problem problem = {.remedy_place = remedy_place,
+                       .critical = weight >= PROBLEM_CRITICAL,
                        .unfit = weight == PROBLEM_UNFIT || weight == PROBLEM_BARRED,
                        .barred = weight == PROBLEM_BARRED,
                        .no_takeover = weight == PROBLEM_NO_TAKEOVER};
     Problem *place = find_place(problems, weight_of(&problem));
     if (place == NULL)
         return;
-    va_list arguments;
-    va_start(arguments, format);
     vsnprintf(problem.text, sizeof problem.text, format, arguments);
-    va_end(arguments);
     redact_text(problem.text);
     snprintf(problem.kind, sizeof problem.kind, "%s", kind);
     snprintf(problem.remedy, sizeof problem.remedy, "%s", remedy);
     *place = problem;
+}
+
+void problem_add(struct problems *problems, const char *kind, enum problem_weight weight, const char *remedy,
+                 const char *format, ...) {
+    va_list arguments;
+    va_start(arguments, format);
+    add(problems, kind, weight, REMEDY_AT_PROBLEM, remedy, format, arguments);
+    va_end(arguments);
+}
+
+void problem_add_at(struct problems *problems, const char *kind, enum problem_weight weight, RemedyPlace remedy_place,
+                    const char *remedy, const char *format, ...) {
+    va_list arguments;
+    va_start(arguments, format);
+    add(problems, kind, weight, remedy_place, remedy, format, arguments);
+    va_end(arguments);
+}
+
+RemedyPlace convert_former_remedy(const char *remedy) {
+    return str_starts_with(remedy, "on ") ? REMEDY_AT_NAMED_HOST : REMEDY_AT_PROBLEM;
+}
+
+bool problem_names_host(const Problem *problem) {
+    bool is_former = problem->remedy_place == REMEDY_PLACE_UNKNOWN;
+    return (is_former ? convert_former_remedy(problem->remedy) : problem->remedy_place) == REMEDY_AT_NAMED_HOST;
 }
 
 void problems_join(struct problems *problems, const struct problems *more) {

@@ -25,6 +25,13 @@ enum problem_weight {
  * problem. */
 void problem_add(struct problems *problems, const char *kind, enum problem_weight weight, const char *remedy,
                  const char *format, ...) __attribute__((format(printf, 5, 6)));
+/* The same, for a remedy that may have to be typed on another host. */
+void problem_add_at(struct problems *problems, const char *kind, enum problem_weight weight, RemedyPlace remedy_place,
+                    const char *remedy, const char *format, ...) __attribute__((format(printf, 6, 7)));
+/* Finds the place of a remedy that a release before 0.5.0 has sent or stored. */
+RemedyPlace convert_former_remedy(const char *remedy);
+/* Whether the remedy is for another host than the one that has the problem. */
+bool problem_names_host(const Problem *problem);
 /* Adds what another list has. */
 void problems_join(struct problems *problems, const struct problems *more);
 /* Replaces the problem of the same kind. If the list has none, adds the problem. */

@@ -6,7 +6,6 @@
 #include "base/amount.h"
 #include "base/str.h"
 #include "model/apply/failover_list.h"
-#include "model/formats/remedy.h"
 #include "publish/json.h"
 
 const char *severity_name(enum severity severity) {
@@ -14,8 +13,10 @@ const char *severity_name(enum severity severity) {
     return names[severity];
 }
 
+bool alert_runs_ttorch(const struct alert *alert) { return str_starts_with(alert->remedy, "ttorch "); }
+
 const char *condition_host(const struct alert *alert) {
-    if (remedy_place_of(alert->remedy) != REMEDY_AT_PROBLEM)
+    if (alert->names_host || alert_runs_ttorch(alert))
         return "";
     return alert->cause[0] != '\0' ? alert->cause : alert->member;
 }

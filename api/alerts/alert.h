@@ -25,6 +25,7 @@ struct alert {
     char text[REASON_MAX_LENGTH + 1];
     unsigned reason_at;              /* see condition_reason */
     char remedy[REMEDY_MAX];         /* the command that ends it */
+    bool names_host;                 /* the remedy is for another host, and says which */
     char cause[NAME_MAX_LENGTH + 1]; /* of a condition of the cluster: the member that needs the remedy; or "" */
     bool is_quiet; /* it starts no alert: an operator has caused it, it ends by itself, or another row has the cause */
     enum alert_role role;
@@ -39,6 +40,8 @@ struct conditions {
     struct alert list[ALERTS_MAX];
 };
 
+/* Whether the remedy is a command line whose program is ttorch, which works on any host. */
+bool alert_runs_ttorch(const struct alert *alert);
 /* The member on whose host the remedy must be typed; "" if any host will do, or if the remedy names one. */
 const char *condition_host(const struct alert *alert);
 json_t *alert_json(const struct alert *alert);

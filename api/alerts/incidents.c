@@ -63,6 +63,9 @@ static void read_row(struct alerts *alerts, json_t *row, uint64_t now_ms) {
     snprintf(alert.member, sizeof alert.member, "%s", member);
     snprintf(alert.text, sizeof alert.text, "%s", text);
     snprintf(alert.remedy, sizeof alert.remedy, "%s", remedy);
+    const json_t *names_host = json_object_get(row, "names_host");
+    alert.names_host =
+        names_host != NULL ? json_is_true(names_host) : convert_former_remedy(remedy) == REMEDY_AT_NAMED_HOST;
     for (unsigned way = 0; way < ALERT_WAYS; way++)
         read_told(json_array_get(json_object_get(row, "told"), way), &told[way]);
     alerts_inherit(alerts, &alert, told, now_ms);
@@ -97,12 +100,12 @@ static json_t *describe_open(const struct alerts *alerts, bool with_texts) {
         if (!is_open(&told[ALERT_BY_COMMAND]) && !is_open(&told[ALERT_BY_WEBHOOK]))
             continue;
         json_array_append_new(
-            rows,
-            json_pack("{s:o, s:o, s:I, s:i, s:i, s:I, s:o, s:o, s:[o, o]}", "kind", json_text(alert->kind), "member",
-                      json_text(alert->member), "epoch", (json_int_t)alert->epoch, "severity", (int)alert->severity,
-                      "role", (int)alert->role, "hold_ms", (json_int_t)alert->hold_ms, "text",
-                      json_text(with_texts ? alert->text : ""), "remedy", json_text(with_texts ? alert->remedy : ""),
-                      "told", describe_told(&told[ALERT_BY_COMMAND]), describe_told(&told[ALERT_BY_WEBHOOK])));
+            rows, json_pack("{s:o, s:o, s:I, s:i, s:i, s:I, s:o, s:o, s:b, s:[o, o]}", "kind", json_text(alert->kind),
+                            "member", json_text(alert->member), "epoch", (json_int_t)alert->epoch, "severity",
+                            (int)alert->severity, "role", (int)alert->role, "hold_ms", (json_int_t)alert->hold_ms,
+                            "text", json_text(with_texts ? alert->text : ""), "remedy",
+                            json_text(with_texts ? alert->remedy : ""), "names_host", with_texts && alert->names_host,
+                            "told", describe_told(&told[ALERT_BY_COMMAND]), describe_told(&told[ALERT_BY_WEBHOOK])));
     }
     return rows;
 }

@@ -8,7 +8,6 @@
 
 #include "base/platform/service.h"
 #include "base/str.h"
-#include "model/formats/remedy.h"
 #include "publish/json.h"
 
 #define LINE_SIZE 480 /* holds the longest names, text and remedy */
@@ -70,7 +69,7 @@ static void add_line(char *text, size_t size, const char *cluster, const char *s
     str_append(text, size, "%s%s: %s%s", text[0] != '\0' ? "\n" : "", cluster, has_ended ? "solved: " : state,
                alert->text);
     /* Many other remedies are advice in words. */
-    bool is_command = remedy_place_of(alert->remedy) == REMEDY_AT_ANY_HOST || service_is_command(alert->remedy);
+    bool is_command = alert_runs_ttorch(alert) || service_is_command(alert->remedy);
     if (!has_ended && alert->remedy[0] != '\0')
         str_append(text, size, ". To solve this%s%s%s: %s", *host != '\0' ? " on " : "", host,
                    is_command ? ", run" : "", alert->remedy);

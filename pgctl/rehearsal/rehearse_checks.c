@@ -14,7 +14,6 @@
 #include "base/platform/service.h"
 #include "base/redact.h"
 #include "base/str.h"
-#include "model/formats/remedy.h"
 #include "model/sql_remedy.h"
 #include "net/row.h"
 #include "pgctl/host/room.h"
@@ -471,12 +470,12 @@ static void check_disks(struct pgctl *pgctl) {
 /* ---- the standbys' login, at the server of another member ---- */
 
 static void refuse_peer(struct pgctl *pgctl, const struct slot *peer, const char *why, bool refused) {
-    const char *remedy =
-        refused ? STR_FORMAT(REMEDY_ON("%s") ": %s", peer->member, service_advise("reload", pgctl->config->file).text)
-                : STR_FORMAT("let this host reach TCP port %u of %.80s", peer->port, peer->host);
-    problem_add(found(pgctl), "standby_login", PROBLEM_CRITICAL, remedy,
-                "it cannot log in to %s as %.30s, so it could not follow it as primary: %.90s", peer->member,
-                pgctl->config->replication.user, log_skip_to_fatal(why));
+    const char *remedy = refused
+                             ? STR_FORMAT("on %s: %s", peer->member, service_advise("reload", pgctl->config->file).text)
+                             : STR_FORMAT("let this host reach TCP port %u of %.80s", peer->port, peer->host);
+    problem_add_at(found(pgctl), "standby_login", PROBLEM_CRITICAL, refused ? REMEDY_AT_NAMED_HOST : REMEDY_AT_PROBLEM,
+                   remedy, "it cannot log in to %s as %.30s, so it could not follow it as primary: %.90s", peer->member,
+                   pgctl->config->replication.user, log_skip_to_fatal(why));
 }
 
 static unsigned count_running_peers(const struct slots *slots) {

@@ -4,7 +4,6 @@
 #include <string.h>
 
 #include "base/str.h"
-#include "model/formats/remedy.h"
 #include "pgctl/state/internal.h"
 #include "postgres/log/log_text.h"
 
@@ -12,24 +11,23 @@ void login_tell_refusal(const struct pgctl *pgctl, struct problems *problems, co
                         enum problem_weight weight, const struct session *session, const struct error *error) {
     const char *refusal = session_refusal(session), *user = pgctl->config->postgresql.superuser;
     char remedy[160];
-    bool full = strcmp(refusal, "53300") == 0;
+    bool full = strcmp(refusal, "53300") == 0, is_of_role = strcmp(refusal, "28000") == 0;
     if (full) /* psql would be rejected too */
         snprintf(remedy, sizeof remedy, "ps -o pid,etime,args --ppid %d", (int)pgctl->guard_state.postmaster_pid);
-    else if (strcmp(refusal, "28000") == 0 && strstr(error->text, "does not exist") != NULL)
-        snprintf(remedy, sizeof remedy,
-                 REMEDY_ON("the primary") ", as another superuser: CREATE ROLE \"%s\" SUPERUSER LOGIN", user);
-    else if (strcmp(refusal, "28000") == 0)
-        snprintf(remedy, sizeof remedy, REMEDY_ON("the primary") ", as another superuser: ALTER ROLE \"%s\" LOGIN",
+    else if (is_of_role && strstr(error->text, "does not exist") != NULL)
+        snprintf(remedy, sizeof remedy, "on the primary, as another superuser: CREATE ROLE \"%s\" SUPERUSER LOGIN",
                  user);
+    else if (is_of_role)
+        snprintf(remedy, sizeof remedy, "on the primary, as another superuser: ALTER ROLE \"%s\" LOGIN", user);
     else
         snprintf(remedy, sizeof remedy, "tail %.140s", pgctl->log_path);
-    problem_add(problems, kind, weight, remedy, "PostgreSQL rejects new sessions of ttorchd: %.120s",
-                log_skip_to_fatal(error->text));
+    problem_add_at(problems, kind, weight, is_of_role ? REMEDY_AT_NAMED_HOST : REMEDY_AT_PROBLEM, remedy,
+                   "PostgreSQL rejects new sessions of ttorchd: %.120s", log_skip_to_fatal(error->text));
 }
 
 void login_tell_rights(const struct pgctl *pgctl, struct problems *problems, enum problem_weight weight) {
     const char *user = pgctl->config->postgresql.superuser;
-    problem_add(problems, "login", weight,
-                STR_FORMAT(REMEDY_ON("the primary") ", as another superuser: ALTER ROLE \"%s\" SUPERUSER", user),
-                "the role %.60s, which ttorchd uses, is no superuser", user);
+    problem_add_at(problems, "login", weight, REMEDY_AT_NAMED_HOST,
+                   STR_FORMAT("on the primary, as another superuser: ALTER ROLE \"%s\" SUPERUSER", user),
+                   "the role %.60s, which ttorchd uses, is no superuser", user);
 }

@@ -7,7 +7,6 @@
 #include <unistd.h>
 
 #include "base/str.h"
-#include "model/formats/remedy.h"
 #include "pgctl/state/internal.h"
 #include "pgctl/watch/rehearse_reach.h"
 
@@ -63,10 +62,10 @@ static void tell(struct pgctl *pgctl, const struct slot *peer, int error) {
     if (error == 0 || reach->unreached_count == REACH_MAX)
         return;
     reach->unreached[reach->unreached_count++] = peer->id;
-    problem_add(&pgctl->rehearsal.found, "unreachable", PROBLEM_CRITICAL,
-                STR_FORMAT(REMEDY_ON("%s") ": let this host reach TCP port %u", peer->member, peer->port),
-                "this host does not reach PostgreSQL of %s at %.80s: %s", peer->member, peer->host,
-                strerror(error == EINPROGRESS ? ETIMEDOUT : error));
+    problem_add_at(&pgctl->rehearsal.found, "unreachable", PROBLEM_CRITICAL, REMEDY_AT_NAMED_HOST,
+                   STR_FORMAT("on %s: let this host reach TCP port %u", peer->member, peer->port),
+                   "this host does not reach PostgreSQL of %s at %.80s: %s", peer->member, peer->host,
+                   strerror(error == EINPROGRESS ? ETIMEDOUT : error));
 }
 
 static void begin_again(uv_timer_t *timer) { check_reach(timer->data); }

@@ -18,13 +18,17 @@ RULES = [
      ("model/operations/conflicts.c",)),
     ("the API takes phases from model/operations/progress.h", ("api/",), r"\bupgrade_phase_name\(|->mark\b != 0", ()),
     ("the record of a change has one writer and one reader", ("",), r'"[^"\n]* changed settings[:"]', ("model/formats/",)),
-    ("nothing else takes a remedy or a complaint apart", ("",),
-     r"\b(?:strstr|sscanf|strncmp|str_starts_with)\([\w>.-]*(?:remedy|complaint->text),", ("model/formats/",)),
+    ("nothing reads more of a remedy or a complaint than the program of a command", ("",),
+     r"\b(?:strstr|sscanf|strncmp|str_starts_with)\([\w>.-]*(?:remedy|complaint->text),(?! \"ttorch \"\))", ()),
+    ("nothing takes a refusal of the guard apart", ("guard/", "pgctl/thread", "daemon/"),
+     r"\b(?:strstr|sscanf|strncmp|str_starts_with)\([\w>.-]*refusal,", ()),
 ]
+# Only a function with such a name may read the sentences of former releases.
+CONVERTER = re.compile(r"^\w[^\n(]* convert_former_\w+\([^)]*\) \{\n.*?^\}", re.M | re.S)
 
 
 def main(root: pathlib.Path) -> int:
-    texts = {str(path.relative_to(root)): path.read_text(encoding="utf-8")
+    texts = {str(path.relative_to(root)): CONVERTER.sub("", path.read_text(encoding="utf-8"))
              for folder in FOLDERS for path in (root / folder).rglob("*.[ch]")}
     return report([(rule, sorted(name for name, text in texts.items()
                                  if name.startswith(folders) and not name.startswith(owners) and re.search(pattern, text)))

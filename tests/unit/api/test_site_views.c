@@ -119,6 +119,31 @@ static void test_forecast_of_zones(void **state) {
                      "that waited for a standby");
 }
 
+static void test_the_host_of_a_remedy_comes_from_its_field(void **state) {
+    (void)state;
+    static const struct {
+        RemedyPlace place;
+        const char *remedy, *host;
+    } rows[] = {
+        {REMEDY_AT_NAMED_HOST, "open the port of m3", ""},
+        {REMEDY_AT_PROBLEM, "on a full disk, delete files", "m2"},
+        {REMEDY_AT_PROBLEM, "ttorch why", ""},
+        {REMEDY_PLACE_UNKNOWN, "on m3: open the port", ""},
+        {REMEDY_PLACE_UNKNOWN, "df", "m2"},
+    };
+    seen[M2].server = SERVER_DOWN;
+    seen[M2].problems_count = 1;
+    seen[M1].commits_wait_ms = 60000;
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+        seen[M2].problems[0] = (Problem){.kind = "login", .critical = true, .remedy_place = rows[i].place};
+        strcpy(seen[M2].problems[0].remedy, rows[i].remedy);
+        const struct conditions *found = conditions_find(&view, &config);
+        assert_true(found->count >= 3);
+        for (unsigned j = 0; j < found->count; j++)
+            assert_string_equal(condition_host(&found->list[j]), rows[i].host);
+    }
+}
+
 static void test_a_silent_site_is_one_alert(void **state) {
     (void)state;
     assert_string_equal(loud(), "");
@@ -226,6 +251,7 @@ int main(void) {
         cmocka_unit_test_setup(test_members_that_were_left_behind_are_told_to_rejoin, begin),
         cmocka_unit_test_setup(test_forecast_of_zones, begin),
         cmocka_unit_test_setup(test_a_silent_site_is_one_alert, begin),
+        cmocka_unit_test_setup(test_the_host_of_a_remedy_comes_from_its_field, begin),
         cmocka_unit_test_setup(test_a_site_that_is_cut_off_claims_no_missing_primary, begin),
         cmocka_unit_test_setup(test_remote_members_neither_hide_nor_cure_local_trouble, begin),
         cmocka_unit_test_setup(test_a_primary_that_is_alone_at_its_site_is_not_degraded, begin),
