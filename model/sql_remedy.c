@@ -46,5 +46,6 @@ struct remedy_text sql_remedy_name(const char *name) {
 }
 
 struct remedy_text sql_remedy_drop_slot(const char *member, const char *slot) {
-    return sql_remedy(member, NULL, STR_FORMAT("SELECT pg_drop_replication_slot('%s')", slot));
+    const char *sql = STR_FORMAT("SELECT pg_drop_replication_slot('%s')", slot); /* for the user to type */
+    return sql_remedy(member, NULL, sql);
 }

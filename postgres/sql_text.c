@@ -21,6 +21,19 @@ char *sql_format(const char *format, ...) {
     return sql;
 }
 
+char *sql_store(char *buffer, size_t size, char *sql) {
+    buffer[0] = '\0';
+    return sql_append(buffer, size, sql);
+}
+
+char *sql_append(char *buffer, size_t size, char *sql) {
+    size_t used = strlen(buffer), length = strlen(sql);
+    require(used + length < size);
+    memcpy(buffer + used, sql, length + 1);
+    free(sql);
+    return buffer;
+}
+
 /* An E string means the same with each value of standard_conforming_strings. */
 static void write_quoted(FILE *stream, const char *value, char quote) {
     bool has_escapes = quote == '\'' && strchr(value, '\\') != NULL;

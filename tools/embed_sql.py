@@ -15,12 +15,15 @@ You can paste each statement into psql, with the lines before it. An example, in
 SLOTS_IS_ACTIVE_SQL is then a string literal, without comments, indentation and the last semicolon. Each `\set` declares
 a variable, and gives an example. The variables become $1, $2... in the order of those lines. A name can stand for several
 commands. As in psql, a string can continue on the next line, and quotes, also $$, hide comments and variables.
+A variable in capitals stands for the C macro of that name, which is a string literal.
 
 These marks can follow the name:
 
     -- fill: a b    These variables go into the text, for places that take no bind parameter. The macro then has
                     arguments, in this order, and allocates: see postgres/sql_text.h. :'a' becomes a literal, and :"a" an
                     identifier. :a is inserted unchanged, so its value must be SQL or a quoted name.
+    -- inside: a    psql expands no variable inside quotes, as in a DO block. So the statement has the example there, and
+                    the value replaces the example, without quoting. For a filled variable, or a C macro.
     -- since: 16    The first major version that accepts the statement.
     -- until: 14    The last such version.
     -- test: parse  The statement cannot run in a transaction, so tests/cluster/sql checks only its syntax.
@@ -37,11 +40,12 @@ TOKEN = re.compile(r"""
     (?P<space>(?:\s|--[^\n]*|/\*.*?\*/)+)
   | (?P<string>[Ee]'(?:[^'\\]|\\.|''|'\ *\n\s*')*' | '(?:[^']|''|'\ *\n\s*')*')
   | "[^"]*" | (?P<tag>\$(?:[A-Za-z_]\w*)?\$).*?(?P=tag) | ::
-  | :(?P<quote>['"]?)(?P<variable>[a-z_]\w*)(?P=quote)
+  | :(?P<quote>['"]?)(?P<variable>[A-Za-z_]\w*)(?P=quote)
   | (?P<wrong>['"$\\]) | \w+ | .""", re.VERBOSE | re.DOTALL)
 SET = re.compile(r"^\\set (\w+) (.+)\n", re.MULTILINE)
-MARK = re.compile(r"^-- (fill|since|until|test): (.+)$", re.MULTILINE)
+MARK = re.compile(r"^-- (fill|inside|since|until|test): (.+)$", re.MULTILINE)
 HOLE = "\x01"  # see sql_fill
+MACRO = "\x02"  # on both sides of the name of a C macro
 HOLE_KINDS = {"'": "L", '"': "I", "": "s"}
 
 
@@ -58,7 +62,16 @@ class Statement:
 
     @property
     def bound(self) -> list[str]:
-        return [name for name in self.examples if name not in self.filled]
+        return [name for name in self.examples if name not in self.filled and not name.isupper()]
+
+    @property
+    def inside(self) -> dict[str, str]:
+        return {name: re.sub("'('?)", r"\1", self.examples[name]) for name in self.marks.get("inside", "").split()}
+
+    def hole(self, name: str, quote: str = "") -> str:
+        if name.isupper():
+            return quote + MACRO + name + MACRO + quote
+        return HOLE + HOLE_KINDS[quote] + chr(ord("a") + self.filled.index(name))
 
     def commands(self) -> list[str]:
         """Returns the commands as the file has them, without their semicolons."""
@@ -72,8 +85,8 @@ class Statement:
             return "" if is_needless else " "
         if token["string"]:
             return re.sub(r"' *\n\s*'", "", token[0])
-        if name in self.filled:
-            return HOLE + HOLE_KINDS[token["quote"]] + chr(ord("a") + self.filled.index(name))
+        if name in self.examples and name not in self.bound:
+            return self.hole(name, token["quote"])
         if name in self.bound and token["quote"] == "'":
             return f"${self.bound.index(name) + 1}"
         if name in self.bound:
@@ -90,6 +103,7 @@ class Statement:
 
     def check(self) -> None:
         used = {token["variable"] for token in TOKEN.finditer(self.body)}
+        used |= {name for name, example in self.inside.items() if example in self.body}
         if not self.embed(self.body).endswith(";"):
             raise ValueError(f"{self.macro}: the last semicolon is missing")
         if not set(self.filled) <= set(self.examples) <= used:
@@ -97,9 +111,15 @@ class Statement:
         if self.bound and len(self.commands()) > 1:
             raise ValueError(f'{self.macro}: several commands cannot have bind parameters; add "-- fill:"')
 
-    def definition(self) -> str:
+    def text(self) -> str:
         text = "; ".join(self.embed(command) for command in self.commands())
-        literal = json.dumps(text, ensure_ascii=False).replace(r"\u0001", r"\001").replace("??", r"?\?")
+        for name, example in self.inside.items():
+            text = text.replace(example, self.hole(name))
+        return text
+
+    def definition(self) -> str:
+        literal = json.dumps(self.text(), ensure_ascii=False).replace(r"\u0001", r"\001").replace("??", r"?\?")
+        literal = re.sub(r"\\u0002(\w+)\\u0002", r'" \1 "', literal)
         if not self.filled:
             return f"#define {self.macro} {literal}\n"
         arguments = ", ".join(f"{name}_" for name in self.filled)

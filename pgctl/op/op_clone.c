@@ -15,6 +15,7 @@
 #include "model/follow/source.h"
 #include "pgctl/host/side_files.h"
 #include "pgctl/host/waldir.h"
+#include "pgctl/op/op_clone.sql.h"
 #include "pgctl/repair/leftovers.h"
 #include "pgctl/repair/running_copy.h"
 #include "pgctl/state/internal.h"
@@ -30,11 +31,6 @@
     "options='-c wal_sender_timeout=10min -c tcp_keepalives_interval=5 -c tcp_keepalives_count=120 -c " \
     "tcp_user_timeout=0 "                                                                               \
     "-c client_min_messages=warning'"
-
-/* After a reboot of this host, the sender of the earlier copy would keep the slot for that long. */
-#define END_OLD_SENDER_SQL                                                                    \
-    "SELECT 'locations' FROM pg_replication_slots JOIN pg_stat_activity ON pid = active_pid " \
-    "WHERE slot_name = '%s' AND usename = current_user HAVING count(pg_terminate_backend(pid, 2000)) >= 0"
 
 struct clone_state {
     char tablespaces[CHILD_OUTPUT_MAX]; /* as the upstream lists them */
@@ -150,10 +146,10 @@ static void clone_tablespaces(struct pgctl *pgctl) {
         op_progress(pgctl, "clone from %s: looking up the name %.100s", upstream->name, upstream->host);
     char slot[SLOT_NAME_MAX];
     pgconf_slot_at(slot, pgctl->config, upstream);
-    const char *const queries[] = {
-        "SHOW server_version_num",
-        pgctl->op.slot_was_busy ? STR_FORMAT(END_OLD_SENDER_SQL, slot) : "SELECT 'locations'",
-        "SELECT pg_tablespace_location(oid) FROM pg_tablespace WHERE pg_tablespace_location(oid) LIKE '/%'"};
+    sql_owned char *end_old_sender = OP_CLONE_END_OLD_SENDER_SQL(slot);
+    const char *const queries[] = {"SHOW server_version_num",
+                                   pgctl->op.slot_was_busy ? end_old_sender : "SELECT 'locations'",
+                                   OP_CLONE_TABLESPACES_SQL};
     pgctl->op.slot_was_busy = false; /* the role may lack the right to end a sender */
     op_ask_upstream_each(pgctl, queries, sizeof queries / sizeof *queries);
 }

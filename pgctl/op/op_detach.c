@@ -8,6 +8,7 @@
 #include "net/row.h"
 #include "pgctl/host/custody.h"
 #include "pgctl/op/conflict.h"
+#include "pgctl/op/op_detach.sql.h"
 #include "pgctl/op/op_programs.h"
 #include "pgctl/op/unblock.h"
 #include "pgctl/state/internal.h"
@@ -93,13 +94,10 @@ static void detach_pledge(struct pgctl *pgctl) {
 }
 
 static void detach_check(struct pgctl *pgctl) {
-    char sql[800];
-    snprintf(sql, sizeof sql,
-             "SELECT pg_is_in_recovery() AS in_recovery, pg_conf_load_time() >= to_timestamp(%" PRIu64 ".%06" PRIu64
-             ") AS is_loaded, "
-             "current_setting('primary_conninfo') = '' AND current_setting('restore_command') = '' AS is_alone, %s AS "
-             "mistake, " SQL_OLDEST_WAL,
-             pgctl->op.pgconf_written_us / 1000000, pgctl->op.pgconf_written_us % 1000000, unblock_column(pgctl));
+    sql_owned char *sql =
+        OP_DETACH_CHECK_SQL(STR_FORMAT("%" PRIu64 ".%06" PRIu64, pgctl->op.pgconf_written_us / 1000000,
+                                       pgctl->op.pgconf_written_us % 1000000),
+                            unblock_column(pgctl));
     op_ask_anew(pgctl, sql);
 }
 
@@ -134,18 +132,7 @@ static void spawn_waldump(struct pgctl *pgctl, uint32_t timeline, uint64_t from,
 
 /* The column `conflict` says why the replay waits for readers: 'Lock', 'BufferPin', or 'IPC' for
  * RecoveryConflictSnapshot and the like. */
-static void detach_receiver(struct pgctl *pgctl) {
-    op_ask(
-        pgctl,
-        "SELECT coalesce(max(pid) FILTER (WHERE backend_type = 'walreceiver'), 0) AS receiver, "
-        "coalesce(bool_or(wait_event = 'RecoveryRetrieveRetryInterval') "
-        "FILTER (WHERE backend_type = 'startup'), false) AS is_idle, "
-        "pg_get_wal_replay_pause_state() <> 'not paused' AS is_paused, pg_last_wal_replay_lsn() - '0/0' AS replayed, "
-        "pg_last_wal_receive_lsn() - '0/0' AS received, max(pid) FILTER (WHERE backend_type = 'startup') AS startup, "
-        "max(wait_event_type) FILTER (WHERE backend_type = 'startup' AND "
-        "(wait_event_type IN ('Lock', 'BufferPin', 'Buffer') OR wait_event LIKE 'RecoveryConflict%')) AS conflict "
-        "FROM pg_stat_get_activity(NULL) WHERE backend_type IN ('walreceiver', 'startup')");
-}
+static void detach_receiver(struct pgctl *pgctl) { op_ask(pgctl, OP_DETACH_RECEIVER_SQL); }
 
 /* The startup process waits in RecoveryRetrieveRetryInterval only when all WAL is replayed and there is no receiver.
  * When it wakes, it loads the new settings before it would start a receiver. Two looks in a row must agree. */
@@ -203,13 +190,8 @@ static void detach_identified(struct pgctl *pgctl, const PGresult *result) {
 /* A receiver goes to a newer timeline only after all WAL has been replayed. So all that is left to replay is of one
  * timeline. It is the one of the replay, unless the last segment is of a newer one. */
 static void detach_newest(struct pgctl *pgctl) {
-    char sql[600];
-    snprintf(sql, sizeof sql,
-             "SELECT max(substr(name, 1, 8)) = '%08X' FROM pg_ls_waldir(), "
-             "(SELECT pg_size_bytes(current_setting('wal_segment_size')) AS bytes, %" PRIu64 "::bigint AS last) s "
-             "WHERE substr(name, 9) = upper(lpad(to_hex(last >> 32), 8, '0') || "
-             "lpad(to_hex((last & 4294967295) / bytes), 8, '0'))",
-             pgctl->op.result.position.timeline, state(pgctl)->received - 1);
+    sql_owned char *sql = OP_DETACH_IS_NEWEST_SQL(STR_FORMAT("%08X", pgctl->op.result.position.timeline),
+                                                  STR_FORMAT("%" PRIu64, state(pgctl)->received - 1));
     op_ask(pgctl, sql);
 }
 

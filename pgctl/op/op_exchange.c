@@ -17,6 +17,7 @@
 #include "config/needs.h"
 #include "net/row.h"
 #include "pgctl/host/side_files.h"
+#include "pgctl/op/op_exchange.sql.h"
 #include "pgctl/repair/leftovers.h"
 #include "pgctl/repair/unlogged.h"
 #include "pgctl/settings/handed_down.h"
@@ -44,10 +45,7 @@ static void hide(struct pgctl *pgctl) {
 }
 
 /* The postmaster reloads before it accepts the new session. It keeps its former rules if any line is wrong. */
-static void ask_rules(struct pgctl *pgctl) {
-    op_ask_anew(pgctl, "SELECT line_number, " HBA_ERROR_SQL " AS fault FROM pg_hba_file_rules "
-                       "WHERE error IS NOT NULL OR type IS NULL LIMIT 1");
-}
+static void ask_rules(struct pgctl *pgctl) { op_ask_anew(pgctl, OP_EXCHANGE_WRONG_RULE_SQL); }
 
 static void judge_rules(struct pgctl *pgctl, const PGresult *result) {
     if (PQntuples(result) == 0)

@@ -18,6 +18,7 @@
 #include "base/str.h"
 #include "net/row.h"
 #include "pgctl/host/custody.h"
+#include "pgctl/op/op_promote.sql.h"
 #include "pgctl/op/unblock.h"
 #include "pgctl/repair/unlogged.h"
 #include "pgctl/state/internal.h"
@@ -90,11 +91,10 @@ static status write_rule(struct pgctl *pgctl) {
 
 /* Asks a new session whether the rule is loaded, and whether something overrides it. */
 static void ask_loaded(struct pgctl *pgctl) {
-    char sql[500];
-    snprintf(sql, sizeof sql,
-             "SELECT pg_conf_load_time() >= to_timestamp(%" PRIu64 ".%06" PRIu64 ") AS is_loaded, "
-             "current_setting('synchronous_standby_names') AS names, %s AS mistake",
-             pgctl->op.pgconf_written_us / 1000000, pgctl->op.pgconf_written_us % 1000000, unblock_column(pgctl));
+    sql_owned char *sql =
+        OP_PROMOTE_LOADED_SQL(STR_FORMAT("%" PRIu64 ".%06" PRIu64, pgctl->op.pgconf_written_us / 1000000,
+                                         pgctl->op.pgconf_written_us % 1000000),
+                              unblock_column(pgctl));
     op_ask_anew(pgctl, sql);
 }
 
@@ -123,12 +123,7 @@ static void promote_check(struct pgctl *pgctl) {
         op_refuse(pgctl, "the rule asks for more acknowledgements than it has names");
     else {
         op_identify_early(pgctl);
-        op_ask(pgctl,
-               "SELECT pg_is_in_recovery() AS in_recovery, current_setting('primary_conninfo') = '' AND NOT EXISTS "
-               "(SELECT FROM pg_stat_get_activity(NULL) WHERE backend_type = 'walreceiver') AS is_alone, "
-               "pg_last_wal_replay_lsn() - '0/0' AS replayed, "
-               "(SELECT restart_lsn - '0/0' FROM pg_get_replication_slots() WHERE slot_name = '" ARCHIVE_SLOT
-               "') AS archive_kept");
+        op_ask(pgctl, OP_PROMOTE_STANDBY_SQL);
     }
 }
 
@@ -228,11 +223,7 @@ static void promote_loaded(struct pgctl *pgctl, const PGresult *result) {
         op_enter(pgctl, PROMOTE_TRIGGER);
 }
 
-static void promote_trigger(struct pgctl *pgctl) {
-    op_ask(pgctl, "SELECT pg_is_in_recovery() AS in_recovery, CASE WHEN NOT pg_is_in_recovery() THEN "
-                  "substr(pg_walfile_name(pg_current_wal_insert_lsn()), 1, 8) END AS timeline, "
-                  "CASE WHEN NOT pg_is_in_recovery() THEN pg_current_wal_flush_lsn() - '0/0' END AS flushed");
-}
+static void promote_trigger(struct pgctl *pgctl) { op_ask(pgctl, OP_PROMOTE_PROGRESS_SQL); }
 
 /* Both at once: a primary on the old timeline would count as one of an epoch that has ended, and be killed. */
 static void tell_promoted(struct pgctl *pgctl, uint32_t timeline, uint64_t lsn) {
@@ -276,10 +267,7 @@ static void rule_begin(struct pgctl *pgctl) {
     if (!rule_is_sound(&pgctl->op.operation.rule))
         op_refuse(pgctl, "the rule asks for more acknowledgements than it has names");
     else
-        op_ask_anew(
-            pgctl,
-            "SELECT pg_is_in_recovery() AS in_recovery, current_setting('synchronous_standby_names') IN ('', '" NOBODY
-            "') AS is_empty");
+        op_ask_anew(pgctl, OP_PROMOTE_RULE_IS_EMPTY_SQL);
 }
 
 static void rule_begun(struct pgctl *pgctl, const PGresult *result) {
@@ -309,10 +297,7 @@ static void on_trial_committed(void *user, const PGresult *result, const struct 
 }
 
 static void commit_trial(struct pgctl *pgctl) {
-    session_ask(pgctl->op.trial,
-                "SET synchronous_commit = on; SET application_name = '" TRIAL "'; "
-                "SELECT pg_logical_emit_message(true, 'ttorch', '')",
-                60000, on_trial_committed, pgctl);
+    session_ask(pgctl->op.trial, OP_PROMOTE_TEST_COMMIT_SQL, 60000, on_trial_committed, pgctl);
 }
 
 /* Without a session for the trial nothing changes yet: from the moment when the rule asks for somebody, all commits
@@ -351,11 +336,8 @@ static void rule_nobody_loaded(struct pgctl *pgctl, const PGresult *result) {
 
 /* A session that was kept is needed for the next trial, too: so only its commit is ended. */
 static void rule_trial_waits(struct pgctl *pgctl) {
-    char sql[300];
-    snprintf(sql, sizeof sql,
-             "SELECT coalesce(bool_or(%s(pid)), false) FROM pg_stat_get_activity(NULL) "
-             "WHERE wait_event = 'SyncRep' AND application_name = '" TRIAL "'",
-             state(pgctl)->trial_is_kept ? "pg_cancel_backend" : "pg_terminate_backend");
+    sql_owned char *sql =
+        OP_PROMOTE_END_TEST_COMMIT_SQL(state(pgctl)->trial_is_kept ? "pg_cancel_backend" : "pg_terminate_backend");
     op_ask(pgctl, sql);
 }
 
@@ -388,19 +370,10 @@ static void rule_loaded(struct pgctl *pgctl, const PGresult *result) {
 
 #define SENDER_MAX_LOOKS 500 /* about a second; then a WAL sender that does not load the rule is ended */
 
-/* PostgreSQL plans these functions much faster than the views that are made of them. A logical WAL sender has a
- * database. It acknowledges no commits for ttorch, and waits elsewhere than in its main loop while nothing is written,
- * so it would be ended at each change of the rule. */
-#define SENDERS                                                                       \
-    "FROM pg_stat_get_wal_senders() s JOIN pg_stat_get_activity(NULL) a USING (pid) " \
-    "WHERE s.state NOT IN ('startup', 'backup') AND a.datid IS NULL"
-
 /* A WAL sender that does not send yet will load the rule before it takes a first reply. */
 static void rule_senders(struct pgctl *pgctl) {
     bool end_them = pgctl->op.looks++ > SENDER_MAX_LOOKS;
-    op_ask(pgctl, end_them
-                      ? "SELECT pid, wait_event = 'WalSenderMain' OR pg_terminate_backend(pid) AS is_settled " SENDERS
-                      : "SELECT pid, coalesce(wait_event = 'WalSenderMain', false) AS is_settled " SENDERS);
+    op_ask(pgctl, end_them ? OP_PROMOTE_END_SENDERS_SQL : OP_PROMOTE_SENDERS_SQL);
 }
 
 static bool sender_waited_for(const struct promote_state *rule, int pid) {
@@ -439,11 +412,7 @@ static void rule_senders_seen(struct pgctl *pgctl, const PGresult *result) {
 }
 
 /* A session takes a new synchronous_commit between two statements: so wait for those that began before. */
-static void rule_statements(struct pgctl *pgctl) {
-    op_ask(pgctl, "SELECT count(*) FROM pg_stat_get_activity(NULL) WHERE backend_type = 'client backend' "
-                  "AND state = 'active' AND pid <> pg_backend_pid() "
-                  "AND query_start < pg_conf_load_time() + interval '100 ms'");
-}
+static void rule_statements(struct pgctl *pgctl) { op_ask(pgctl, OP_PROMOTE_OLDER_STATEMENTS_SQL); }
 
 static void rule_statements_seen(struct pgctl *pgctl, const PGresult *result) {
     if (row_number(result, 0, ONLY_COLUMN) > 0) {
@@ -456,10 +425,7 @@ static void rule_statements_seen(struct pgctl *pgctl, const PGresult *result) {
 
 /* Commits that wait already go on only when a standby answers, which it does for new WAL, or once a second. So ttorch
  * writes some WAL, with a commit that waits for nobody. */
-static void rule_end(struct pgctl *pgctl) {
-    op_ask(pgctl, "BEGIN; SET LOCAL synchronous_commit = local; SELECT " SQL_WRITE "; COMMIT; "
-                  "SELECT pg_current_wal_insert_lsn() - '0/0'");
-}
+static void rule_end(struct pgctl *pgctl) { op_ask(pgctl, OP_PROMOTE_WAKE_COMMITS_SQL); }
 
 static void rule_ended(struct pgctl *pgctl, const PGresult *result) {
     pgctl->op.result.lsn = row_number(result, 0, ONLY_COLUMN);

@@ -13,6 +13,7 @@
 #include "net/sql.h"
 #include "pgctl/host/custody.h"
 #include "pgctl/op/op_programs.h"
+#include "pgctl/op/op_recover.sql.h"
 #include "pgctl/watch/files.h"
 #include "postgres/files/controldata.h"
 #include "postgres/files/names.h"
@@ -129,23 +130,14 @@ static void repair_sql(const struct pgctl *pgctl, char *ret_sql, size_t size) {
         name[length++] = *at;
     }
     name[length] = '\0';
-    snprintf(
-        ret_sql, size,
-        "DO $ttorch$DECLARE r name := '%s'; BEGIN "
-        "IF NOT EXISTS (SELECT FROM pg_roles WHERE rolname = r) THEN EXECUTE format('CREATE ROLE %%I', r); END IF; "
-        "IF NOT EXISTS (SELECT FROM pg_roles WHERE rolname = r AND rolsuper AND rolcanlogin) THEN "
-        "EXECUTE format('ALTER ROLE %%I SUPERUSER LOGIN REPLICATION', r); "
-        "RAISE WARNING '" REPAIRED "the role %% is a superuser again, and may log in', r; END IF; "
-        "IF NOT EXISTS (SELECT FROM pg_database WHERE datname IN ('postgres', 'template1') AND datallowconn) THEN "
-        "ALTER DATABASE template1 ALLOW_CONNECTIONS true; "
-        "RAISE WARNING '" REPAIRED "the database template1 is open again'; END IF; "
-        "END$ttorch$",
-        name);
+    sql_store(ret_sql, size, OP_RECOVER_REPAIR_SQL(name));
+    for (char *at = ret_sql; (at = strchr(at, '\n')) != NULL;)
+        *at = ' '; /* in single-user mode, a line end ends the statement */
 }
 
 void op_recover_alone(struct pgctl *pgctl, bool repairs) {
     const char *data = pgctl->config->postgresql.data_directory;
-    char program[PATH_MAX], files[PATH_MAX], raised[MINIMUMS][64], sql[1024] = "";
+    char program[PATH_MAX], files[PATH_MAX], raised[MINIMUMS][64], sql[2048] = "";
     static const char *const last[] = {
         "-c",
         "synchronous_standby_names=",

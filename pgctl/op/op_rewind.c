@@ -28,6 +28,7 @@
 #include "pgctl/host/waldir.h"
 #include "pgctl/op/hints.h"
 #include "pgctl/op/op_programs.h"
+#include "pgctl/op/op_rewind.sql.h"
 #include "pgctl/op/op_verify.h"
 #include "pgctl/repair/server_log.h"
 #include "pgctl/settings/password.h"
@@ -123,11 +124,6 @@ static void rewind_checksums_read(struct pgctl *pgctl, const struct child_result
     op_enter(pgctl, REWIND_SOURCE);
 }
 
-/* After that come the tablespaces that a restore has moved beside the source's data directory. */
-#define READY                                                                                                   \
-    "'ready, checksums ' || current_setting('data_checksums') || ' ' || array_to_string(ARRAY(SELECT oid FROM " \
-    "pg_tablespace WHERE pg_tablespace_location(oid) ~ '[.]restored-[0-9]+[.]tablespaces/'), ' ')"
-
 /* The former location is free on the source, so a new tablespace can get it. Here it would then hold two. */
 static bool has_former_location(const struct pgctl *pgctl, const char *oids) {
     char target[PATH_MAX], *end;
@@ -143,13 +139,10 @@ static bool has_former_location(const struct pgctl *pgctl, const char *oids) {
  * last checkpoint. So it would find nothing to do before the first checkpoint after the promotion. */
 static void rewind_source(struct pgctl *pgctl) {
     if (!pg_has(pgctl->version->major, PG_REWIND_NEEDS_CHECKPOINT)) {
-        op_ask_upstream(pgctl, "SELECT " READY);
+        op_ask_upstream(pgctl, OP_REWIND_SOURCE_SQL);
         return;
     }
-    op_ask_upstream(pgctl,
-                    "SELECT CASE WHEN pg_is_in_recovery() OR (SELECT timeline_id FROM pg_control_checkpoint()) = "
-                    "('x' || substr(pg_walfile_name(pg_current_wal_lsn()), 1, 8))::bit(32)::int "
-                    "THEN " READY " ELSE 'not yet' END");
+    op_ask_upstream(pgctl, OP_REWIND_SOURCE_AFTER_CHECKPOINT_SQL);
 }
 
 /* pg_rewind copies the source's pg_control, and does not check that the pages here have the checksums that it asks for.
@@ -333,10 +326,7 @@ static void rewind_synced(struct pgctl *pgctl, const struct child_result *result
 }
 
 /* Where the source's WAL begins: "0000000A000000FF|16777216". By a function that pg_rewind may call, too. */
-static void rewind_oldest(struct pgctl *pgctl) {
-    op_ask_upstream(pgctl, "SELECT min(substr(name, 9)), pg_size_bytes(current_setting('wal_segment_size')) "
-                           "FROM pg_ls_dir('pg_wal', false, false) name WHERE name ~ '^[0-9A-F]{24}$'");
-}
+static void rewind_oldest(struct pgctl *pgctl) { op_ask_upstream(pgctl, OP_REWIND_OLDEST_WAL_SQL); }
 
 /* If the source does not answer, it is asked again until the server is up. */
 static void rewind_oldest_seen(struct pgctl *pgctl, const struct child_result *result) {

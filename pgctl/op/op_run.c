@@ -7,6 +7,7 @@
 #include "base/proc.h"
 #include "guard/process.h"
 #include "net/row.h"
+#include "pgctl/op/op_run.sql.h"
 #include "pgctl/state/internal.h"
 #include "pgctl/watch/files.h"
 #include "postgres/files/names.h"
@@ -273,16 +274,10 @@ enum { CHECKPOINT_WRITE, CHECKPOINT_SEND };
  * begins a new segment anyway when it stops. */
 static void checkpoint(struct pgctl *pgctl) {
     if (op_need_running(pgctl) == OK)
-        op_ask_long(pgctl, "CHECKPOINT; SELECT pg_switch_wal() FROM (SELECT setting::bigint AS size, "
-                           "(pg_current_wal_insert_lsn() - '0/0') % setting::bigint AS used FROM pg_settings "
-                           "WHERE name = 'wal_segment_size') s WHERE used > size / 16 AND size <= 64 << 20 "
-                           "AND current_setting('archive_mode') = 'off'; CHECKPOINT");
+        op_ask_long(pgctl, OP_RUN_CHECKPOINT_SQL);
 }
 
-static void checkpoint_send(struct pgctl *pgctl) {
-    op_ask(pgctl, "SELECT NOT EXISTS (SELECT FROM pg_stat_replication, pg_control_checkpoint() "
-                  "WHERE sync_state IN ('sync', 'quorum') AND flush_lsn < redo_lsn)");
-}
+static void checkpoint_send(struct pgctl *pgctl) { op_ask(pgctl, OP_RUN_IS_CHECKPOINT_SENT_SQL); }
 
 static void checkpoint_sent(struct pgctl *pgctl, const PGresult *result) {
     if (row_bool(result, 0, ONLY_COLUMN) || pgctl->op.looks++ == SEND_LOOKS)

@@ -22,6 +22,7 @@
 #include "net/row.h"
 #include "pgctl/op/op_programs.h"
 #include "pgctl/op/op_recover.h"
+#include "pgctl/op/op_start.sql.h"
 #include "pgctl/op/unblock.h"
 #include "pgctl/repair/exclusive.h"
 #include "pgctl/repair/leftovers.h"
@@ -277,10 +278,7 @@ static void start_answers(struct pgctl *pgctl, const PGresult *result) {
         op_done(pgctl);
 }
 
-static void start_tail(struct pgctl *pgctl) {
-    op_ask(pgctl, "SELECT EXISTS (SELECT FROM pg_stat_get_activity(NULL) "
-                  "WHERE wait_event = 'RecoveryRetrieveRetryInterval')");
-}
+static void start_tail(struct pgctl *pgctl) { op_ask(pgctl, OP_START_IS_REPLAY_IDLE_SQL); }
 
 /* If the end of the WAL was not seen, the rest of it gets the delay, too. */
 static void start_delay(struct pgctl *pgctl, const struct error *error) {

@@ -7,6 +7,7 @@
 
 #include "base/file.h"
 #include "base/str.h"
+#include "pgctl/op/unblock.sql.h"
 #include "pgctl/repair/mend.h"
 #include "pgctl/repair/server_log.h"
 #include "pgctl/state/internal.h"
@@ -19,8 +20,7 @@
 const char *unblock_column(const struct pgctl *pgctl) {
     if (msec_between(pgctl->op.reloaded_at, time_now()) < PATIENCE_MS)
         return "NULL";
-    return "(SELECT concat_ws(E'\\t', sourceline, sourcefile) FROM pg_file_settings "
-           "WHERE error IS NOT NULL AND error <> 'setting could not be applied' ORDER BY seqno LIMIT 1)";
+    return "(" UNBLOCK_MISTAKE_SQL ")";
 }
 
 /* NULL: there are fewer lines. */

@@ -14,6 +14,7 @@
 #include "base/str.h"
 #include "net/token.h"
 #include "pgctl/host/datadir.h"
+#include "pgctl/op/wal_digest.sql.h"
 #include "postgres/files/wal_names.h"
 
 #define PART_BYTES (16u << 20)
@@ -32,15 +33,11 @@ static struct extent find_extent(uint64_t lsn, uint64_t segment_size) {
 void wal_digest_sql(char ret_sql[WAL_DIGEST_SQL_MAX], uint64_t lsn, uint32_t newest_timeline, uint64_t segment_size) {
     struct extent extent = find_extent(lsn, segment_size);
     uint64_t in_name = ((uint64_t)1 << 32) / segment_size;
-    snprintf(ret_sql, WAL_DIGEST_SQL_MAX,
-             "SELECT concat('digest ', encode(sha256(string_agg(sha256(pg_read_binary_file(file, at, "
-             "least(%u, %" PRIu64 " - at), true)), ''::bytea ORDER BY at)), 'hex')) "
-             "FROM generate_series(0::bigint, %" PRIu64 " - 1, %u) at, "
-             "(SELECT 'pg_wal/' || max(name COLLATE \"C\") AS file FROM pg_ls_dir('pg_wal', false, false) name "
-             "WHERE name ~ '^[0-9A-F]{8}%08" PRIX64 "%08" PRIX64 "$' AND left(name, 8) COLLATE \"C\" <= '%08" PRIX32
-             "') newest",
-             PART_BYTES, extent.length, extent.length, PART_BYTES, extent.segment / in_name, extent.segment % in_name,
-             newest_timeline);
+    sql_store(ret_sql, WAL_DIGEST_SQL_MAX,
+              WAL_DIGEST_SEGMENT_SQL(STR_FORMAT("%u", PART_BYTES), STR_FORMAT("%" PRIu64, extent.length),
+                                     STR_FORMAT("^[0-9A-F]{8}%08" PRIX64 "%08" PRIX64 "$", extent.segment / in_name,
+                                                extent.segment % in_name),
+                                     STR_FORMAT("%08X", newest_timeline)));
 }
 
 /* A standby that was cut off can have made the first file of a new timeline, and have written nothing into it. */

@@ -10,6 +10,7 @@
 #include "base/redact.h"
 #include "base/str.h"
 #include "net/row.h"
+#include "pgctl/rehearsal/differences.sql.h"
 #include "pgctl/settings/archiving.h"
 #include "pgctl/settings/cluster_settings.h"
 #include "pgctl/settings/hba.h"
@@ -22,26 +23,6 @@
 #define EVERY_ROUNDS 5 /* a login over TLS costs more than most other checks */
 #define ASK_MS       5000
 #define NAMED_MAX    3 /* settings that the problem names */
-
-/* Of the primary also the lines of pg_hba.conf. A byte that is no letter of ASCII is written as a number. A value that
- * a restart will replace is not wanted, nor is the wal_sender_timeout that release 0.2.0 wrote. */
-static const char settings_there[] =
-    "SELECT (SELECT coalesce(string_agg(name || '=' || current_setting(name), E'\\n' ORDER BY name), '') "
-    "FROM pg_settings WHERE context <> 'internal' AND coalesce(sourcefile, '') NOT LIKE '%/postgresql.auto.conf' "
-    "AND NOT pending_restart AND NOT (name = 'wal_sender_timeout' AND setting = '5000' AND sourcefile LIKE "
-    "'%/ttorch.conf') "
-    "AND coalesce(sourcefile, '') NOT LIKE '%/" PGCONF_MAIN
-    "' AND source = 'configuration file') AS settings, encode(pg_read_binary_file('pg_hba.conf'), 'escape') AS hba";
-
-/* Here the session has options of its own (net/session.h), as log_statement. What other sessions have instead stands in
- * the files; set_config writes it as PostgreSQL shows it, and only for this statement. */
-static const char settings_here[] =
-    "SELECT coalesce(string_agg(s.name || '=' || CASE WHEN source = 'client' "
-    "AND s.name NOT IN ('client_encoding', 'application_name') "
-    "THEN set_config(s.name, coalesce(f.setting, boot_val), true) ELSE current_setting(s.name) END, "
-    "E'\\n' ORDER BY s.name), '') FROM pg_settings s "
-    "LEFT JOIN (SELECT lower(name) AS name, setting FROM pg_file_settings WHERE applied) f ON f.name = s.name "
-    "WHERE context <> 'internal' AND coalesce(s.sourcefile, '') NOT LIKE '%/postgresql.auto.conf'";
 
 /* These differ by the role of a server, or by its host. */
 static bool may_differ(const struct pgctl *pgctl, const char *name) {
@@ -210,7 +191,7 @@ static void on_theirs(void *user, const PGresult *result, const struct error *er
     session_free(rehearsal->session);
     rehearsal->session = NULL;
     if (rehearsal->theirs != NULL && reserve_has(pgctl, RESERVE_SQL))
-        reserve_ask(pgctl, RESERVE_SQL, false, settings_here, ASK_MS, on_ours, pgctl);
+        reserve_ask(pgctl, RESERVE_SQL, false, DIFFERENCES_HERE_SQL, ASK_MS, on_ours, pgctl);
     else
         end(pgctl);
 }
@@ -227,9 +208,10 @@ static bool ask_primary(struct pgctl *pgctl) {
     pgctl->rehearsal.session = password_session(pgctl->loop, pgctl->config, login);
     if (pgctl->rehearsal.session == NULL)
         return false;
-    const char *sql =
-        STR_FORMAT("%s, pg_read_binary_file('" NEEDS_FILE "', 0, 1000000, true) AS needs", settings_there);
-    session_ask(pgctl->rehearsal.session, sql, ASK_MS, on_theirs, pgctl);
+
+    session_ask(pgctl->rehearsal.session,
+                DIFFERENCES_THERE_SQL ", pg_read_binary_file('" NEEDS_FILE "', 0, 1000000, true) AS needs", ASK_MS,
+                on_theirs, pgctl);
     return true;
 }
 

@@ -12,6 +12,7 @@
 #include "base/str.h"
 #include "config/libraries.h"
 #include "net/row.h"
+#include "pgctl/rehearsal/needs_try.sql.h"
 #include "pgctl/rehearsal/serving.h"
 #include "pgctl/state/internal.h"
 #include "postgres/files/features.h"
@@ -20,7 +21,6 @@
 #define EVERY_ROUNDS 5
 #define MISSES_MAX   2   /* then a sort order is reported as unknown */
 #define DEFAULT_OID  100 /* of the collation that is a database's default */
-#define LIMITED      "SET statement_timeout = '3s'; "
 
 static int compare_oids(const void *key, const void *database) {
     uint32_t wanted = *(const uint32_t *)key, oid = ((const struct served_database *)database)->oid;
@@ -40,22 +40,7 @@ static void end_round(struct pgctl *pgctl) {
     pgctl->rehearsal.next(pgctl);
 }
 
-/* Returns the statement that tells a collation's state. Two hosts can have one version and different locale files, so
- * that statement also sorts some words. PostgreSQL 14 has no function for the version of a database's default. */
-static const char collation_sql[] = LIMITED
-    "SELECT format($$SELECT %%L || ' ' || left(md5(string_agg(w, '' ORDER BY w COLLATE %%s, w COLLATE \"C\")), 16) "
-    "FROM generate_series(32, %%s) n, unnest('{\"\",a,B}'::text[]) s, concat(chr(n), s) w$$, "
-    "coalesce(CASE oid WHEN 100 THEN %s ELSE pg_collation_actual_version(oid) END, '?'), oid::regcollation, "
-    "CASE getdatabaseencoding() WHEN 'UTF8' THEN 1119 ELSE 126 END) FROM pg_collation WHERE oid = %u";
-static const char default_version_sql[] =
-    "(SELECT pg_database_collation_actual_version(oid) FROM pg_database WHERE datname = current_database())";
-
-/* Without its file, PostgreSQL reads a name such as PST8PDT as a rule, which is wrong for dates before 2007. */
-static const char setting_sql[] =
-    "SELECT left(set_config(split_part(s, '=', 1), v, true), 0) || "
-    "CASE WHEN s !~* '^timezone=(EST5EDT|CST6CDT|MST7MDT|PST8PDT)$' THEN '' "
-    "WHEN timezone(v, timestamp '2006-03-20') - timezone(v, timestamp '2006-01-20') = '59 days' THEN '' "
-    "ELSE 'its file is missing' END FROM (VALUES ('%.*s')) given (s), split_part(s, '=', 2) v WHERE s ~* " HOST_SETTING;
+static const char default_version_sql[] = "(" NEEDS_TRY_DEFAULT_VERSION_SQL ")";
 
 static bool is_sort_order(const struct need *need) { return need->kind == NEED_LIBC || need->kind == NEED_ICU; }
 
@@ -296,17 +281,16 @@ static void ask(struct pgctl *pgctl, const struct need *need) {
     const char *libc = STR_FORMAT("'%s'", gnu_get_libc_version());
     const char *version =
         pg_has(pgctl->server_version / 10000, PG_DATABASE_COLLATION_VERSION) ? default_version_sql : libc;
-    if (is_sort_order(need))
-        session_ask(session, STR_FORMAT(collation_sql, version, need->object), TRY_MS, on_statement, pgctl);
-    else if (need->kind == NEED_DICTIONARY)
-        session_ask(session,
-                    STR_FORMAT(LIMITED "SELECT left(ts_lexize(oid, 'a')::text, 0) FROM pg_ts_dict WHERE oid = %u",
-                               need->object),
-                    TRY_MS, on_tried, pgctl);
-    else if (need->kind == NEED_SETTING)
-        session_ask(session, STR_FORMAT(setting_sql, (int)strcspn(need->name, "'\\"), need->name), TRY_MS, on_tried,
-                    pgctl);
-    else
+    if (is_sort_order(need)) {
+        sql_owned char *sql = NEEDS_TRY_COLLATION_SQL(version, STR_FORMAT("%u", need->object));
+        session_ask(session, sql, TRY_MS, on_statement, pgctl);
+    } else if (need->kind == NEED_DICTIONARY) {
+        sql_owned char *sql = NEEDS_TRY_DICTIONARY_SQL(STR_FORMAT("%u", need->object));
+        session_ask(session, sql, TRY_MS, on_tried, pgctl);
+    } else if (need->kind == NEED_SETTING) {
+        sql_owned char *sql = NEEDS_TRY_SETTING_SQL(STR_FORMAT("%.*s", (int)strcspn(need->name, "'\\"), need->name));
+        session_ask(session, sql, TRY_MS, on_tried, pgctl);
+    } else
         session_ask(session, "SELECT ''", TRY_MS, on_tried, pgctl);
 }
 

@@ -4,51 +4,13 @@
 #include "config/client_tls.h"
 #include "model/sql_remedy.h"
 #include "net/row.h"
+#include "pgctl/rehearsal/published.sql.h"
 #include "pgctl/state/internal.h"
 
 #define ASK_MS  3000
 #define HEX_MAX 128 /* for a name of PostgreSQL */
 
 #define READ_ONLY "default_transaction_read_only"
-
-/* The methods of the rules that might admit the role r to the database d over TCP; null if the file has an error.
- * Groups and regular expressions might match. A rule ends the search only if it matches for certain, from all
- * addresses. The three ways are TLS, GSSAPI encryption, and none. */
-#define METHODS_SQL                                                                                                  \
-    "WITH rules AS (SELECT * FROM pg_hba_file_rules() WITH ORDINALITY) "                                             \
-    "SELECT ARRAY(SELECT auth_method FROM (SELECT auth_method, bool_or(address = 'all' AND "                         \
-    "user_name && ARRAY['all', rolname::text] AND database && ARRAY['all', nullif(datname::text, 'replication')]) "  \
-    "OVER (PARTITION BY way ORDER BY ordinality ROWS UNBOUNDED PRECEDING EXCLUDE CURRENT ROW) AS is_shadowed "       \
-    "FROM rules JOIN (VALUES ('{host,hostssl,hostnogssenc}'::text[]), ('{host,hostnossl,hostgssenc}'), "             \
-    "('{host,hostnossl,hostnogssenc}')) ways (way) ON type = ANY (way) "                                             \
-    "WHERE EXISTS (SELECT FROM unnest(user_name) n WHERE n IN ('all', rolname::text) OR n ~ '^[+/]') AND "           \
-    "EXISTS (SELECT FROM unnest(database) n WHERE n IN ('all', datname::text) OR n ~ '^(/|same(user|role|group)$)')" \
-    ") matching WHERE is_shadowed IS NOT TRUE AND auth_method <> 'reject') AS methods "                              \
-    "WHERE r.oid IS NOT NULL AND d.oid IS NOT NULL AND "                                                             \
-    "NOT EXISTS (SELECT FROM rules WHERE error IS NOT NULL OR type IS NULL)"
-
-/* A login compares the bytes of a name, whatever the encoding. Of the settings, the most specific one counts. This
- * session overrides the server's value, so that comes from the files. */
-#define NAMES_SQL                                                                                                   \
-    "WITH defaults AS (SELECT setrole, setdatabase, split_part(c, '=', 2) AS setting FROM pg_db_role_setting, "     \
-    "unnest(setconfig) c WHERE starts_with(c, '" READ_ONLY "=')) "                                                  \
-    "SELECT d.oid IS NULL AS no_database, r.oid IS NULL AS no_role, "                                               \
-    "NOT datallowconn AS closed, datconnlimit = 0 AND rolsuper IS NOT TRUE AS database_limit, "                     \
-    "NOT rolcanlogin AS no_login, rolconnlimit = 0 AND NOT rolsuper AS role_limit, "                                \
-    "rolvaliduntil < now() AS expired, NOT has_database_privilege(r.oid, d.oid, 'CONNECT') AS revoked, "            \
-    "methods = '{}' AS no_rule, rolpassword IS NULL AND methods <@ '{scram-sha-256,md5,password}' AS no_password, " \
-    "starts_with(rolpassword, 'md5') AND methods <@ '{scram-sha-256}' AS md5_password, "                            \
-    "(SELECT bool_or(NOT setting::bool) FROM defaults) AS has_writers, "                                            \
-    "coalesce(s.setting, f.setting)::bool AS read_only, setrole <> 0 AS by_role, setdatabase <> 0 AS by_database, " \
-    "f.sourcefile LIKE '%%/postgresql.auto.conf' AS by_alter_system FROM (SELECT) one "                             \
-    "LEFT JOIN pg_database d ON encode(convert_to(datname::text, getdatabaseencoding()), 'hex') = '%s' "            \
-    "LEFT JOIN pg_authid r ON encode(convert_to(rolname::text, getdatabaseencoding()), 'hex') = '%s' "              \
-    "LEFT JOIN LATERAL (" METHODS_SQL " AND %s OFFSET 0) hba ON true "                                              \
-    "LEFT JOIN defaults s ON setrole IN (0, r.oid) AND setdatabase IN (0, d.oid) "                                  \
-    "LEFT JOIN pg_file_settings f ON applied AND lower(f.name) = '" READ_ONLY "' "                                  \
-    "ORDER BY setrole DESC, setdatabase DESC LIMIT 1"
-
-_Static_assert(sizeof NAMES_SQL + HEX_MAX + HEX_MAX < 4096, "STR_FORMAT has room for the query");
 
 struct obstacle {
     const char *column, *text;
@@ -95,7 +57,7 @@ static void judge_name(struct pgctl *pgctl, const PGresult *result, const struct
         obstacle++;
     if (obstacle->column == NULL)
         return;
-    const char *sql = STR_FORMAT("%s%s%s", obstacle->before, sql_remedy_name(name).text, obstacle->after);
+    sql_owned char *sql = sql_format("%s%s%s", obstacle->before, sql_remedy_name(name).text, obstacle->after);
     report(pgctl, sql_remedy(NULL, NULL, sql).text,
            STR_FORMAT("name the %s \"%.63s\", which %s", noun, name, obstacle->text));
 }
@@ -103,7 +65,7 @@ static void judge_name(struct pgctl *pgctl, const PGresult *result, const struct
 static void report_revoked(struct pgctl *pgctl) {
     const struct remedy_text database = sql_remedy_name(pgctl->config->publish.database);
     const struct remedy_text role = sql_remedy_name(pgctl->config->publish.user);
-    const char *sql = STR_FORMAT("GRANT CONNECT ON DATABASE %s TO %s", database.text, role.text);
+    sql_owned char *sql = sql_format("GRANT CONNECT ON DATABASE %s TO %s", database.text, role.text);
     report(pgctl, sql_remedy(NULL, NULL, sql).text,
            STR_FORMAT("name the role %s, which may not connect to %s", role.text, database.text));
 }
@@ -149,10 +111,11 @@ static struct remedy_text advise_writing(const struct config *config, const PGre
                                           "' -c 'SELECT pg_reload_conf()'"}
                    : (struct remedy_text){"ttorch config set " READ_ONLY "=off"};
     const char *in_database = STR_FORMAT(" IN DATABASE %s", sql_remedy_name(config->publish.database).text);
-    return sql_remedy(NULL, NULL,
-                      STR_FORMAT("BEGIN READ WRITE; ALTER ROLE %s%s RESET " READ_ONLY "; COMMIT",
-                                 row_bool(result, 0, "by_role") ? sql_remedy_name(config->publish.user).text : "ALL",
-                                 row_bool(result, 0, "by_database") ? in_database : ""));
+    sql_owned char *sql =
+        sql_format("BEGIN READ WRITE; ALTER ROLE %s%s RESET " READ_ONLY "; COMMIT",
+                   row_bool(result, 0, "by_role") ? sql_remedy_name(config->publish.user).text : "ALL",
+                   row_bool(result, 0, "by_database") ? in_database : "");
+    return sql_remedy(NULL, NULL, sql);
 }
 
 static void on_names(void *user, const PGresult *result, const struct error *error) {
@@ -181,11 +144,11 @@ void published_check(struct pgctl *pgctl) {
     if (is_primary && config->postgresql.require_tls && strcmp(tls.mode, "disable") == 0)
         report(pgctl, "remove sslmode=disable from publish.options",
                "have sslmode=disable, but postgresql.require_tls rejects such clients");
-    if (is_primary && reserve_has(pgctl, RESERVE_SQL))
-        reserve_ask(pgctl, RESERVE_SQL, false,
-                    STR_FORMAT(NAMES_SQL, encode_name(config->publish.database, database),
-                               encode_name(config->publish.user, role), has_usual_rules(pgctl) ? "true" : "false"),
-                    ASK_MS, on_names, pgctl);
-    else
+    if (is_primary && reserve_has(pgctl, RESERVE_SQL)) {
+        sql_owned char *sql =
+            PUBLISHED_NAMES_SQL(encode_name(config->publish.database, database),
+                                encode_name(config->publish.user, role), has_usual_rules(pgctl) ? "true" : "false");
+        reserve_ask(pgctl, RESERVE_SQL, false, sql, ASK_MS, on_names, pgctl);
+    } else
         pgctl->rehearsal.next(pgctl);
 }

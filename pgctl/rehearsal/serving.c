@@ -13,6 +13,7 @@
 #include "config/libraries.h"
 #include "config/named_files.h"
 #include "net/row.h"
+#include "pgctl/rehearsal/serving.sql.h"
 #include "pgctl/state/internal.h"
 #include "postgres/files/features.h"
 #include "postgres/log/log_text.h"
@@ -24,32 +25,6 @@
     "-c log_statement=none -c log_min_duration_statement=-1 -c log_min_error_statement=panic " \
     "-c log_min_duration_sample=-1 -c log_transaction_sample_rate=0 -c pg_stat_statements.track=none"
 #define CLIENT_OPTIONS_SINCE_17 " -c transaction_timeout=0 -c event_triggers=off"
-
-/* The search path comes first, because the rows of libraries need it. */
-static const char shared_sql[] =
-    "SELECT kind, name, value, oid FROM ("
-    "SELECT CASE name WHEN 'dynamic_library_path' THEN 'a path' ELSE 'setting' END AS kind, name, "
-    "setting AS value, 0::oid AS oid FROM pg_settings WHERE setting <> '' AND (name LIKE '%librar%' "
-    "OR (name LIKE 'ssl\\_%' AND current_setting('ssl')::bool) OR (name = 'krb_server_keyfile' AND source <> "
-    "'default') "
-    "OR (name = 'log_directory' AND current_setting('logging_collector')::bool)) "
-    "UNION SELECT 'default', lower(split_part(c, '=', 1)), substr(c, strpos(c, '=') + 1), 0 "
-    "FROM pg_db_role_setting, unnest(setconfig) c WHERE split_part(c, '=', 1) ILIKE '%\\_preload\\_libraries' "
-    "UNION SELECT 'host setting', c, '', 0 FROM pg_db_role_setting, unnest(setconfig) c WHERE c ~* " HOST_SETTING " "
-    "UNION SELECT 'server setting', c, '', 0 FROM (SELECT s.name, "
-    "CASE source WHEN 'configuration file' THEN s.setting ELSE f.setting END AS setting FROM pg_settings s "
-    "LEFT JOIN pg_file_settings f ON applied AND lower(f.name) = lower(s.name)) of_files, "
-    "concat(name, '=', setting) c WHERE c ~* " HOST_SETTING " "
-    "AND setting !~* '^(C|POSIX|C[.]UTF-?8|(Etc/)?UTC|GMT|Default)$' "
-    "UNION SELECT 'include', f, coalesce(m[1], m[2]), 0 "
-    "FROM unnest('{pg_hba.conf,pg_ident.conf,postgresql.conf}'::text[]) f, "
-    "regexp_matches(encode(pg_read_binary_file(f, 0, 1000000, true), 'escape'), "
-    "$$^[ \\t]*include(?:_dir)?[ \\t=]+['\"]?(/[^'\"#\\s]+)|^(?:local|host)[^#=]*[ \\t,]@\"?(/[^\",#\\s]+)$$, 'gn') m "
-    "UNION SELECT 'damage', coalesce(max(datname) FILTER (WHERE checksum_failures > 0), ''), "
-    "coalesce(sum(checksum_failures), 0)::text, 0 FROM pg_stat_database "
-    "UNION SELECT 'database', datname, concat(xmin, ' ', pg_stat_get_db_tuples_inserted(oid) + "
-    "pg_stat_get_db_tuples_updated(oid) + pg_stat_get_db_tuples_deleted(oid)), oid FROM pg_database "
-    "WHERE datallowconn AND datconnlimit <> -2 AND datname <> 'template1') rows ORDER BY kind, oid, name, value";
 
 static bool is_primary(const struct pgctl *pgctl) { return pgctl->facts.server == SERVER_PRIMARY; }
 
@@ -253,7 +228,7 @@ static void on_client_answer(void *user, const PGresult *result, const struct er
     end_session(pgctl);
     pgctl->rehearsal.session = pgctl_session(pgctl, false);
     if (pgctl->rehearsal.session != NULL)
-        session_ask(pgctl->rehearsal.session, shared_sql, ASK_MS, on_answer, pgctl);
+        session_ask(pgctl->rehearsal.session, SERVING_SHARED_SQL, ASK_MS, on_answer, pgctl);
     else
         pgctl->rehearsal.next(pgctl);
 }
@@ -272,7 +247,7 @@ void serving_check(struct pgctl *pgctl) {
     if (problem_of_kind(rehearsal->found.list, rehearsal->found.count, "login") == NULL)
         rehearsal->session = session_new(pgctl->loop, &login);
     if (rehearsal->session != NULL) {
-        session_ask(rehearsal->session, shared_sql, ASK_MS, on_client_answer, pgctl);
+        session_ask(rehearsal->session, SERVING_SHARED_SQL, ASK_MS, on_client_answer, pgctl);
         return;
     }
     needs_miss(pgctl, "ttorchd cannot log in");

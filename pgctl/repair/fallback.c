@@ -14,6 +14,7 @@
 #include "model/sql_remedy.h"
 #include "net/row.h"
 #include "pgctl/host/listens.h"
+#include "pgctl/repair/fallback.sql.h"
 #include "pgctl/state/internal.h"
 #include "postgres/files/names.h"
 #include "postgres/log/log_text.h"
@@ -31,16 +32,6 @@
 #define HBA_PATH(pgctl) STR_FORMAT("%s/" PG_HBA_CONF, (pgctl)->config->postgresql.data_directory)
 
 /* ---- keeping what has worked ---- */
-
-/* Some settings count at each reload, and a start fails by them all the same. They are known to be good only just after
- * the start. `ttorch` reads the lines back, so none has a line end. */
-static const char settings_sql[] =
-    "SELECT string_agg(name || ' ' || setting, E'\\n' ORDER BY name) AS settings, "
-    "now() < pg_postmaster_start_time() + interval '1 min' AS is_fresh FROM pg_settings WHERE source <> 'override' AND "
-    "NOT (source = 'default' AND setting <> boot_val) AND " /* PostgreSQL has chosen it */
-    "setting !~ '[\\n\\r]' AND name <> 'config_file' AND (context = 'postmaster' OR "
-    "(now() < pg_postmaster_start_time() + interval '1 min' AND (name LIKE 'ssl%' OR "
-    "name IN ('min_wal_size', 'max_wal_size', 'log_directory', 'log_filename'))))";
 
 static void write_if_changed(struct pgctl *pgctl, const char *path, const char *text) {
     struct error error;
@@ -379,11 +370,11 @@ static void settings_problem(struct pgctl *pgctl, struct problems *problems) {
                     is_one ? "another value" : "other values", fallback->reason);
         return;
     }
-    if (is_one && is_in_auto_conf(pgctl, first))
-        STR_SET(remedy, "%s && ttorch restart %s",
-                sql_remedy(pgctl->config->member, NULL, STR_FORMAT("ALTER SYSTEM RESET %s", first)).text,
+    if (is_one && is_in_auto_conf(pgctl, first)) {
+        sql_owned char *reset = sql_format("ALTER SYSTEM RESET %s", first);
+        STR_SET(remedy, "%s && ttorch restart %s", sql_remedy(pgctl->config->member, NULL, reset).text,
                 pgctl->config->member);
-    else
+    } else
         snprintf(remedy, sizeof remedy, "correct %s, then ttorch restart %s", is_one ? "it" : "them",
                  pgctl->config->member);
     problem_add(problems, "refused_settings", PROBLEM_WARNING, remedy,
@@ -411,5 +402,5 @@ void fallback_check(struct pgctl *pgctl) {
     if (pgctl->rehearsal.settings_kept || !reserve_has(pgctl, RESERVE_SQL))
         pgctl->rehearsal.next(pgctl);
     else
-        reserve_ask(pgctl, RESERVE_SQL, false, settings_sql, ASK_MS, on_settings, pgctl);
+        reserve_ask(pgctl, RESERVE_SQL, false, FALLBACK_SETTINGS_SQL, ASK_MS, on_settings, pgctl);
 }

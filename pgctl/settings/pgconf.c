@@ -15,6 +15,7 @@
 #include "pgctl/host/room.h"
 #include "pgctl/settings/archiving.h"
 #include "pgctl/settings/cluster_settings.h"
+#include "pgctl/settings/pgconf.sql.h"
 #include "pgctl/settings/pgconf_state.h"
 #include "pgctl/settings/rejected.h"
 #include "pgctl/settings/text.h"
@@ -339,12 +340,11 @@ void minimums_read(struct minimums *ret_minimums, const char *text) {
 }
 
 void minimums_question(char *ret_sql, size_t size, const struct minimums *minimums) {
-    snprintf(ret_sql, size,
-             "SELECT coalesce(string_agg(format('%%s is %%s here, and %%s on the primary', "
-             "name, setting, least), ', '), '') FROM pg_settings JOIN (VALUES ");
+    char rows[MINIMUMS * 64] = "";
     for (unsigned i = 0; i < MINIMUMS; i++)
-        str_append(ret_sql, size, "%s('%s', %u)", i > 0 ? ", " : "", minimum_names[i], minimums->values[i]);
-    str_append(ret_sql, size, ") least (name, least) USING (name) WHERE setting::int < least");
+        sql_append(rows, sizeof rows,
+                   sql_format("%s('%s', %u)", i > 0 ? ", " : "", minimum_names[i], minimums->values[i]));
+    sql_store(ret_sql, size, PGCONF_BELOW_MINIMUMS_SQL(rows));
 }
 
 static unsigned configured_by_default(const char *name) {

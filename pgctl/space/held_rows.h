@@ -14,9 +14,6 @@ struct held_rows {
     nsec unused_since[MEMBERS_MAX]; /* by member_place; 0 = the slot is in use, or holds no rows */
 };
 
-/* Two columns for the rows of pg_replication_slots. */
-#define SQL_HELD_ROWS "xmin AS oldest_row, coalesce(catalog_xmin, xmin) AS oldest_catalog_row"
-
 /* Releases the rows of one slot that no standby has used for a while. */
 void held_rows_judge(struct pgctl *pgctl, const PGresult *found);
 void held_rows_forget(struct pgctl *pgctl);

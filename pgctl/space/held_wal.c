@@ -3,6 +3,7 @@
 #include "base/str.h"
 #include "net/row.h"
 #include "pgctl/host/room.h"
+#include "pgctl/space/held_wal.sql.h"
 #include "pgctl/space/unneeded_wal.h"
 #include "pgctl/state/internal.h"
 #include "pgctl/subscribers/slot_list.h"
@@ -13,12 +14,6 @@
 #define CHECKPOINT_EVERY msec(5000)
 #define KEEPS_ALL        (UINT64_C(1) << 40) /* the wal_keep_size of kept_wal() in pgconf.c */
 #define TAKEN_MUCH       (8u << 20)
-
-/* A WAL receiver connects again within milliseconds, so the same statement ends its sender. */
-#define CHANGE_SQL                                                                                 \
-    "DO $$BEGIN FOR attempt IN 1..1000 LOOP BEGIN PERFORM %s; RETURN; "                            \
-    "EXCEPTION WHEN object_in_use THEN PERFORM pg_terminate_backend(active_pid), pg_sleep(0.002) " \
-    "FROM pg_replication_slots WHERE slot_name = '%s'; END; END LOOP; END$$"
 
 bool held_wal_wants_round(const struct pgctl *pgctl, uint64_t taken_bytes) {
     const struct held_wal *held = &pgctl->space.held;
@@ -113,11 +108,11 @@ static void judge_slot(struct pgctl *pgctl, const PGresult *found, const struct 
     lower_to(&enough, row_number(found, 0, "redo"));
     const char *name = row_text(found, row, "name"), *lsn = lsn_text(enough, (char[LSN_TEXT_MAX]){0});
     if (!must_go(pgctl, found, row, member, enough)) {
-        statements_add(&pgctl->slots, CHANGE_SQL, STR_FORMAT("pg_replication_slot_advance('%s', '%s')", name, lsn),
-                       name);
+        statements_take(&pgctl->slots,
+                        HELD_WAL_CHANGE_SQL(STR_FORMAT("pg_replication_slot_advance('%s', '%s')", name, lsn), name));
         return;
     }
-    statements_add(&pgctl->slots, CHANGE_SQL, STR_FORMAT("pg_drop_replication_slot('%s')", name), name);
+    statements_take(&pgctl->slots, HELD_WAL_CHANGE_SQL(STR_FORMAT("pg_drop_replication_slot('%s')", name), name));
     held->slots[place] = SLOT_DROPPING;
     held->dropped_at_redo = row_number(found, 0, "redo");
 }

@@ -15,14 +15,6 @@ struct held_wal {
     nsec round_at, checkpoint_at;
 };
 
-/* Columns for the rows of pg_replication_slots. */
-#define SQL_HELD_WAL                                                                                                 \
-    "(SELECT redo_lsn - '0/0' FROM pg_control_checkpoint()) AS redo, "                                               \
-    "pg_is_in_recovery() AND current_setting('summarize_wal', true) IS DISTINCT FROM 'on' AS may_remove, "           \
-    "(SELECT min(restart_lsn) - '0/0' FROM pg_replication_slots WHERE slot_name !~ '^ttorch_[^_]') AS other_slots, " \
-    "CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() ELSE pg_current_wal_lsn() END - '0/0' AS wal_end, " \
-    "pg_size_bytes(current_setting('wal_keep_size')) AS keep_size"
-
 /* Whether the slots must be examined now. The disk has lost `taken_bytes` since the last call. */
 bool held_wal_wants_round(const struct pgctl *pgctl, uint64_t taken_bytes);
 /* Queues a statement for each slot that must go. Returns true if a checkpoint must follow them. */

@@ -10,6 +10,7 @@
 #include "net/sql.h"
 #include "pgctl/state/internal.h"
 #include "pgctl/state/relayed.h"
+#include "pgctl/subscribers/slot_copies.sql.h"
 #include "pgctl/subscribers/slot_files.h"
 #include "pgctl/subscribers/statements.h"
 
@@ -88,10 +89,7 @@ static bool keep_physical(struct pgctl *pgctl, const Slot *slot, const PGresult 
     uint64_t here = row_number(found, row, "restart_lsn"), replayed = row_number(found, 0, "replayed");
     uint64_t to = there->restart_lsn < replayed ? there->restart_lsn : replayed;
     if (here != 0 && to > here)
-        statements_add(&pgctl->slots,
-                       "SELECT pg_replication_slot_advance(slot_name, '%s') FROM pg_replication_slots "
-                       "WHERE slot_name = '%s' AND NOT active",
-                       lsn_text(to, lsn), slot->name);
+        statements_take(&pgctl->slots, SLOT_COPIES_ADVANCE_PHYSICAL_SQL(lsn_text(to, lsn), slot->name));
     uint64_t segment_size = row_number(found, 0, "segment_size");
     uint64_t kept_from = segment_size != 0 ? here - here % segment_size : here;
     return slot_has_mark(data_of(pgctl), slot->name, MARK_READY) ||
@@ -164,10 +162,8 @@ static void advance_logical(struct pgctl *pgctl, const Slot *slot, const PGresul
     if (!there->exists || !is_behind || here > replayed || known->advanced_for == pgctl->subscribers.answers)
         return;
     known->advanced_for = pgctl->subscribers.answers;
-    subscriber_ask(pgctl, slot->name, row_text(found, row, "database"),
-                   "SELECT pg_replication_slot_advance(slot_name, greatest(confirmed_flush_lsn, '%s')) "
-                   "FROM pg_replication_slots, generate_series(1, 2) WHERE slot_name = '%s' AND NOT active",
-                   lsn_text(to, lsn), slot->name);
+    sql_owned char *sql = SLOT_COPIES_ADVANCE_LOGICAL_SQL(lsn_text(to, lsn), slot->name);
+    subscriber_ask(pgctl, slot->name, row_text(found, row, "database"), "%s", sql);
 }
 
 static void want_restart(struct pgctl *pgctl, const Slot *slot) {
@@ -250,29 +246,6 @@ bool copies_keep(struct pgctl *pgctl, const Slot *slot, const PGresult *found) {
 
 /* ---- what the primary says ---- */
 
-/* Each slot has a line "= NAME RESTART CONFIRMED CATALOG_XMIN SNAPSHOT_BYTES DATABASE_OID IS_NEW". That of a two-phase
- * slot ends with the bytes of two_phase_at in hexadecimal. Lines "# HEX" with its state file and "+ HEX" with its
- * snapshot follow if ttorch makes the copies. A rewritten catalog table leaves files that decoding needs, and that a
- * standby without the slot removes: so there is no state while the slot needs such a file. A slot that is
- * invalidated, or that can skip rows, has no line. */
-#define PRIMARY_SQL                                                                                                 \
-    "SELECT concat_ws(E'\\n', concat_ws(' ', '=', slot_name, coalesce(restart_lsn - '0/0', 0), "                    \
-    "coalesce(confirmed_flush_lsn - '0/0', 0), coalesce(catalog_xmin::text, '0'), coalesce(length(snapshot), 0), "  \
-    "coalesce(datoid, 0), ((pg_stat_file(format('pg_replslot/%%s/" MARK_NEW                                         \
-    "', slot_name), true)).size IS NOT NULL)::int, "                                                                \
-    "CASE WHEN two_phase THEN "                                                                                     \
-    "encode(pg_read_binary_file(format('pg_replslot/%%s/state', slot_name), %d, 8, true), 'hex') END), "            \
-    "CASE WHEN copied AND NOT EXISTS (SELECT FROM pg_ls_dir('pg_logical/mappings', true, false) f WHERE CASE WHEN " \
-    "f LIKE 'map-%%' THEN replace(split_part(f, '-', 4), '_', '/')::pg_lsn >= restart_lsn END) "                    \
-    "THEN '# ' || encode(pg_read_binary_file(format('pg_replslot/%%s/state', slot_name)), 'hex') END, "             \
-    "regexp_replace(encode(snapshot, 'hex'), '.{1,200}', E'+ \\\\&\\n', 'g')) "                                     \
-    "FROM pg_replication_slots, LATERAL (SELECT slot_type = 'logical' AND %s AS copied) c, LATERAL (SELECT CASE "   \
-    "WHEN copied THEN pg_read_binary_file(format('pg_logical/snapshots/%%s.snap', "                                 \
-    "replace(restart_lsn::text, '/', '-')), 0, %d, true) END AS snapshot OFFSET 0) s "                              \
-    "WHERE NOT temporary AND wal_status IS DISTINCT FROM 'lost' AND slot_name IN ('%s'%s) AND NOT "                 \
-    "pg_is_in_recovery() "                                                                                          \
-    "AND (pg_stat_file(format('pg_replslot/%%s/" MARK_LEFT "', slot_name), true)).size IS NULL"
-
 static void read_slot(struct pgctl *pgctl, const char *line) {
     struct subscribers *all = &pgctl->subscribers;
     char name[64], own[SLOT_NAME_MAX];
@@ -341,7 +314,7 @@ static void ask_primary(struct pgctl *pgctl) {
     struct subscribers *all = &pgctl->subscribers;
     const struct slots *wanted = &pgctl->slots.wanted;
     char program[PATH_MAX], conninfo[sizeof all->upstream + 32], own[SLOT_NAME_MAX],
-        names[SUBSCRIBERS_MAX * 70] = "", sql[sizeof names + 1400];
+        names[SUBSCRIBERS_MAX * 70] = "", sql[sizeof names + 2048];
     const char *const argv[] = {
         pgctl_program(pgctl, "psql", program), "-XAtq", "--no-password", "-d", conninfo, "-c", sql, NULL};
     struct child_config config = {.argv = argv,
@@ -356,8 +329,10 @@ static void ask_primary(struct pgctl *pgctl) {
     slot_name(own, pgctl->config->member);
     for (unsigned i = 0; i < wanted->subscribers_count; i++)
         str_append(names, sizeof names, ", '%s'", wanted->subscribers[i].name);
-    snprintf(sql, sizeof sql, PRIMARY_SQL, TWO_PHASE_AT_OFFSET, subscribers_are_synchronized(pgctl) ? "false" : "true",
-             SLOT_SNAPSHOT_MAX / 2 + 1, own, names);
+    sql_store(sql, sizeof sql,
+              SLOT_COPIES_PRIMARY_SQL(STR_FORMAT("%d", TWO_PHASE_AT_OFFSET),
+                                      subscribers_are_synchronized(pgctl) ? "false" : "true",
+                                      STR_FORMAT("%d", SLOT_SNAPSHOT_MAX / 2 + 1), own, names));
     all->reading = NULL;
     all->coming_own.exists = false;
     for (unsigned i = 0; i < SUBSCRIBERS_MAX; i++)

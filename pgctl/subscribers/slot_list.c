@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/panic.h"
 #include "net/row.h"
 #include "pgctl/state/internal.h"
 #include "pgctl/subscribers/slot_files.h"
@@ -89,8 +90,9 @@ void subscriber_ask(struct pgctl *pgctl, const char *name, const char *database,
     if (pgctl->subscribers.session != NULL && strcmp(pgctl->subscribers.running, name) == 0)
         return;
     va_start(arguments, format);
-    vsnprintf(known->sql, sizeof known->sql, format, arguments);
+    int length = vsnprintf(known->sql, sizeof known->sql, format, arguments);
     va_end(arguments);
+    require(length >= 0 && (size_t)length < sizeof known->sql);
     snprintf(known->database, sizeof known->database, "%s", database);
     ask_next(pgctl);
 }

@@ -15,6 +15,12 @@ void statements_add(struct slots_keeper *keeper, const char *format, ...) {
     va_end(arguments);
 }
 
+void statements_take(struct slots_keeper *keeper, char *sql) {
+    statements_add(keeper, "%s", sql);
+    explicit_bzero(sql, strlen(sql));
+    free(sql);
+}
+
 void statements_forget(struct slots_keeper *keeper) {
     for (unsigned i = 0; i < keeper->statements_count; i++) {
         explicit_bzero(keeper->statements[i], strlen(keeper->statements[i]));

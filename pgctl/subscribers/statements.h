@@ -4,4 +4,6 @@
 
 /* Adds a statement to the round that is under way. A full list ignores it: the next round wants it again. */
 void statements_add(struct slots_keeper *keeper, const char *format, ...) __attribute__((format(printf, 2, 3)));
+/* The same for an allocated statement, which this function wipes and frees. */
+void statements_take(struct slots_keeper *keeper, char *sql);
 void statements_forget(struct slots_keeper *keeper);

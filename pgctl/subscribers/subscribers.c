@@ -12,29 +12,12 @@
 #include "pgctl/subscribers/slot_files.h"
 #include "pgctl/subscribers/slot_unmanaged.h"
 #include "pgctl/subscribers/statements.h"
+#include "pgctl/subscribers/subscribers.sql.h"
 
 #define FAILED_PAUSE msec(30000)
 #define WAITS_LONG   msec(20000)
-#define SYNC_SLOTS   "'^pg_[0-9]+_sync_[0-9]+'"
 
-/* Older versions lack some columns. Slots of subscriptions that copy their tables just now are not kept. */
-const char subscribers_sql[] =
-    "SELECT slot_name AS name, slot_type = 'logical' AS logical, plugin, database, active_pid, restart_lsn - '0/0' AS "
-    "restart_lsn, "
-    "confirmed_flush_lsn - '0/0' AS confirmed_lsn, CASE WHEN slot_type = 'logical' THEN catalog_xmin ELSE "
-    "coalesce(xmin, catalog_xmin) "
-    "END AS xmin, coalesce(wal_status = 'lost', false) OR "
-    "coalesce(to_jsonb(s) ->> 'conflicting', 'false') = 'true' AS lost, "
-    "CASE WHEN pg_is_in_recovery() THEN 0 ELSE pg_current_wal_lsn() - restart_lsn END AS retained, "
-    "coalesce(to_jsonb(s) ->> 'failover', 'false') AS failover, coalesce(to_jsonb(s) ->> 'synced', 'false') AS synced, "
-    "current_setting('wal_level') AS wal_level, pg_last_wal_replay_lsn() - '0/0' AS replayed, redo_lsn - '0/0' AS "
-    "restartpoint, "
-    "pg_size_bytes(current_setting('wal_segment_size')) AS segment_size, datoid AS database_oid, two_phase, "
-    "(SELECT min(slot_name::text) FROM pg_replication_slots t WHERE t.datoid = s.datoid AND t.plugin = s.plugin "
-    "AND t.slot_name ~ " SYNC_SLOTS ") AS sync_slot, current_setting('dynamic_library_path') = '$libdir' AS "
-    "usual_libraries FROM pg_control_checkpoint() "
-    "LEFT JOIN pg_replication_slots s ON NOT temporary AND "
-    "NOT starts_with(slot_name, 'ttorch_') AND slot_name !~ " SYNC_SLOTS;
+const char subscribers_sql[] = SUBSCRIBERS_LIST_SLOTS_SQL;
 
 static bool is_primary(const struct pgctl *pgctl) { return pgctl->facts.server == SERVER_PRIMARY; }
 static const char *data_of(const struct pgctl *pgctl) { return pgctl->config->postgresql.data_directory; }
@@ -178,12 +161,7 @@ static bool drop_slot(struct pgctl *pgctl, const Slot *slot, const PGresult *fou
         return false;
     if (is_copy)
         return true; /* PostgreSQL removes it, once the primary's is gone */
-    statements_add(&pgctl->slots,
-                   "DO $$DECLARE user_pid int; BEGIN FOR i IN 1..100 LOOP SELECT active_pid INTO user_pid FROM "
-                   "pg_replication_slots WHERE slot_name = '%s'; EXIT WHEN NOT FOUND; IF user_pid IS NULL THEN "
-                   "PERFORM pg_drop_replication_slot('%s'); EXIT; END IF; PERFORM pg_terminate_backend(user_pid); "
-                   "PERFORM pg_sleep(0.01); END LOOP; END$$",
-                   slot->name, slot->name);
+    statements_take(&pgctl->slots, SUBSCRIBERS_DROP_USED_SLOT_SQL(slot->name));
     return true;
 }
 

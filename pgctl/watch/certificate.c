@@ -15,6 +15,7 @@
 #include "net/row.h"
 #include "pgctl/host/listens.h"
 #include "pgctl/state/internal.h"
+#include "pgctl/watch/certificate.sql.h"
 
 #define LOOK_MS    2000  /* files must stay the same for so long: a renewal writes one after the other */
 #define AGAIN_MS   10000 /* for an answer, after a failure, and between judgements while there are problems */
@@ -371,10 +372,7 @@ static void ask_server(struct pgctl *pgctl) {
     if (watch->session == NULL)
         return;
     watch->load_us = pgctl->probe.load_us;
-    session_ask(watch->session,
-                "SELECT current_setting('ssl_cert_file') AS chain, current_setting('ssl_key_file') AS key, "
-                "current_setting('ssl_ca_file') AS ca",
-                LOOK_MS * 2, on_paths, pgctl);
+    session_ask(watch->session, CERTIFICATE_PATHS_SQL, LOOK_MS * 2, on_paths, pgctl);
 }
 
 static void tick(uv_timer_t *timer) {

@@ -22,6 +22,7 @@
 #include "pgctl/repair/server_log.h"
 #include "pgctl/settings/cluster_settings.h"
 #include "pgctl/state/internal.h"
+#include "pgctl/watch/clients.sql.h"
 #include "pgctl/watch/refusals.h"
 
 #define EVERY_MS         5000
@@ -154,129 +155,18 @@ static void read_log(struct pgctl *pgctl, const PGresult *result, struct clients
 
 /* ---- the question ---- */
 
-/* A query up to its first string constant, which can be a password or a subscription's connection string. */
-#define START_OF(query, length) \
-    "left(regexp_replace(regexp_replace(" query ", '(''|[$](?![0-9])).*', '***'), '\\s+', ' ', 'g'), " length ")"
+#define QUEUE_TIME "10 s"
 
-/* The startup process says that it waits, but not for whom. Whoever holds the lock comes first, then the oldest
- * snapshot. */
-#define WAITS                                                                                              \
-    "(w.wait_event LIKE 'RecoveryConflict%' OR w.wait_event_type IN ('Lock', 'BufferPin', 'Buffer')) AND " \
-    "w.backend_type = 'startup'"
-#define DELAYING_ONE(what)                                                                                         \
-    "CASE WHEN EXISTS (SELECT FROM pg_stat_get_activity(NULL) w WHERE " WAITS ") THEN (SELECT " what               \
-    " FROM pg_stat_activity r WHERE r.backend_type = 'client backend' AND r.xact_start IS NOT NULL AND "           \
-    "r.pid <> pg_backend_pid() ORDER BY r.pid IN (SELECT held.pid FROM pg_lock_status() held JOIN "                \
-    "pg_lock_status() wanted ON (held.locktype, held.database, held.relation) IS NOT DISTINCT FROM "               \
-    "(wanted.locktype, wanted.database, wanted.relation) JOIN pg_stat_get_activity(NULL) w ON w.pid = wanted.pid " \
-    "WHERE held.granted AND NOT wanted.granted AND w.backend_type = 'startup') DESC, "                             \
-    "age(r.backend_xmin) DESC NULLS LAST LIMIT 1) END"
-
-/* "debezium 1 4096 old 0 17": name, whether it is in use, and the WAL that it holds back */
-#define SLOTS_THAT_HOLD_MOST                                                                             \
-    "(SELECT string_agg(format('%s %s %s', slot_name, active::int, held), ' ') FROM (SELECT slot_name, " \
-    "active, greatest(CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() ELSE "                 \
-    "pg_current_wal_lsn() END - restart_lsn, 0)::bigint AS held FROM pg_replication_slots WHERE "        \
-    "restart_lsn IS NOT NULL ORDER BY held DESC, slot_name LIMIT 8) most)"
-
-/* The one that has been running for longest, from a second on. Who waits for a lock, for a client or for a time takes
- * nothing from others. */
-#define SLOW_ONE(what)                                                                                \
-    "(SELECT " what " FROM pg_stat_activity l WHERE l.state = 'active' AND l.backend_type = 'client " \
-    "backend' AND l.pid <> pg_backend_pid() AND l.query_start < now() - interval '1 s' AND "          \
-    "coalesce(l.wait_event_type, '') NOT IN ('Lock', 'Client', 'Timeout') ORDER BY l.query_start LIMIT 1)"
-
-/* Readers of a replica and writers alike: who began it has to begin again. */
-#define LONG_ONE                                                                                                   \
-    "(SELECT format('%s, by %s%s', " START_OF(                                                                     \
-        "o.query", "60") ", o.usename, "                                                                           \
-                         "' in ' || o.datname) FROM pg_stat_activity o WHERE o.pid <> pg_backend_pid() AND "       \
-                         "coalesce(o.xact_start, o.query_start) < now() - interval '1 min' AND (o.backend_type = " \
-                         "'client backend' AND "                                                                   \
-                         "o.state <> 'idle' OR o.backend_type = 'walsender' AND o.query LIKE 'BASE_BACKUP%') "     \
-                         "ORDER BY coalesce(o.xact_start, o.query_start) LIMIT 1)"
-
-/* The database with the oldest transaction ids: PostgreSQL gives no new ones when it is too old. */
-#define OLDEST_ONE(what) \
-    "(SELECT " what " FROM pg_database ORDER BY greatest(age(datfrozenxid), mxid_age(datminmxid)) DESC LIMIT 1)"
-
-/* Whoever has prepared it has forgotten it, or a restart cannot lower the setting that it needs. */
-#define PREPARED_ONE(what)                                                                                       \
-    "(SELECT " what " FROM pg_prepared_xacts WHERE prepared < now() - interval '10 min' OR EXISTS (SELECT FROM " \
-    "pg_settings WHERE name = 'max_prepared_transactions' AND pending_restart) ORDER BY prepared LIMIT 1)"
-
-#define SESSIONS                                                                                          \
-    "current_setting('max_connections')::int - current_setting('superuser_reserved_connections')::int - " \
-    "coalesce(current_setting('reserved_connections', true), '0')::int AS most, "                         \
-    "(SELECT count(*) FROM pg_stat_get_activity(NULL) WHERE backend_type = 'client backend') AS used, "   \
-    "(SELECT sum(xact_commit + xact_rollback) FROM pg_stat_database)::bigint AS transactions"
-#define OF_QUERY                                                                            \
-    "format('of %s in %s, %s s old: %s', r.usename, r.datname, extract(epoch FROM now() - " \
-    "coalesce(r.xact_start, r.state_change))::int, " START_OF("r.query", "80") ")"
-#define BY_QUERY "format('%s in %s: %s', l.usename, l.datname, " START_OF("l.query", "80") ")"
-#define AGE      "greatest(age(datfrozenxid), mxid_age(datminmxid))"
-
-/* An aggregate of the sessions that have waited long for a lock, or null unless they are many. Idle workers often wait
- * for advisory locks. pg_locks is costly, so a cheaper count comes first. */
-#define QUEUE_SESSIONS "10"
-#define QUEUE_TIME     "10 s"
-#define OF_LONG_QUEUE(aggregate)                                                                                  \
-    "CASE WHEN (SELECT count(*) FROM pg_stat_get_activity(NULL) WHERE wait_event_type = 'Lock' AND "              \
-    "wait_event <> 'advisory') >= " QUEUE_SESSIONS " THEN (SELECT " aggregate " FROM (SELECT pid, count(*) OVER " \
-    "(PARTITION BY database, relation, transactionid::text) AS rivals FROM pg_locks WHERE NOT granted AND "       \
-    "locktype <> 'advisory' AND waitstart < now() - interval '" QUEUE_TIME "') waiters "                          \
-    "HAVING count(*) >= " QUEUE_SESSIONS ") END"
-#define QUEUE_LENGTH OF_LONG_QUEUE("count(*)")
-#define QUEUE_WAITER OF_LONG_QUEUE("(array_agg(pid ORDER BY rivals DESC))[1]")
-
-/* The pid of the client at the head of a queue, and its description. pg_blocking_pids is costly, so this follows only
- * one waiter: of a long queue, or else the newest if a quarter of max_connections wait. A commit that waits for a
- * standby must not be ended, and a short transaction ends by itself. */
-#define BLOCKER                                                                                              \
-    "(WITH RECURSIVE queue (pid, depth) AS (SELECT coalesce(" QUEUE_WAITER ", "                              \
-    "(SELECT (array_agg(pid ORDER BY query_start DESC))[1] "                                                 \
-    "FROM pg_stat_get_activity(NULL) WHERE wait_event_type = 'Lock' "                                        \
-    "HAVING count(*) * 4 >= current_setting('max_connections')::int)), 0 "                                   \
-    "UNION ALL SELECT (pg_blocking_pids(pid))[1], depth + 1 FROM queue WHERE depth < 8) "                    \
-    "SELECT CASE WHEN r.wait_event IS DISTINCT FROM 'SyncRep' AND coalesce(r.xact_start, r.state_change) < " \
-    "now() - interval '1 s' THEN r.pid::text || ' ' || " OF_QUERY                                            \
-    " END FROM queue JOIN pg_stat_activity r USING (pid) "                                                   \
-    "WHERE depth > 0 AND r.backend_type = 'client backend' ORDER BY depth DESC LIMIT 1)"
-
-#define DELAYING_COLUMNS DELAYING_ONE("r.pid") " AS delaying_pid, " DELAYING_ONE(OF_QUERY) " AS delaying"
-#define SLOW_COLUMNS     SLOW_ONE("l.pid") " AS slow_pid, " SLOW_ONE(BY_QUERY) " AS slow"
-#define OLDEST_COLUMNS   OLDEST_ONE(AGE) " AS oldest, " OLDEST_ONE("datname") " AS oldest_in"
-#define PREPARED_COLUMNS PREPARED_ONE("quote_literal(gid)") " AS prepared, " PREPARED_ONE("database") " AS prepared_in"
-
-#define LOG_COLUMNS                                                                                             \
-    "current_setting('log_destination') AS destination, current_setting('log_min_messages') AS log_level, "     \
-    "current_setting('lc_messages') AS language, current_setting('server_version_num')::int / 10000 AS major, " \
-    "(SELECT setting FROM pg_config() WHERE name = 'LOCALEDIR') AS catalogs"
-
-static const char question[] =
-    "SELECT " SESSIONS ", " DELAYING_COLUMNS ", " SLOTS_THAT_HOLD_MOST " AS slots, " SLOW_COLUMNS ", " LONG_ONE
-    " AS long_work, " OLDEST_COLUMNS ", " PREPARED_COLUMNS ", " LOG_COLUMNS ", " BLOCKER " AS blocker, " QUEUE_LENGTH
-    " AS queued";
-
-_Static_assert(sizeof question < CLIENTS_SQL - SILENT_ROWS - 1400, "two more columns have room behind it");
-
-/* PostgreSQL 14 rejects a number above 2^31 - 1 inside an interval literal: in ms, that is 24.8 days. */
-#define LONG_MS "%" PRIu64 " * interval '1 ms'"
-
-/* Sessions that began before the promotion are those of readers: no writer would have stayed on a standby. They are
- * ended between two transactions, and those of ttorch, which come over the unix socket, are not. */
-static const char move_back[] =
-    ", (SELECT count(pg_terminate_backend(m.pid)) FROM pg_stat_get_activity(NULL) m WHERE m.state = 'idle' AND "
-    "m.backend_type = 'client backend' AND m.client_addr IS NOT NULL AND (%s m.backend_start < now() - " LONG_MS
-    ")) AS moved";
+_Static_assert(sizeof CLIENTS_OVERVIEW_SQL < CLIENTS_SQL - SILENT_ROWS - 1400, "two more columns have room behind it");
 
 /* So are those with the name of readers, which came while no replica served them. */
 #define READERS_OR "m.application_name = '" READER_NAME "' AND m.backend_start < now() - interval '%u ms' OR"
 
-/* A query that began while the data was recent enough continues, such as a long report. */
-static const char move_away[] = ", (SELECT count(pg_terminate_backend(m.pid)) FROM pg_stat_get_activity(NULL) m WHERE "
-                                "m.backend_type = 'client backend' AND m.client_addr IS NOT NULL AND "
-                                "(m.state = 'idle' OR m.xact_start > now() - " LONG_MS ")) AS moved";
+/* Frees `query`. */
+static void append_column(char *sql, size_t size, const char *name, char *query) {
+    sql_append(sql, size, sql_format(", (%s) AS %s", query, name));
+    free(query);
+}
 
 /* For how long the data has been too old for readers. */
 static uint64_t too_old_for_ms(const struct pgctl *pgctl) {
@@ -304,7 +194,9 @@ static void print_move_back(const struct pgctl *pgctl, char *sql, size_t size) {
     if (has_replica(pgctl))
         snprintf(readers, sizeof readers, READERS_OR, after_ms);
     if (was_standby || readers[0] != '\0')
-        snprintf(sql, size, move_back, readers, was_standby ? msec_between(promoted_at, now) : AGES_MS);
+        append_column(sql, size, "moved",
+                      CLIENTS_MOVE_BACK_SQL(
+                          readers, STR_FORMAT("%" PRIu64, was_standby ? msec_between(promoted_at, now) : AGES_MS)));
 }
 
 /* A silent client gets as long as keepalives would give it. The end of a commit that waits for a standby would make
@@ -313,15 +205,7 @@ static void append_silent(const struct pgctl *pgctl, char *sql, size_t size) {
     char rows[SILENT_ROWS];
     silent_clients_list(pgctl->config->postgresql.port, rows, sizeof rows);
     if (rows[0] != '\0')
-        str_append(
-            sql, size,
-            ", (SELECT count(pg_terminate_backend(s.pid)) FROM pg_stat_get_activity(NULL) s JOIN (VALUES %s) v "
-            "(address, port, seconds) "
-            "ON s.client_addr = v.address::inet AND s.client_port = v.port WHERE s.backend_type = 'client backend' AND "
-            "s.wait_event IS DISTINCT FROM 'SyncRep' AND v.seconds >= (SELECT k[2] + k[1] * k[3] FROM (SELECT "
-            "array_agg(nullif(reset_val::bigint, 0) ORDER BY name) k FROM pg_settings WHERE name LIKE "
-            "'tcp_keepalives_%%') l)) AS silent",
-            rows);
+        append_column(sql, size, "silent", CLIENTS_END_SILENT_SQL(rows));
 }
 
 const char *clients_sql(struct pgctl *pgctl) {
@@ -332,11 +216,12 @@ const char *clients_sql(struct pgctl *pgctl) {
         return NULL;
     clients->is_due = false;
     clients->asked_at = time_now();
-    size_t length = (size_t)snprintf(clients->sql, sizeof clients->sql, "%s", question);
+    sql_store(clients->sql, sizeof clients->sql, sql_format("%s", CLIENTS_OVERVIEW_SQL));
     if (too_old_ms != 0)
-        snprintf(clients->sql + length, sizeof clients->sql - length, move_away, too_old_ms);
+        append_column(clients->sql, sizeof clients->sql, "moved",
+                      CLIENTS_MOVE_AWAY_SQL(STR_FORMAT("%" PRIu64, too_old_ms)));
     else
-        print_move_back(pgctl, clients->sql + length, sizeof clients->sql - length);
+        print_move_back(pgctl, clients->sql, sizeof clients->sql);
     append_silent(pgctl, clients->sql, sizeof clients->sql);
     return clients->sql;
 }
@@ -357,7 +242,8 @@ void clients_forget(struct pgctl *pgctl) {
 static struct remedy_text advise_unblocking(const struct pgctl *pgctl, const char *blocker) {
     if (*blocker == '\0')
         return advise_here(pgctl, "SELECT pid, pg_blocking_pids(pid), wait_event, query FROM pg_stat_activity");
-    return advise_here(pgctl, STR_FORMAT("SELECT pg_terminate_backend(%ld)", strtol(blocker, NULL, 10)));
+    sql_owned char *sql = sql_format("SELECT pg_terminate_backend(%ld)", strtol(blocker, NULL, 10));
+    return advise_here(pgctl, sql);
 }
 
 /* Uses the kind of a full server, so that a queue which grows remains one alert. */
@@ -443,8 +329,8 @@ static void judge_errors(struct pgctl *pgctl) {
 static void judge_replay(struct pgctl *pgctl, const PGresult *result) {
     int pid = (int)row_number(result, 0, "delaying_pid");
     if (pid != 0 && pid == pgctl->clients.delaying_pid && pgctl->facts.server == SERVER_STANDBY) {
-        problem_add(&pgctl->clients.problems, "delayed_replay", PROBLEM_WARNING,
-                    advise_here(pgctl, STR_FORMAT("SELECT pg_terminate_backend(%d)", pid)).text,
+        sql_owned char *sql = sql_format("SELECT pg_terminate_backend(%d)", pid);
+        problem_add(&pgctl->clients.problems, "delayed_replay", PROBLEM_WARNING, advise_here(pgctl, sql).text,
                     "replay waits for a query %.120s", row_text(result, 0, "delaying"));
     }
     pgctl->clients.delaying_pid = pid;
@@ -455,8 +341,8 @@ static void judge_response(struct pgctl *pgctl, const PGresult *result) {
     if (pgctl->facts.response_ms <= pgctl->config->publish.health.response_warning_ms ||
         row_is_null(result, 0, "slow_pid"))
         return;
-    problem_add(&pgctl->clients.problems, "slow_query", PROBLEM_WARNING,
-                advise_here(pgctl, STR_FORMAT("SELECT pg_cancel_backend(%s)", row_text(result, 0, "slow_pid"))).text,
+    sql_owned char *sql = sql_format("SELECT pg_cancel_backend(%s)", row_text(result, 0, "slow_pid"));
+    problem_add(&pgctl->clients.problems, "slow_query", PROBLEM_WARNING, advise_here(pgctl, sql).text,
                 "it answers late, and the longest query is that of %.120s", row_text(result, 0, "slow"));
 }
 

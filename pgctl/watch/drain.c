@@ -9,10 +9,12 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "base/str.h"
 #include "net/row.h"
 #include "pgctl/host/logins.h"
 #include "pgctl/state/internal.h"
 #include "pgctl/subscribers/slot_kinds.h"
+#include "pgctl/watch/drain.sql.h"
 
 #define QUESTION_MS     20000 /* the core ends each phase before that */
 #define WAIT_LOOK_MS    10
@@ -25,58 +27,6 @@
 #define PATIENCE_MAX_MS 600  /* up to this time */
 #define FRESH_MS        10   /* a look closes sessions for so long at most */
 #define LOGIN_MS        1000 /* a process that is older does not log in any more */
-
-#define WALL_MS "to_timestamp(%" PRIu64 " / 1000.0)"
-#define OF_CLIENTS                                                                 \
-    "backend_type = 'client backend' AND application_name NOT LIKE '" SESSION_NAME \
-    "%%' AND application_name <> '" NAMES_OF_UPGRADE "'"
-
-/* Matches what pools send to check a connection, and drivers after a login. The client's real work follows that.
- * SQLAlchemy's check for asyncpg ends with ROLLBACK. That must not match, because many real requests end so too. */
-#define CHECK "'^(\\s|;|--[^\\n]*|/\\*[^*]*\\*/|select\\s+(1|null)|(set|show)\\s.*)*$'"
-
-/* PostgreSQL shows a session as idle between the two phases of a commit, so only its last statement tells. The setting
- * saves most servers the search. */
-#define IS_IN_TWO_PHASES                                                                                   \
-    "((SELECT current_setting('max_prepared_transactions') <> '0') AND query ~* CASE WHEN state = 'idle' " \
-    "THEN '\\mprepare\\s+transaction\\M' ELSE '\\m(prepare\\s+transaction|(commit|rollback)\\s+prepared)\\M' END)"
-#define OPEN_SINCE "coalesce(xact_start, CASE WHEN " IS_IN_TWO_PHASES " THEN state_change END)"
-
-/* The last column makes the session compile the pattern before time matters. */
-#define WAIT_SQL                                                                                                    \
-    "SELECT count(*) AS open, '' ~* " CHECK " FROM pg_stat_get_activity(NULL) WHERE " OF_CLIENTS " AND " OPEN_SINCE \
-    " <= greatest(" WALL_MS ", now() - interval '%d ms')"
-
-/* In the first 2 ms a client still reads its answer. After 10 ms the router passes its check on, which could succeed
- * before the signal arrives. `idle` is by the clock, because this statement can be interrupted after its look. */
-#define IS_BETWEEN_REQUESTS                                                            \
-    "state = 'idle' AND (state_change < now() - interval '50 ms' AND " IS_FRESH " OR " \
-    "idle BETWEEN interval '2 ms' AND interval '8 ms' AND query !~* " CHECK ")"
-
-/* Each process that gets the signal can take the processor, and meanwhile other idle sessions begin to work. So a
- * look closes sessions only for a moment after it has closed the first one. The first looks are the shortest. */
-#define IS_FRESH "clock_timestamp() < (SELECT clock_timestamp()) + interval '%d ms'"
-
-/* Advisory locks are the only ones that an idle session can hold.
- * The argument is always NULL. It makes PostgreSQL read the locks first, so that the look at the sessions is fresh. A
- * session that has been idle since before now() cannot have taken a lock in between. */
-#define HOLDERS_AND_SESSIONS                                                                                        \
-    "(SELECT ARRAY(SELECT pid FROM pg_lock_status() WHERE locktype = 'advisory' AND granted) AS holders OFFSET 0) " \
-    "locks, pg_stat_get_activity(CASE WHEN holders IS NULL THEN 0 END)"
-
-/* A transaction is late if it has had its time. The stop does not wait for it. A commit in two phases is waited for
- * whenever it began, because the stop would leave its prepared transaction behind. */
-#define END_SQL                                                                                                   \
-    "SELECT count(*) FILTER (WHERE counts AND NOT closed AND NOT late AND NOT (holds AND open_since IS NULL)) "   \
-    "AS sessions, count(*) FILTER (WHERE counts AND NOT late AND (in_two_phases OR open_since < " WALL_MS ")) "   \
-    "AS open, bool_or(counts AND late) AS has_late, string_agg(pid::text, ' ') AS pids "                          \
-    "FROM (SELECT pid, open_since, in_two_phases, counts, holds, "                                                \
-    "coalesce(open_since < now() - interval '%u ms', false) AS late, "                                            \
-    "CASE WHEN counts AND NOT holds AND open_since IS NULL AND state_change < now() AND " IS_BETWEEN_REQUESTS " " \
-    "THEN pg_terminate_backend(pid) IS NOT NULL ELSE false END AS closed "                                        \
-    "FROM (SELECT *, clock_timestamp() - state_change AS idle, " OF_CLIENTS " AND backend_start < " WALL_MS       \
-    " AS counts, (pid = ANY (holders)) IS TRUE AS holds, " OPEN_SINCE " AS open_since, " IS_IN_TWO_PHASES         \
-    " AS in_two_phases FROM " HOLDERS_AND_SESSIONS ") seen) judged"
 
 /* ---- looking ---- */
 
@@ -144,17 +94,19 @@ static void on_sessions_seen(void *user, const PGresult *result, const struct er
 static void look(uv_timer_t *timer) {
     struct pgctl *pgctl = timer->data;
     struct drain_watch *drain = &pgctl->drain;
-    char sql[sizeof END_SQL + 64];
+    sql_owned char *sql = NULL;
     bool waits = drain->order.phase == DRAIN_WAITS;
     if (is_patient(drain))
         drain->patient_wall_ms = time_wall_ms();
     drain->asked_at = time_now();
     drain->looks++;
     if (waits)
-        snprintf(sql, sizeof sql, WAIT_SQL, drain->since_wall_ms + 1, LONG_MS);
+        sql = DRAIN_WAIT_SQL(STR_FORMAT("%" PRIu64, drain->since_wall_ms + 1), STR_FORMAT("%d ms", LONG_MS));
     else
-        snprintf(sql, sizeof sql, END_SQL, drain->patient_wall_ms, drain->order.timeout_ms,
-                 drain->looks <= PATIENCE_LOOKS / 2 ? 1 : FRESH_MS, drain->since_wall_ms + SESSIONS_MS);
+        sql =
+            DRAIN_END_SQL(STR_FORMAT("%" PRIu64, drain->patient_wall_ms), STR_FORMAT("%u ms", drain->order.timeout_ms),
+                          STR_FORMAT("%d ms", drain->looks <= PATIENCE_LOOKS / 2 ? 1 : FRESH_MS),
+                          STR_FORMAT("%" PRIu64, drain->since_wall_ms + SESSIONS_MS));
     session_ask(drain->session, sql, QUESTION_MS, waits ? on_transactions_seen : on_sessions_seen, pgctl);
 }
 

@@ -10,16 +10,14 @@
 #include "pgctl/settings/main_conf.h"
 #include "pgctl/state/internal.h"
 #include "pgctl/watch/files.h"
+#include "pgctl/watch/intact.sql.h"
 #include "postgres/files/names.h"
 
 #define LOST "ttorch.lost" /* the name of a row that no parameter has */
 
 const char *intact_sql(struct pgctl *pgctl) {
     static char sql[PATH_MAX + 200]; /* pgctl has one thread */
-    snprintf(sql, sizeof sql,
-             "SELECT '" LOST "', '', current_setting('config_file'), 0 WHERE NOT EXISTS (SELECT FROM pg_file_settings "
-             "WHERE sourcefile = '%s')",
-             pgctl->pgconf_path);
+    sql_store(sql, sizeof sql, INTACT_LOST_INCLUDE_SQL(pgctl->pgconf_path));
     return sql;
 }
 

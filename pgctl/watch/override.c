@@ -30,6 +30,7 @@
 #include "pgctl/state/internal.h"
 #include "pgctl/watch/files.h"
 #include "pgctl/watch/intact.h"
+#include "pgctl/watch/override.sql.h"
 #include "postgres/files/conf_line.h"
 #include "postgres/files/names.h"
 
@@ -95,7 +96,7 @@ static void told(void *user, const PGresult *result, const struct error *error) 
 static void tell_in_server_log(struct pgctl *pgctl, const char *text) {
     if (session_asking(pgctl->overrides.session))
         return;
-    const char *sql = STR_FORMAT("DO $ttorch$BEGIN RAISE LOG '%%', $text$%s$text$; END$ttorch$", text);
+    sql_owned char *sql = sql_format("DO $ttorch$BEGIN RAISE LOG '%%', $text$%s$text$; END$ttorch$", text);
     session_ask(pgctl->overrides.session, sql, ASK_MS, told, pgctl);
 }
 
@@ -188,7 +189,7 @@ static bool comment_auto_conf(struct pgctl *pgctl, struct override *ret_override
     close(fd);
     if (kept.name[0] == '\0')
         return false;
-    snprintf(kept.where, sizeof kept.where, "ALTER SYSTEM");
+    STR_SET(kept.where, "%s", "ALTER SYSTEM");
     *ret_override = kept;
     *ret_written_us = (uint64_t)written.st_mtim.tv_sec * 1000000 + (uint64_t)written.st_mtim.tv_nsec / 1000;
     return true;
@@ -222,8 +223,8 @@ static void auto_conf_changed(struct pgctl *pgctl) {
     if (overrides->found.name[0] == '\0')
         overrides->written_us = written_us;
     keep_worst(&overrides->found, &found);
-    const char *sql = STR_FORMAT("SELECT pg_conf_load_time() >= to_timestamp(%" PRIu64 ".%06" PRIu64 ")",
-                                 overrides->written_us / 1000000, overrides->written_us % 1000000);
+    sql_owned char *sql = sql_format("SELECT pg_conf_load_time() >= to_timestamp(%" PRIu64 ".%06" PRIu64 ")",
+                                     overrides->written_us / 1000000, overrides->written_us % 1000000);
     session_drop(overrides->session);
     session_ask(overrides->session, sql, ASK_MS, load_time_known, pgctl);
 }
@@ -233,14 +234,11 @@ static void auto_conf_changed(struct pgctl *pgctl) {
 const char *overrides_sql(struct pgctl *pgctl) {
     char *sql = pgctl->overrides.sql;
     size_t size = sizeof pgctl->overrides.sql;
-    snprintf(
-        sql, size,
-        "SELECT name, setting, regexp_replace(sourcefile, '.*/', '') AS file_name, sourceline FROM pg_file_settings "
-        "WHERE applied AND sourcefile <> '%s' AND lower(name) IN ('ssl', 'wal_level'",
-        pgctl->pgconf_path);
+    char forced[2048] = "";
     for (unsigned i = 1; pgconf_forced(i) != NULL; i++) /* the first one, data_directory, nobody can override */
-        str_append(sql, size, ", '%s'", pgconf_forced(i));
-    return str_append(sql, size, ") UNION ALL %s", intact_sql(pgctl));
+        sql_append(forced, sizeof forced, sql_format(", '%s'", pgconf_forced(i)));
+    sql_store(sql, size, OVERRIDE_FIND_SQL(pgctl->pgconf_path, forced));
+    return sql_append(sql, size, sql_format(" UNION ALL %s", intact_sql(pgctl)));
 }
 
 void overrides_found(struct pgctl *pgctl, const PGresult *result) {
@@ -261,7 +259,7 @@ void overrides_found(struct pgctl *pgctl, const PGresult *result) {
         if (!is_only_for_ttorch(pgctl, &found))
             continue;
         if (by_statement)
-            snprintf(found.where, sizeof found.where, "ALTER SYSTEM");
+            STR_SET(found.where, "%s", "ALTER SYSTEM");
         else
             snprintf(found.where, sizeof found.where, "%.40s, line %.10s", file, row_text(result, row, "sourceline"));
         keep_worst(&kept, &found);

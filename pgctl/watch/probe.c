@@ -17,6 +17,7 @@
 #include "pgctl/watch/files.h"
 #include "pgctl/watch/login.h"
 #include "pgctl/watch/oldest_wal.h"
+#include "pgctl/watch/probe.sql.h"
 #include "pgctl/watch/rehearse_start.h"
 
 /* How long to wait before the next look */
@@ -31,59 +32,6 @@
 #define DURABLE_MAX_MS 86400000 /* the write waits as long as the disk takes; the facts say how long that is */
 #define STRANGER_MS    200      /* by then whoever has ended a PostgreSQL in our data directory has seen that */
 #define PING_EVERY_MS  6000     /* the fork for a ping costs 2.6 ms on a small machine: 0.05 % of a core */
-
-/* PostgreSQL says that a WAL receiver streams before the primary has agreed to that. In its first second a receiver
- * counts only once it has got a message: until then both times of the last message are the moment when the receiver
- * started. Later they tell nothing: one is by the primary's clock, and may be equal by chance.
- *
- * The answer has a row for each WAL sender, or one row if there is none. The rows differ only in the columns sender_*.
- * Only a primary has `timeline`, and `transactions`, the number of the next transaction that writes. `archiver` is null
- * if a library takes the place of archive_command. `wal_writers` are processes that may wait for the disk of the WAL.
- * `oldest_commit` is when the oldest statement began whose commit waits for standbys. */
-static const char probe_sql[] =
-    "SELECT c.*, p.*, "
-    "coalesce(w.status = 'streaming' AND (p.receives_long OR w.last_msg_send_time <> w.last_msg_receipt_time), false) "
-    "AS streaming, w.pid AS receiver_pid, "
-    "w.received_tli AS received_timeline, "
-    "CASE WHEN c.recovery THEN pg_get_wal_replay_pause_state() = 'paused' ELSE false END AS replay_paused, "
-    "a.application_name AS sender_name, s.state AS sender_state, s.sent_lsn - '0/0' AS sender_sent, s.flush_lsn - "
-    "'0/0' AS sender_flush, s.replay_lsn - '0/0' AS sender_replay, "
-    "(extract(epoch FROM s.replay_lag) * 1000)::bigint AS sender_lag, s.sync_state AS sender_sync "
-    "FROM (SELECT pg_is_in_recovery() AS recovery, "
-    "CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() ELSE pg_current_wal_flush_lsn() END - '0/0' AS lsn, "
-    "CASE WHEN NOT pg_is_in_recovery() THEN substr(pg_walfile_name(pg_current_wal_flush_lsn()), 1, 8) END AS timeline, "
-    "pg_last_wal_receive_lsn() - '0/0' AS receive_lsn, current_setting('primary_conninfo') AS conninfo, "
-    "(extract(epoch FROM pg_conf_load_time()) * 1000000)::bigint AS load_time, "
-    "(extract(epoch FROM pg_postmaster_start_time()) * 1000)::bigint AS start_time, "
-    "(extract(epoch FROM pg_last_xact_replay_timestamp()) * 1000)::bigint AS replayed_time, "
-    "(extract(epoch FROM current_setting('recovery_min_apply_delay')::interval) * 1000)::bigint AS delay, "
-    "CASE WHEN current_setting('recovery_min_apply_delay') <> '0' AND pg_last_xact_replay_timestamp() IS NULL THEN "
-    "(SELECT extract(epoch FROM checkpoint_time)::bigint * 1000 + 1000 FROM pg_control_checkpoint()) END "
-    "AS checkpoint_time, "
-    "CASE WHEN NOT pg_is_in_recovery() THEN pg_snapshot_xmax(pg_current_snapshot())::text END AS transactions, "
-    "current_setting('wal_level') = 'logical' AS logical, "
-    "current_setting('max_connections') AS sessions_max, current_setting('hot_standby_feedback') = 'on' AS feedback, "
-    "current_setting('archive_mode') <> 'off' AND (current_setting('archive_command') <> '" ARCHIVE_NOOP
-    "' OR coalesce(current_setting('archive_library', true), '') <> '') AS archives, current_setting('archive_mode') = "
-    "'off' AS archive_off, "
-    "current_setting('archive_timeout') <> '0' AS ends_segments, current_setting('data_checksums') = 'on' AS "
-    "checksums, "
-    "CASE WHEN coalesce(current_setting('archive_library', true), '') = '' THEN current_setting('archive_command') "
-    "ELSE 'a library' END AS archiver) c "
-    "CROSS JOIN "
-    "(SELECT coalesce(bool_or(backend_type = 'walreceiver'), false) AS receiver, "
-    "coalesce(bool_or(wait_event = 'RecoveryApplyDelay'), false) AS is_delayed, "
-    "string_agg(pid::text, ' ') FILTER (WHERE pid <> pg_backend_pid() AND "
-    "((wait_event_type = 'IO' AND wait_event ILIKE 'wal%') OR wait_event IS NULL)) AS wal_writers, "
-    "(extract(epoch FROM min(state_change) FILTER (WHERE wait_event = 'SyncRep')) * 1000000)::bigint AS oldest_commit, "
-    "count(*) FILTER (WHERE backend_type = 'client backend') AS sessions, coalesce(bool_or(backend_xid IS NOT NULL), "
-    "false) AS writing, "
-    "coalesce(bool_or(backend_type = 'walreceiver' AND backend_start < now() - interval '1 s'), false) AS "
-    "receives_long "
-    "FROM pg_stat_get_activity(NULL)) p "
-    "LEFT JOIN pg_stat_get_wal_receiver() w ON c.recovery "
-    "LEFT JOIN (pg_stat_get_wal_senders() s JOIN pg_stat_get_activity(NULL) a USING (pid)) ON s.state <> 'backup' "
-    "AND a.application_name NOT LIKE '%slotsync worker' AND a.application_name !~ '^ttorch__?upgrade'";
 
 static void look(struct pgctl *pgctl);
 static void begin_durable_write(struct pgctl *pgctl);
@@ -462,7 +410,7 @@ static bool take_spare_session(struct pgctl *pgctl) {
         return false;
     session_free(probe->session);
     probe->session = reserve_take(pgctl, RESERVE_TRIAL);
-    session_prepare(probe->session, probe_sql);
+    session_prepare(probe->session, PROBE_STATE_SQL);
     return true;
 }
 
@@ -603,7 +551,7 @@ static void look(struct pgctl *pgctl) {
         probe->unanswered_since = probe->asking_since;
     if (probe->answered)
         uv_timer_start(&probe->tick, on_slow_answer, PROBE_LATE_MS, LOOK_IDLE_MS);
-    session_ask(probe->session, probe_sql, ANSWER_MAX_MS, on_answered, pgctl);
+    session_ask(probe->session, PROBE_STATE_SQL, ANSWER_MAX_MS, on_answered, pgctl);
 }
 
 static ServerState state_by_guard(const struct pgctl *pgctl) {
@@ -699,11 +647,7 @@ static void begin_durable_write(struct pgctl *pgctl) {
     }
     pgctl->facts.durable_pending = time_now();
     disk_wrote(&pgctl->probe.disk); /* earlier writes do not show that the disk still works */
-    session_ask(pgctl->probe.durable,
-                "BEGIN; SELECT " SQL_WRITE "; COMMIT; "
-                "SELECT pg_current_wal_flush_lsn() - '0/0' AS flushed, " SQL_OLDEST_WAL
-                ", pg_snapshot_xmax(pg_current_snapshot())::text AS transactions",
-                DURABLE_MAX_MS, on_durable_written, pgctl);
+    session_ask(pgctl->probe.durable, PROBE_DURABLE_WRITE_SQL, DURABLE_MAX_MS, on_durable_written, pgctl);
 }
 
 static void on_prepared(void *user, const PGresult *result, const struct error *error) {
@@ -749,7 +693,7 @@ status probe_open(struct pgctl *pgctl, struct error *error) {
     probe->ping = ping_new(pgctl->loop, pgctl->config->postgresql.socket_directory, pgctl->config->postgresql.port);
     if (probe->session == NULL || probe->identify == NULL || probe->durable == NULL || probe->ping == NULL)
         return error_set(error, "out of memory");
-    session_prepare(probe->session, probe_sql);
+    session_prepare(probe->session, PROBE_STATE_SQL);
     return OK;
 }
 

@@ -7,6 +7,7 @@
 #include "base/str.h"
 #include "net/row.h"
 #include "pgctl/state/internal.h"
+#include "pgctl/watch/recount.sql.h"
 #include "postgres/files/names.h"
 
 #define QUESTION_MS 10000
@@ -16,45 +17,8 @@
 #define REST_FACTOR 3
 #define PASSES_MAX  5
 
-#define NEXT_DATABASE_SQL                                                                                             \
-    "SELECT oid, datname AS name FROM pg_database WHERE oid > %" PRIu32 " AND datallowconn AND NOT datistemplate "    \
-    "AND datconnlimit <> -2 AND current_setting('autovacuum')::bool AND current_setting('track_counts')::bool ORDER " \
-    "BY 1 LIMIT 1"
-
-/* Small catalogs cannot have much bloat. Nothing here locks a table. */
-#define NEXT_TABLE_SQL                                                                                              \
-    "SELECT oid FROM pg_class WHERE oid > %" PRIu32 " AND relkind IN ('r', 'm') AND relpersistence = 'p' "          \
-    "AND (oid >= 16384 OR relpages > 1000 AND oid <> 'pg_statistic'::regclass) "                                    \
-    "AND NOT EXISTS (SELECT FROM pg_options_to_table(reloptions) WHERE CASE option_name WHEN 'autovacuum_enabled' " \
-    "THEN NOT option_value::bool END) "                                                                             \
-    "AND greatest(pg_stat_get_last_analyze_time(oid), pg_stat_get_last_autoanalyze_time(oid), 'epoch') < "          \
-    "to_timestamp(%" PRId64 ") "                                                                                    \
-    "ORDER BY 1 LIMIT 1"
-
-/* The server quotes the name, which need not be valid UTF-8. A table without pages is left alone: after an ANALYZE,
- * the planner would count on its staying empty. */
-#define ANALYZE_SQL                                                                                                \
-    "SET lock_timeout = 10; SET ttorch.toast = ''; "                                                               \
-    "SELECT set_config('vacuum_cost_delay', delay, false) "                                                        \
-    "FROM current_setting('autovacuum_vacuum_cost_delay') AS delay WHERE delay <> '-1'; "                          \
-    "DO $$DECLARE t regclass := %" PRIu32 "::oid; "                                                                \
-    "BEGIN IF pg_relation_size(t) > 0 THEN EXECUTE format('ANALYZE %%s', t); END IF; "                             \
-    "PERFORM set_config('ttorch.toast', reltoastrelid::regclass::text, false) FROM pg_class "                      \
-    "WHERE CASE WHEN oid = t THEN pg_relation_size(nullif(reltoastrelid, 0)) > 1e6 END AND oid = t; "              \
-    "EXCEPTION WHEN lock_not_available OR query_canceled THEN PERFORM set_config('ttorch.skipped', 'on', false); " \
-    "END$$; "                                                                                                      \
-    "SELECT current_setting('ttorch.skipped', true) IS NOT NULL AS has_skipped, "                                  \
-    "current_setting('ttorch.toast') AS toast"
-
 /* PostgreSQL cannot analyze a TOAST table. VACUUM reads only the pages that have changed since the last one. */
-#define VACUUM_SQL "VACUUM (SKIP_LOCKED, TRUNCATE false) %s"
-
-/* To drop, rename or copy a database, PostgreSQL locks it, and then waits 5 s for its sessions to end. */
-#define GIVE_WAY_SQL                                                                                    \
-    "SELECT pg_cancel_backend(%d) FROM pg_locks WHERE CASE WHEN NOT granted AND locktype = 'relation' " \
-    "THEN %d = ANY (pg_blocking_pids(pid)) "                                                            \
-    "ELSE classid = 'pg_database'::regclass AND objid = %" PRIu32 " "                                   \
-    "AND mode IN ('ShareLock', 'AccessExclusiveLock') END LIMIT 1"
+#define VACUUM_FORMAT "VACUUM (SKIP_LOCKED, TRUNCATE false) %s"
 
 static void on_rested(uv_timer_t *timer);
 static void find_table(struct pgctl *pgctl);
@@ -93,9 +57,10 @@ static void on_watch(uv_timer_t *timer) {
     int pid = PQbackendPID(session_connection(recount->session));
     if (recount->watcher == NULL)
         recount->watcher = pgctl_session(pgctl, false);
-    if (recount->watcher != NULL && !session_asking(recount->watcher))
-        session_ask(recount->watcher, STR_FORMAT(GIVE_WAY_SQL, pid, pid, recount->database_oid), QUESTION_MS,
-                    on_watched, pgctl);
+    if (recount->watcher != NULL && !session_asking(recount->watcher)) {
+        sql_owned char *sql = RECOUNT_GIVE_WAY_SQL(STR_FORMAT("%d", pid), STR_FORMAT("%u", recount->database_oid));
+        session_ask(recount->watcher, sql, QUESTION_MS, on_watched, pgctl);
+    }
 }
 
 static void on_table_done(void *user, const PGresult *result, const struct error *error) {
@@ -113,9 +78,10 @@ static void on_analyzed(void *user, const PGresult *result, const struct error *
     struct pgctl *pgctl = user;
     const char *toast = result != NULL ? row_text(result, 0, "toast") : "";
     pgctl->recount.has_skipped |= result != NULL && row_bool(result, 0, "has_skipped");
-    if (toast[0] != '\0')
-        session_ask(pgctl->recount.session, STR_FORMAT(VACUUM_SQL, toast), ANALYZE_MS, on_table_done, pgctl);
-    else
+    if (toast[0] != '\0') {
+        sql_owned char *sql = sql_format(VACUUM_FORMAT, toast);
+        session_ask(pgctl->recount.session, sql, ANALYZE_MS, on_table_done, pgctl);
+    } else
         on_table_done(pgctl, result, error);
 }
 
@@ -130,14 +96,16 @@ static void on_table_found(void *user, const PGresult *result, const struct erro
         return;
     }
     recount->table_oid = (uint32_t)row_number(result, 0, "oid");
-    session_ask(recount->session, STR_FORMAT(ANALYZE_SQL, recount->table_oid), ANALYZE_MS, on_analyzed, pgctl);
+    sql_owned char *sql = RECOUNT_ANALYZE_SQL(STR_FORMAT("%u", recount->table_oid));
+    session_ask(recount->session, sql, ANALYZE_MS, on_analyzed, pgctl);
     uv_timer_start(&recount->tick, on_watch, WATCH_MS, WATCH_MS);
 }
 
 static void find_table(struct pgctl *pgctl) {
     struct recount *recount = &pgctl->recount;
-    session_ask(recount->session, STR_FORMAT(NEXT_TABLE_SQL, recount->table_oid, recount->promoted_s), QUESTION_MS,
-                on_table_found, pgctl);
+    sql_owned char *sql =
+        RECOUNT_NEXT_TABLE_SQL(STR_FORMAT("%u", recount->table_oid), STR_FORMAT("%" PRId64, recount->promoted_s));
+    session_ask(recount->session, sql, QUESTION_MS, on_table_found, pgctl);
 }
 
 /* ---- one database after the other ---- */
@@ -179,9 +147,10 @@ static void on_rested(uv_timer_t *timer) {
         rest(pgctl, period_ms(PERIOD_RECOUNT));
     else if (has_database)
         find_table(pgctl);
-    else
-        session_ask(recount->session, STR_FORMAT(NEXT_DATABASE_SQL, recount->database_oid), QUESTION_MS,
-                    on_database_found, pgctl);
+    else {
+        sql_owned char *sql = RECOUNT_NEXT_DATABASE_SQL(STR_FORMAT("%u", recount->database_oid));
+        session_ask(recount->session, sql, QUESTION_MS, on_database_found, pgctl);
+    }
 }
 
 /* A promotion writes the history file of its timeline. */

@@ -19,12 +19,12 @@
 #include "pgctl/watch/files.h"
 #include "pgctl/watch/oldest_wal.h"
 #include "pgctl/watch/rehearse_reach.h"
+#include "pgctl/watch/slots.sql.h"
 #include "postgres/files/names.h"
 
 #define RETRY_MS      1000 /* after a round in which something failed */
 #define STATEMENT_MS  10000
 #define CHECKPOINT_MS 3600000
-#define NEXT_SLOT     "ttorch__next" /* temporary, within one statement */
 
 static void round_begin(struct pgctl *pgctl);
 static void statement_next(struct pgctl *pgctl);
@@ -32,20 +32,6 @@ static void statement_next(struct pgctl *pgctl);
 static bool is_primary(const struct pgctl *pgctl) { return pgctl->facts.server == SERVER_PRIMARY; }
 
 /* ---- slots ---- */
-
-/* A standby keeps the WAL since its last restartpoint in any case, and its slots at least that: if it is promoted,
- * whoever has to be rewound finds on it what he needs, however much was written since that checkpoint. For a member
- * that is off, its slots keep what that member lacks, as those of the primary do. */
-static const char slots_sql[] =
-    "SELECT slot_name AS name, active, restart_lsn - '0/0' AS restart_lsn, wal_status = 'lost' AS lost, "
-    "CASE WHEN pg_is_in_recovery() THEN (SELECT redo_lsn FROM pg_control_checkpoint()) - '0/0' END AS restartpoint, "
-    "(SELECT pid FROM pg_stat_activity WHERE pid = active_pid AND backend_start < now() - interval '2 s') AS "
-    "old_sender, "
-    "NOT active AND coalesce(xmin, catalog_xmin) IS NOT NULL AS holds_rows, "
-    "NOT active AND restart_lsn IS NOT NULL AND "
-    "coalesce(current_setting('idle_replication_slot_timeout', true), '0') <> '0' AS expires, " SQL_OLDEST_WAL
-    ", " SQL_HELD_WAL ", " SQL_HELD_ROWS " FROM pg_replication_slots WHERE NOT temporary AND starts_with(slot_name, "
-    "CASE slot_type WHEN 'physical' THEN 'ttorch_' ELSE '" SLOTS_OF_UPGRADE "' END)";
 
 /* A dead connection keeps the member's slot until wal_sender_timeout, and PostgreSQL refuses the member for so long.
  * Only an old WAL sender is ended: a new one may serve the member, which had none yet when it last spoke of itself. */
@@ -58,12 +44,7 @@ static void end_old_sender(struct pgctl *pgctl, const char *pid, const char *mem
  * from the last checkpoint on. So it takes the old one's place only if the member has the WAL before that. */
 static void renew_slot(struct slots_keeper *keeper, const char *name, uint64_t received) {
     char lsn[LSN_TEXT_MAX];
-    statements_add(keeper,
-                   "DO $$BEGIN IF (pg_create_physical_replication_slot('" NEXT_SLOT "', true, true)).lsn <= '%s' THEN "
-                   "PERFORM pg_drop_replication_slot('%s'); "
-                   "PERFORM pg_copy_physical_replication_slot('" NEXT_SLOT "', '%s', false); END IF; "
-                   "PERFORM pg_drop_replication_slot('" NEXT_SLOT "'); END$$",
-                   lsn_text(received, lsn), name, name);
+    statements_take(keeper, SLOTS_RENEW_SQL(lsn_text(received, lsn), name));
 }
 
 static void want_slot(struct pgctl *pgctl, const PGresult *found, const struct slot *wanted) {
@@ -85,10 +66,7 @@ static void want_slot(struct pgctl *pgctl, const PGresult *found, const struct s
      * standby it would pass that on to the new primary (hot_standby_feedback), for ever. A new slot holds no rows. */
     bool holds_rows = row_bool(found, row, "holds_rows");
     if (holds_rows && !row_is_null(found, row, "restartpoint") && wanted->lsn != 0) {
-        statements_add(keeper,
-                       "DO $$BEGIN PERFORM pg_drop_replication_slot('%s'); "
-                       "PERFORM pg_create_physical_replication_slot('%s', true); END$$",
-                       name, name);
+        statements_take(keeper, SLOTS_RECREATE_SQL(name));
         return;
     }
     uint64_t restart_lsn = row_number(found, row, "restart_lsn"), needed = wanted->lsn;
@@ -102,10 +80,7 @@ static void want_slot(struct pgctl *pgctl, const PGresult *found, const struct s
     if (expires && needed < restart_lsn)
         needed = restart_lsn;
     if (!active && (restart_lsn < needed || expires)) /* its member may have come meanwhile */
-        statements_add(
-            keeper,
-            "DO $$BEGIN PERFORM pg_replication_slot_advance('%s', '%s'); EXCEPTION WHEN object_in_use THEN NULL; END$$",
-            name, lsn_text(needed, lsn));
+        statements_take(keeper, SLOTS_ADVANCE_UNUSED_SQL(name, lsn_text(needed, lsn)));
     if (holds_rows && wanted->is_relayed && wanted->received != 0)
         renew_slot(keeper, name, wanted->received);
     if (wanted->abandoned && !row_is_null(found, row, "old_sender"))
@@ -186,16 +161,6 @@ static void want_slots(struct pgctl *pgctl, const PGresult *found) {
     "pg_ls_dir(text, boolean, boolean), pg_stat_file(text, boolean), pg_read_binary_file(text), " \
     "pg_read_binary_file(text, bigint, bigint, boolean)"
 
-/* Somebody has changed the role in a commit that waits for a standby. PostgreSQL keeps the role locked meanwhile, so it
- * could not be repaired, and no standby could ever log in again. After a cancel that change exists only here, until a
- * standby has it; nothing is lost, as ttorch overwrites it. So only a statement is cancelled that was a transaction of
- * its own: another one may have written users' data, which a failover could then lose. */
-#define UNBLOCK_SQL                                                                                      \
-    "SELECT count(pg_cancel_backend(pid)) FROM pg_stat_get_activity(NULL) WHERE wait_event = 'SyncRep' " \
-    "AND backend_xid = (SELECT xmax FROM pg_authid WHERE rolname = %s) "                                 \
-    "AND xact_start = query_start AND query_start < clock_timestamp() - interval '1 s' "                 \
-    "AND query ~* '^\\s*alter\\s+(role|user)\\s[^;]*;?\\s*$'"
-
 static void want_login(struct pgctl *pgctl) {
     struct slots_keeper *keeper = &pgctl->slots;
     PGconn *connection = session_connection(keeper->session);
@@ -211,31 +176,20 @@ static void want_login(struct pgctl *pgctl) {
     char *literal = PQescapeLiteral(connection, user, strlen(user));
     explicit_bzero(password, sizeof password);
     if (verifier != NULL && name != NULL && literal != NULL) {
-        statements_add(keeper,
-                       "DO $$BEGIN IF NOT EXISTS (SELECT FROM pg_roles WHERE rolname = %s) THEN CREATE ROLE %s; "
-                       "END IF; END$$",
-                       literal, name);
-        statements_add(keeper, /* The event triggers of an upgrade reject DDL in other sessions. */
-                       "SET LOCAL lock_timeout = '2s'; SET LOCAL session_replication_role = replica; "
-                       "GRANT EXECUTE ON FUNCTION " REWIND_FUNCTIONS " TO %s",
-                       name);
+        statements_take(keeper, SLOTS_CREATE_ROLE_SQL(literal, name));
+        statements_take(keeper, /* The event triggers of an upgrade reject DDL in other sessions. */
+                        SLOTS_GRANT_REWIND_SQL(name));
         statements_add(keeper,
                        "SET LOCAL lock_timeout = '2s'; GRANT pg_read_all_settings TO %s", /* see differences.c */
                        name);
         statements_add(keeper, /* ttorchd sees what it needs, should somebody take SUPERUSER from its role */
                        "SET LOCAL lock_timeout = '2s'; GRANT pg_monitor TO current_user");
-        statements_add(keeper, /* pg_rewind and clones come to one of these databases */
-                       "SET LOCAL lock_timeout = '2s'; "
-                       "DO $$DECLARE d name; BEGIN FOR d IN SELECT datname FROM pg_database WHERE datname IN "
-                       "('postgres', 'template1') "
-                       "LOOP EXECUTE format('GRANT CONNECT ON DATABASE %%I TO %%I', d, %s); END LOOP; END$$",
-                       literal);
-        statements_add(keeper, UNBLOCK_SQL, literal);
+        statements_take(keeper, /* pg_rewind and clones come to one of these databases */
+                        SLOTS_GRANT_CONNECT_SQL(literal));
+        statements_take(keeper, SLOTS_UNBLOCK_ROLE_SQL(literal));
         statements_add(keeper, "SET track_activities = off"); /* pg_stat_activity would show the verifier */
-        statements_add(keeper,                                /* last: whoever can log in has the rights */
-                       "SET LOCAL lock_timeout = '2s'; "
-                       "ALTER ROLE %s LOGIN REPLICATION VALID UNTIL 'infinity' CONNECTION LIMIT -1 PASSWORD '%s'",
-                       name, verifier);
+        statements_take(keeper,                               /* last: whoever can log in has the rights */
+                        SLOTS_ALLOW_LOGIN_SQL(name, verifier));
         statements_add(keeper, "RESET track_activities");
         snprintf(keeper->verifier, sizeof keeper->verifier, "%s", verifier);
     }
@@ -251,15 +205,8 @@ static void want_login(struct pgctl *pgctl) {
 static void ask_login(struct pgctl *pgctl, session_answered *answered) {
     struct slots_keeper *keeper = &pgctl->slots;
     const char *user = pgctl->config->replication.user;
-    char sql[1600], *literal = PQescapeLiteral(session_connection(keeper->session), user, strlen(user));
-    snprintf(sql, sizeof sql,
-             "SELECT max(rolpassword) FROM pg_authid WHERE rolname = %s AND rolcanlogin AND rolreplication "
-             "AND rolconnlimit = -1 AND coalesce(rolvaliduntil = 'infinity', true) "
-             "AND NOT EXISTS (SELECT FROM pg_database d WHERE datname IN ('postgres', 'template1') "
-             "AND NOT has_database_privilege(pg_authid.oid, d.oid, 'CONNECT')) "
-             "AND NOT EXISTS (SELECT FROM regexp_split_to_table('" REWIND_FUNCTIONS "', '(?<=\\)), ') f "
-             "WHERE NOT has_function_privilege(pg_authid.oid, f, 'EXECUTE'))",
-             literal != NULL ? literal : "''");
+    char *literal = PQescapeLiteral(session_connection(keeper->session), user, strlen(user));
+    sql_owned char *sql = SLOTS_VERIFIER_SQL(literal != NULL ? literal : "''");
     PQfreemem(literal);
     session_ask(keeper->session, sql, STATEMENT_MS, answered, pgctl);
 }
@@ -342,23 +289,9 @@ static void ask_restart(struct pgctl *pgctl) {
     PGconn *connection = session_connection(pgctl->slots.session);
     const char *directory = pgctl->config->postgresql.socket_directory;
     const char *keeps_logical = pgctl->keeps_logical ? "true" : "false";
-    char sql[PATH_MAX + 1600], *literal = PQescapeLiteral(connection, directory, strlen(directory));
-    snprintf(
-        sql, sizeof sql,
-        "SELECT count(*) FROM pg_file_settings; " /* which sets pending_restart, also before the signal arrives */
-        "SELECT name, name IN ('%s', '%s', '%s', '%s', '%s') AND coalesce((SELECT f.setting::numeric < "
-        "s.setting::numeric "
-        "FROM pg_file_settings f WHERE lower(f.name) = s.name AND f.setting ~ '^[0-9]+$' ORDER BY seqno DESC LIMIT 1), "
-        "false) AS lowers FROM pg_settings s WHERE pending_restart AND "
-        "NOT (name = 'wal_level' AND %s) AND "
-        "(source = 'configuration file' OR s.name IN (SELECT lower(name) FROM pg_file_settings)) AND "
-        "NOT (source = 'override' AND coalesce((SELECT setting ~ '^(0|-1) *[a-zA-Z]*$' FROM pg_file_settings f "
-        "WHERE lower(f.name) = s.name ORDER BY seqno DESC LIMIT 1), false)) AND "
-        "NOT " KEPT_FOR_PREPARED " AND "
-        "NOT (name = 'unix_socket_directories' AND split_part(setting, ', \"', 1) = %s) OR "
-        "name = 'wal_level' AND %s AND setting <> 'logical'",
-        minimum_name(0), minimum_name(1), minimum_name(2), minimum_name(3), minimum_name(4), keeps_logical,
-        literal != NULL ? literal : "''", keeps_logical);
+    char *literal = PQescapeLiteral(connection, directory, strlen(directory));
+    sql_owned char *sql = SLOTS_PENDING_RESTART_SQL(minimum_name(0), minimum_name(1), minimum_name(2), minimum_name(3),
+                                                    minimum_name(4), keeps_logical, literal != NULL ? literal : "''");
     PQfreemem(literal);
     pgctl->slots.check_restart = pgctl->slots.recheck_restart; /* a reload before the answer sets it, too */
     pgctl->slots.recheck_restart = false;
@@ -416,15 +349,6 @@ static void statement_next(struct pgctl *pgctl) {
         statements_ended(pgctl);
 }
 
-/* What somebody may have done to the superuser, or to the database in which ttorch's sessions are. The sessions that
- * are open would not notice it. */
-static const char access_sql[] =
-    "SELECT hashtextextended(concat_ws(' ', rolcanlogin, rolsuper, rolconnlimit, "
-    "(SELECT datallowconn FROM pg_database WHERE datname = 'postgres')), 0)::numeric + 9223372036854775809 AS access, "
-    "rolcanlogin AND EXISTS (SELECT FROM pg_database WHERE datname = current_database() AND NOT datallowconn) "
-    "AND (SELECT datallowconn FROM pg_database WHERE datname = 'template1') AS is_closed "
-    "FROM pg_roles WHERE rolname = session_user";
-
 static void subscribers_read(void *user, const PGresult *result, const struct error *error) {
     struct pgctl *pgctl = user;
     if (result != NULL)
@@ -464,7 +388,7 @@ static void access_seen(void *user, const PGresult *result, const struct error *
         pgctl_rehearse_soon(pgctl);
     if (result != NULL && row_bool(result, 0, "is_closed")) { /* pg_rewind comes to template1 now, and so do we */
         session_drop(pgctl->slots.session);
-        session_ask(pgctl->slots.session, access_sql, STATEMENT_MS, access_seen, pgctl);
+        session_ask(pgctl->slots.session, SLOTS_ACCESS_SQL, STATEMENT_MS, access_seen, pgctl);
         return;
     }
     bool same_database = pgctl->slots.login_spare == session_uses_spare_database(pgctl->slots.session);
@@ -486,7 +410,7 @@ static void slots_read(void *user, const PGresult *result, const struct error *e
     }
     pgctl->slots.failed = false;
     want_slots(pgctl, result);
-    session_ask(pgctl->slots.session, access_sql, STATEMENT_MS, access_seen, pgctl);
+    session_ask(pgctl->slots.session, SLOTS_ACCESS_SQL, STATEMENT_MS, access_seen, pgctl);
 }
 
 static void on_slots_changed(uv_fs_event_t *watch, const char *name, int events, int result) {
@@ -520,7 +444,7 @@ static void round_begin(struct pgctl *pgctl) {
         return; /* slots_look_soon is called when that changes */
     point_reach("slots", "begin");
     watch_slots(pgctl);
-    session_ask(keeper->session, slots_sql, STATEMENT_MS, slots_read, pgctl);
+    session_ask(keeper->session, SLOTS_OF_MEMBERS_SQL, STATEMENT_MS, slots_read, pgctl);
 }
 
 /* The probe's session has seen a reload. PostgreSQL may signal the session of this file a moment later. So ttorch asks

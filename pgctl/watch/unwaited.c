@@ -8,58 +8,13 @@
 #include "net/row.h"
 #include "pgctl/state/internal.h"
 #include "pgctl/subscribers/slot_kinds.h"
+#include "pgctl/watch/unwaited.sql.h"
 
 #define SEARCH_MS      10000
 #define SEARCH_ANYWAY  msec(600000) /* with track_counts = off no database seems to change */
 #define SEE_THE_MANUAL "see \"Commits that do not wait\" in REPLICATION.md"
 
-#define WAITS    "('on', 'true', 'yes', '1', 'remote_apply')"
-#define OF_USERS "NOT starts_with(subname, '" NAMES_OF_UPGRADE "') AND "
-/* Makes one word for the shell of the text between them. */
-#define QUOTE   "'''' || replace("
-#define UNQUOTE ", '''', $$'\\''$$) || ''''"
-#define REMEDY(database, sql)                                                                            \
-    "'ttorch psql' || coalesce(' --database ' || CASE WHEN " database " ~ '^[a-z0-9_]+$' THEN " database \
-    "::text ELSE " QUOTE database UNQUOTE " END, '') || ' --command ' || " QUOTE sql UNQUOTE
-
-/* A subscription has its own synchronous_commit, which is off by default, whatever the server has. So has pglogical. */
-// clang-format off
-const char unwaited_sql[] =
-    "SELECT 'subscription' AS kind, format('subscription %s in %s', subname, datname) AS name, "
-    REMEDY("datname", "format('ALTER SUBSCRIPTION %I SET (synchronous_commit = on)', subname)")
-    " AS detail FROM pg_subscription s JOIN pg_database d ON d.oid = subdbid WHERE " OF_USERS "lower(subsynccommit) NOT IN " WAITS
-    " UNION ALL SELECT 'waits', format('subscription %s in %s', subname, datname), '' FROM pg_subscription s "
-    "JOIN pg_database d ON d.oid = subdbid WHERE " OF_USERS "lower(subsynccommit) IN " WAITS
-    " UNION ALL SELECT 'subscription', 'pglogical', 'ttorch config set pglogical.synchronous_commit=on' "
-    "FROM pg_settings WHERE name = 'pglogical.synchronous_commit' AND setting = 'off' "
-    "UNION ALL SELECT 'waits', 'pglogical', '' FROM pg_settings WHERE name = 'pglogical.synchronous_commit' "
-    "AND setting = 'on' "
-    "UNION ALL SELECT 'setting', "
-    "coalesce(nullif(concat_ws(' in ', 'role ' || rolname, 'database ' || datname), ''), 'all roles'), "
-    REMEDY("NULL::name", "'ALTER ROLE ' || coalesce(quote_ident(rolname), 'ALL') || "
-           "coalesce(' IN DATABASE ' || quote_ident(datname), '') || ' RESET synchronous_commit'")
-    " FROM pg_db_role_setting LEFT JOIN pg_roles r ON r.oid = setrole LEFT JOIN pg_database d ON d.oid = setdatabase, "
-    "unnest(setconfig) c WHERE c ILIKE 'synchronous\\_commit=%' AND lower(split_part(c, '=', 2)) NOT IN " WAITS
-    " UNION ALL SELECT 'database', datname, (pg_stat_get_db_tuples_inserted(oid) + pg_stat_get_db_tuples_updated(oid) "
-    "+ pg_stat_get_db_tuples_deleted(oid))::text "
-    "FROM pg_database WHERE datallowconn AND NOT datistemplate AND datconnlimit <> -2 ORDER BY 1 DESC, 2";
-
-/* The SET clause of a function ends when the function returns, before the commit. Only a SET in its body lasts.
- * A body with BEGIN ATOMIC is stored as a tree. Printing it locks its tables, so only one that calls set_config is.
- * Names in a SQL_ASCII database need not be valid UTF-8. */
-static const char database_sql[] =
-    "SET statement_timeout = '8s'; "
-    "SELECT set_config('client_encoding', 'SQL_ASCII', false) WHERE getdatabaseencoding() = 'SQL_ASCII'; "
-    "SELECT f.count AS functions, 'function ' || f.name || ' in ' || current_database() AS function_name, "
-    REMEDY("current_database()", "'\\sf ' || f.signature") " AS function_remedy, t.count AS tables, t.name || ' in ' || current_database() AS table_name "
-    "FROM (SELECT count(*), min(oid)::regproc::text AS name, min(oid)::regprocedure::text AS signature FROM pg_proc "
-    "WHERE oid >= 16384 AND CASE WHEN prosqlbody IS NULL THEN prosrc WHEN prosqlbody::text LIKE '%:funcid ' || "
-    "'set_config'::regproc::oid || ' %' THEN pg_get_function_sqlbody(oid) END "
-    "~* $$synchronous_commit['\"]*(::text)?\\s*(=|to|,)\\s*['\"]*"
-    "(off|local|remote_write|false|no|0)\\y$$) f, "
-    "(SELECT count(*), min(oid)::regclass::text AS name FROM pg_class WHERE relpersistence = 'u' "
-    "AND relkind IN ('r', 'S')) t";
-// clang-format on
+const char unwaited_sql[] = UNWAITED_SERVER_SQL;
 
 /* A command that is cut off would do something else. */
 static void copy_remedy(char *to, size_t size, const char *remedy) {
@@ -144,7 +99,7 @@ static void search_next(struct pgctl *pgctl) {
     if (unwaited->at < unwaited->count)
         unwaited->session = pgctl_session_in(pgctl, unwaited->databases[unwaited->at].name);
     if (unwaited->session != NULL)
-        session_ask(unwaited->session, database_sql, SEARCH_MS, on_searched, pgctl);
+        session_ask(unwaited->session, UNWAITED_DATABASE_SQL, SEARCH_MS, on_searched, pgctl);
 }
 
 /* Takes the new list of databases, with what is known of each. */

@@ -43,9 +43,10 @@ def start_server():
 
 def embed_with_examples(statement, command):
     """Lets psql fill the holes."""
+    text = re.sub(rf"('?){embed_sql.MACRO}(\w+){embed_sql.MACRO}", r":\1\2", statement.embed(command))
     return re.sub(embed_sql.HOLE + "(.)(.)",
                   lambda hole: f":{QUOTES[hole[1]]}{statement.filled[ord(hole[2]) - ord('a')]}{QUOTES[hole[1]]}",
-                  statement.embed(command))
+                  text)
 
 
 def make_script(path, statement, is_embedded):

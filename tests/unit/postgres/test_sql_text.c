@@ -31,6 +31,9 @@ static void test_nothing_is_cut(void **state) {
     sql_owned char *value = sql_format("%100000s", "");
     sql_owned char *sql = sql_fill("\001La", (const char *const[]){value});
     assert_int_equal(strlen(sql), 100002);
+    char buffer[4] = "old";
+    sql_store(buffer, sizeof buffer, sql_format("a"));
+    assert_string_equal(sql_append(buffer, sizeof buffer, sql_format("bc")), "abc");
 }
 
 int main(void) {
