@@ -12,7 +12,6 @@ from tap import report
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[2] / "tools"))
 import embed_sql  # noqa: E402
 
-COVERED = ("upgrade",)
 LENGTH_MAX = 90  # of SQL in C, with the names of macros between its strings
 STRING = r'"(?:[^"\\\n]|\\.)*"'
 TEXT = re.compile(rf"""/\*.*?\*/|//[^\n]*|'(?:\\.|[^'\\])'|(?P<text>{STRING}(?:(?:\s|\\\n|\b[A-Z]\w+\b)*{STRING})*)""", re.DOTALL)
@@ -35,9 +34,8 @@ def find_sql(texts):
 def main(root: pathlib.Path) -> int:
     texts = {path.relative_to(root): path.read_text(encoding="utf-8")
              for folder in FOLDERS for path in (root / folder).rglob("*.[ch]")}
-    covered = {name: text for name, text in texts.items() if name.parts[0] in COVERED}
-    found = list(find_sql(covered))
-    cut = [str(name) for name, text in covered.items() if re.search(CUTS + rf"(?:{STRING},?\s*)?\w+_SQL\b", text)]
+    found = list(find_sql(texts))
+    cut = [str(name) for name, text in texts.items() if re.search(CUTS + rf"(?:{STRING},?\s*)?\w+_SQL\b", text)]
     used = {macro for text in texts.values() for macro in re.findall(r"\b\w+_SQL\b", text)}
     macros = [statement.macro for path in embed_sql.find_files(root) for statement in embed_sql.read_statements(path)]
     return report([("long SQL is in .sql files", [place for place, length, _ in found if length > LENGTH_MAX]),
