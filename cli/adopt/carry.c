@@ -5,12 +5,12 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "backup/restore/restore_settings.h"
+#include "backup/whole/restore_settings.h"
 #include "base/file.h"
 #include "base/panic.h"
 #include "base/str.h"
 #include "cli/adopt/running.h"
-#include "cli/config/config_lines.h"
+#include "client/config_lines.h"
 #include "config/hba.h"
 #include "config/marks.h"
 #include "config/programs.h"

@@ -3,7 +3,7 @@
 #include <ctype.h>
 #include <time.h>
 
-#include "backup/restore/backup_restore.h"
+#include "backup/tables/backup_restore.h"
 #include "base/names.h"
 
 #define TABLES_MAX    10 /* in the heading of an entry */

@@ -4,12 +4,12 @@
 #include <strings.h>
 
 #include "base/str.h"
-#include "cli/config/config_core.h"
 #include "cli/config/config_file.h"
 #include "cli/config/config_hba.h"
 #include "cli/config/config_request.h"
 #include "cli/config/config_sections.h"
 #include "client/cluster_status.h"
+#include "client/config_core.h"
 #include "client/text.h"
 #include "model/document.h"
 

@@ -3,8 +3,8 @@
 #include <string.h>
 
 #include "base/str.h"
-#include "cli/config/config_lines.h"
 #include "cli/config/config_request.h"
+#include "client/config_lines.h"
 #include "client/text.h"
 
 static const json_t *altered(const struct config_request *request) {

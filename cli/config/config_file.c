@@ -5,9 +5,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "cli/config/config_core.h"
 #include "cli/config/config_order.h"
 #include "cli/config/config_sections.h"
+#include "client/config_core.h"
 #include "client/text.h"
 #include "config/text.h"
 #include "config/tree.h"

@@ -5,10 +5,10 @@
 #include <string.h>
 
 #include "base/str.h"
-#include "cli/config/config_core.h"
-#include "cli/config/config_lines.h"
 #include "cli/config/config_order.h"
 #include "cli/config/config_request.h"
+#include "client/config_core.h"
+#include "client/config_lines.h"
 #include "client/text.h"
 #include "model/document.h"
 #include "model/formats/change_record.h"

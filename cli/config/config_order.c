@@ -5,8 +5,8 @@
 #include <string.h>
 
 #include "base/str.h"
-#include "cli/config/config_lines.h"
 #include "cli/config/config_sections.h"
+#include "client/config_lines.h"
 #include "client/text.h"
 #include "config/hba.h"
 #include "model/document.h"

@@ -7,8 +7,8 @@
 #include <time.h>
 
 #include "cli/common/ask.h"
-#include "cli/config/config_lines.h"
 #include "cli/config/config_sections.h"
+#include "client/config_lines.h"
 
 #define RACES_MAX 40
 

@@ -4,8 +4,8 @@
 #include <string.h>
 
 #include "base/panic.h"
-#include "cli/config/config_core.h"
-#include "cli/config/config_lines.h"
+#include "client/config_core.h"
+#include "client/config_lines.h"
 #include "client/text.h"
 #include "config/config.h"
 #include "config/hba.h"

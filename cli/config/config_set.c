@@ -5,13 +5,13 @@
 #include <strings.h>
 
 #include "base/str.h"
-#include "cli/config/config_core.h"
 #include "cli/config/config_foreign.h"
 #include "cli/config/config_hba.h"
-#include "cli/config/config_lines.h"
 #include "cli/config/config_order.h"
 #include "cli/config/config_request.h"
 #include "client/cluster_status.h"
+#include "client/config_core.h"
+#include "client/config_lines.h"
 #include "client/text.h"
 #include "config/config.h"
 #include "model/document.h"

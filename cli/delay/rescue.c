@@ -5,7 +5,7 @@
 
 #include "backup/restore/disks.h"
 #include "backup/restore/restored.h"
-#include "backup/restore/tables.h"
+#include "backup/tables/tables.h"
 #include "cli/common/host_backups.h"
 #include "cli/delay/rescue.sql.h"
 #include "client/text.h"

@@ -4,7 +4,7 @@
  * commit, and holds its locks: so a table whose DROP comes next cannot be read there. Then the rows come from a copy of
  * the replica, which ends its recovery and so rolls that transaction back. */
 #pragma once
-#include "backup/restore/backup_restore.h"
+#include "backup/tables/backup_restore.h"
 
 /* Checks what can be checked before the replay, and becomes the user of ttorchd. */
 struct rescue {

@@ -20,7 +20,7 @@ OTHER_SOURCES = {
     "backup/repository/pgbackrest.c": "pgBackRest",
     "backup/repository/rival.c": "pgBackRest",
     "backup/restore/disks.c": "pgBackRest",
-    "backup/restore/restore_kept.c": "its own note",
+    "backup/whole/restore_kept.c": "its own note",
 }
 
 

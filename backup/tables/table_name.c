@@ -1,4 +1,4 @@
-#include "backup/restore/table_name.h"
+#include "backup/tables/table_name.h"
 
 #include <string.h>
 

@@ -1,11 +1,11 @@
 /* The backup is restored beside the live data directory of this host while the cluster goes on. Then one command in the
  * replicated state makes it the next primary's, and ttorchd does the rest: this program only watches. So an
- * interruption before that command changes nothing, and one after it stops nothing. backup/restore/restore_job.h lets
+ * interruption before that command changes nothing, and one after it stops nothing. backup/whole/restore_job.h lets
  * this program survive its terminal.
  *
  * Hours can pass between the confirmation and that command. The status from which the plan was printed is compared with
  * the present one, and any difference that would change the plan ends the restore before it has replaced anything. */
-#include "backup/restore/backup_whole.h"
+#include "cli/backup/backup_whole.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -17,15 +17,15 @@
 #include <unistd.h>
 
 #include "backup/repository/backup_primary.h"
-#include "backup/restore/backup_whole.sql.h"
 #include "backup/restore/disks.h"
 #include "backup/restore/place.h"
-#include "backup/restore/restore_job.h"
-#include "backup/restore/restore_kept.h"
-#include "backup/restore/restore_needs.h"
 #include "backup/restore/restore_rules.h"
-#include "backup/restore/restore_settings.h"
 #include "backup/restore/watcher.h"
+#include "backup/whole/restore_job.h"
+#include "backup/whole/restore_kept.h"
+#include "backup/whole/restore_needs.h"
+#include "backup/whole/restore_settings.h"
+#include "backup/whole/whole_copy.sql.h"
 #include "base/file.h"
 #include "base/mounted.h"
 #include "base/platform/layout.h"
@@ -264,7 +264,7 @@ static status make_ours(const struct restored *restored, bool is_foreign, struct
 /* They would take the rows that the publishers keep for the other cluster. ALTER SUBSCRIPTION would run the users'
  * event triggers, which can fail in ttorch's sessions. */
 static status disable_subscriptions(const struct restored *restored, struct error *error) {
-    PGresult *found = restored_ask(restored, "postgres", BACKUP_WHOLE_DISABLE_SUBSCRIPTIONS_SQL, error);
+    PGresult *found = restored_ask(restored, "postgres", WHOLE_COPY_DISABLE_SUBSCRIPTIONS_SQL, error);
     if (found == NULL)
         return FAILED;
     for (int i = 0; i < PQntuples(found); i++)
@@ -276,7 +276,7 @@ static status disable_subscriptions(const struct restored *restored, struct erro
 
 /* Names what the operator has to finish in the restored cluster. */
 static status print_open_work(const struct restored *restored, struct error *error) {
-    PGresult *found = restored_ask(restored, "postgres", BACKUP_WHOLE_OPEN_WORK_SQL, error);
+    PGresult *found = restored_ask(restored, "postgres", WHOLE_COPY_OPEN_WORK_SQL, error);
     if (found == NULL)
         return FAILED;
     for (int i = 0; i < PQntuples(found); i++)

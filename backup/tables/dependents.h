@@ -1,7 +1,7 @@
 /* The steps after the load of a dump: the exact privileges, and the objects that DROP ... CASCADE removes with a table.
  */
 #pragma once
-#include "backup/restore/tables.h"
+#include "backup/tables/tables.h"
 
 enum dependent_kind {
     DEPENDENT_PRIVILEGES,     /* of the dump's tables and sequences */

@@ -1,7 +1,7 @@
 /* Restores beside the cluster, which goes on: into a file, or for somebody who looks at it. */
 #pragma once
-#include "backup/restore/dump_file.h"
 #include "backup/restore/restored.h"
+#include "backup/tables/dump_file.h"
 #include <stdbool.h>
 
 #define RESTORE_TABLES_MAX 200

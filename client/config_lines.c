@@ -1,10 +1,10 @@
-#include "cli/config/config_lines.h"
+#include "client/config_lines.h"
 
 #include <stdarg.h>
 #include <string.h>
 
 #include "base/str.h"
-#include "cli/config/config_core.h"
+#include "client/config_core.h"
 #include "client/text.h"
 #include "model/document.h"
 

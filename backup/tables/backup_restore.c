@@ -1,4 +1,4 @@
-#include "backup/restore/backup_restore.h"
+#include "backup/tables/backup_restore.h"
 
 #include <errno.h>
 #include <poll.h>
@@ -8,14 +8,14 @@
 #include <unistd.h>
 
 #include "backup/repository/backup_primary.h"
-#include "backup/restore/backup_restore.sql.h"
-#include "backup/restore/dependents.h"
 #include "backup/restore/disks.h"
-#include "backup/restore/dump_file.h"
 #include "backup/restore/restored.h"
 #include "backup/restore/sandbox.h"
-#include "backup/restore/tables.h"
 #include "backup/restore/watcher.h"
+#include "backup/tables/backup_restore.sql.h"
+#include "backup/tables/dependents.h"
+#include "backup/tables/dump_file.h"
+#include "backup/tables/tables.h"
 #include "base/platform/layout.h"
 #include "cli/common/cli.h"
 #include "cli/common/host_backups.h"

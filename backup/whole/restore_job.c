@@ -1,4 +1,4 @@
-#include "backup/restore/restore_job.h"
+#include "backup/whole/restore_job.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -1,4 +1,4 @@
-#include "cli/config/config_core.h"
+#include "client/config_core.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -1,11 +1,11 @@
-#include "backup/restore/tables.h"
+#include "backup/tables/tables.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "backup/restore/table_name.h"
-#include "backup/restore/tables.sql.h"
+#include "backup/tables/table_name.h"
+#include "backup/tables/tables.sql.h"
 #include "base/nearest.h"
 #include "base/panic.h"
 #include "net/row.h"

@@ -5,7 +5,7 @@
 
 struct consent {
     bool yes;              /* no question is asked */
-    bool accepts_problems; /* of backup/restore/restore_needs.h */
+    bool accepts_problems; /* of backup/whole/restore_needs.h */
 };
 
 /* Returns the exit status. Without a `target`, it continues with the data of a restore that has stopped: it shows a new

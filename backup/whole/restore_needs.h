@@ -1,7 +1,7 @@
 /* Checks that this host can serve restored data, before that replaces the cluster's. */
 #pragma once
-#include "backup/restore/restore_kept.h"
 #include "backup/restore/restored.h"
+#include "backup/whole/restore_kept.h"
 
 /* Notes in `kept` what only the running copy can tell. A backup of release 0.3 has no list of needs, and each list is
  * older than the target. */

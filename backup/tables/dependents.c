@@ -1,9 +1,9 @@
-#include "backup/restore/dependents.h"
+#include "backup/tables/dependents.h"
 
 #include <ctype.h>
 #include <stdlib.h>
 
-#include "backup/restore/dependents.sql.h"
+#include "backup/tables/dependents.sql.h"
 #include "base/panic.h"
 #include "net/row.h"
 #include "postgres/db.h"

@@ -1,8 +1,8 @@
 /* Finds the tables of `--table` and the database of `--database`: in a restored copy, and before that in the cluster.
  */
 #pragma once
-#include "backup/restore/backup_restore.h"
 #include "backup/restore/restored.h"
+#include "backup/tables/backup_restore.h"
 
 struct tables {
     char database[64];

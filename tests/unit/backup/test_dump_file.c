@@ -11,7 +11,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "backup/restore/dump_file.h"
+#include "backup/tables/dump_file.h"
 #include "base/file.h"
 #include "postgres/programs/run.h"
 

@@ -1,4 +1,4 @@
-#include "backup/restore/dump_file.h"
+#include "backup/tables/dump_file.h"
 
 #include <errno.h>
 #include <fcntl.h>

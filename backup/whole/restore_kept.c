@@ -1,4 +1,4 @@
-#include "backup/restore/restore_kept.h"
+#include "backup/whole/restore_kept.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,10 +1,10 @@
-#include "backup/restore/restore_needs.h"
+#include "backup/whole/restore_needs.h"
 
 #include <gnu/libc-version.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "backup/restore/restore_needs.sql.h"
+#include "backup/whole/restore_needs.sql.h"
 #include "base/file.h"
 #include "base/panic.h"
 #include "base/platform/layout.h"
@@ -133,7 +133,7 @@ static bool is_accepted(const char *programs, const char *setting) {
     return run_and_read_end(argv, answer, sizeof answer, &refusal) == OK;
 }
 
-/* The files and the preloaded libraries of settings are tried with those settings (backup/restore/restore_settings.h).
+/* The files and the preloaded libraries of settings are tried with those settings (backup/whole/restore_settings.h).
  * The backup's list is not in the WAL, so the replayed databases know their libraries better. */
 static void find_lacks(struct host_lacks *ret_lacks, const struct backups *backups, const struct kept *kept) {
     const char *directory = KEPT_DIRECTORY(backups);

@@ -1,4 +1,4 @@
-#include "backup/restore/restore_settings.h"
+#include "backup/whole/restore_settings.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -10,9 +10,9 @@
 #include "base/path.h"
 #include "base/str.h"
 #include "base/time.h"
-#include "cli/config/config_core.h"
-#include "cli/config/config_lines.h"
 #include "cli/config/config_request.h"
+#include "client/config_core.h"
+#include "client/config_lines.h"
 #include "client/text.h"
 #include "config/edit.h"
 #include "config/settings.h"
