@@ -5,7 +5,9 @@
 #include <sys/prctl.h>
 
 #include "backup/repository/backup_remote.h"
+#include "backup/tables/tables_task.h"
 #include "backup/tasks/backup_run.h"
+#include "backup/whole/whole_task.h"
 #include "base/environment.h"
 #include "base/str.h"
 #include "client/alert_post.h"
@@ -30,6 +32,10 @@ static int run_backup(void) {
     return backup_run(&client, call.settings_file, call.order);
 }
 
+static int restore_whole(void) { return whole_task_run(call.order); }
+
+static int restore_tables(void) { return tables_task_run(call.order); }
+
 static int copy_source_settings(void) { return copy_settings_into(call.order); }
 
 static const struct {
@@ -38,6 +44,8 @@ static const struct {
 } tasks[] = {
     {WORKER_UPGRADE, upgrade_run_task},
     {WORKER_BACKUP, run_backup},
+    {WORKER_RESTORE_WHOLE, restore_whole},
+    {WORKER_RESTORE_TABLES, restore_tables},
     {WORKER_SOURCE_LOOK, look_at_source},
     {WORKER_SOURCE_DANGER, danger_find_host},
     {WORKER_SOURCE_SETTINGS, copy_source_settings},

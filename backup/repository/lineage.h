@@ -27,6 +27,7 @@ uint32_t archive_index_find_wal_below(const struct archive_index *index, uint32_
 /* The timelines that have WAL, as in "3, 5". Returns `ret_text`. */
 const char *archive_index_list_wal(const struct archive_index *index, char *ret_text, size_t size);
 
+/* backup/restore/restore_order.c lists each field. */
 struct lineage {
     const struct backups *backups;
     struct archive_index index;

@@ -79,6 +79,8 @@ status place_lock(const struct backups *backups, const char *name, nsec patience
     return error_hint(error, "Wait for its end, or run this on another member.");
 }
 
+void place_pass(struct worker_order *order) { order_descriptor(order, &lock); }
+
 void place_unlock(void) {
     if (lock >= 0)
         close(lock);

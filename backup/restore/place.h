@@ -3,6 +3,7 @@
 #pragma once
 #include "backup/repository/pgbackrest.h"
 #include "base/time.h"
+#include "worker/order.h"
 
 #define PLACE_TABLESPACES ".tablespaces" /* ends the name of the directory beside it that has its tablespaces */
 
@@ -10,6 +11,8 @@
  * `patience` for another process that has the lock. */
 status place_lock(const struct backups *backups, const char *name, nsec patience, struct error *error) must_check;
 void place_unlock(void);
+/* Makes the lock a part of an order. */
+void place_pass(struct worker_order *order);
 
 /* Finds what a killed restore has left. The directory may have been renamed for ttorchd to put it in place. Its
  * tablespaces stay beside the place where it was made, because the cluster uses them there. */

@@ -12,6 +12,7 @@ struct restore_target {
     bool is_test;       /* it tries a backup again that has failed a test */
 };
 
+/* backup/restore/restore_order.c lists each field. */
 struct restore_plan {
     struct restore_target target;
     struct lineage *lineage;

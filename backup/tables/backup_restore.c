@@ -7,7 +7,6 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "backup/repository/backup_primary.h"
 #include "backup/restore/disks.h"
 #include "backup/restore/restored.h"
 #include "backup/restore/sandbox.h"
@@ -17,8 +16,6 @@
 #include "backup/tables/dump_file.h"
 #include "backup/tables/tables.h"
 #include "base/platform/layout.h"
-#include "cli/common/cli.h"
-#include "cli/common/host_backups.h"
 #include "net/row.h"
 #include "postgres/files/features.h"
 #include "postgres/programs/run.h"
@@ -355,66 +352,4 @@ status restore_hand_out(const struct restored *restored, const struct restore_wo
     if (result != OK)
         (void)!watcher_check(error); /* it knows the cause better */
     return result;
-}
-
-/* A restore also works if no ttorchd answers. */
-static status make_plan(struct restore_plan *ret_plan, const struct backups *backups,
-                        const struct restore_target *target, struct error *error) {
-    const struct client client = backups_client(backups);
-    auto_status *own = NULL;
-    if (status_get(&client, &own, NULL) != OK) {
-        backup_warn_unarchived("ttorchd does not answer on this host");
-        return restore_plan_make(ret_plan, backups, NULL, target, error);
-    }
-    if (lineage_is_foreign(backups, own))
-        backup_warn_unarchived("the repository is another cluster's");
-    else
-        backup_archive_now(backups, own->primary);
-    return restore_plan_make(ret_plan, backups, &client, target, error);
-}
-
-static status restore(const struct backups *backups, const struct restore_words *words,
-                      const struct restore_target *target, struct dump_file *file, struct error *error) {
-    struct restored restored;
-    struct restore_plan plan;
-    if (make_plan(&plan, backups, target, error) != OK)
-        return FAILED;
-    if (words->into != NULL && tables_check_early(backups, &plan, words, error) != OK) {
-        restore_plan_free(&plan);
-        return FAILED;
-    }
-    fprintf(file->is_stream ? stderr : stdout, /* the stream can be the standard output */
-            "Restoring into %s.restored, isolated from the cluster and the network.\n",
-            backups->config->postgresql.data_directory);
-    fflush(stdout);
-    status result = restored_make(&restored, backups, "restored", &plan, error);
-    restore_plan_free(&plan);
-    if (result != OK)
-        return FAILED;
-    result = restore_hand_out(&restored, words, file, error);
-    if (result == OK && restored_check_complete(&restored, error) != OK)
-        result = error_hint(
-            error, "The restored data lacks the commits after the gap. To protect them, run: ttorch backup now");
-    restored_remove(&restored);
-    return result != OK && restored_is_interrupted() ? error_set(error, "interrupted; nothing was changed") : result;
-}
-
-int backup_restore(const struct restore_words *words, const struct restore_target *target, bool yes) {
-    struct backups backups;
-    struct dump_file file = {.fd = -1};
-    struct error error;
-    if (restore_check_output(&file, words, &error) != OK || cli_open_backups(&backups, &error) != OK)
-        return cli_failed(&error);
-    status result = restored_lock(&backups, "restored", &error); /* before the question: it holds the expiry */
-    if (result == OK && file.has_data && !yes) {
-        printf("%s exists. The dump will replace it. ", words->into);
-        if (!cli_confirmed()) {
-            backups_close(&backups);
-            return EXIT_FAILED;
-        }
-    }
-    if (result == OK)
-        result = restore(&backups, words, target, &file, &error);
-    backups_close(&backups);
-    return result == OK ? EXIT_DONE : cli_failed(&error);
 }

@@ -2,7 +2,7 @@
  */
 #pragma once
 #include "backup/restore/restored.h"
-#include "backup/tables/backup_restore.h"
+#include "backup/tables/restore_words.h"
 
 struct tables {
     char database[64];

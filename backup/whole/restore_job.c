@@ -13,15 +13,18 @@
 #include "backup/restore/restored.h"
 #include "base/process/fork.h"
 #include "base/str.h"
-#include "cli/common/cli.h"
-#include "cli/common/job.h"
+#include "client/jobs.h"
 #include "client/text.h"
+#include "client/waiter.h"
 #include "model/topology.h"
 #include "postgres/programs/run.h"
+#include "worker/worker.h"
 
 static int64_t number;
 static int log_file = -1;
 static pid_t command, worker;
+static sigset_t former_mask;
+static const int descriptors[] = {STDOUT_FILENO, STDERR_FILENO};
 
 int64_t restore_job_number(void) { return number; }
 
@@ -57,7 +60,7 @@ bool restore_job_end(const struct client *client, const struct error *error) {
     run_as_root();
     if (!is_cancelled(client, &reason))
         return number != 0 && client_post(client, "/v1/jobs/fail", body, &answer, NULL) == OK;
-    (void)cli_failed(&reason);
+    (void)worker_failed(&reason);
     return true;
 }
 
@@ -72,7 +75,7 @@ static void start_listener(const struct client *client) {
     close(STDOUT_FILENO);
     close(STDERR_FILENO);
     while (getppid() == parent && !is_cancelled(client, &reason))
-        sleep(1);
+        waiter_pause(NSEC_PER_SEC);
     if (getppid() == parent)
         kill(0, SIGINT);
     _exit(0);
@@ -122,8 +125,7 @@ static void interrupt_all(int signal_number) {
     kill(0, SIGINT);
 }
 
-static void become_worker(const struct client *client, int pipes[2][2]) {
-    static const int descriptors[] = {STDOUT_FILENO, STDERR_FILENO};
+static void leave_terminal(int pipes[2][2]) {
     int nothing = open("/dev/null", O_RDONLY | O_CLOEXEC);
     dup2(nothing, STDIN_FILENO);
     close(nothing);
@@ -132,6 +134,17 @@ static void become_worker(const struct client *client, int pipes[2][2]) {
         close(pipes[i][0]);
         close(pipes[i][1]);
     }
+}
+
+void restore_job_pass(struct worker_order *order) {
+    ORDER_VALUE(order, number);
+    ORDER_VALUE(order, command);
+    ORDER_VALUE(order, former_mask);
+    order_descriptor(order, &log_file);
+}
+
+void restore_job_resume(const struct client *client, const struct backups *backups, const char *target) {
+    const char *path = STR_FORMAT("%s/" RESTORE_LOG, backups->config->data_directory);
     restored_catch_interrupts();
     const struct sigaction action = {.sa_handler = interrupt_all}; /* which ends a write that is blocked */
     sigaction(SIGTERM, &action, NULL);
@@ -139,6 +152,10 @@ static void become_worker(const struct client *client, int pipes[2][2]) {
     start_listener(client);
     stdout = copy_to_log(&descriptors[0], stdout);
     stderr = copy_to_log(&descriptors[1], stderr);
+    sigprocmask(SIG_SETMASK, &former_mask, NULL);
+    printf("Restoring to %s. This continues if the terminal is lost, and its output is also in %s.\n"
+           "To stop it, press Ctrl-C, or run: %s %lld\n",
+           target, path, number != 0 ? "ttorch cancel --number" : "kill", number != 0 ? (long long)number : getpid());
 }
 
 /* The new process has no group of its own in its first moment. */
@@ -159,16 +176,16 @@ static _Noreturn void wait_for_worker(const sigset_t *mask, int pipes[2][2]) {
     copy_output(pipes);
     int how = fork_wait(worker);
     if (!WIFEXITED(how))
-        (void)cli_fail("\"ttorch status\" and \"ttorch history\" show how far it came.",
-                       "the process of the restore was killed");
-    _exit(WIFEXITED(how) ? WEXITSTATUS(how) : EXIT_FAILED);
+        (void)worker_failed(&(struct error){.text = "the process of the restore was killed",
+                                            .hint = "\"ttorch status\" and \"ttorch history\" show how far it came."});
+    _exit(WIFEXITED(how) ? WEXITSTATUS(how) : EXIT_FAILURE);
 }
 
 /* Until each process has its handlers, a signal must wait: it would end the command and leave the restore running. */
 status restore_job_begin(const struct client *client, const struct backups *backups, const struct cluster_status *own,
-                         const char *target, struct error *error) {
+                         struct error *error) {
     const char *path = STR_FORMAT("%s/" RESTORE_LOG, backups->config->data_directory);
-    sigset_t all, former;
+    sigset_t all;
     int pipes[2][2];
     log_file = open(path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600);
     if (log_file < 0)
@@ -180,20 +197,16 @@ status restore_job_begin(const struct client *client, const struct backups *back
     (void)!ftruncate(log_file, 0);
     fflush(NULL);
     sigfillset(&all);
-    sigprocmask(SIG_BLOCK, &all, &former);
+    sigprocmask(SIG_BLOCK, &all, &former_mask);
     command = getpid();
     worker = fork_process((struct fork_options){.has_own_session = true});
     if (worker > 0)
-        wait_for_worker(&former, pipes);
-    if (worker == 0)
-        become_worker(client, pipes);
-    else
-        (void)error_set(error, "could not start a process: %s", strerror(errno));
-    sigprocmask(SIG_SETMASK, &former, NULL);
-    if (worker != 0)
-        return FAILED;
-    printf("Restoring to %s. This continues if the terminal is lost, and its output is also in %s.\n"
-           "To stop it, press Ctrl-C, or run: %s %lld\n",
-           target, path, number != 0 ? "ttorch cancel --number" : "kill", number != 0 ? (long long)number : getpid());
-    return OK;
+        wait_for_worker(&former_mask, pipes);
+    if (worker == 0) {
+        leave_terminal(pipes);
+        return OK;
+    }
+    (void)error_set(error, "could not start a process: %s", strerror(errno));
+    sigprocmask(SIG_SETMASK, &former_mask, NULL);
+    return FAILED;
 }

@@ -5,13 +5,18 @@
 #include "backup/repository/pgbackrest.h"
 #include "client/client.h"
 #include "client/cluster_status.h"
+#include "worker/order.h"
 
 #define RESTORE_LOG "restore.log" /* in ttorchd's directory: all that the last restore has printed */
 
 /* Records the job, and starts the process. `own` is the status from which the plan was made. The caller holds the lock
  * "restore". Returns only in the new process, or with FAILED: the old one exits with the status of the new one. */
 status restore_job_begin(const struct client *client, const struct backups *backups, const struct cluster_status *own,
-                         const char *target, struct error *error) must_check;
+                         struct error *error) must_check;
+/* Makes the job and its log a part of an order. */
+void restore_job_pass(struct worker_order *order);
+/* In the worker: begins the log, and handles signals. All signals are blocked from restore_job_begin until here. */
+void restore_job_resume(const struct client *client, const struct backups *backups, const char *target);
 /* 0 if no job was recorded. */
 int64_t restore_job_number(void);
 /* In the new process: the command that waited for it is gone. */

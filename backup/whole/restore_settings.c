@@ -10,8 +10,9 @@
 #include "base/path.h"
 #include "base/str.h"
 #include "base/time.h"
-#include "cli/config/config_request.h"
+#include "client/cluster_status.h"
 #include "client/config_core.h"
+#include "client/config_draft.h"
 #include "client/config_lines.h"
 #include "client/text.h"
 #include "config/edit.h"
@@ -19,6 +20,7 @@
 #include "config/variable_values.h"
 #include "model/saved_settings.h"
 #include "postgres/programs/run.h"
+#include "worker/worker.h"
 
 #define WAITING_PATH(config) STR_FORMAT("%s/" RESTORE_SETTINGS_FILE, (config)->data_directory)
 /* The lines that restores on this host have recorded in the cluster. It exists until the cluster is claimed. */
@@ -631,7 +633,7 @@ static int finish(struct attempt *attempt) {
     if (try_waiting(attempt, &error) != OK) {
         (void)error_prefix(&error, "could not restore all settings");
         (void)error_hint(&error, "To try again: ttorch backup settings");
-        return cli_failed(&error);
+        return worker_failed(&error);
     }
     print_report(attempt->saved);
     if (attempt->began_closed && !lacks_rules(attempt->saved))
@@ -640,21 +642,23 @@ static int finish(struct attempt *attempt) {
         puts("PostgreSQL reads some of this only when it starts: ttorch restart --pending");
     fflush(stdout);
     if (keep_waiting(attempt->own, attempt->saved, &error) != OK)
-        return cli_failed(&error);
+        return worker_failed(&error);
     if (!lacks_rules(attempt->saved))
-        return EXIT_DONE;
-    return cli_fail(STR_FORMAT("Provide what they need, or correct them in %s. Then run: ttorch backup settings",
-                               WAITING_PATH(attempt->own)),
-                    "the access rules could not be restored%s",
-                    attempt->is_closed ? ", so PostgreSQL rejects clients" : "");
+        return EXIT_SUCCESS;
+    (void)error_set_hint(&error,
+                         STR_FORMAT("Provide what they need, or correct them in %s. Then run: ttorch backup settings",
+                                    WAITING_PATH(attempt->own)),
+                         "the access rules could not be restored%s",
+                         attempt->is_closed ? ", so PostgreSQL rejects clients" : "");
+    return worker_failed(&error);
 }
 
 int restore_settings_finish(struct saved *saved, const struct client *client, const struct backups *backups) {
     struct error error;
     if (saved->lines == NULL && load_edited(saved, client, backups->config, &error) != OK)
-        return cli_failed(&error);
+        return worker_failed(&error);
     return saved->lines != NULL ? finish(&(struct attempt){.client = client, .own = backups->config, .saved = saved})
-                                : EXIT_DONE;
+                                : EXIT_SUCCESS;
 }
 
 /* The operator may have removed the whole file, while the cluster still rejects all clients. */
@@ -672,23 +676,15 @@ static status load_waiting(struct saved *ret_saved, const struct client *client,
     return claims ? write_as_owner(own, TAKEN_PATH(own), NULL, error) : OK;
 }
 
-int restore_settings_resume(const struct client *client, bool claims) {
+int restore_settings_resume(const struct client *client, const struct config *own, bool claims, bool is_claimed,
+                            bool *ret_is_idle) {
     struct saved saved = {0};
     struct error error;
-    auto_status *cluster = cli_status();
-    struct config *own =
-        cluster != NULL && (!claims || variables_or_file_exist(cli_settings_file())) ? config_own() : NULL;
-    int code = own != NULL || claims ? EXIT_DONE : EXIT_FAILED;
-    if (own != NULL && load_waiting(&saved, client, own, claims, &error) != OK)
-        code = cli_failed(&error);
-    else if (saved.lines != NULL)
-        code = finish(&(struct attempt){
-            .client = client, .own = own, .saved = &saved, .is_claimed = claims || !cluster->unclaimed});
-    else if (own != NULL && !claims)
-        puts("No settings of a restore wait on this host.");
-    else if (claims && cluster != NULL && (own == NULL || cluster->members_end - cluster->members > 1))
-        puts("If the restore ran on another host, run this there afterwards: ttorch backup settings");
+    int code = load_waiting(&saved, client, own, claims, &error) == OK ? EXIT_SUCCESS : worker_failed(&error);
+    *ret_is_idle = code == EXIT_SUCCESS && saved.lines == NULL;
+    if (code == EXIT_SUCCESS && saved.lines != NULL)
+        code = finish(
+            &(struct attempt){.client = client, .own = own, .saved = &saved, .is_claimed = claims || is_claimed});
     saved_free(&saved);
-    free(own);
     return code;
 }

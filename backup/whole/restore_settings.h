@@ -19,6 +19,7 @@ status restore_settings_begin(struct saved *ret_saved, const struct client *clie
 /* Tries the rest again when the restored data runs, which may have the files that they name. Prints the result. If
  * restore_settings_begin has not filled `saved`, it takes what waits on this host. Returns the exit status. */
 int restore_settings_finish(struct saved *saved, const struct client *client, const struct backups *backups);
-/* `ttorch backup settings`. With `claims`, the cluster is about to take the other one's place, and it is no failure if
- * nothing waits. Returns the exit status. */
-int restore_settings_resume(const struct client *client, bool claims);
+/* Tries the settings that wait on this host. With `claims`, the cluster is about to take the other one's place.
+ * `ret_is_idle`: nothing waits, and nothing was printed. Returns the exit status. */
+int restore_settings_resume(const struct client *client, const struct config *own, bool claims, bool is_claimed,
+                            bool *ret_is_idle);

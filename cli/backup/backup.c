@@ -11,14 +11,15 @@
 #include "backup/tables/backup_restore.h"
 #include "backup/tasks/backup_members.h"
 #include "backup/tasks/backup_run.h"
-#include "backup/whole/restore_settings.h"
 #include "base/names.h"
 #include "base/str.h"
 #include "base/time.h"
 #include "cli/backup/backup_host.h"
 #include "cli/backup/backup_whole.h"
 #include "cli/backup/repaired.h"
+#include "cli/backup/restore_tables.h"
 #include "cli/backup/search.h"
+#include "cli/backup/waiting_settings.h"
 #include "cli/common/cli.h"
 #include "cli/common/host_backups.h"
 #include "cli/common/plan.h"
@@ -539,7 +540,7 @@ static int claim(const struct client *client, const struct cluster_status *own) 
            is_read_only ? "" : " If that still runs, remove their lines from the file first.");
     if (!given.yes && !cli_confirmed())
         return EXIT_FAILED;
-    int restored = restore_settings_resume(client, true); /* first, so that the next backup has them */
+    int restored = backup_resume_settings(client, true); /* first, so that the next backup has them */
     int code = cli_post(client, "/v1/backup", json_pack("{s:b}", "read_only", false));
     if (code == EXIT_DONE && is_read_only) {
         puts("The repository is claimed. Waiting for this cluster's first backup.");
@@ -628,7 +629,7 @@ static int change(const struct client *client, const char *action) {
     if (strcmp(action, "claim") == 0)
         return claim(client, own);
     if (strcmp(action, "settings") == 0)
-        return restore_settings_resume(client, false);
+        return backup_resume_settings(client, false);
     if (strcmp(action, "disable") == 0)
         return disable(client, own);
     return ask(client, own, strcmp(action, "drill") == 0 ? "drill" : given.full ? "full" : "incremental");

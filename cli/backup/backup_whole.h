@@ -1,4 +1,4 @@
-/* Restores the whole cluster on this host. The other members are cloned from it afterwards. */
+/* Shows the plan for a restore of the whole cluster, asks, and starts backup/whole/whole_task.h. */
 #pragma once
 #include "backup/restore/restored.h"
 #include "client/client.h"

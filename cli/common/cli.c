@@ -11,7 +11,6 @@
 #include "base/secret.h"
 #include "base/str.h"
 #include "cli/common/router_place.h"
-#include "client/waiter.h"
 #include "config/config.h"
 #include "config/variable_values.h"
 
@@ -258,8 +257,6 @@ bool cli_confirmed_or(const char *otherwise) {
             otherwise);
     return false;
 }
-
-void cli_wait(void) { waiter_pause(msec(100)); }
 
 void cli_print_json(const json_t *json) {
     json_dumpf(json, stdout, JSON_INDENT(2));

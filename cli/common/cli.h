@@ -95,9 +95,6 @@ bool cli_confirmed(void) must_check;
 /* The same after something was changed already: a no is answered with `otherwise`. */
 bool cli_confirmed_or(const char *otherwise) must_check;
 
-/* Sleeps for a tenth of a second, until it is worth asking the daemon again. */
-void cli_wait(void);
-
 /* JSON for programs, on stdout. */
 void cli_print_json(const json_t *json);
 

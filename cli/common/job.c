@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "cli/common/ask.h"
+#include "client/jobs.h"
 #include "client/moment.h"
 #include "client/text.h"
 #include "model/jobs.h"
@@ -15,12 +16,6 @@ status job_read_time(const char *text, uint64_t *ret_ms, struct error *error) {
     return moment_read_future(text, time_wall_ms(), ret_ms, error);
 }
 
-status job_check_not_paused(const struct cluster_status *cluster, struct error *error) {
-    if (cluster->paused == NULL)
-        return OK;
-    return error_set(error, PAUSED_WORDS);
-}
-
 /* ---- how it ended ---- */
 
 static const json_t *find_job(const struct cluster_status *cluster, int64_t number) {
@@ -28,19 +23,6 @@ static const json_t *find_job(const struct cluster_status *cluster, int64_t numb
     const json_t *job;
     json_array_foreach(cluster->jobs, i, job) if (number_of(job, "number") == number) return job;
     return NULL;
-}
-
-json_t *job_find_end(const struct client *client, int64_t number, struct error *error) {
-    json_auto_t *jobs = NULL;
-    json_t *end, *found = NULL;
-    size_t i;
-    if (client_get(client, "/v1/jobs/results", &jobs, error) != OK)
-        return NULL;
-    json_array_foreach(json_object_get(jobs, "ended"), i, end) {
-        if (number_of(end, "number") == number)
-            found = end;
-    }
-    return json_incref(found);
 }
 
 /* Only the result "done" is a success. A ttorchd of 0.3.0 reports no results; `is_shown_done` says that its status

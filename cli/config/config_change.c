@@ -5,7 +5,6 @@
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
-#include <sys/random.h>
 
 #include "base/str.h"
 #include "base/time.h"
@@ -16,6 +15,7 @@
 #include "cli/operate/restart.h"
 #include "client/cluster_status.h"
 #include "client/config_core.h"
+#include "client/config_draft.h"
 #include "client/config_lines.h"
 #include "client/text.h"
 #include "client/waiter.h"
@@ -23,85 +23,11 @@
 #include "config/variables.h"
 #include "model/document.h"
 
-#define REASON_BYTES   127
-#define LINES_SHOWN    20   /* of a plan that needs no confirmation */
-#define PART_BYTES     3500 /* of one request */
-#define TRIED_WITHIN   (30 * NSEC_PER_SEC)
-#define TURN_WITHIN    (3 * NSEC_PER_SEC)
+#define LINES_SHOWN    20 /* of a plan that needs no confirmation */
+#define STRICT_WITHIN  (30 * NSEC_PER_SEC)
 #define LOADED_WITHIN  (5 * NSEC_PER_SEC)
 #define PENDING_WITHIN (10 * NSEC_PER_SEC)
 #define RESTART_S      3600
-
-/* ---- the draft ---- */
-
-static status post_step(const struct client *client, int64_t draft, json_t *more, int64_t *ret_number,
-                        struct error *error) {
-    json_auto_t *answer = NULL;
-    json_object_set_new(more, "draft", json_integer(draft));
-    status result = client_post(client, "/v1/config/change", more, &answer, error);
-    json_decref(more);
-    if (result == OK && ret_number != NULL)
-        *ret_number = number_of(answer, "number");
-    return result;
-}
-
-/* Each part says how much came before it, so that it is not taken for the beginning of a new draft. */
-static status send_draft(const struct client *client, int64_t draft, const char *whole, struct error *error) {
-    const char *text = whole;
-    while (*text != '\0') {
-        size_t length = 0;
-        for (size_t line; text[length] != '\0'; length += line) {
-            line = strcspn(text + length, "\n") + 1;
-            if (length > 0 && length + line > PART_BYTES)
-                break;
-        }
-        json_t *part =
-            json_pack("{s:s, s:s%, s:I}", "step", "add", "text", text, length, "was", (json_int_t)(text - whole));
-        if (part == NULL)
-            return error_set(error, "the settings are not valid UTF-8");
-        if (post_step(client, draft, part, NULL, error) != OK)
-            return FAILED;
-        text += length;
-    }
-    return OK;
-}
-
-static void drop(const struct client *client, int64_t draft) {
-    if (draft != 0)
-        (void)!post_step(client, draft, json_pack("{s:s}", "step", "drop"), NULL, NULL);
-}
-
-/* Waits until each member that answers has tried the draft. `ret_raced`: another one has taken its place. */
-static status wait_for_trials(const struct client *client, int64_t draft, int64_t trial, json_t **ret_config,
-                              bool *ret_raced, struct error *error) {
-    struct waiter waiter = waiter_within(TRIED_WITHIN);
-    char waits[TEXT_MAX + NAME_MAX_LENGTH] = "a member";
-    while (waiter_next(&waiter)) {
-        json_auto_t *config = NULL;
-        const json_t *member, *waiting = NULL;
-        size_t i;
-        if (client_get(client, "/v1/config", &config, error) != OK)
-            return FAILED;
-        *ret_raced = number_of(config, "draft") != draft;
-        if (*ret_raced)
-            return error_set(error, "another user is changing the settings");
-        json_array_foreach(json_object_get(config, "trials"), i, member) {
-            if (!flag_of(member, "done"))
-                waiting = member;
-            else if (*text_of(member, "fault") != '\0')
-                return error_set(error, "%s cannot use this: %.300s", text_of(member, "member"),
-                                 text_of(member, "fault"));
-        }
-        if (waiting == NULL && number_of(config, "trial") == trial) {
-            *ret_config = json_incref(config);
-            return OK;
-        }
-        if (waiting != NULL)
-            snprintf(waits, sizeof waits, "%s", text_of(waiting, "member"));
-    }
-    (void)error_set(error, "%s has not checked the new settings within 30 s", waits);
-    return error_hint(error, "Run \"ttorch status\" to see its state.");
-}
 
 /* ---- durability, lease, max_loss and failover, which have a command of their own ---- */
 
@@ -126,7 +52,7 @@ static bool take_core(const char *line, json_t *core, status *ret_result, struct
 static status refuse_long_line(const char *line, struct error *error) {
     struct document_line setting = {.name = ""};
     (void)document_next(line + 1, &setting);
-    return error_set(error, "%s: a name and its value can have at most %d bytes", setting.name, PART_BYTES - 40);
+    return error_set(error, "%s: a name and its value can have at most %d bytes", setting.name, DRAFT_PART_BYTES - 40);
 }
 
 /* Moves their lines from the text to `ret_core`. Both are to be freed. What is removed comes first: it makes room for
@@ -140,7 +66,7 @@ static status split_text(const char *text, char **ret_draft, json_t **ret_core, 
         return error_set(error, "out of memory");
     for (unsigned adds = 0; adds < 2; adds++)
         for (const char *at = text; *at != '\0' && result == OK; at = str_next_line(at))
-            if (strcspn(at, "\n") >= PART_BYTES)
+            if (strcspn(at, "\n") >= DRAFT_PART_BYTES)
                 result = refuse_long_line(at, error);
             else if ((at[0] != '-') == adds && !take_core(at, *ret_core, &result, error))
                 fprintf(out, "%.*s\n", (int)strcspn(at, "\n"), at);
@@ -390,25 +316,6 @@ static struct answer ask(const struct config_request *request, unsigned restarts
 
 /* ---- after it was recorded ---- */
 
-/* Somebody else may have been faster: then the command was void. */
-static status wait_recorded(const struct client *client, int64_t number, bool *ret_raced, struct error *error) {
-    for (struct waiter waiter = waiter_within(TRIED_WITHIN); waiter_next(&waiter);) {
-        auto_status *cluster = NULL;
-        json_auto_t *config = NULL;
-        if (status_get(client, &cluster, error) != OK)
-            return FAILED;
-        if (cluster->index < number)
-            continue;
-        if (client_get(client, "/v1/config", &config, error) != OK)
-            return FAILED;
-        *ret_raced = config_find_change(config, number) == NULL;
-        return !*ret_raced
-                   ? OK
-                   : error_set(error, "another user has changed the settings in the meantime; run the command again");
-    }
-    return error_set(error, "this member does not have the change yet; \"ttorch config history\" will show it");
-}
-
 /* The next command of a script can need the new value or access rule on any member. */
 static void wait_loaded(const struct client *client) {
     for (struct waiter waiter = waiter_within(LOADED_WITHIN);;) {
@@ -455,7 +362,7 @@ static bool wait_for_pending(const struct client *client, unsigned restarts, boo
 
 /* A degraded primary gets its new rule a moment after the setting is recorded. Without a primary nothing commits. */
 static status wait_for_strict(const struct client *client, struct error *error) {
-    for (struct waiter waiter = waiter_within(TRIED_WITHIN); waiter_next(&waiter);) {
+    for (struct waiter waiter = waiter_within(STRICT_WITHIN); waiter_next(&waiter);) {
         auto_status *cluster = NULL;
         if (status_get(client, &cluster, error) != OK)
             return FAILED;
@@ -484,79 +391,10 @@ static int restart(const struct client *client, unsigned restarts, bool lowers, 
 
 /* ---- the whole ---- */
 
-/* One draft at a time. One that does not get on belongs to somebody who thinks, or was interrupted. */
-static void wait_for_turn(const struct client *client) {
-    json_t *config;
-    int64_t last = 0;
-    struct waiter waiter = waiter_within(TURN_WITHIN);
-    while (waiter_next(&waiter) && client_get(client, "/v1/config", &config, NULL) == OK) {
-        int64_t draft = number_of(config, "draft");
-        json_decref(config);
-        if (draft == 0)
-            return;
-        if (draft != last)
-            waiter.began = time_now();
-        last = draft;
-    }
-}
-
-/* Has every member try the lines. Fails with nothing left of the draft. */
-static status try_draft(const struct client *client, int64_t *ret_draft, const char *text, json_t **ret_config,
-                        bool *ret_raced, struct error *error) {
-    int64_t draft = 0, trial;
-    if (getrandom(&draft, sizeof draft, 0) != sizeof draft)
-        return error_set(error, "no random number");
-    draft = (draft & INT64_MAX) | 1;
-    wait_for_turn(client);
-    if (send_draft(client, draft, text, error) == OK &&
-        post_step(client, draft, json_pack("{s:s}", "step", "try"), &trial, error) == OK &&
-        wait_for_trials(client, draft, trial, ret_config, ret_raced, error) == OK) {
-        *ret_draft = draft;
-        return OK;
-    }
-    drop(client, draft);
-    return FAILED;
-}
-
-/* The history has room for so much, and takes no half letters. */
-static void shorten(const char *reason, char ret_text[static REASON_BYTES + 1]) {
-    size_t length = strlen(reason);
-    for (length = length < REASON_BYTES ? length : REASON_BYTES; length > 0 && (reason[length] & 0xC0) == 0x80;)
-        length--;
-    snprintf(ret_text, REASON_BYTES + 1, "%.*s", (int)length, reason);
-}
-
 /* Release 0.3 needs a second request for durability, lease and max_loss. */
 static bool can_record_core(const struct client *client) {
     auto_status *cluster = NULL;
     return status_get(client, &cluster, NULL) == OK && cluster->protocol >= PROTOCOL_OF_GRANTS;
-}
-
-/* `core` is NULL, or changes in the same moment. */
-static status record(const struct client *client, int64_t draft, int64_t was, const char *reason, json_t *core,
-                     bool *ret_raced, struct error *error) {
-    int64_t number;
-    char text[REASON_BYTES + 1];
-    shorten(reason, text);
-    json_t *step = json_pack("{s:s, s:I, s:s}", "step", "record", "was", (json_int_t)was, "reason", text);
-    if (step == NULL)
-        return error_set(error, "the settings are not valid UTF-8");
-    if (core != NULL)
-        json_object_set(step, "settings", core);
-    return post_step(client, draft, step, &number, error) == OK ? wait_recorded(client, number, ret_raced, error)
-                                                                : FAILED;
-}
-
-status config_change_quietly(const struct client *client, const char *lines, const char *reason, json_t **ret_trials,
-                             struct error *error) {
-    json_auto_t *config = NULL;
-    int64_t draft;
-    bool raced;
-    if (try_draft(client, &draft, lines, &config, &raced, error) != OK ||
-        record(client, draft, number_of(config, "index"), reason, NULL, &raced, error) != OK)
-        return FAILED;
-    *ret_trials = json_incref(json_object_get(config, "trials"));
-    return OK;
 }
 
 /* `text` is the whole change. `core` has its durability, lease, max_loss and failover, and `lines` the rest, which can
@@ -568,11 +406,11 @@ static int run_parts(const struct config_request *request, const char *text, con
     json_auto_t *config = NULL;
     int64_t draft = 0;
     bool raced = false;
-    if (lines[0] != '\0' && try_draft(client, &draft, lines, &config, &raced, &error) != OK)
+    if (lines[0] != '\0' && draft_try(client, &draft, lines, &config, &raced, &error) != OK)
         return raced ? EXIT_RACED : cli_failed(&error);
     int64_t was = number_of(config, "index");
     if (draft != 0 && was != number_of(request->config, "index")) {
-        drop(client, draft);
+        draft_drop(client, draft);
         return EXIT_RACED;
     }
     bool lowers = false;
@@ -582,11 +420,11 @@ static int run_parts(const struct config_request *request, const char *text, con
     struct answer answer = ask(request, restarts);
     (void)signal(SIGINT, SIG_DFL);
     if (!answer.records) {
-        drop(client, draft);
+        draft_drop(client, draft);
         return request->dry_run ? EXIT_DONE : EXIT_FAILED;
     }
     bool has_core = json_object_size(core) > 0, is_joined = has_core && draft != 0 && can_record_core(client);
-    if (draft != 0 && record(client, draft, was, reason, is_joined ? core : NULL, &raced, &error) != OK)
+    if (draft != 0 && draft_record(client, draft, was, reason, is_joined ? core : NULL, &raced, &error) != OK)
         return raced && request->yes ? EXIT_RACED : cli_failed(&error);
     if (has_core && !is_joined) {
         json_object_set_new(core, "undoes", json_integer((json_int_t)request->undoes));

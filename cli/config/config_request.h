@@ -41,10 +41,6 @@ struct config *config_own(void);
 /* Has every member try the lines, prints the plan, asks, and records them; also lines of durability, lease and
  * max_loss. `reason` is for the history. Returns the exit status, or EXIT_RACED. */
 int config_change_run(const struct config_request *request, const char *text, const char *reason);
-/* Has every member try the lines, and records them, without a question or any output. They must not have durability,
- * lease or max_loss. The caller frees `ret_trials`, which is "trials" of GET /v1/config. */
-status config_change_quietly(const struct client *client, const char *lines, const char *reason, json_t **ret_trials,
-                             struct error *error) must_check;
 /* config_set.c */
 int config_set(const struct config_request *request);
 int config_unset(const struct config_request *request);

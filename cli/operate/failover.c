@@ -6,6 +6,7 @@
 #include "cli/common/ask.h"
 #include "cli/common/job.h"
 #include "cli/common/status_table.h"
+#include "client/jobs.h"
 #include "client/text.h"
 #include "model/follow/source.h"
 #include "model/operations/conflicts.h"

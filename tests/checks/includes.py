@@ -18,7 +18,7 @@ ARROWS = {  # folder: what else it may include
     "orchestrator": {"model", "base"},
     "postgres": {"net", "base"},
     "client": {"worker", "model", "net", "base"},
-    "backup": {"worker", "cli", "upgrade", "client", "postgres", "config", "model", "net", "base"},
+    "backup": {"worker", "upgrade", "client", "postgres", "config", "model", "net", "base"},
     "move_in": {"worker", "client", "postgres", "config", "model", "net", "base"},
     "config": {"postgres", "net", "base"},
     "raft": {"model", "net", "base"},

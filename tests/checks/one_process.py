@@ -15,6 +15,7 @@ CALLS = {  # what is done: the calls that do it, and the files that may make the
     "spawn": (r"uv_spawn|posix_spawnp?|popen|system", {"base/process/child.c"}),
     "exec": (r"exec[lv]p?e?|execveat|fexecve",
              {"base/process/subprocess.c", "base/process/binding.c",
+              "worker/order.c",  # the process becomes a worker
               "backup/restore/sandboxed.c",  # after it has entered the sandbox
               "cli/connect/psql.c", "daemon/main.c", "router/main.c"}),  # these three replace their own process
     "wait for a process": (r"wait(?:pid|id|3|4)?",
