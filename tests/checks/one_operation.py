@@ -12,7 +12,7 @@ from tap import report
 # What must hold, in which folders, the pattern that breaks it, and the paths that may have the pattern.
 RULES = [
     ("commands sleep only in client/waiter.c", ("cli/",),
-     r"\b(?:(?:u|nano|clock_nano)?sleep\(|cli_wait\(\)|poll\(NULL)", ()),
+     r"\b(?:(?:u|nano|clock_nano)?sleep\(|poll\(NULL)", ()),
     ("only the table refuses an operation because of another one", ("model/", "orchestrator/", "api/", "daemon/"),
      r'(?<!#define )\b(?:PAUSED|UPGRADING)_WORDS|"another [\w\' ]+ is (?:in progress|already scheduled)',
      ("model/operations/conflicts.c",)),

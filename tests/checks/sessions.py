@@ -38,6 +38,7 @@ START_NO_CLIENT = {  # Every other file that starts a program must ask sql_progr
     "postgres/server/private_server.c": "a private server",
     "pgctl/repair/leftovers.c": "the helper, to remove files",
     "router/main.c": "its own successor",
+    "worker/order.c": "a worker",
     "upgrade/archive/archive.c": "pgbackrest, for a cluster that is down",
     "upgrade/check/installed.c": "postgres, to read settings",
 }

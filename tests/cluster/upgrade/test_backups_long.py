@@ -31,7 +31,7 @@ def test_a_new_cluster_refuses_the_backup_of_another_version(make_upgrading):  #
 def find_drill(member):
     for pid in processes.descendants(member.daemon.pid):
         with contextlib.suppress(OSError):
-            if b"\0run\0drill\0" in pathlib.Path(f"/proc/{pid}/cmdline").read_bytes():
+            if pathlib.Path(f"/proc/{pid}/cmdline").read_bytes().endswith(b"\0drill\0"):
                 return pid
     return None
 
