@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "api/follow.h"
+#include "api/source.h"
 #include "api/upgrade/progress.h"
 #include "base/period.h"
 #include "base/platform/platform.h"

@@ -8,7 +8,6 @@
 
 #include "api/checkup.h"
 #include "api/document.h"
-#include "api/follow.h"
 #include "api/health.h"
 #include "api/history.h"
 #include "api/metrics.h"
@@ -18,6 +17,7 @@
 #include "api/recovery.h"
 #include "api/requests.h"
 #include "api/routers.h"
+#include "api/source.h"
 #include "api/status.h"
 #include "api/tcp.h"
 #include "api/upgrade/requests.h"

@@ -4,12 +4,12 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "api/follow.h"
 #include "api/history.h"
 #include "api/recovery.h"
 #include "api/redundancy.h"
 #include "api/routers.h"
 #include "api/sites.h"
+#include "api/source.h"
 #include "api/upgrade/state.h"
 #include "base/redact.h"
 #include "config/client_tls.h"

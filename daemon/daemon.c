@@ -29,7 +29,7 @@
 #include "daemon/memory.h"
 #include "daemon/names.h"
 #include "daemon/routers.h"
-#include "daemon/sites/survey.h"
+#include "daemon/sites/survivors.h"
 #include "daemon/source.h"
 #include "daemon/source_watch.h"
 #include "daemon/stop.h"

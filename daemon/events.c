@@ -19,7 +19,7 @@
 #include "daemon/propose.h"
 #include "daemon/repository_watch.h"
 #include "daemon/routers.h"
-#include "daemon/sites/survey.h"
+#include "daemon/sites/survivors.h"
 #include "daemon/source.h"
 #include "daemon/source_watch.h"
 #include "daemon/stop.h"

@@ -10,7 +10,7 @@
 #include "daemon/libraries.h"
 #include "daemon/names.h"
 #include "daemon/routers.h"
-#include "daemon/sites/survey.h"
+#include "daemon/sites/survivors.h"
 #include "net/tls.h"
 #include "orchestrator/backup.h"
 #include "orchestrator/membership.h"

@@ -17,8 +17,8 @@
 #include "cli/common/checkup.h"
 #include "cli/common/host_findings.h"
 #include "cli/router_host/local.h"
+#include "cli/router_host/login_test.h"
 #include "cli/router_host/show.h"
-#include "cli/router_host/trial.h"
 #include "client/text.h"
 
 #define WIDTH 100

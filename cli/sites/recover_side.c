@@ -6,7 +6,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "cli/sites/following.h"
+#include "cli/sites/rejoining.h"
 #include "client/text.h"
 #include "client/waiter.h"
 #include "config/marks.h"

@@ -9,7 +9,7 @@
 #include "base/process/subprocess.h"
 #include "base/str.h"
 #include "cli/common/host_backups.h"
-#include "cli/sites/following.h"
+#include "cli/sites/rejoining.h"
 #include "client/text.h"
 #include "client/waiter.h"
 #include "model/backup_access.h"

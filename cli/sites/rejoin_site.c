@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "base/str.h"
-#include "cli/sites/following.h"
+#include "cli/sites/rejoining.h"
 #include "client/text.h"
 #include "client/waiter.h"
 

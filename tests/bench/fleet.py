@@ -13,7 +13,7 @@ import time
 from typing import Callable, Optional
 
 from cluster import Cluster, Member
-from following import Followers, add_router
+from router_links import Followers, add_router
 from lease import Left
 from report import Report
 from usage import memory_mb

@@ -3,11 +3,11 @@
 #include "pgctl/host/side_files.h"
 #include "pgctl/settings/hba_versions.h"
 #include "upgrade/archive/archive.h"
+#include "upgrade/check/empty_cluster.h"
 #include "upgrade/check/installed.h"
 #include "upgrade/check/room.h"
 #include "upgrade/check/side_port.h"
 #include "upgrade/check/survey.h"
-#include "upgrade/check/trial.h"
 #include "upgrade/subscribers/subscribers.h"
 
 /* Moves the failures into the report. */

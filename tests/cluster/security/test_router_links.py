@@ -8,7 +8,7 @@ import pytest
 import api
 from browser import complaints, open_browser, text_of
 from cluster import Cluster, free_ports
-from following import Followers, add_router
+from router_links import Followers, add_router
 from test_certificates import Certified
 from test_keys import key, reload
 from test_publish import check_schema

@@ -1,4 +1,4 @@
-"""The role's decisions. They run on the controller, and use only what the module ttorch_survey has reported of each host.
+"""The role's decisions. They run on the controller, and use only what the module ttorch_inspection has reported of each host.
 
 ttorch_plan decides for the whole cluster what happens to each member. ttorch_settings_file makes the file of one member.
 Both return `refusals`, and the role stops at any of them. Only the `text` of a file can contain a secret."""

@@ -1,6 +1,6 @@
 # Changes nothing. A settings file can contain secrets, so no task shows a survey.
 - name: Look at this host
-  ttorch_survey:
+  ttorch_inspection:
     name: "{{ ttorch_member }}"
     address: "{{ ttorch_address }}"
     is_witness: "{{ ttorch_witness }}"
@@ -11,7 +11,7 @@
   no_log: true
 
 - name: Look at the members outside of this run
-  ttorch_survey:
+  ttorch_inspection:
     name: "{{ hostvars[item].ttorch_member | default(item) }}"
     address: "{{ hostvars[item].ttorch_address | default(hostvars[item].ansible_host) | default(item) }}"
     is_witness: "{{ hostvars[item].ttorch_witness | default(false) }}"

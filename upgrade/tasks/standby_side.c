@@ -15,8 +15,8 @@
 #include "upgrade/side/settings.h"
 #include "upgrade/side/side.h"
 #include "upgrade/side/tool.h"
-#include "upgrade/tasks/follow.sql.h"
 #include "upgrade/tasks/physical.h"
+#include "upgrade/tasks/standby_side.sql.h"
 
 #define LOOK_MS     200
 #define END_LOOK_MS 5

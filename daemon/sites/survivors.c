@@ -1,4 +1,4 @@
-#include "daemon/sites/survey.h"
+#include "daemon/sites/survivors.h"
 
 #include <stdlib.h>
 #include <string.h>

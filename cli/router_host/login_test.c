@@ -1,4 +1,4 @@
-#include "cli/router_host/trial.h"
+#include "cli/router_host/login_test.h"
 
 #include <netdb.h>
 #include <stdlib.h>

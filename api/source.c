@@ -1,4 +1,4 @@
-#include "api/follow.h"
+#include "api/source.h"
 
 #include <stdio.h>
 #include <string.h>

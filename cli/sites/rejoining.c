@@ -1,4 +1,4 @@
-#include "cli/sites/following.h"
+#include "cli/sites/rejoining.h"
 
 #include <stdio.h>
 #include <string.h>

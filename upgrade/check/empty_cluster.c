@@ -1,4 +1,4 @@
-#include "upgrade/check/trial.h"
+#include "upgrade/check/empty_cluster.h"
 
 #include <stdlib.h>
 
