@@ -273,11 +273,11 @@ static bool is_cloning(const struct view *view) {
 static bool is_able(const struct view *view, const Member *member) {
     const Observation *seen = view_observation(view, member->id);
     return seen != NULL && member_may_take_over(view->topology, member) && view_is_streaming(view, member) &&
-           successor_obstacle(seen) == NULL && problem_against_takeover(seen->problems, seen->problems_count) == NULL;
+           successor_obstacle(seen) == NULL && problem_against_failover(seen->problems, seen->problems_count) == NULL;
 }
 
 static void find_no_takeover(struct conditions *found, const struct view *view, const struct config *config,
-                             const struct takeover *takeover) {
+                             const struct forecast *forecast) {
     struct cure cure = {.remedy = "ttorch member add NAME"};
     const Member *primary = view_open_primary(view);
     bool is_known = false, has_sites = topology_has_sites(view->topology);
@@ -291,13 +291,13 @@ static void find_no_takeover(struct conditions *found, const struct view *view, 
                    cure_member(view, member, config, &cure);
     }
     find(found, NO_TAKEOVER, "", cure.remedy, "if %s fails, no member takes over: %.140s", primary->name,
-         is_known ? cure.why : takeover->why)
+         is_known ? cure.why : forecast->why)
         ->is_quiet = is_too_small || is_expected(view);
 }
 
 static void find_missing_successor(struct conditions *found, const struct view *view, const struct config *config) {
     struct cure cure = {.remedy = "ttorch member add NAME"};
-    struct takeover takeover;
+    struct forecast forecast;
     bool is_known = cure_any(view, config, &cure);
     const char *primary = view_open_primary(view)->name;
     if (topology_is_weakened(view->topology))
@@ -308,8 +308,8 @@ static void find_missing_successor(struct conditions *found, const struct view *
         find(found, DEGRADED, "", is_known ? cure.remedy : "ttorch why",
              "no standby confirms commits, so there is no automatic failover%s%.90s", is_known ? ": " : "", cure.why)
             ->is_quiet = !is_known && is_cloning(view);
-    else if (takeover_forecast(view, &takeover) && takeover.by == NULL)
-        find_no_takeover(found, view, config, &takeover);
+    else if (forecast_failover(view, &forecast) && forecast.by == NULL)
+        find_no_takeover(found, view, config, &forecast);
 }
 
 static void find_waiting_commits(struct conditions *found, const struct view *view, const struct config *config) {
@@ -552,7 +552,7 @@ static void find_of_server(struct conditions *found, const struct view *view, co
     bool is_known = !is_being_made && cure_member(view, member, config, &cure);
     bool lacks_link = is_cut_off_site(view) && strcmp(state, "not streaming") == 0; /* the site's row says that */
     if (view->topology->follows && member->delay_s != 0 && seen->data == DATA_EMPTY)
-        return; /* it is cloned after the takeover */
+        return; /* it is cloned after the switchover */
     if (fails && is_known)
         find_with_cure(found, DOWN, member->name, &cure, cure.why);
     else if (member != view_primary(view) && strcmp(state, "streaming") != 0 && !lacks_link && !has_stopped_following &&

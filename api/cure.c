@@ -28,7 +28,7 @@ __attribute__((format(printf, 3, 4))) static bool fill(struct cure *cure, const 
 }
 
 static const Problem *worst_problem(const Observation *seen) {
-    const Problem *found = problem_against_takeover(seen->problems, seen->problems_count);
+    const Problem *found = problem_against_failover(seen->problems, seen->problems_count);
     for (unsigned i = 0; i < seen->problems_count && found == NULL; i++)
         if (seen->problems[i].critical)
             found = &seen->problems[i];
@@ -66,7 +66,7 @@ static bool has_just_handed_over(const struct view *view, const Member *member) 
 }
 
 bool cure_is_of_original(const struct view *view, const Member *member) {
-    return view->side.is_independent && member_is_left_behind(member) && !followers_have(view->history, member);
+    return view->side.is_independent && member_is_left_behind(member) && !rejoiners_have(view->history, member);
 }
 
 bool cure_member(const struct view *view, const Member *member, const struct config *config, struct cure *ret_cure) {
@@ -87,7 +87,7 @@ bool cure_member(const struct view *view, const Member *member, const struct con
                     "%s %s", member->name,
                     shown->has_diverged ? "has another history of the cluster, and keeps its data"
                                         : "belongs to an independent copy of the cluster");
-    if (seen == NULL && member_is_left_behind(member) && !followers_have(view->history, member)) {
+    if (seen == NULL && member_is_left_behind(member) && !rejoiners_have(view->history, member)) {
         snprintf(remedy, sizeof remedy, "ttorch rejoin # on %s, once its ttorchd runs", member->name);
         return fill(ret_cure, remedy, "%s was left behind by a recovery, and has not rejoined", member->name);
     }

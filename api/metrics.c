@@ -51,8 +51,8 @@ static void print_metrics(FILE *out, const struct view *view, const struct metri
 static void print_of_cluster(FILE *out, const struct view *view, const Observation *seen, nsec now) {
     const Topology *topology = view->topology;
     const Rule *rule = rule_newest(topology);
-    struct takeover takeover;
-    bool has_successor = takeover_promise(view, &takeover) && takeover.by != NULL;
+    struct forecast takeover;
+    bool has_successor = forecast_promise(view, &takeover) && takeover.by != NULL;
     const struct metric metrics[] = {
         {"ttorch_primary", "1 if this member is the primary and clients can write",
          check_primary(view, &(struct check_query){.now = now, .lag_bytes_max = UINT64_MAX})},

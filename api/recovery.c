@@ -18,7 +18,7 @@ static json_t *lsn_json(uint64_t lsn) {
 }
 
 static json_t *member_json(const struct recovery_member *member) {
-    static const char *const parts[] = {[RECOVERY_FOLLOWS] = "follows",
+    static const char *const parts[] = {[RECOVERY_REJOINS] = "follows",
                                         [RECOVERY_PRIMARY] = "primary",
                                         [RECOVERY_AHEAD] = "ahead",
                                         [RECOVERY_UNREAD] = "unread"};
@@ -64,7 +64,7 @@ static json_t *left_behind_json(const struct view *view) {
         if (member_is_left_behind(member))
             json_array_append_new(list, json_pack("{s:o, s:o, s:b}", "name", json_text(member->name), "site",
                                                   json_text(site_name(member->site)), "follows",
-                                                  followers_have(view->history, member)));
+                                                  rejoiners_have(view->history, member)));
     return list;
 }
 

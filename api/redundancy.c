@@ -32,8 +32,8 @@ static unsigned spare_data(const struct view *view) {
 }
 
 unsigned redundancy_bearable_failures(const struct view *view) {
-    struct takeover takeover;
-    if (!view->fresh || !takeover_promise(view, &takeover) || takeover.by == NULL)
+    struct forecast forecast;
+    if (!view->fresh || !forecast_promise(view, &forecast) || forecast.by == NULL)
         return 0;
     unsigned votes = spare_votes(view), data = spare_data(view);
     return votes < data ? votes : data;

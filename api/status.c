@@ -107,8 +107,8 @@ static json_t *paused(const struct view *view) {
 }
 
 static json_t *takeover(const struct view *view) {
-    struct takeover forecast;
-    if (!takeover_promise(view, &forecast))
+    struct forecast forecast;
+    if (!forecast_promise(view, &forecast))
         return json_null();
     bool possible = forecast.by != NULL;
     return json_pack("{s:o, s:o, s:I, s:I, s:o}", "by", possible ? json_text(forecast.by->name) : json_null(),
@@ -121,10 +121,10 @@ static json_t *takeover(const struct view *view) {
 /* What `failover: quick` would do now, and what it has done or would have done. Null until the cluster counts that. */
 static json_t *quick(const struct view *view) {
     const FalseAlarms *alarms = &view->history->false_alarms;
-    struct takeover forecast;
+    struct forecast forecast;
     if (view->topology->protocol < PROTOCOL_OF_GRANTS)
         return json_null();
-    (void)takeover_forecast(view, &forecast);
+    (void)forecast_failover(view, &forecast);
     return json_pack("{s:b, s:o, s:I, s:I, s:I, s:o, s:I}", "possible", forecast.may_be_quick, "why_not",
                      json_text(forecast.why_not_quick), "since_ms", (json_int_t)alarms->since_ms, "would_have_replaced",
                      (json_int_t)alarms->avoided, "has_replaced", (json_int_t)alarms->caused, "last_ms",
@@ -373,7 +373,7 @@ static json_t *delay(const struct view *view, const Member *member) {
                      time_or_null(stop != NULL ? stop->until_ms : 0));
 }
 
-static json_t *member_status(const struct view *view, const struct takeover *takeover, const Member *member) {
+static json_t *member_status(const struct view *view, const struct forecast *takeover, const Member *member) {
     char why_not[REASON_MAX_LENGTH + 1], absence[LAST_STANDBY_TEXT_MAX], inclusion[INCLUSION_TEXT_MAX];
     json_t *json =
         json_pack("{s:o, s:o, s:i, s:s, s:s, s:o, s:o, s:s, s:o, s:s}", "name", json_text(member->name), "host",
@@ -402,11 +402,11 @@ static json_t *member_status(const struct view *view, const struct takeover *tak
     json_object_set_new(json, "problems", problems(last));
     json_object_set_new(json, "slots_not_ready", slots_not_ready(view, member));
     json_object_set_new(json, "lacks_unarchived_wal", json_boolean(seen != NULL && seen->lacks_unarchived));
-    takeover_why_not(view, takeover, member, why_not);
+    forecast_why_not(view, takeover, member, why_not);
     json_object_set_new(json, "why_not_next", json_text(why_not));
     (void)member_inclusion(view->topology, member, inclusion);
     json_object_set_new(json, "why_not_remedy", json_text(inclusion));
-    json_object_set_new(json, "majority_needs_it", json_boolean(!takeover_keeps_majority(view, member)));
+    json_object_set_new(json, "majority_needs_it", json_boolean(!forecast_keeps_majority(view, member)));
     plan_last_standby(view, member, absence);
     json_object_set_new(json, "without_it", json_text(absence));
     add_reading(json, view, member);
@@ -416,8 +416,8 @@ static json_t *member_status(const struct view *view, const struct takeover *tak
 }
 
 static json_t *members_status(const struct view *view) {
-    struct takeover takeover;
-    (void)takeover_promise(view, &takeover);
+    struct forecast takeover;
+    (void)forecast_promise(view, &takeover);
     json_t *members = json_array();
     for (unsigned i = 0; i < view->topology->members_count; i++)
         json_array_append_new(members, member_status(view, &takeover, &view->topology->members[i]));

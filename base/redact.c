@@ -64,7 +64,7 @@ static char *redact_value(char *at) {
     return hide(at, length);
 }
 
-static bool follows_secret_name(const char *text, const char *equals) {
+static bool is_after_secret_name(const char *text, const char *equals) {
     static const char *const words[] = {"pass", "pwd", "secret", "token", "key", "conninfo", "_command", "credential"};
     while (equals > text && equals[-1] == ' ')
         equals--;
@@ -86,7 +86,7 @@ void redact_text(char *text) {
     for (char *at = text; *at != '\0';) {
         if (strncmp(at, "://", strlen("://")) == 0)
             at = redact_url(at + strlen("://"), !names_repository(find_word(text, at)));
-        else if (*at == '=' && follows_secret_name(text, at))
+        else if (*at == '=' && is_after_secret_name(text, at))
             at = redact_value(at + 1);
         else if (strncmp(at, bearer, strlen(bearer)) == 0)
             at = hide(at + strlen(bearer), strcspn(at + strlen(bearer), ENDS_WORD));
@@ -97,7 +97,7 @@ void redact_text(char *text) {
 
 /* ---- what comes from PostgreSQL ---- */
 
-static bool follows_kind_of_object(const char *message, const char *quote) {
+static bool is_after_kind_of_object(const char *message, const char *quote) {
     static const char *const kinds[] = {"column", "constraint", "database", "function", "index",     "relation", "role",
                                         "schema", "table",      "user",     "view",     "parameter", "slot"};
     const char *word = quote > message ? find_word(message, quote - 1) : quote;
@@ -110,7 +110,7 @@ static bool follows_kind_of_object(const char *message, const char *quote) {
 /* PostgreSQL does not escape quotes within a value, so nobody can tell where that ends. */
 void redact_server_message(char *message) {
     for (char *at = message; (at = strpbrk(at, "\"'")) != NULL; at++) {
-        if (*at == '\'' || !follows_kind_of_object(message, at)) {
+        if (*at == '\'' || !is_after_kind_of_object(message, at)) {
             hide(at, strlen(at));
             return;
         }

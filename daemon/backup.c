@@ -321,7 +321,7 @@ static void fill_archive(struct daemon *daemon, bool has_changed) {
 }
 
 /* The backup behind a gap does not wait for its next try once the repository takes WAL again. */
-static void follow_gap(struct daemon *daemon) {
+static void track_gap(struct daemon *daemon) {
     if (!backup_has_gap(&daemon->core.history.backup)) {
         daemon->backup.has_hurried = false;
         return;
@@ -386,7 +386,7 @@ bool backup_tick(struct daemon *daemon) {
         child_cancel(&daemon->backup.child);
     check_archive(daemon, changed);
     fill_archive(daemon, changed);
-    follow_gap(daemon);
+    track_gap(daemon);
     repository_watch_tick(daemon, changed);
     /* An operator does not wait until it is tried again. Nor does a backup that the loss of the primary has ended. */
     if (changed || backup->every_s != daemon->backup.every_s ||

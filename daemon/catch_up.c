@@ -4,9 +4,9 @@
 
 #include "daemon/internal.h"
 
-#define ASK_AGAIN_MS  50         /* an election may have ended, or a connection may be back */
-#define FOLLOWER_WAIT msec(400)  /* for members other than the leader: one of them may have just failed */
-#define ROUND_MAX     msec(1000) /* an election fits into it; `ttorch` waits 5 s for its answer */
+#define ASK_AGAIN_MS    50         /* an election may have ended, or a connection may be back */
+#define NON_LEADER_WAIT msec(400)  /* for members other than the leader: one of them may have just failed */
+#define ROUND_MAX       msec(1000) /* an election fits into it; `ttorch` waits 5 s for its answer */
 
 static void send_to(struct daemon *daemon, const char *name, const Message *message) {
     uint8_t bytes[2 * Progress_size];
@@ -122,7 +122,7 @@ static bool must_wait(struct daemon *daemon, nsec now) {
         return false; /* the answer says that this member has no contact with the majority */
     if (lacks_leader(state) || daemon->core.topology.index < state->index)
         return true;
-    return now < state->began_at + FOLLOWER_WAIT && awaits_member(daemon);
+    return now < state->began_at + NON_LEADER_WAIT && awaits_member(daemon);
 }
 
 void catch_up_settle(struct daemon *daemon) {

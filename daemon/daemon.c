@@ -115,7 +115,7 @@ static void follow_members(struct daemon *daemon) {
         peers_learn(daemon->peers, &address);
     }
     addresses_write(daemon->config, topology, daemon->core.synced && known != NULL && !daemon->core.removed);
-    names_follow_members(daemon);
+    names_update_members(daemon);
     bool is_known_here =
         known != NULL && known->peer_port == self->peer_port && strcmp(known->peer_host, self->peer_host) == 0;
     daemon->has_moved &= !is_known_here;
@@ -136,7 +136,7 @@ static void drain(struct daemon *daemon) {
     }
     peers_uncork(daemon->peers);
     peers_allow_silence(daemon->peers, daemon->core.restart.kept_until);
-    routers_follow(daemon);
+    routers_send_changes(daemon);
     if (!daemon->ending && daemon->core.self != 0)
         consensus_keep_state(daemon->consensus, isolation_is_remote(&daemon->core));
     if (daemon->core.members_index != daemon->members_index || daemon->core.synced != daemon->follows_present) {
@@ -152,7 +152,7 @@ static void drain(struct daemon *daemon) {
     if (news != DOCUMENT_IS_SAME) /* parameters and access rules apply also if this host's file has a mistake */
         reload_pgctl(daemon);
     document_settled(daemon);
-    survey_tick(daemon);
+    survivors_tick(daemon);
     sleep_until(daemon, daemon->core.wake_at);
     source_settle(daemon);
     publish_changed(daemon->publish);
@@ -179,7 +179,7 @@ static void on_prepare(uv_prepare_t *handle) { drain(handle->data); }
 static void on_check(uv_check_t *handle) {
     knocks_end_if_due(handle->data);
     drain(handle->data);
-    histories_follow_core(handle->data);
+    histories_sync_with_core(handle->data);
     rejoin_if_asked(handle->data);
 }
 
@@ -521,7 +521,7 @@ static void on_watchdog(uv_timer_t *timer) {
     notify_watchdog();
     supervisor_note_life();
     routers_record_token(daemon);
-    survey_tick(daemon);
+    survivors_tick(daemon);
     memory_tick(daemon, time_now());
     own_reserve_tick(daemon->config);
     data_age_store(daemon->config, &daemon->core);
@@ -530,7 +530,7 @@ static void on_watchdog(uv_timer_t *timer) {
     if (!daemon->ending)
         histories_store_mark(daemon);
     if (!daemon->ending)
-        histories_follow_drill(daemon);
+        histories_apply_drill(daemon);
     if (!daemon->ending && !histories_is_parting(daemon) && backup_tick(daemon))
         reload_pgctl(daemon);
     if (!daemon->ending && backup_has_found_gap(daemon))
@@ -612,7 +612,7 @@ static status open_parts(struct daemon *daemon, struct error *error) {
         histories_note_independence(daemon, error) != OK)
         return FAILED;
     start_core(daemon);
-    survey_open(daemon);
+    survivors_open(daemon);
     if (open_pgctl(daemon, error) != OK)
         return FAILED;
     if (publish_open(&daemon->publish, daemon->loop, config, &daemon_publish_callbacks, daemon, error) != OK)

@@ -249,14 +249,14 @@ static bool on_recovered(void *user, uint64_t cluster_id) {
     const Topology *topology = &daemon->replica.topology;
     const Member *self = topology_member_named(topology, daemon->config->member);
     if (topology->cluster_id == cluster_id)
-        survey_forget_order();
+        survivors_forget_order();
     if (topology->cluster_id == cluster_id || daemon->readmitting || !daemon->core.facts_known || self == NULL)
         return topology->cluster_id == cluster_id;
     Command *command = &(Command){.wall_ms = time_wall_ms()};
     const DataId survivor = {.member = self->id, .data_id = daemon->core.facts.data_id};
     if (!histories_protect_backups(daemon, command)) {
         membership_recover(topology, survivor, cluster_id, command);
-        survey_fill_recover(topology, command);
+        survivors_fill_recover(topology, command);
     }
     daemon->readmitting = true;
     propose_command(daemon, command, 2000, on_readmitted);
@@ -281,7 +281,7 @@ static status keep_restored_data_waiting(const struct config *config, struct err
 
 static void on_order(struct daemon *daemon, const char *from, const RecoverOrder *order) {
     struct error error;
-    if (survey_take_order(daemon, from, order, &error) != OK ||
+    if (survivors_take_order(daemon, from, order, &error) != OK ||
         keep_restored_data_waiting(daemon->config, &error) != OK) {
         log_error("not recovering the cluster as %s has asked: %s", from, error.text);
         return;
@@ -304,7 +304,7 @@ static void on_message(void *user, const char *from, const uint8_t *bytes, size_
     } else if (catch_up_hear(daemon, from, &item->message) || checkup_hear(daemon, from, &item->message)) {
         item->event.kind = EVENT_TICK;
     } else if (item->message.which_body == Message_survivor_tag) {
-        survey_hear(daemon, from, &item->message.body.survivor);
+        survivors_hear(daemon, from, &item->message.body.survivor);
     } else if (item->message.which_body == Message_recover_order_tag) {
         on_order(daemon, from, &item->message.body.recover_order);
     }
@@ -351,7 +351,7 @@ const struct consensus_callbacks daemon_consensus_callbacks = {
     .removed = on_removed,
     .recovered = on_recovered,
     .judge_left_behind = left_behind_judge,
-    .follow = left_behind_follow,
+    .follow = left_behind_rejoin,
     .find_record = histories_find_record,
     .find_primary = histories_find_primary,
     .fence = histories_fence,
@@ -508,7 +508,7 @@ static void on_recover_site(struct daemon *daemon, const struct api_request *req
                             void *context) {
     struct api_answer said = {.http_status = 202};
     struct error error;
-    if (survey_order(daemon, request, &error) != OK) {
+    if (survivors_order(daemon, request, &error) != OK) {
         said.http_status = 409;
         snprintf(said.text, sizeof said.text, "%s", error.text);
     }
@@ -519,7 +519,7 @@ static void on_recover_site(struct daemon *daemon, const struct api_request *req
 static status check_others(struct daemon *daemon, const struct consensus_status *consensus,
                            const struct api_request *request, struct error *error) {
     if (request->is_independent && consensus->is_apart && (consensus->replaced || consensus->last_stored != 0))
-        return survey_check_alone(daemon, false, error);
+        return survivors_check_alone(daemon, false, error);
     if (request->keeps_side && consensus->is_independent && !mark_is_set(daemon->config, MARK_EXPOSED))
         return error_set(error, "this clone cannot tell whether its original runs, so it does not replace it");
     if (request->keeps_side && (consensus->is_independent || consensus->stop == STOP_COPY))
@@ -530,7 +530,7 @@ static status check_others(struct daemon *daemon, const struct consensus_status 
         return error_set(error, "%s", consensus->waiting);
     if (!consensus->replaced && !consensus->stranded)
         return error_set(error, "a majority of the voters answers, or did so in the last seconds; nothing was changed");
-    return survey_check_alone(daemon, !has_restored_data(daemon->config), error);
+    return survivors_check_alone(daemon, !has_restored_data(daemon->config), error);
 }
 
 /* A cluster that resumes chooses its primary itself, so this member needs no data. */
@@ -592,7 +592,7 @@ static void on_recover(struct daemon *daemon, const struct api_request *request,
                         request->is_independent ? "as an independent copy" : "without the others");
     }
     if (daemon->recovery == RECOVERY_AS_COPY)
-        survey_take_site(daemon);
+        survivors_take_site(daemon);
     answer(context, refused.text[0] == '\0' ? &(struct api_answer){.http_status = 202} : &refused);
 }
 

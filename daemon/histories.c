@@ -66,7 +66,7 @@ void histories_fence(void *user, const char *why) {
         daemon_again(daemon, AFTERWARDS_REOPEN, why);
 }
 
-void histories_follow_core(struct daemon *daemon) {
+void histories_sync_with_core(struct daemon *daemon) {
     if (daemon->ending)
         return;
     if (daemon->core.later_history[0] != '\0' && daemon->core.topology.sealed &&
@@ -140,7 +140,7 @@ status histories_prepare_drill(struct daemon *daemon, const struct consensus_sta
     return mark_set(daemon->config, MARK_EXPOSED, !daemon->has_moved && now->stop != STOP_COPY, error);
 }
 
-void histories_follow_drill(struct daemon *daemon) {
+void histories_apply_drill(struct daemon *daemon) {
     struct core *core = &daemon->core;
     struct consensus_status now;
     struct error error;
@@ -149,7 +149,7 @@ void histories_follow_drill(struct daemon *daemon) {
         core->config.has_drill_data = false;
     consensus_status(daemon->consensus, &now);
     const Member *self = topology_member(&core->topology, core->self);
-    bool follows_drill = self != NULL && !histories_is_parting(daemon) && followers_include(&core->history, self);
+    bool follows_drill = self != NULL && !histories_is_parting(daemon) && rejoiners_include(&core->history, self);
     bool is_exposed = now.is_independent && !daemon->has_moved && (now.can_rejoin || follows_drill);
     if (!is_exposed || mark_is_set(daemon->config, MARK_EXPOSED))
         return;

@@ -7,7 +7,7 @@ struct consensus_record histories_find_record(void *user, const char *name);
 uint64_t histories_find_primary(void *user);
 void histories_fence(void *user, const char *why);
 /* Tells the core of another history, and stops this member if the core has found that it has one. */
-void histories_follow_core(struct daemon *daemon);
+void histories_sync_with_core(struct daemon *daemon);
 
 /* A restarted member knows from this file which of its Raft entries were committed. */
 void histories_read_mark(const struct config *config, struct consensus_config *consensus);
@@ -20,7 +20,7 @@ status histories_prepare_drill(struct daemon *daemon, const struct consensus_sta
                                struct error *error) must_check;
 /* Moves PostgreSQL to the drill's port when this member has followed a drill, or when the original calls it. Removes
  * MARK_DRILL_DATA after a clone has replaced that data. */
-void histories_follow_drill(struct daemon *daemon);
+void histories_apply_drill(struct daemon *daemon);
 /* This copy is independent, and its replicated state is still that of the original. */
 bool histories_is_parting(const struct daemon *daemon);
 /* Fills in the command that keeps an independent copy from the original's repository; false if none is needed. */

@@ -13,11 +13,11 @@ enum consensus_verdict left_behind_judge(void *user, const char *name, uint64_t 
     const Member *member = topology_member_named(&daemon->replica.topology, name);
     if (daemon->replica.topology.cluster_id != cluster_id || cluster_id == 0)
         return CONSENSUS_UNDECIDED;
-    return member != NULL && followers_have(&daemon->replica.history, member) ? CONSENSUS_FOLLOWS : CONSENSUS_WAITS;
+    return member != NULL && rejoiners_have(&daemon->replica.history, member) ? CONSENSUS_FOLLOWS : CONSENSUS_WAITS;
 }
 
 /* A member that rejoins stops no PostgreSQL before it is accepted. So a primary is stopped first, as a replaced one. */
-bool left_behind_follow(void *user, const char *why) {
+bool left_behind_rejoin(void *user, const char *why) {
     struct daemon *daemon = user;
     ServerState server = daemon->core.facts.server;
     if (daemon->pgctl != NULL && (!daemon->core.facts_known || (server != SERVER_STANDBY && server != SERVER_DOWN)))
@@ -63,7 +63,7 @@ void left_behind_request(struct daemon *daemon, const struct api_request *reques
     LetFollow *let = &command->body.let_follow;
     for (const Member *member = topology->members; member < topology->members + topology->members_count; member++)
         if (member_is_left_behind(member) && members_share_site(member, self))
-            followers_add(let->followers.bytes, &let->followers.size, member);
+            rejoiners_add(let->followers.bytes, &let->followers.size, member);
     command_set_reason(command, "%s let the members of site %s rejoin", request->by, site_name(self->site));
     daemon->follow_asked.answer = answer;
     daemon->follow_asked.context = context;

@@ -12,7 +12,7 @@ void names_open(struct daemon *daemon) { hosts_open(&daemon->names, daemon->loop
 
 void names_close(struct daemon *daemon) { hosts_close(&daemon->names); }
 
-void names_follow_members(struct daemon *daemon) {
+void names_update_members(struct daemon *daemon) {
     const Topology *topology = &daemon->core.topology;
     static struct slots with_data; /* too large for the stack */
     with_data = (struct slots){.count = 0};

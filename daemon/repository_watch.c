@@ -21,7 +21,7 @@
 #define LIST_UNTIL  msec(60000)
 #define LISTING_MS  5000 /* a cluster that starts waits for the listing */
 
-/* The trial looks for the last backup, which tells the cluster's repository from another one at the same path. */
+/* The test looks for the last backup, which tells the cluster's repository from another one at the same path. */
 static bool is_wanted(const struct core *core) {
     const Member *self = topology_full_member(&core->topology, core->self);
     const Backup *backup = &core->history.backup;
@@ -82,8 +82,8 @@ void repository_watch_tick(struct daemon *daemon, bool has_changed) {
     if (watch->again_at == 0) /* a member that starts has more urgent work */
         watch->again_at = time_now() + EVERY;
     watch->is_late = watch->asked_at != 0 && time_now() >= watch->asked_at + AWAITED_S * NSEC_PER_SEC;
-    bool lacks_trial = is_remote(&daemon->core) && watch->backup_ms != daemon->core.history.backup.last.ended_ms;
-    if (watch->child == NULL && has_server(&daemon->core) && (is_due(&daemon->core, watch) || lacks_trial))
+    bool lacks_test = is_remote(&daemon->core) && watch->backup_ms != daemon->core.history.backup.last.ended_ms;
+    if (watch->child == NULL && has_server(&daemon->core) && (is_due(&daemon->core, watch) || lacks_test))
         start(daemon, watch);
 }
 
@@ -131,8 +131,7 @@ static void start_listing(struct daemon *daemon, struct first_listing *listing) 
 
 /* A repository that is down for the whole site is one incident, which the primary reports. It must hinder no change of
  * primary there. */
-static void add_trial_problem(const struct core *core, const struct repository_watch *watch,
-                              struct problems *problems) {
+static void add_test_problem(const struct core *core, const struct repository_watch *watch, struct problems *problems) {
     uint32_t primary = core->topology.primary.member;
     bool is_primary = core_is_primary(core);
     bool fails_on_primary = is_primary || (primary != 0 && has_reported(core, primary, "repository"));
@@ -158,7 +157,7 @@ static void add_problems(const struct daemon *daemon, struct problems *problems)
                     "the archive has other WAL under this cluster's names, as after a revert to snapshots, so "
                     "archiving and restores can fail");
     if (is_wanted(&daemon->core))
-        add_trial_problem(&daemon->core, &daemon->backup.watch, problems);
+        add_test_problem(&daemon->core, &daemon->backup.watch, problems);
 }
 
 void repository_watch_add_facts(struct daemon *daemon, struct facts *facts) {

@@ -110,7 +110,7 @@ static void tell_routes(struct daemon *daemon) {
     router_service_tell(routers->service, &routes);
 }
 
-void routers_follow(struct daemon *daemon) {
+void routers_send_changes(struct daemon *daemon) {
     routers_record_token(daemon);
     if (daemon->routers->service == NULL || daemon->ending)
         return;
@@ -158,7 +158,7 @@ static void start_service(struct daemon *daemon) {
         log_error("could not start the thread for routers: %s", error.text);
         routers->start_at = time_now() + msec(START_AGAIN_MS);
     }
-    routers_follow(daemon);
+    routers_send_changes(daemon);
 }
 
 void routers_take(void *user, int socket) {

@@ -13,7 +13,7 @@ struct router_list *routers_replica(const struct daemon *daemon);
 /* For peers_callbacks; `user` is the daemon. */
 void routers_take(void *user, int socket);
 /* Tells the routers what has changed. It is called when the events that there are have been handled. */
-void routers_follow(struct daemon *daemon);
+void routers_send_changes(struct daemon *daemon);
 void routers_fill(const struct daemon *daemon, struct view *view);
 /* An operator adds or removes a router. */
 void routers_request(struct daemon *daemon, const struct api_request *request, api_answer_callback *answer,

@@ -92,7 +92,7 @@ void view_fill(void *user, struct view *ret_view) {
     struct core *core = &daemon->core;
     static struct consensus_status consensus; /* the texts in the view point into it */
     consensus_status(daemon->consensus, &consensus);
-    const struct recovery *plan = survey_plan(daemon);
+    const struct recovery *plan = survivors_plan(daemon);
     advise_recovery(daemon, plan, &consensus);
     add_start_problem(core, &consensus);
     nsec now = time_now();

@@ -321,7 +321,7 @@ static status check_maintenance(const Topology *topology, const Member *member, 
 
 static status plan_maintenance(const struct planning *planning, struct error *error) {
     const Member *member = planning->member, *next = member == planning->primary ? planning->successor : NULL;
-    bool is_needed = !takeover_keeps_majority(planning->view, member);
+    bool is_needed = !forecast_keeps_majority(planning->view, member);
     char absence[LAST_STANDBY_TEXT_MAX];
     if (member == planning->primary && next == NULL)
         return error_set(error, "no standby can take over from the primary now: ttorch status says why");
@@ -539,7 +539,7 @@ void job_plan(const struct view *view, const struct job_wish *wish, struct job_p
     struct planning planning = {.view = view, .wish = wish, .primary = view_primary(view), .plan = ret_plan};
     struct error *refusal = &ret_plan->refusal;
     memset(ret_plan, 0, sizeof *ret_plan);
-    planning.successor = takeover_by_handover(view);
+    planning.successor = forecast_by_handover(view);
     if (view->topology->members_count == 0 && view->raft_log_lost) {
         (void)error_set(refusal, "%s", view->waiting);
         return;

@@ -88,7 +88,7 @@ void problem_put(struct problems *problems, const Problem *problem) {
         *place = *problem;
 }
 
-const Problem *problem_against_takeover(const Problem *list, unsigned count) {
+const Problem *problem_against_failover(const Problem *list, unsigned count) {
     for (unsigned i = 0; i < count; i++)
         if (list[i].no_takeover)
             return &list[i];

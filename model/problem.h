@@ -39,4 +39,4 @@ void problem_put(struct problems *problems, const Problem *problem);
 /* The first problem of this kind; NULL if there is none. */
 const Problem *problem_of_kind(const Problem *list, unsigned count, const char *kind);
 /* The first problem that keeps a member from becoming primary; NULL if there is none. */
-const Problem *problem_against_takeover(const Problem *list, unsigned count);
+const Problem *problem_against_failover(const Problem *list, unsigned count);

@@ -12,7 +12,7 @@ uint32_t slots_in_use(const History *history) {
 
 /* The slots that the primary has just created, or can create at any moment. If it reports a problem with slots, it may
  * never do so, or only after a switchover: the first logical slot requires a restart. */
-static uint32_t slots_coming(const History *history, const Observation *primary) {
+static uint32_t slots_being_created(const History *history, const Observation *primary) {
     uint32_t requested = 0;
     bool creates = primary->server == SERVER_PRIMARY &&
                    problem_of_kind(primary->problems, primary->problems_count, "slot") == NULL;
@@ -27,7 +27,7 @@ uint32_t slots_ready_on(const Observation *member, const Observation *primary) {
 }
 
 uint32_t slots_at_risk(const History *history, const Observation *primary, const Observation *next) {
-    return slots_coming(history, primary) |
+    return slots_being_created(history, primary) |
            (slots_in_use(history) & primary->slots_ready & ~slots_ready_on(next, primary));
 }
 

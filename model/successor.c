@@ -43,7 +43,7 @@ bool member_inclusion(const Topology *topology, const Member *member, char ret_c
 }
 
 const char *successor_hindrance(const Observation *seen) {
-    const Problem *problem = problem_against_takeover(seen->problems, seen->problems_count);
+    const Problem *problem = problem_against_failover(seen->problems, seen->problems_count);
     if (problem != NULL)
         return problem->text;
     return seen->room == ROOM_NONE ? "its disk is full" : NULL;

@@ -12,7 +12,7 @@
 #define QUICK_MS     500  /* from a power cut until writes go on, with `failover: quick` */
 #define QUICK_AGE_MS 1000 /* an older observation is no reason to end a lease early, however long that is */
 
-__attribute__((format(printf, 2, 3))) static bool nobody(struct takeover *takeover, const char *format, ...) {
+__attribute__((format(printf, 2, 3))) static bool nobody(struct forecast *takeover, const char *format, ...) {
     va_list arguments;
     va_start(arguments, format);
     vsnprintf(takeover->why, sizeof takeover->why, format, arguments);
@@ -40,7 +40,7 @@ static unsigned count_reports(const struct view *view, const Rule *rule,
         const Observation *seen = look_up(view, rule->standbys[i].member);
         reports += seen != NULL && seen->server == SERVER_STANDBY && seen->data == DATA_COMPLETE &&
                    seen->data_id == rule->standbys[i].data_id &&
-                   problem_against_takeover(seen->problems, seen->problems_count) == NULL;
+                   problem_against_failover(seen->problems, seen->problems_count) == NULL;
     }
     return reports;
 }
@@ -51,11 +51,11 @@ static bool covers(const struct view *view, const Rule *rule) {
 }
 
 /* One of them would not answer the seal, and says why; false if none does. */
-static bool hindered_standby(const struct view *view, const Rule *rule, struct takeover *takeover) {
+static bool hindered_standby(const struct view *view, const Rule *rule, struct forecast *takeover) {
     for (unsigned i = 0; i < rule->standbys_count; i++) {
         const Member *member = topology_member(view->topology, rule->standbys[i].member);
         const Observation *seen = member != NULL ? view_observation(view, member->id) : NULL;
-        const Problem *problem = seen != NULL ? problem_against_takeover(seen->problems, seen->problems_count) : NULL;
+        const Problem *problem = seen != NULL ? problem_against_failover(seen->problems, seen->problems_count) : NULL;
         if (problem != NULL)
             return nobody(takeover, "%s could not report its WAL position: %s", member->name, problem->text);
     }
@@ -81,7 +81,7 @@ static unsigned cut_off_from(const struct view *view, const Member *member, cons
 
 /* The best by the rules of a failover, which asks all that follow the primary. Returns false if a failover would
  * choose a member that no other one can follow. */
-static bool choose_among(const struct view *view, const Member *primary, bool streaming, struct takeover *takeover) {
+static bool choose_among(const struct view *view, const Member *primary, bool streaming, struct forecast *takeover) {
     struct successor best = {0};
     bool any_alone = false;
     for (unsigned i = 0; i < view->topology->members_count; i++) {
@@ -113,12 +113,12 @@ static bool choose_among(const struct view *view, const Member *primary, bool st
 }
 
 /* Once the primary is dead, no standby streams. Then each that followed it may take over. */
-static void choose(const struct view *view, const Member *primary, struct takeover *takeover) {
+static void choose(const struct view *view, const Member *primary, struct forecast *takeover) {
     if (choose_among(view, primary, true, takeover) && takeover->by == NULL)
         choose_among(view, primary, false, takeover);
 }
 
-static bool forecast_async(const struct view *view, struct takeover *takeover) {
+static bool forecast_async(const struct view *view, struct forecast *takeover) {
     int64_t lag = view_lag_bytes(view, takeover->by);
     uint64_t most = view->topology->settings.max_loss_bytes;
     takeover->lost_bytes = lag != LAG_UNKNOWN ? (uint64_t)lag : 0;
@@ -138,8 +138,8 @@ static const Member *other_full_member_at_site(const Topology *topology, const M
 }
 
 /* Of two members only the primary votes, so that the other's loss stops nothing. */
-static bool only_the_primary_votes(const struct view *view, struct takeover *takeover) {
-    struct takeover other = {0};
+static bool only_the_primary_votes(const struct view *view, struct forecast *takeover) {
+    struct forecast other = {0};
     choose(view, view_open_primary(view), &other);
     if (other.by == NULL && other.why[0] != '\0')
         return nobody(takeover, "only the primary votes, and %s", other.why);
@@ -162,7 +162,7 @@ static bool only_the_primary_votes(const struct view *view, struct takeover *tak
 
 /* ---- before the lease ends ---- */
 
-__attribute__((format(printf, 2, 3))) static bool not_quick(struct takeover *takeover, const char *format, ...) {
+__attribute__((format(printf, 2, 3))) static bool not_quick(struct forecast *takeover, const char *format, ...) {
     va_list arguments;
     va_start(arguments, format);
     vsnprintf(takeover->why_not_quick, sizeof takeover->why_not_quick, format, arguments);
@@ -195,7 +195,7 @@ static bool would_find_silence(const struct view *view, const Observation *seen)
            answers > topology_voters(topology) / 2;
 }
 
-static bool voters_would_tell(const struct view *view, const Rule *rule, struct takeover *takeover) {
+static bool voters_would_tell(const struct view *view, const Rule *rule, struct forecast *takeover) {
     const Member *primary = view_primary(view);
     char unanswered[REASON_MAX_LENGTH + 1] = "";
     unsigned telling = 0;
@@ -216,7 +216,7 @@ static bool voters_would_tell(const struct view *view, const Rule *rule, struct 
 }
 
 /* The primary may be alive. So it keeps its lease if clients would be worse off with its successor. */
-static bool successor_is_ready(const struct view *view, struct takeover *takeover) {
+static bool successor_is_ready(const struct view *view, struct forecast *takeover) {
     const Member *by = takeover->by;
     const Observation *seen = find_recent(view, by->id);
     if (seen == NULL)
@@ -235,7 +235,7 @@ static bool successor_is_ready(const struct view *view, struct takeover *takeove
 }
 
 /* `takeover` names a successor, and its time is that of the replay. */
-static bool judge_quick(const struct view *view, struct takeover *takeover) {
+static bool judge_quick(const struct view *view, struct forecast *takeover) {
     const Topology *topology = view->topology;
     if (quick_find_ban(topology) != NULL)
         return not_quick(takeover, "%s", quick_find_ban(topology));
@@ -259,11 +259,11 @@ static bool judge_quick(const struct view *view, struct takeover *takeover) {
 
 /* ---- all together ---- */
 
-bool takeover_forecast(const struct view *view, struct takeover *ret_takeover) {
+bool forecast_failover(const struct view *view, struct forecast *ret_takeover) {
     const Topology *topology = view->topology;
     const Member *primary = view_open_primary(view);
     bool async = topology->settings.durability == DURABILITY_ASYNC;
-    *ret_takeover = (struct takeover){0};
+    *ret_takeover = (struct forecast){0};
     if (primary == NULL)
         return false;
     if (topology->intent.kind == INTENT_RELEASE)
@@ -294,27 +294,27 @@ bool takeover_forecast(const struct view *view, struct takeover *ret_takeover) {
     return async ? forecast_async(view, ret_takeover) : true;
 }
 
-bool takeover_promise(const struct view *view, struct takeover *ret_takeover) {
-    if (!takeover_forecast(view, ret_takeover))
+bool forecast_promise(const struct view *view, struct forecast *ret_takeover) {
+    if (!forecast_failover(view, ret_takeover))
         return false;
     return topology_is_paused(view->topology) ? nobody(ret_takeover, "the cluster is paused") : true;
 }
 
-bool takeover_keeps_commits(const struct view *view) {
+bool forecast_keeps_commits(const struct view *view) {
     for (unsigned i = 0; i < view->topology->rules_count; i++)
         if (!covers(view, &view->topology->rules[i]))
             return false;
     return view->topology->settings.durability != DURABILITY_ASYNC;
 }
 
-const Member *takeover_by_handover(const struct view *view) {
-    struct takeover takeover = {0};
+const Member *forecast_by_handover(const struct view *view) {
+    struct forecast takeover = {0};
     if (view_open_primary(view) != NULL)
         (void)choose_among(view, view_open_primary(view), true, &takeover);
     return takeover.by;
 }
 
-void takeover_why_not(const struct view *view, const struct takeover *takeover, const Member *member,
+void forecast_why_not(const struct view *view, const struct forecast *takeover, const Member *member,
                       char ret_text[static REASON_MAX_LENGTH + 1]) {
     const Member *primary = view_primary(view), *by = takeover->by;
     const Observation *seen = view_observation(view, member->id);
@@ -339,7 +339,7 @@ void takeover_why_not(const struct view *view, const struct takeover *takeover, 
 }
 
 /* If only the primary votes, its vote moves with a switchover. */
-bool takeover_keeps_majority(const struct view *view, const Member *absent) {
+bool forecast_keeps_majority(const struct view *view, const Member *absent) {
     const Topology *topology = view->topology;
     unsigned left = 0, voters = topology_voters(topology);
     for (unsigned i = 0; i < topology->members_count; i++) {

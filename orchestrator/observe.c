@@ -446,7 +446,7 @@ void observe_step(struct core *core, struct actions *actions) {
     if (core->facts_known && !core_is_witness(core)) {
         observe_server(core, &own);
         observe_primary(core, &own);
-        relay_tell(core, &own);
+        relay_fill_observation(core, &own);
     }
     own.heard_epoch = core->primary_wal.epoch;
     own.heard_lsn = core->primary_wal.lsn;

@@ -496,7 +496,7 @@ void reconcile_step(struct core *core, struct actions *actions) {
         return;
     if (core_is_released(core)) {
         lease_lift_deadline(core, actions);
-        drain_follow(core, actions, no_op());
+        drain_enter_phase(core, actions, no_op());
         return;
     }
     room_step(core, actions);
@@ -520,7 +520,7 @@ void reconcile_step(struct core *core, struct actions *actions) {
         return;
     struct next_op next = hand_next_op(core, next_op_now(core));
     next.drain = switching_drain_phase(core, next.drain);
-    drain_follow(core, actions, next);
+    drain_enter_phase(core, actions, next);
     bool is_urgent = next.kind == OP_KILL || next.kind == OP_STOP;
     if (!is_urgent && claim_needs_label(core) && may_try(core, OP_LABEL))
         next = next_op(OP_LABEL, "this ttorchd now owns the data directory");

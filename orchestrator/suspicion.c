@@ -18,13 +18,13 @@ static bool finds_silence(const struct core *core, const Member *member) {
 bool suspicion_holds(struct core *core, unsigned *ret_silent, unsigned *ret_voters) {
     const Topology *topology = &core->topology;
     struct view view;
-    struct takeover takeover;
+    struct forecast forecast;
     if (!topology->open || core_has_heard(core, topology->primary.member, msec(KNOCK_AFTER_MS)) ||
         !votes_majority(core, finds_silence, ret_silent, ret_voters))
         return false;
     core_show(core, core->now, &view);
     view.fresh = true; /* a majority has just reported */
-    return takeover_forecast(&view, &takeover) && takeover.may_be_quick;
+    return forecast_failover(&view, &forecast) && forecast.may_be_quick;
 }
 
 static void begin_suspicion(struct core *core) {

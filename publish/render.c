@@ -73,8 +73,8 @@ unsigned place_of_turn(unsigned turn, unsigned count) {
 
 struct hosts hosts_replicas(const struct view *view, unsigned turn) {
     struct hosts found = hosts_standbys(view), hosts = {0};
-    struct takeover next;
-    const Member *successor = takeover_forecast(view, &next) ? next.by : NULL;
+    struct forecast next;
+    const Member *successor = forecast_failover(view, &next) ? next.by : NULL;
     unsigned first = found.count > 0 ? place_of_turn(turn, found.count) : 0;
     for (unsigned i = 0; i < found.count; i++) {
         const Member *member = found.list[(first + i) % found.count];

@@ -3,7 +3,7 @@
 #include "publish/render.h"
 
 /* A replica that is new here, or back again, starts level with the others: it must not get all new clients. */
-static void follow_replicas(struct turns *turns, const struct hosts *replicas) {
+static void update_replicas(struct turns *turns, const struct hosts *replicas) {
     bool same = turns->count == replicas->count;
     for (unsigned i = 0; i < replicas->count && same; i++)
         same = turns->list[i].id == replicas->list[i]->id;
@@ -18,7 +18,7 @@ static void follow_replicas(struct turns *turns, const struct hosts *replicas) {
 
 void turns_begin_text(struct turns *turns, const struct view *view, unsigned first_turn) {
     struct hosts replicas = hosts_standbys(view);
-    follow_replicas(turns, &replicas);
+    update_replicas(turns, &replicas);
     turns->next = turns->count > 0 ? turns->list[place_of_turn(first_turn + turns->turn, turns->count)].id : 0;
 }
 

@@ -83,7 +83,7 @@ void kept_restore(struct consensus *consensus) {
     free(text);
 }
 
-static void follow_feed(struct consensus *consensus) {
+static void track_feed(struct consensus *consensus) {
     struct error error;
     uint64_t index = consensus->kept.is_wanted ? consensus->feed.index : 0;
     if (index == consensus->kept.index)
@@ -100,7 +100,7 @@ static void follow_feed(struct consensus *consensus) {
 
 void kept_tick(struct consensus *consensus) {
     if (consensus_is_observer(consensus))
-        follow_feed(consensus);
+        track_feed(consensus);
     else if (consensus->kept.is_wanted && consensus->engine.started)
         raft_set_snapshot_threshold(&consensus->engine.raft, 1);
 }

@@ -71,7 +71,7 @@ void twins_hear_verdict(struct consensus *consensus, const struct member *member
 }
 
 /* After the only voter has moved, its old host can be switched on by mistake. The other members stop that one. */
-static bool is_followed(const struct consensus *consensus) {
+static bool leads_other_members(const struct consensus *consensus) {
     for (unsigned i = 0; i < consensus->members_count; i++)
         if (i != consensus->self && consensus->members[i].peer->up)
             return engine_leads(consensus) && engine_voters(consensus) == 1 && meeting_find_primary(consensus) != 0;
@@ -83,7 +83,7 @@ static bool is_original(const struct consensus *consensus, const PeerIdentity *t
         return false;
     if (theirs->address == twins_digest_address(consensus_self(consensus)))
         return true; /* our own name leads to it */
-    return theirs->has_majority && (theirs->primary_id != 0 || !is_followed(consensus));
+    return theirs->has_majority && (theirs->primary_id != 0 || !leads_other_members(consensus));
 }
 
 void twins_hear_twin(struct consensus *consensus, const PeerIdentity *theirs) {

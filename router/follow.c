@@ -21,7 +21,7 @@
 #define SOURCES_MAX (3 * ROUTE_SOURCES_MAX) /* the first ones, the listed ones, and those that were listed before */
 
 struct source {
-    struct follow *follow;
+    struct member_links *member_links;
     RouteSource place; /* a free source has the port 0 */
     bool is_first;     /* the settings name it */
     bool is_listed;    /* the Routes name it */
@@ -33,29 +33,29 @@ struct source {
     char told[ERROR_TEXT_MAX]; /* the reason that `lost` got last; "" since it was heard */
 };
 
-struct follow {
+struct member_links {
     struct router_token token;
-    struct follow_callbacks callbacks;
+    struct member_links_callbacks callbacks;
     void *user;
     uv_timer_t timer;
     bool is_closed;
     struct source sources[SOURCES_MAX];
 };
 
-#define SOURCES_END(follow) ((follow)->sources + SOURCES_MAX)
+#define SOURCES_END(member_links) ((member_links)->sources + SOURCES_MAX)
 
 static void on_timer(uv_timer_t *timer);
 
 /* All links are opened and closed by the timer, so no callback comes from within the caller's own call. */
-static void wake_soon(struct follow *follow) {
-    if (!follow->is_closed)
-        uv_timer_start(&follow->timer, on_timer, 0, 0);
+static void wake_soon(struct member_links *member_links) {
+    if (!member_links->is_closed)
+        uv_timer_start(&member_links->timer, on_timer, 0, 0);
 }
 
 /* ---- one source ---- */
 
-static bool hears_member(const struct follow *follow, const char *name) {
-    for (const struct source *source = follow->sources; source < SOURCES_END(follow); source++)
+static bool hears_member(const struct member_links *member_links, const char *name) {
+    for (const struct source *source = member_links->sources; source < SOURCES_END(member_links); source++)
         if (source->is_heard && strcmp(source->place.name, name) == 0)
             return true;
     return false;
@@ -63,15 +63,15 @@ static bool hears_member(const struct follow *follow, const char *name) {
 
 /* The member is not lost while it is heard under another address. */
 static void tell_lost(struct source *source, const struct error *why) {
-    struct follow *follow = source->follow;
+    struct member_links *member_links = source->member_links;
     char place[HOST_PLACE_MAX];
     source->is_heard = false;
-    if (strcmp(source->told, why->text) == 0 || hears_member(follow, source->place.name))
+    if (strcmp(source->told, why->text) == 0 || hears_member(member_links, source->place.name))
         return;
     memcpy(source->told, why->text, sizeof source->told);
     host_place(place, sizeof place, source->place.host, source->place.port);
-    follow->callbacks.lost(follow->user, source->place.name[0] != '\0' ? source->place.name : place,
-                           STR_FORMAT("%s%s%s", why->text, why->hint[0] != '\0' ? ". " : "", why->hint));
+    member_links->callbacks.lost(member_links->user, source->place.name[0] != '\0' ? source->place.name : place,
+                                 STR_FORMAT("%s%s%s", why->text, why->hint[0] != '\0' ? ". " : "", why->hint));
 }
 
 static void on_ended(struct router_call *call, const struct error *why, bool is_refusal) {
@@ -86,27 +86,27 @@ static void on_ended(struct router_call *call, const struct error *why, bool is_
         wait_ms = max_ms;
     source->failures += source->failures < FAILURES_MAX;
     source->retry_at = now + msec(wait_ms / 2 + random % (wait_ms / 2));
-    wake_soon(source->follow);
+    wake_soon(source->member_links);
     tell_lost(source, why);
 }
 
 static void on_routes(struct router_call *call, const Routes *routes) {
     struct source *source = call->user;
-    struct follow *follow = source->follow;
+    struct member_links *member_links = source->member_links;
     if (!source->is_heard) {
         source->is_heard = true;
         source->heard_since = time_now();
         resolve_doubt(source->place.host); /* its PostgreSQL may have moved with it */
         source->told[0] = '\0';
-        wake_soon(follow); /* a first source may not be needed any more */
+        wake_soon(member_links); /* a first source may not be needed any more */
     }
     memcpy(source->place.name, routes->member, sizeof source->place.name);
-    follow->callbacks.routes(follow->user, routes);
+    member_links->callbacks.routes(member_links->user, routes);
 }
 
 static void on_report(struct router_call *call, RouterReport *ret_report) {
-    const struct follow *follow = ((struct source *)call->user)->follow;
-    follow->callbacks.report(follow->user, ret_report);
+    const struct member_links *member_links = ((struct source *)call->user)->member_links;
+    member_links->callbacks.report(member_links->user, ret_report);
 }
 
 /* Each attempt takes the next address of the name. */
@@ -124,7 +124,8 @@ static void dial_source(struct source *source, nsec now) {
         address = resolver_address(resolver, source->attempts++ % resolver->count, (uint16_t)source->place.port);
     if (resolved == UNRESOLVED)
         (void)error_set(&error, "could not resolve %s: %s", source->place.host, resolver->why);
-    if (resolved == UNRESOLVED || router_call_dial(&source->call, source->follow->timer.loop, &address, &error) != OK)
+    if (resolved == UNRESOLVED ||
+        router_call_dial(&source->call, source->member_links->timer.loop, &address, &error) != OK)
         on_ended(&source->call, &error, false);
 }
 
@@ -145,10 +146,10 @@ static void free_source(struct source *source) {
 /* ---- all sources ---- */
 
 static bool is_wanted(const struct source *source) {
-    const struct follow *follow = source->follow;
+    const struct member_links *member_links = source->member_links;
     if (source->is_listed || !source->is_first)
         return source->is_listed;
-    for (const struct source *other = follow->sources; other < SOURCES_END(follow); other++)
+    for (const struct source *other = member_links->sources; other < SOURCES_END(member_links); other++)
         if (other->is_listed && other->is_heard)
             return false;
     return true;
@@ -172,78 +173,79 @@ static nsec step_source(struct source *source, nsec now) {
 }
 
 static void on_timer(uv_timer_t *timer) {
-    struct follow *follow = timer->data;
+    struct member_links *member_links = timer->data;
     nsec now = time_now(), next = NSEC_NEVER;
-    for (struct source *source = follow->sources; source < SOURCES_END(follow) && !follow->is_closed; source++) {
+    for (struct source *source = member_links->sources; source < SOURCES_END(member_links) && !member_links->is_closed;
+         source++) {
         nsec due = step_source(source, now);
         next = due < next ? due : next;
     }
-    if (!follow->is_closed && !uv_is_active((uv_handle_t *)timer) && next != NSEC_NEVER)
+    if (!member_links->is_closed && !uv_is_active((uv_handle_t *)timer) && next != NSEC_NEVER)
         uv_timer_start(timer, on_timer, msec_between(now, next) + 1, 0);
 }
 
 /* Returns the source with this address, which it adds if necessary. NULL: all places are taken until the timer has
  * freed those that are no longer listed. */
-static struct source *take_source(struct follow *follow, const RouteSource *place) {
+static struct source *take_source(struct member_links *member_links, const RouteSource *place) {
     static const struct router_call_callbacks callbacks = {.routes = on_routes, .report = on_report, .ended = on_ended};
     struct source *vacant = NULL;
-    for (struct source *source = follow->sources; source < SOURCES_END(follow); source++) {
+    for (struct source *source = member_links->sources; source < SOURCES_END(member_links); source++) {
         if (source->place.port == place->port && strcmp(source->place.host, place->host) == 0)
             return source;
         if (source->place.port == 0 && vacant == NULL)
             vacant = source;
     }
     if (vacant != NULL)
-        *vacant = (struct source){.follow = follow,
+        *vacant = (struct source){.member_links = member_links,
                                   .place = *place,
-                                  .call = {.token = &follow->token, .callbacks = &callbacks, .user = vacant}};
+                                  .call = {.token = &member_links->token, .callbacks = &callbacks, .user = vacant}};
     return vacant;
 }
 
-void follow_sources(struct follow *follow, const Routes *routes) {
-    for (struct source *source = follow->sources; source < SOURCES_END(follow); source++)
+void member_links_sources(struct member_links *member_links, const Routes *routes) {
+    for (struct source *source = member_links->sources; source < SOURCES_END(member_links); source++)
         source->is_listed = false;
     for (unsigned i = 0; i < routes->sources_count; i++) {
-        struct source *source = take_source(follow, &routes->sources[i]);
+        struct source *source = take_source(member_links, &routes->sources[i]);
         if (source == NULL)
             continue;
         source->is_listed = true;
         if (!source->is_heard)
             memcpy(source->place.name, routes->sources[i].name, sizeof source->place.name);
     }
-    wake_soon(follow);
+    wake_soon(member_links);
 }
 
-status follow_open(struct follow **ret_follow, uv_loop_t *loop, const struct router_token *token,
-                   const char *first_sources, const struct follow_callbacks *callbacks, void *user,
-                   struct error *error) {
+status member_links_open(struct member_links **ret_links, uv_loop_t *loop, const struct router_token *token,
+                         const char *first_sources, const struct member_links_callbacks *callbacks, void *user,
+                         struct error *error) {
     RouteSource places[ROUTE_SOURCES_MAX];
     unsigned count;
     if (route_sources_parse(places, &count, first_sources, error) != OK)
         return FAILED;
-    struct follow *follow = calloc(1, sizeof *follow);
-    require(follow != NULL);
-    follow->token = *token;
-    follow->callbacks = *callbacks;
-    follow->user = user;
+    struct member_links *member_links = calloc(1, sizeof *member_links);
+    require(member_links != NULL);
+    member_links->token = *token;
+    member_links->callbacks = *callbacks;
+    member_links->user = user;
     for (unsigned i = 0; i < count; i++)
-        take_source(follow, &places[i])->is_first = true;
-    uv_timer_init(loop, &follow->timer);
-    follow->timer.data = follow;
-    wake_soon(follow);
-    *ret_follow = follow;
+        take_source(member_links, &places[i])->is_first = true;
+    uv_timer_init(loop, &member_links->timer);
+    member_links->timer.data = member_links;
+    wake_soon(member_links);
+    *ret_links = member_links;
     return OK;
 }
 
 static void on_closed(uv_handle_t *handle) {
-    struct follow *follow = handle->data;
-    explicit_bzero(&follow->token, sizeof follow->token);
-    free(follow);
+    struct member_links *member_links = handle->data;
+    explicit_bzero(&member_links->token, sizeof member_links->token);
+    free(member_links);
 }
 
-void follow_close(struct follow *follow) {
-    follow->is_closed = true;
-    for (struct source *source = follow->sources; source < SOURCES_END(follow); source++)
+void member_links_close(struct member_links *member_links) {
+    member_links->is_closed = true;
+    for (struct source *source = member_links->sources; source < SOURCES_END(member_links); source++)
         free_source(source);
-    uv_close((uv_handle_t *)&follow->timer, on_closed);
+    uv_close((uv_handle_t *)&member_links->timer, on_closed);
 }

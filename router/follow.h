@@ -2,16 +2,16 @@
  * for a report. A link that fails is opened again, after a random wait that grows.
  *
  * Everything runs on the caller's libuv loop, and nothing blocks it. No callback comes from within these functions, and
- * a callback can call follow_sources and follow_close. */
+ * a callback can call member_links_sources and member_links_close. */
 #pragma once
 #include <uv.h>
 
 #include "net/router_token.h"
 #include "router.pb.h"
 
-struct follow;
+struct member_links;
 
-struct follow_callbacks {
+struct member_links_callbacks {
     /* A member has sent these, which routes_decode has checked (net/routes.h). They last until the callback returns. */
     void (*routes)(void *user, const Routes *routes);
     /* No more news comes from `member`, until `routes` is called for it again. It is called once for each reason, not
@@ -22,10 +22,10 @@ struct follow_callbacks {
 };
 
 /* `first_sources` is a list such as "10.0.0.1,m2:7432,[::1]:7432". FAILED: it is not. Everything is copied. */
-status follow_open(struct follow **ret_follow, uv_loop_t *loop, const struct router_token *token,
-                   const char *first_sources, const struct follow_callbacks *callbacks, void *user,
-                   struct error *error) must_check;
+status member_links_open(struct member_links **ret_links, uv_loop_t *loop, const struct router_token *token,
+                         const char *first_sources, const struct member_links_callbacks *callbacks, void *user,
+                         struct error *error) must_check;
 /* Follows `routes->sources` from now on. The first sources are used whenever none of these answers. */
-void follow_sources(struct follow *follow, const Routes *routes);
+void member_links_sources(struct member_links *member_links, const Routes *routes);
 /* No callback comes after this call. The memory is freed when the loop runs again. */
-void follow_close(struct follow *follow);
+void member_links_close(struct member_links *member_links);

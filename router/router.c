@@ -30,7 +30,7 @@ struct router {
     struct sessions sessions;
     struct listeners listeners;
     struct store store;
-    struct follow *follow;
+    struct member_links *member_links;
     uv_timer_t timer;
     uint64_t ticks, run_id;
     uint32_t token_check;
@@ -155,7 +155,7 @@ static bool apply_news(struct router *router) {
     if (!is_same_epoch)
         relay_end_former_epochs(&router->sessions);
     admit_review(&router->sessions);
-    follow_sources(router->follow, routes);
+    member_links_sources(router->member_links, routes);
     log_routes(router);
     return true;
 }
@@ -240,18 +240,18 @@ static void log_start(const struct router *router, unsigned resumed) {
 
 static status start(struct router *router, uv_loop_t *loop, const struct router_token *token, struct handover *handover,
                     struct error *error) {
-    static const struct follow_callbacks callbacks = {on_routes, on_member_lost, fill_report};
+    static const struct member_links_callbacks callbacks = {on_routes, on_member_lost, fill_report};
     const struct router_settings *settings = router->settings;
     if (store_open(&router->store, settings->directory, error) != OK ||
         listeners_open(&router->listeners, &router->sessions, settings, handover->listeners, handover->listeners_count,
                        error) != OK ||
-        follow_open(&router->follow, loop, token, settings->members, &callbacks, router, error) != OK)
+        member_links_open(&router->member_links, loop, token, settings->members, &callbacks, router, error) != OK)
         return FAILED;
     log_start(router, handover->sessions_count);
     if (!handover->has_state || !restore_routes(router, &handover->state))
         read_stored_routes(router);
     if (router->merge.has_routes)
-        follow_sources(router->follow, &router->merge.routes);
+        member_links_sources(router->member_links, &router->merge.routes);
     apply_news(router);
     handover_resume(handover, &router->sessions);
     relay_end_former_epochs(&router->sessions);

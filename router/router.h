@@ -5,8 +5,8 @@
 
 struct router;
 
-/* Listens, continues what `handover` has, and begins to follow the members. It takes `handover`, which may be empty.
- * `settings` must outlive the router. After a failure the process must exit; the parcel is then still whole. */
+/* Listens, continues what `handover` has, and begins to connect to the members. It takes `handover`, which may be
+ * empty. `settings` must outlive the router. After a failure the process must exit; the parcel is then still whole. */
 status router_open(struct router **ret_router, uv_loop_t *loop, const struct router_settings *settings,
                    const struct router_token *token, struct handover *handover, struct error *error) must_check;
 /* Makes the parcel for a successor. The loop must not run again once the successor has it. */

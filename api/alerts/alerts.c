@@ -31,7 +31,7 @@ static struct tracked_alert *place_of(struct alerts *alerts, const struct alert 
 }
 
 /* When planned work ends, its conditions get their usual delay from then on. */
-static void follow(struct alerts *alerts, const struct alert *alert, unsigned delay_ms, uint64_t now_ms) {
+static void track(struct alerts *alerts, const struct alert *alert, unsigned delay_ms, uint64_t now_ms) {
     struct tracked_alert *tracked = alert->is_quiet ? find_tracked(alerts, alert) : place_of(alerts, alert, now_ms);
     if (tracked == NULL || (alert->is_quiet && !tracked->started))
         return;
@@ -45,16 +45,16 @@ static void follow(struct alerts *alerts, const struct alert *alert, unsigned de
 }
 
 /* The primary reports these problems of the data. A change of primary does not solve them, so they name no member. */
-static void follow_condition(struct alerts *alerts, const struct view *view, struct alert row, uint64_t now_ms) {
+static void track_condition(struct alerts *alerts, const struct view *view, struct alert row, uint64_t now_ms) {
     if (STR_IS_ONE_OF(row.kind, "prepared_transaction", "wraparound", "published_login")) {
         memcpy(row.cause, row.member, sizeof row.cause);
         row.member[0] = '\0';
     }
-    follow(alerts, &row, delays_choose_ms(view, &row), now_ms);
+    track(alerts, &row, delays_choose_ms(view, &row), now_ms);
 }
 
 /* Failovers from before this daemon's start are not reported again. */
-static void follow_new_failovers(struct alerts *alerts, const struct view *view, uint64_t now_ms) {
+static void track_new_failovers(struct alerts *alerts, const struct view *view, uint64_t now_ms) {
     const History *history = view->history;
     for (const Failover *failover = history->failovers; failover < history->failovers + history->failovers_count;
          failover++) {
@@ -70,7 +70,7 @@ static void follow_new_failovers(struct alerts *alerts, const struct view *view,
         if (failover->lost_bytes > 0 || failover->loss_unknown) /* a pager must have the time to wake somebody */
             alert.hold_ms = period_ms(PERIOD_ALERT_MAINTENANCE);
         if (view->start_index != 0 && failover->index > view->start_index)
-            follow(alerts, &alert, period_ms(PERIOD_ALERT_START), now_ms);
+            track(alerts, &alert, period_ms(PERIOD_ALERT_START), now_ms);
     }
 }
 
@@ -177,11 +177,11 @@ void alerts_look(struct alerts *alerts, const struct view *view, const struct co
     if (view->side.is_independent)
         return;
     alerts->teller = sharing_find_teller(view);
-    follow_new_failovers(alerts, view, now_ms);
+    track_new_failovers(alerts, view, now_ms);
     if (alerts->returned_ms == 0 || !view->fresh)
         alerts->returned_ms = now_ms;
     for (unsigned i = 0; i < found->count; i++)
-        follow_condition(alerts, view, found->list[i], now_ms);
+        track_condition(alerts, view, found->list[i], now_ms);
     for (unsigned i = 0; i < alerts->tracked_count; i++)
         update_state(alerts, &alerts->tracked[i], view, found, now_ms);
     grouping_start(alerts, now_ms);

@@ -192,7 +192,7 @@ static status name_repository(struct backup_settings *settings, struct error *er
 
 #define RANKS 6
 
-struct takeover {
+struct forecast {
     struct backup_settings *settings;
     const char *wanted; /* the stanza; NULL = the only one */
     char stanzas[256];  /* "a, b, " */
@@ -203,7 +203,7 @@ struct takeover {
 };
 
 static status visit_stanza(void *user, const struct entry *entry, struct error *error) {
-    struct takeover *takeover = user;
+    struct forecast *takeover = user;
     const char *stanza = STR_FORMAT("%.*s", (int)strcspn(entry->section, ":"), entry->section);
     (void)error;
     if (strcmp(stanza, "global") == 0)
@@ -218,7 +218,7 @@ static status visit_stanza(void *user, const struct entry *entry, struct error *
 }
 
 /* The stanza of another database has other settings, and its backups would fall under this cluster's retention. */
-static status check_stanza(const struct takeover *takeover, struct error *error) {
+static status check_stanza(const struct forecast *takeover, struct error *error) {
     const char *stanza = takeover->settings->stanza;
     int length = (int)strlen(takeover->stanzas) - 2;
     if (takeover->stanzas_count > 1 && (takeover->wanted == NULL || strcmp(stanza, takeover->wanted) != 0))
@@ -243,7 +243,7 @@ static unsigned rank_of(const char *section, const char *stanza) {
 }
 
 static status visit_theirs(void *user, const struct entry *entry, struct error *error) {
-    struct takeover *takeover = user;
+    struct forecast *takeover = user;
     if (entry->name[0] == '\0' || rank_of(entry->section, takeover->settings->stanza) != takeover->rank)
         return OK;
     if (strcmp(entry->name, "expire-auto") == 0 && entry->value != NULL && !takeover->knows_expiry) {
@@ -281,7 +281,7 @@ static void find_files(glob_t *ret_found) {
 /* The file that comes with Debian's package has no stanza: nobody has set anything there. The lines that
  * `settings` already has outrank those of the files. */
 static status add_existing(struct backup_settings *settings, const char *stanza, struct error *error) {
-    struct takeover takeover = {.settings = settings, .wanted = stanza, .expires = true};
+    struct forecast takeover = {.settings = settings, .wanted = stanza, .expires = true};
     size_t given = strlen(settings->lines);
     glob_t found = {0};
     status result = OK;

@@ -25,7 +25,7 @@ static int report(status result, const struct error *error) {
     return result == OK ? EXIT_SUCCESS : EXIT_FAILURE;
 }
 
-static int run_lasting(char **words) { return lasting_follow(words[0], words + 1); }
+static int run_lasting(char **words) { return lasting_attach(words[0], words + 1); }
 
 static int remove_paths(char **words) {
     struct error error;

@@ -84,7 +84,7 @@ static bool start(struct supervisor *supervisor, const char *path, char **argv) 
     return pid > 0 && close(locked) == 0 && close(output) == 0;
 }
 
-int lasting_follow(const char *path, char **argv) {
+int lasting_attach(const char *path, char **argv) {
     char bytes[4096];
     struct supervisor supervisor = {0};
     int fd = open(path, O_RDONLY | O_CLOEXEC);

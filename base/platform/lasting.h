@@ -15,4 +15,4 @@ status lasting_prepare(const char *path, struct error *error) must_check;
 bool lasting_is_usable(const char *path);
 /* For the helper's process: starts `argv`, unless that is empty. Then prints all output of the program, and returns its
  * exit status. */
-int lasting_follow(const char *path, char **argv);
+int lasting_attach(const char *path, char **argv);

@@ -227,10 +227,10 @@ status relay_start(const struct config *own, const struct relay_request *request
     relay.member = request->member;
     relay.is_local = strcmp(own->member, relay.member) == 0;
     if (!relay.is_local) {
-        struct conversation *trial = config_load_keys(own, &relay.keys, error) == OK ? open_tunnel(error) : NULL;
-        if (trial == NULL)
+        struct conversation *test_tunnel = config_load_keys(own, &relay.keys, error) == OK ? open_tunnel(error) : NULL;
+        if (test_tunnel == NULL)
             return FAILED;
-        conversation_close(trial);
+        conversation_close(test_tunnel);
     }
     if (make_directory(error) != OK || fork_listener(request->port, request->psql_user, error) != OK)
         return FAILED;

@@ -225,9 +225,9 @@ static int examine_router(void) {
     struct error error;
     bool runs;
     if (router_check_ready(&error) != OK || local_router_read_routes(&state, &runs, &error) != OK ||
-        trial_run(&state, runs, &error) != OK)
+        login_test_run(&state, runs, &error) != OK)
         return cli_failed(&error);
-    if (trial_count_faults() > 0)
+    if (login_test_count_faults() > 0)
         return EXIT_FAILED;
     puts("No problems with this host's router. To check the cluster, run \"ttorch doctor\" on a member.");
     return EXIT_DONE;

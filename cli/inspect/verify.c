@@ -31,27 +31,27 @@ static const struct member_status *find_late(const struct cluster_status *cluste
     return NULL;
 }
 
-struct trial {
+struct commit_test {
     uint64_t first, commit; /* where the primary's WAL ended at the beginning, and after its next commit; 0 = not yet */
     nsec written;           /* when that commit was seen */
     char late[NAME_MAX_LENGTH + 1]; /* a standby that does not show it; "" = all do */
 };
 
 /* The primary commits every `probe.interval`, to test its disk. */
-static status look(struct trial *trial, struct error *error) {
+static status look(struct commit_test *commit_test, struct error *error) {
     auto_status *cluster = cli_status();
     if (cluster == NULL)
         return error_set(error, "no member answers");
     const struct member_status *primary = find_primary(cluster);
     uint64_t end = primary != NULL ? read_lsn(primary->lsn) : 0;
-    if (trial->first == 0)
-        trial->first = end;
-    if (trial->commit == 0 && end > trial->first) {
-        trial->commit = end;
-        trial->written = time_now();
+    if (commit_test->first == 0)
+        commit_test->first = end;
+    if (commit_test->commit == 0 && end > commit_test->first) {
+        commit_test->commit = end;
+        commit_test->written = time_now();
     }
-    const struct member_status *late = trial->commit != 0 ? find_late(cluster, trial->commit) : NULL;
-    snprintf(trial->late, sizeof trial->late, "%s", late != NULL ? late->name : "");
+    const struct member_status *late = commit_test->commit != 0 ? find_late(cluster, commit_test->commit) : NULL;
+    snprintf(commit_test->late, sizeof commit_test->late, "%s", late != NULL ? late->name : "");
     return primary != NULL ? OK
                            : error_set_hint(error, "To see the reason, run \"ttorch why\".", "there is no primary now");
 }
@@ -66,26 +66,26 @@ static void ask_for_commit(void) {
 
 static int run(void) {
     nsec ask_at = time_now() + IDLE_AFTER;
-    struct trial trial = {0};
+    struct commit_test commit_test = {0};
     struct error error;
     char duration[TEXT_MAX];
     for (struct waiter waiter = waiter_begin(NULL, timeout); waiter_next(&waiter);) {
-        if (look(&trial, &error) != OK)
+        if (look(&commit_test, &error) != OK)
             return cli_failed(&error);
-        if (trial.commit == 0 && time_now() >= ask_at) {
+        if (commit_test.commit == 0 && time_now() >= ask_at) {
             ask_for_commit();
             ask_at = NSEC_NEVER;
         }
-        if (trial.commit == 0 || trial.late[0] != '\0')
+        if (commit_test.commit == 0 || commit_test.late[0] != '\0')
             continue;
         printf("The primary wrote a commit, and every standby shows it after %s.\n",
-               text_duration(msec_between(trial.written, time_now()), duration));
+               text_duration(msec_between(commit_test.written, time_now()), duration));
         return EXIT_DONE;
     }
     return cli_fail("To see the reason, run \"ttorch why\".",
-                    trial.commit == 0 ? "the primary has not written a commit for %g s%s"
-                                      : "the primary writes, but a commit from %g s ago is not visible on %s",
-                    timeout, trial.late);
+                    commit_test.commit == 0 ? "the primary has not written a commit for %g s%s"
+                                            : "the primary writes, but a commit from %g s ago is not visible on %s",
+                    timeout, commit_test.late);
 }
 
 const struct program verb_verify = {

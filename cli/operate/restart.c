@@ -39,7 +39,7 @@ int restart_run(const struct client *client, const struct restart *restart) {
     return code;
 }
 
-static int follow_plan(const struct client *client, const struct restart *restart, const json_t *plan) {
+static int await_plan(const struct client *client, const struct restart *restart, const json_t *plan) {
     struct error error;
     bool is_empty = number_of(plan, "restarts") == 0;
     if ((!given.dry_run || is_empty) && plan_check(plan, &error) != OK)
@@ -86,7 +86,7 @@ static int run(void) {
         .member = given.member, .pending = given.pending, .at_ms = at_ms, .timeout = given.timeout};
     json_auto_t *job = job_of(&restart);
     json_auto_t *plan = NULL;
-    return plan_get(&client, job, &plan, &error) == OK ? follow_plan(&client, &restart, plan) : cli_failed(&error);
+    return plan_get(&client, job, &plan, &error) == OK ? await_plan(&client, &restart, plan) : cli_failed(&error);
 }
 
 const struct program verb_restart = {

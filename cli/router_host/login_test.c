@@ -17,11 +17,11 @@
 #define ANSWER_WITHIN_MS 5000
 #define NO_FILE          "/nonexistent"
 
-static unsigned faults; /* of the last trial */
+static unsigned faults; /* of the last test */
 
-unsigned trial_count_faults(void) { return faults; }
+unsigned login_test_count_faults(void) { return faults; }
 
-/* For what may be right, as far as the trial can tell. */
+/* For what may be right, as far as the test can tell. */
 static void doubt(const char *text, const char *hint) {
     fflush(stdout);
     fprintf(stderr, "warning: %s\nhint: %s\n", text, hint);
@@ -208,7 +208,7 @@ static void try_login(const struct visit *primary, const struct router_forms *fo
     PQfinish(connection);
 }
 
-status trial_run(const struct router_state *state, bool runs, struct error *error) {
+status login_test_run(const struct router_state *state, bool runs, struct error *error) {
     static struct visit visits[sizeof state->routes.servers / sizeof *state->routes.servers];
     const Routes *routes = &state->routes;
     const RouteServer *primary = local_router_primary(routes);

@@ -67,8 +67,8 @@ static status set_ports(struct set_up *job, struct error *error) {
     snprintf(read_port, sizeof read_port, "%u", request->read_port != 0 ? request->read_port : request->port + 1);
     if (request->port != 0 && variables_set(&job->variables, "PORT", port, error) == FAILED)
         return FAILED;
-    bool follows_port = request->port != 0 && (job->before.port == 0 || request->port == job->before.read_port);
-    return request->read_port != 0 || follows_port ? variables_set(&job->variables, "READ_PORT", read_port, error) : OK;
+    bool tracks_port = request->port != 0 && (job->before.port == 0 || request->port == job->before.read_port);
+    return request->read_port != 0 || tracks_port ? variables_set(&job->variables, "READ_PORT", read_port, error) : OK;
 }
 
 static status set_site(struct set_up *job, struct error *error) {
@@ -317,7 +317,7 @@ static status carry_out(struct set_up *job, struct error *error) {
     print_result(job);
     warn_of_open_ports(&job->settings);
     warn_of_member(job);
-    return trial_run(&job->state, job->runs, error);
+    return login_test_run(&job->state, job->runs, error);
 }
 
 int router_set_up(const struct router_request *request) {

@@ -26,10 +26,10 @@ static int print_primary(const struct waiter *waiter, const struct cluster_statu
     return EXIT_DONE;
 }
 
-/* Until a follower has joined, the original cluster could take it back. */
-static bool lacks_followers(const struct cluster_status *own) {
-    json_auto_t *all = following_left_behind(own, NULL, false);
-    json_auto_t *waiting = following_left_behind(own, NULL, true);
+/* Until a rejoiner has joined, the original cluster could take it back. */
+static bool lacks_rejoiners(const struct cluster_status *own) {
+    json_auto_t *all = rejoining_left_behind(own, NULL, false);
+    json_auto_t *waiting = rejoining_left_behind(own, NULL, true);
     return json_array_size(all) > json_array_size(waiting);
 }
 
@@ -51,7 +51,7 @@ static int await_primary(const struct client *client, const struct recover_optio
                  flag_of(own->side, "independent") == options->independent;
         if (own->fresh && own->paused != NULL && !flag_of(own->paused, "ends"))
             end_pause(client);
-        if (serves && !(options->independent && lacks_followers(own)))
+        if (serves && !(options->independent && lacks_rejoiners(own)))
             return print_primary(&waiter, own, options->json);
     }
     return cli_fail("ttorchd keeps trying. To see the progress, run \"ttorch status\".", "not finished within %g s: %s",

@@ -116,7 +116,7 @@ static status await_plan(const struct client *client, struct cluster_status **ow
                           PLAN_WAIT_S);
 }
 
-static json_t *find_followers(const json_t *plan) {
+static json_t *find_rejoiners(const json_t *plan) {
     json_t *names = json_array(), *member;
     size_t i;
     json_array_foreach(json_object_get(plan, "members"), i, member) {
@@ -204,15 +204,15 @@ static void warn_of_strict(FILE *out, const struct cluster_status *own, const js
 static void print_plan(FILE *out, const struct cluster_status *own) {
     const json_t *recovery = recovery_of(own), *plan = json_object_get(recovery, "plan");
     const json_t *members = json_object_get(plan, "members");
-    json_auto_t *followers = find_followers(plan);
+    json_auto_t *rejoiners = find_rejoiners(plan);
     char duration[TEXT_MAX], list[NAMES_LIST_MAX];
     fprintf(out,
             "No majority of the voters has answered for %s.\n%s becomes the primary at site %s, with WAL up to %s.\n",
             text_duration((uint64_t)number_of(recovery, "silent_ms"), duration), text_of(plan, "primary"),
             text_of(recovery, "site"), text_of(plan, "lsn"));
     print_loss(out, plan);
-    if (json_array_size(followers) > 0)
-        fprintf(out, "These members follow it: %s.\n", following_list(followers, list));
+    if (json_array_size(rejoiners) > 0)
+        fprintf(out, "These members follow it: %s.\n", rejoining_list(rejoiners, list));
     for (size_t i = 0; i < json_array_size(members); i++)
         print_left_out(out, recovery, json_array_get(members, i));
     warn_of_priorities(out, own);
@@ -227,7 +227,7 @@ static void print_plan(FILE *out, const struct cluster_status *own) {
 const char *recover_find_delay(const struct cluster_status *own) {
     if (own == NULL)
         return "ttorchd does not answer";
-    return *own->waiting != '\0' ? own->waiting : following_state(own, own->self);
+    return *own->waiting != '\0' ? own->waiting : rejoining_state(own, own->self);
 }
 
 /* A daemon that begins anew first applies its old log, and meanwhile names primaries of the old cluster. */
@@ -249,13 +249,13 @@ static status await_primary(struct waiter *waiter, const json_t *recovery, struc
     }
     const char *why = *own == NULL || waiter->error.text[0] != '\0' ? "ttorchd does not answer"
                       : *(*own)->waiting != '\0'                    ? (*own)->waiting
-                                                                    : following_state(*own, primary);
+                                                                    : rejoining_state(*own, primary);
     return error_set_hint(error, "ttorchd keeps trying. To see the progress, run \"ttorch status\".",
                           "no primary within %g s: %s", waiter->timeout, why);
 }
 
-static bool all_follow(const struct cluster_status *own, const json_t *followers) {
-    json_auto_t *missing = following_select(own, followers, false);
+static bool all_have_rejoined(const struct cluster_status *own, const json_t *rejoiners) {
+    json_auto_t *missing = rejoining_select(own, rejoiners, false);
     return json_array_size(missing) == 0;
 }
 
@@ -263,31 +263,31 @@ static void print_outcome(const json_t *result) {
     const json_t *following = json_object_get(result, "following"), *left = json_object_get(result, "left_behind");
     char list[NAMES_LIST_MAX];
     if (json_array_size(following) > 0)
-        printf("These members follow it: %s.\n", following_list(following, list));
+        printf("These members follow it: %s.\n", rejoining_list(following, list));
     if (json_array_size(left) > 0)
         printf("These members are left behind: %s. When they are back, run \"ttorch rejoin\" on one full member of "
                "each of their sites.\n",
-               following_list(left, list));
+               rejoining_list(left, list));
 }
 
-static int await_followers(struct waiter *waiter, struct cluster_status **own, json_t *result, bool as_json) {
-    json_auto_t *followers = find_followers(json_object_get(result, "plan"));
-    while (!all_follow(*own, followers) && waiter_status(waiter, own))
+static int await_rejoiners(struct waiter *waiter, struct cluster_status **own, json_t *result, bool as_json) {
+    json_auto_t *rejoiners = find_rejoiners(json_object_get(result, "plan"));
+    while (!all_have_rejoined(*own, rejoiners) && waiter_status(waiter, own))
         continue;
-    json_t *missing = following_select(*own, followers, false), *name;
+    json_t *missing = rejoining_select(*own, rejoiners, false), *name;
     size_t i;
-    json_object_set_new(result, "following", following_select(*own, followers, true));
+    json_object_set_new(result, "following", rejoining_select(*own, rejoiners, true));
     json_object_set_new(result, "not_following", missing);
-    json_object_set_new(result, "left_behind", following_left_behind(*own, NULL, true));
+    json_object_set_new(result, "left_behind", rejoining_left_behind(*own, NULL, true));
     if (as_json)
         cli_print_json(result);
     else
         print_outcome(result);
-    following_tell_holds(*own, followers);
+    rejoining_tell_holds(*own, rejoiners);
     json_array_foreach(missing, i, name) {
         (void)cli_fail("ttorchd keeps trying. To see the progress, run \"ttorch status\".",
                        "%s does not follow yet: %s", json_string_value(name),
-                       following_state(*own, json_string_value(name)));
+                       rejoining_state(*own, json_string_value(name)));
     }
     return json_array_size(missing) == 0 ? EXIT_DONE : EXIT_FAILED;
 }
@@ -313,7 +313,7 @@ static int carry_out(const struct client *client, const json_t *recovery, const 
     warn_of_priorities(stderr, own);
     warn_of_strict(stderr, own, plan);
     fflush(stdout);
-    return await_followers(&waiter, &own, result, options->json);
+    return await_rejoiners(&waiter, &own, result, options->json);
 }
 
 int recover_site(const struct client *client, const struct recover_options *options) {

@@ -19,7 +19,7 @@ bool rejoin_site_is_due(const struct cluster_status *own) {
         return false;
     if (flag_of(own->side, "independent") || STR_IS_ONE_OF(text_of(own->side, "stop"), "diverged", "copy"))
         return false;
-    json_auto_t *waiting = following_left_behind(own, site_of(own), true);
+    json_auto_t *waiting = rejoining_left_behind(own, site_of(own), true);
     return flag_of(own->json, "replaced") || flag_of(recovery_of(own), "has_rival") ||
            (own->fresh && !own->raft_log_lost && !own->file_damaged && json_array_size(waiting) > 0);
 }
@@ -36,16 +36,16 @@ int rejoin_site_refuse(const struct cluster_status *own) {
 }
 
 void rejoin_site_print_waiting(const struct cluster_status *own) {
-    json_auto_t *waiting = following_left_behind(own, site_of(own), true);
+    json_auto_t *waiting = rejoining_left_behind(own, site_of(own), true);
     char list[NAMES_LIST_MAX];
     if (rejoin_site_is_due(own) && json_array_size(waiting) > 0)
         printf("These members of site %s are still left behind: %s. To let them rejoin, run \"ttorch rejoin\" here "
                "again.\n",
-               site_of(own), following_list(waiting, list));
+               site_of(own), rejoining_list(waiting, list));
 }
 
 void rejoin_site_print_plan(const struct cluster_status *own) {
-    json_auto_t *waiting = following_left_behind(own, site_of(own), true);
+    json_auto_t *waiting = rejoining_left_behind(own, site_of(own), true);
     char list[NAMES_LIST_MAX];
     if (flag_of(own->json, "replaced"))
         printf("\"ttorch recover\" has left %s behind. It rejoins the cluster, and so do all other members of site %s "
@@ -59,21 +59,21 @@ void rejoin_site_print_plan(const struct cluster_status *own) {
             own->self, own->self, site_of(own));
     else
         printf("\"ttorch recover\" has left these members of site %s behind, and they rejoin the cluster: %s.\n",
-               site_of(own), following_list(waiting, list));
+               site_of(own), rejoining_list(waiting, list));
     printf("A member that is off rejoins when it starts. Each one is rewound or cloned if it has commits that the "
            "primary lacks.\nTheir rows are then gone from its database, and \"ttorch history\" shows what it has kept "
            "of its former data.\nIf you need those rows, copy PostgreSQL's data directory first.\n");
 }
 
 static bool is_settled(const struct cluster_status *own, const json_t *names, nsec asked_at) {
-    json_auto_t *missing = following_select(own, names, false);
-    json_auto_t *absent = following_left_behind(own, site_of(own), false);
+    json_auto_t *missing = rejoining_select(own, names, false);
+    json_auto_t *absent = rejoining_left_behind(own, site_of(own), false);
     return own->fresh && json_array_size(missing) <= (time_now() > asked_at + CALL_WAIT ? json_array_size(absent) : 0);
 }
 
 static int report(const struct cluster_status *own, const json_t *names, json_t *result, bool is_quiet) {
-    json_t *following = following_select(own, names, true), *missing = following_select(own, names, false), *name;
-    json_auto_t *absent = following_left_behind(own, site_of(own), false);
+    json_t *following = rejoining_select(own, names, true), *missing = rejoining_select(own, names, false), *name;
+    json_auto_t *absent = rejoining_left_behind(own, site_of(own), false);
     char list[NAMES_LIST_MAX];
     size_t i;
     json_object_set_new(result, "following", following);
@@ -85,13 +85,13 @@ static int report(const struct cluster_status *own, const json_t *names, json_t 
     }
     if (!is_quiet && json_array_size(standbys) > 0)
         printf("These members follow %s: %s. \"ttorch history\" shows what they kept of their former data.\n",
-               own->primary, following_list(standbys, list));
-    following_tell_holds(own, names);
+               own->primary, rejoining_list(standbys, list));
+    rejoining_tell_holds(own, names);
     json_array_foreach(missing, i, name) {
         const char *text = json_string_value(name);
         (void)cli_fail(texts_have(absent, text) ? "It rejoins by itself when its ttorchd reaches the cluster."
                                                 : "ttorchd keeps trying. To see the progress, run \"ttorch status\".",
-                       "%s does not follow yet: %s", text, following_state(own, text));
+                       "%s does not follow yet: %s", text, rejoining_state(own, text));
     }
     return json_array_size(missing) == 0 ? EXIT_DONE : EXIT_FAILED;
 }
@@ -101,7 +101,7 @@ int rejoin_site(struct waiter *waiter, json_t *result, bool is_quiet) {
     struct error error;
     if (status_get(waiter->client, &own, &error) != OK)
         return cli_failed(&error);
-    json_auto_t *names = following_left_behind(own, site_of(own), false);
+    json_auto_t *names = rejoining_left_behind(own, site_of(own), false);
     if (json_array_size(names) > 0 &&
         cli_post(waiter->client, "/v1/rejoin", json_pack("{s:b}", "whole_site", true)) != EXIT_DONE)
         return EXIT_FAILED;

@@ -6,7 +6,7 @@
 #include "base/str.h"
 #include "client/text.h"
 
-json_t *following_left_behind(const struct cluster_status *cluster, const char *site, bool only_waiting) {
+json_t *rejoining_left_behind(const struct cluster_status *cluster, const char *site, bool only_waiting) {
     json_t *names = json_array(), *row;
     size_t i;
     json_array_foreach(json_object_get(cluster->json, "left_behind"), i, row) {
@@ -27,7 +27,7 @@ static const json_t *find_hold(const struct cluster_status *cluster, const char 
     return stop != NULL ? stop : row_where(problems, "kind", "delay_stranded");
 }
 
-void following_tell_holds(const struct cluster_status *cluster, const json_t *names) {
+void rejoining_tell_holds(const struct cluster_status *cluster, const json_t *names) {
     for (size_t i = 0; i < json_array_size(names); i++) {
         const char *name = json_string_value(json_array_get(names, i));
         const json_t *hold = find_hold(cluster, name);
@@ -39,7 +39,7 @@ void following_tell_holds(const struct cluster_status *cluster, const json_t *na
     }
 }
 
-bool following_has_arrived(const struct cluster_status *cluster, const char *name) {
+bool rejoining_has_arrived(const struct cluster_status *cluster, const char *name) {
     const struct member_status *member = status_member(cluster, name);
     if (!cluster->fresh || member == cluster->members_end || is_left_behind(cluster, name) || !member_answers(member))
         return false;
@@ -47,26 +47,26 @@ bool following_has_arrived(const struct cluster_status *cluster, const char *nam
            strcmp(member->state, "catching up") == 0 || find_hold(cluster, name) != NULL;
 }
 
-const char *following_state(const struct cluster_status *cluster, const char *name) {
+const char *rejoining_state(const struct cluster_status *cluster, const char *name) {
     const struct member_status *member = status_member(cluster, name);
     if (is_left_behind(cluster, name) || !member_answers(member))
         return "it does not answer";
     return *member->trouble != '\0' ? member->trouble : *member->activity != '\0' ? member->activity : member->state;
 }
 
-const char *following_list(const json_t *names, char *buffer) {
+const char *rejoining_list(const json_t *names, char *buffer) {
     *buffer = '\0';
     for (size_t i = 0; i < json_array_size(names); i++)
         str_append(buffer, NAMES_LIST_MAX, "%s%s", i > 0 ? ", " : "", json_string_value(json_array_get(names, i)));
     return buffer;
 }
 
-json_t *following_select(const struct cluster_status *cluster, const json_t *names, bool have_arrived) {
+json_t *rejoining_select(const struct cluster_status *cluster, const json_t *names, bool have_arrived) {
     json_t *selected = json_array(), *name;
     size_t i;
     json_array_foreach(names, i, name) {
         const char *text = json_string_value(name);
-        if (following_has_arrived(cluster, text) == have_arrived && !(have_arrived && find_hold(cluster, text) != NULL))
+        if (rejoining_has_arrived(cluster, text) == have_arrived && !(have_arrived && find_hold(cluster, text) != NULL))
             json_array_append(selected, name);
     }
     return selected;

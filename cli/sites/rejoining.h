@@ -1,4 +1,4 @@
-/* Waits until members that `ttorch recover` has left behind follow the new primary. */
+/* Waits until members that `ttorch recover` has left behind have rejoined. */
 #pragma once
 #include "cli/common/ask.h"
 
@@ -6,15 +6,15 @@
 
 /* The members of `site` (NULL = any) that are still left behind, as an array of names. With `only_waiting`, those that
  * do not rejoin by themselves. */
-json_t *following_left_behind(const struct cluster_status *cluster, const char *site, bool only_waiting);
+json_t *rejoining_left_behind(const struct cluster_status *cluster, const char *site, bool only_waiting);
 /* Whether that member takes part again, and its PostgreSQL streams. */
-bool following_has_arrived(const struct cluster_status *cluster, const char *name);
+bool rejoining_has_arrived(const struct cluster_status *cluster, const char *name);
 /* What that member does instead, for people. */
-const char *following_state(const struct cluster_status *cluster, const char *name);
+const char *rejoining_state(const struct cluster_status *cluster, const char *name);
 /* "m1, m2"; `buffer` has NAMES_LIST_MAX bytes. */
-const char *following_list(const json_t *names, char *buffer);
+const char *rejoining_list(const json_t *names, char *buffer);
 /* The names that have arrived, or the other ones. */
-json_t *following_select(const struct cluster_status *cluster, const json_t *names, bool have_arrived);
-/* Warns of each stopped or stranded delayed replica among `names`. Nobody waits for those, and following_select omits
+json_t *rejoining_select(const struct cluster_status *cluster, const json_t *names, bool have_arrived);
+/* Warns of each stopped or stranded delayed replica among `names`. Nobody waits for those, and rejoining_select omits
  * them. */
-void following_tell_holds(const struct cluster_status *cluster, const json_t *names);
+void rejoining_tell_holds(const struct cluster_status *cluster, const json_t *names);

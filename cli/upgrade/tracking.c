@@ -11,9 +11,9 @@
 #define SILENCE_MAX       msec(60000) /* of the daemon that we ask */
 #define REPORTS_WAIT      msec(3000)  /* for the members' last reports, which travel apart from the log */
 #define LINE_PAUSE        msec(2000)  /* between two lines about one phase */
-#define FOLLOW_HINT       "\"ttorch upgrade status --wait\" shows the progress."
+#define WATCH_HINT        "\"ttorch upgrade status --wait\" shows the progress."
 #define CHECKS_HINT       "Only the checks continue, and no upgrade begins. Run the command again when they have ended."
-#define CANCEL_HINT(verb) "The switch stays requested; to withdraw it: ttorch upgrade " verb " --cancel. " FOLLOW_HINT
+#define CANCEL_HINT(verb) "The switch stays requested; to withdraw it: ttorch upgrade " verb " --cancel. " WATCH_HINT
 
 enum verdict { UNDER_WAY, REACHED, MISSED };
 
@@ -175,7 +175,7 @@ static void print_progress(const json_t *state, struct told *told) {
 /* Returns the hint for an operator who stops waiting, and lets Ctrl-C print it. */
 static const char *choose_leaving_hint(const json_t *state, enum goal goal, bool is_requested) {
     const char *hint = goal == GOAL_CHECKED            ? CHECKS_HINT
-                       : !is_requested                 ? FOLLOW_HINT
+                       : !is_requested                 ? WATCH_HINT
                        : flag_of(state, "is_switched") ? CANCEL_HINT("back")
                                                        : CANCEL_HINT("switch");
     waiter_on_interrupt(hint);

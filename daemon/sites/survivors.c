@@ -35,10 +35,10 @@ static struct {
         Survivor report;
     } heard[MEMBERS_MAX]; /* by the index of the peer */
     unsigned heard_count;
-} survey;
+} survivors;
 
 /* It outlives the parts of the daemon, which are opened again before Recover is proposed. If the process ends in
- * between, the followers wait for `ttorch rejoin`. */
+ * between, the rejoiners wait for `ttorch rejoin`. */
 static RecoverOrder taken_order;
 
 /* ---- this member's site ---- */
@@ -48,7 +48,7 @@ static RecoverOrder taken_order;
 static void store_site(const struct config *config) {
     static struct late_file file =
         LATE_FILE("could not store the site, which \"ttorch recover\" needs after a restart");
-    const char *text = survey.has_sites ? STR_FORMAT("%s\n", survey.site) : NULL;
+    const char *text = survivors.has_sites ? STR_FORMAT("%s\n", survivors.site) : NULL;
     if (!late_file_write(&file, STR_FORMAT(SITE_FILE, config->data_directory), text))
         background_finish(&file.writer);
 }
@@ -56,28 +56,28 @@ static void store_site(const struct config *config) {
 static void learn_site(struct daemon *daemon) {
     const Topology *topology = &daemon->core.topology;
     const Member *self = topology_member(topology, daemon->core.self);
-    if (!daemon->core.synced || self == NULL || survey.index == topology->index)
+    if (!daemon->core.synced || self == NULL || survivors.index == topology->index)
         return;
-    survey.index = topology->index;
+    survivors.index = topology->index;
     bool has_sites = topology_has_sites(topology);
-    if (has_sites == survey.has_sites && (!has_sites || strcmp(survey.site, self->site) == 0))
+    if (has_sites == survivors.has_sites && (!has_sites || strcmp(survivors.site, self->site) == 0))
         return;
-    survey.has_sites = has_sites;
-    memcpy(survey.site, self->site, sizeof survey.site);
+    survivors.has_sites = has_sites;
+    memcpy(survivors.site, self->site, sizeof survivors.site);
     store_site(daemon->config);
 }
 
-void survey_open(struct daemon *daemon) {
+void survivors_open(struct daemon *daemon) {
     struct error error;
     char *text = NULL;
-    memset(&survey, 0, offsetof(__typeof__(survey), heard));
-    survey.heard_count = 0;
+    memset(&survivors, 0, offsetof(__typeof__(survivors), heard));
+    survivors.heard_count = 0;
     wal_reader_forget();
     if (file_read_checked(&text, STR_FORMAT(SITE_FILE, daemon->config->data_directory), &error) != OK)
         log_warning("ignoring the stored site: %s", error.text);
-    survey.has_sites = text != NULL;
+    survivors.has_sites = text != NULL;
     if (text != NULL)
-        snprintf(survey.site, sizeof survey.site, "%.*s", (int)strcspn(text, "\n"), text);
+        snprintf(survivors.site, sizeof survivors.site, "%.*s", (int)strcspn(text, "\n"), text);
     free(text);
 }
 
@@ -93,8 +93,9 @@ static nsec find_majority_at(struct daemon *daemon, const struct consensus_statu
     unsigned heard, voters;
     if (!core->synced || core->topology.epoch == 0 || core_is_observer(core) ||
         topology_needs_new_voters(&core->topology) || votes_majority(core, is_heard, &heard, &voters))
-        survey.voters_seen_at = time_now();
-    return consensus->quorum_heard_at < survey.voters_seen_at ? consensus->quorum_heard_at : survey.voters_seen_at;
+        survivors.voters_seen_at = time_now();
+    return consensus->quorum_heard_at < survivors.voters_seen_at ? consensus->quorum_heard_at
+                                                                 : survivors.voters_seen_at;
 }
 
 static const char *find_obstacle(const struct daemon *daemon, const struct consensus_status *consensus) {
@@ -117,7 +118,7 @@ static const char *find_obstacle(const struct daemon *daemon, const struct conse
 
 /* NULL unless that peer has reported just now. */
 static const struct heard *find_report(const struct daemon *daemon, unsigned index) {
-    const struct heard *heard = &survey.heard[index];
+    const struct heard *heard = &survivors.heard[index];
     const struct peer *peer = peers_get(daemon->peers, index);
     bool is_current = heard->at != 0 && time_now() <= heard->at + REPORT_AGE && peer->up &&
                       strcmp(peer->address.name, heard->name) == 0;
@@ -128,7 +129,7 @@ static const struct heard *find_report(const struct daemon *daemon, unsigned ind
 static Position known_end(const Survivor *report) { return report->ran_by_hand ? report->fork : report->end; }
 
 static void give_way_to_others(const struct daemon *daemon, Survivor *report) {
-    for (unsigned i = 0; i < survey.heard_count && report->reason[0] == '\0'; i++) {
+    for (unsigned i = 0; i < survivors.heard_count && report->reason[0] == '\0'; i++) {
         const struct heard *heard = find_report(daemon, i);
         if (heard != NULL && position_compare(known_end(&heard->report), report->fork) > 0)
             snprintf(report->reason, sizeof report->reason,
@@ -165,7 +166,7 @@ static void make_report(struct daemon *daemon, struct consensus_status *ret_cons
                              .silent_ms = msec_between(heard_at > core->started_at ? heard_at : core->started_at, now),
                              .priority = self != NULL ? self->priority : 0,
                              .applied_index = ret_consensus->last_stored};
-    memcpy(ret_report->site, survey.site, sizeof ret_report->site);
+    memcpy(ret_report->site, survivors.site, sizeof ret_report->site);
     if (ret_report->has_majority || ret_consensus->cluster_id == 0 || ret_consensus->lost) {
         wal_reader_forget();
     } else if (ret_report->silent_ms < SILENT_AFTER / NSEC_PER_MSEC) {
@@ -182,18 +183,18 @@ static void send_message(struct daemon *daemon, const char *to, const Message *m
     peers_send(daemon->peers, to, bytes, message_encode(message, bytes, sizeof bytes));
 }
 
-void survey_tick(struct daemon *daemon) {
+void survivors_tick(struct daemon *daemon) {
     static Message message = {.which_body = Message_survivor_tag}; /* too large for the stack */
     struct consensus_status consensus;
     nsec now = time_now();
     if (daemon->ending)
         return;
     learn_site(daemon);
-    if (now < survey.reported_at + REPORT_EVERY)
+    if (now < survivors.reported_at + REPORT_EVERY)
         return;
-    survey.reported_at = now;
+    survivors.reported_at = now;
     make_report(daemon, &consensus, &message.body.survivor);
-    if (!message.body.survivor.has_majority || (survey.asked_at != 0 && now < survey.asked_at + REPORT_AGE))
+    if (!message.body.survivor.has_majority || (survivors.asked_at != 0 && now < survivors.asked_at + REPORT_AGE))
         send_message(daemon, NULL, &message);
 }
 
@@ -208,27 +209,27 @@ static const struct peer *find_peer(const struct daemon *daemon, const char *nam
     return NULL;
 }
 
-void survey_hear(struct daemon *daemon, const char *from, const Survivor *report) {
+void survivors_hear(struct daemon *daemon, const char *from, const Survivor *report) {
     const struct peer *peer = find_peer(daemon, from);
     if (peer == NULL)
         return;
-    while (survey.heard_count <= peer->index)
-        survey.heard[survey.heard_count++].at = 0;
-    struct heard *heard = &survey.heard[peer->index];
+    while (survivors.heard_count <= peer->index)
+        survivors.heard[survivors.heard_count++].at = 0;
+    struct heard *heard = &survivors.heard[peer->index];
     *heard = (struct heard){.at = time_now(), .report = *report};
     snprintf(heard->name, sizeof heard->name, "%s", from);
     if (!report->has_majority)
-        survey.asked_at = heard->at;
+        survivors.asked_at = heard->at;
 }
 
-const struct recovery *survey_plan(struct daemon *daemon) {
+const struct recovery *survivors_plan(struct daemon *daemon) {
     static struct recovery recovery;
     struct consensus_status consensus;
     struct recovery_member *self = &recovery.members[0];
     bool is_observer = daemon->config->members[daemon->config->self].observer;
     bool follows = source_is_followed(daemon);
     consensus_status(daemon->consensus, &consensus);
-    if (!survey.has_sites && !is_observer && !(follows && consensus.stranded))
+    if (!survivors.has_sites && !is_observer && !(follows && consensus.stranded))
         return NULL;
     make_report(daemon, &consensus, &self->report);
     snprintf(self->name, sizeof self->name, "%s", daemon->config->member);
@@ -236,7 +237,7 @@ const struct recovery *survey_plan(struct daemon *daemon) {
     recovery.cluster_id = consensus.cluster_id;
     recovery.has_rival = consensus.has_rival;
     recovery.count = 1;
-    for (unsigned i = 0; i < survey.heard_count && !self->report.has_majority; i++) {
+    for (unsigned i = 0; i < survivors.heard_count && !self->report.has_majority; i++) {
         const struct heard *heard = find_report(daemon, i);
         const struct peer *peer = peers_get(daemon->peers, i);
         if (heard == NULL)
@@ -258,11 +259,11 @@ const struct recovery *survey_plan(struct daemon *daemon) {
     return &recovery;
 }
 
-status survey_check_alone(struct daemon *daemon, bool compares_wal, struct error *error) {
+status survivors_check_alone(struct daemon *daemon, bool compares_wal, struct error *error) {
     struct consensus_status consensus;
     Survivor own;
     make_report(daemon, &consensus, &own);
-    for (unsigned i = 0; i < survey.heard_count; i++) {
+    for (unsigned i = 0; i < survivors.heard_count; i++) {
         const struct heard *heard = find_report(daemon, i);
         if (heard == NULL)
             continue;
@@ -278,11 +279,11 @@ status survey_check_alone(struct daemon *daemon, bool compares_wal, struct error
 
 /* ---- the order ---- */
 
-void survey_take_site(struct daemon *daemon) {
-    survey_forget_order();
-    for (unsigned i = 0; i < survey.heard_count && survey.has_sites; i++) {
+void survivors_take_site(struct daemon *daemon) {
+    survivors_forget_order();
+    for (unsigned i = 0; i < survivors.heard_count && survivors.has_sites; i++) {
         const struct heard *heard = find_report(daemon, i);
-        if (heard != NULL && strcmp(heard->report.site, survey.site) == 0)
+        if (heard != NULL && strcmp(heard->report.site, survivors.site) == 0)
             memcpy(taken_order.names[taken_order.names_count++], heard->name, sizeof heard->name);
     }
 }
@@ -297,9 +298,9 @@ static status check_ready(const struct recovery *plan, struct error *error) {
     return OK;
 }
 
-status survey_order(struct daemon *daemon, const struct api_request *request, struct error *error) {
+status survivors_order(struct daemon *daemon, const struct api_request *request, struct error *error) {
     static Message message = {.which_body = Message_recover_order_tag};
-    const struct recovery *plan = survey_plan(daemon);
+    const struct recovery *plan = survivors_plan(daemon);
     RecoverOrder *order = &message.body.recover_order;
     if (check_ready(plan, error) != OK)
         return FAILED;
@@ -309,16 +310,16 @@ status survey_order(struct daemon *daemon, const struct api_request *request, st
                                 "was changed; run \"ttorch recover\" again");
     *order = (RecoverOrder){.end = primary->report.end, .known_lsn = recovery_known_lsn(plan)};
     for (const struct recovery_member *member = plan->members; member < plan->members + plan->count; member++)
-        if (member->part == RECOVERY_FOLLOWS)
+        if (member->part == RECOVERY_REJOINS)
             memcpy(order->names[order->names_count++], member->name, sizeof member->name);
     snprintf(order->reason, sizeof order->reason, "%s", request->by);
     send_message(daemon, primary->name, &message);
     return OK;
 }
 
-status survey_take_order(struct daemon *daemon, const char *from, const RecoverOrder *order, struct error *error) {
+status survivors_take_order(struct daemon *daemon, const char *from, const RecoverOrder *order, struct error *error) {
     const struct peer *peer = find_peer(daemon, from);
-    const struct recovery *plan = survey_plan(daemon);
+    const struct recovery *plan = survivors_plan(daemon);
     if (peer != NULL && peer->address.observer)
         return error_set(error, "an observer cannot decide this");
     if (check_ready(plan, error) != OK)
@@ -333,7 +334,7 @@ status survey_take_order(struct daemon *daemon, const char *from, const RecoverO
     return OK;
 }
 
-void survey_fill_recover(const Topology *topology, Command *command) {
+void survivors_fill_recover(const Topology *topology, Command *command) {
     Recover *recover = &command->body.recover;
     const Member *survivor = topology_member(topology, recover->survivor.member);
     recover->takes_site =
@@ -344,11 +345,11 @@ void survey_fill_recover(const Topology *topology, Command *command) {
     for (unsigned i = 0; i < taken_order.names_count; i++) {
         const Member *member = topology_member_named(topology, taken_order.names[i]);
         if (member != NULL)
-            followers_add(recover->followers.bytes, &recover->followers.size, member);
+            rejoiners_add(recover->followers.bytes, &recover->followers.size, member);
     }
     command_set_reason(command,
                        "%s continues at site %s at an operator's request; data that it had not received is lost",
                        survivor->name, site_name(survivor->site));
 }
 
-void survey_forget_order(void) { memset(&taken_order, 0, sizeof taken_order); }
+void survivors_forget_order(void) { memset(&taken_order, 0, sizeof taken_order); }

@@ -6,26 +6,26 @@
 #include "daemon/internal.h"
 #include "model/sites/recovery.h"
 
-void survey_open(struct daemon *daemon);
+void survivors_open(struct daemon *daemon);
 /* Call it after the core's steps, and once a second. */
-void survey_tick(struct daemon *daemon);
-void survey_hear(struct daemon *daemon, const char *from, const Survivor *report);
+void survivors_tick(struct daemon *daemon);
+void survivors_hear(struct daemon *daemon, const char *from, const Survivor *report);
 /* The plan, which is valid until the next call. NULL on a full member of a cluster without sites. */
-const struct recovery *survey_plan(struct daemon *daemon);
+const struct recovery *survivors_plan(struct daemon *daemon);
 
 /* For a recovery without a plan. Fails if another member has contact with a majority, or, with `compares_wal`, if it
  * could continue with more WAL. */
-status survey_check_alone(struct daemon *daemon, bool compares_wal, struct error *error) must_check;
-/* For an independent copy: the members of this site that answer are its followers. */
-void survey_take_site(struct daemon *daemon);
+status survivors_check_alone(struct daemon *daemon, bool compares_wal, struct error *error) must_check;
+/* For an independent copy: the members of this site that answer are its rejoiners. */
+void survivors_take_site(struct daemon *daemon);
 
 /* An operator has confirmed a plan. Fails unless it still stands. Else it sends the order to the chosen member, which
  * can be this one. */
-status survey_order(struct daemon *daemon, const struct api_request *request, struct error *error) must_check;
-/* Checks that this member can carry the order out now, and keeps it for survey_fill_recover. */
-status survey_take_order(struct daemon *daemon, const char *from, const RecoverOrder *order,
-                         struct error *error) must_check;
+status survivors_order(struct daemon *daemon, const struct api_request *request, struct error *error) must_check;
+/* Checks that this member can carry the order out now, and keeps it for survivors_fill_recover. */
+status survivors_take_order(struct daemon *daemon, const char *from, const RecoverOrder *order,
+                            struct error *error) must_check;
 /* Completes the command, after the daemon has opened its parts again. */
-void survey_fill_recover(const Topology *topology, Command *command);
+void survivors_fill_recover(const Topology *topology, Command *command);
 /* The command was recorded. */
-void survey_forget_order(void);
+void survivors_forget_order(void);

@@ -539,7 +539,7 @@ static enum applied apply_recover(Topology *topology, const struct applying *app
     topology->restart_grant = 0;
     memset(topology->jobs, 0, sizeof topology->jobs);
     topology->jobs_count = 0;
-    followers_apply_recover(topology, applying);
+    rejoiners_apply_recover(topology, applying);
     remember(applying, HISTORY_MEMBER, topology->epoch, survivor->id);
     return APPLIED;
 }

@@ -26,7 +26,7 @@ enum applied apply_change_source(Topology *topology, const struct applying *appl
     return APPLIED;
 }
 
-/* Members stream again as soon as a takeover is refused or cancelled, so their positions count only for that request.
+/* Members stream again as soon as a switchover is refused or cancelled, so their positions count only for that request.
  */
 bool apply_may_leave_source(const Topology *topology, const struct applying *applying) {
     const Source *source = &applying->history->source;

@@ -13,15 +13,15 @@ static bool has_bit(const pb_byte_t *bytes, pb_size_t size, const Member *member
 }
 
 /* A bit can outlive its member. But only the next Recover leaves a member behind, and that replaces all bits. */
-bool followers_include(const History *history, const Member *member) {
+bool rejoiners_include(const History *history, const Member *member) {
     return has_bit(history->followers.bytes, history->followers.size, member);
 }
 
-bool followers_have(const History *history, const Member *member) {
-    return member_is_left_behind(member) && followers_include(history, member);
+bool rejoiners_have(const History *history, const Member *member) {
+    return member_is_left_behind(member) && rejoiners_include(history, member);
 }
 
-void followers_add(pb_byte_t *bytes, pb_size_t *size, const Member *member) {
+void rejoiners_add(pb_byte_t *bytes, pb_size_t *size, const Member *member) {
     unsigned place = member_place(member->id);
     while (*size <= place / 8)
         bytes[(*size)++] = 0;
@@ -31,7 +31,7 @@ void followers_add(pb_byte_t *bytes, pb_size_t *size, const Member *member) {
 static void record(const Topology *topology, History *history, const pb_byte_t *bytes, pb_size_t size) {
     for (const Member *member = topology->members; member < topology->members + topology->members_count; member++)
         if (has_bit(bytes, size, member))
-            followers_add(history->followers.bytes, &history->followers.size, member);
+            rejoiners_add(history->followers.bytes, &history->followers.size, member);
 }
 
 /* The survivor's log can lack a stop that an operator has made before a mistake. */
@@ -44,7 +44,7 @@ static void stop_delayed_replicas(const Topology *topology, const struct applyin
                 (ReplayStop){.member = member->id, .number = applying->index};
 }
 
-void followers_apply_recover(Topology *topology, const struct applying *applying) {
+void rejoiners_apply_recover(Topology *topology, const struct applying *applying) {
     const Recover *recover = &applying->command->body.recover;
     const Member *survivor = topology_member(topology, recover->survivor.member);
     History *history = applying->history;
@@ -58,7 +58,7 @@ void followers_apply_recover(Topology *topology, const struct applying *applying
     memcpy(topology->site, survivor->site, sizeof topology->site);
     if (topology->restoring != 0)
         return; /* a failover would give the restore up */
-    /* The operator has confirmed this member, so neither its priority nor a follower's answer changes the choice. */
+    /* The operator has confirmed this member, so neither its priority nor a rejoiner's answer changes the choice. */
     topology->intent = (Intent){.kind = INTENT_FAILOVER,
                                 .from = survivor->id,
                                 .to = survivor->id,

@@ -119,17 +119,17 @@ static const Member *find_survivor(const struct view *after) {
 
 /* With `async`, the loss of a failover after a pause is unknown, so an operator has to accept it. */
 static void forecast_successor(const struct view *after, struct outage *outage) {
-    struct takeover takeover;
+    struct forecast forecast;
     bool has_majority = keeps_majority(after, outage->place), is_paused = topology_is_paused(after->topology);
-    (void)takeover_forecast(after, &takeover);
-    bool is_automatic = takeover.by != NULL && !(is_paused && after->topology->settings.durability == DURABILITY_ASYNC);
-    outage->next = takeover.by != NULL ? takeover.by : find_survivor(after);
+    (void)forecast_failover(after, &forecast);
+    bool is_automatic = forecast.by != NULL && !(is_paused && after->topology->settings.durability == DURABILITY_ASYNC);
+    outage->next = forecast.by != NULL ? forecast.by : find_survivor(after);
     outage->result = outage->next == NULL ? OUTAGE_NO_SURVIVOR
                      : !has_majority      ? OUTAGE_RECOVER
-                     : is_automatic       ? OUTAGE_TAKEOVER
+                     : is_automatic       ? OUTAGE_MANUAL_FAILOVER
                                           : OUTAGE_FAILOVER;
     outage->needs_resume = is_paused && has_majority && outage->next != NULL;
-    outage->keeps_commits = takeover_keeps_commits(after);
+    outage->keeps_commits = forecast_keeps_commits(after);
 }
 
 bool outage_forecast(const struct view *view, struct place place, struct outage *ret_outage) {
@@ -152,8 +152,8 @@ bool outage_forecast(const struct view *view, struct place place, struct outage 
 }
 
 bool outage_is_bearable(const struct outage *outage) {
-    return (outage->result == OUTAGE_PRIMARY_STAYS || outage->result == OUTAGE_TAKEOVER) && !outage->needs_resume &&
-           outage->commits != COMMITS_BLOCKED;
+    return (outage->result == OUTAGE_PRIMARY_STAYS || outage->result == OUTAGE_MANUAL_FAILOVER) &&
+           !outage->needs_resume && outage->commits != COMMITS_BLOCKED;
 }
 
 /* ---- in words ---- */
@@ -217,7 +217,7 @@ static void say_operators_work(const struct view *view, const struct outage *out
         say_lag(view, outage->next, text);
 }
 
-static void say_takeover(const struct outage *outage, char *text) {
+static void say_failover(const struct outage *outage, char *text) {
     say_commands(outage, text);
     SAY("%s%s takes over, %s", outage->needs_resume ? "; then " : "", outage->next->name,
         outage->keeps_commits ? "nothing is lost that waited for a standby" : "the latest commits can be lost");
@@ -257,8 +257,8 @@ void outage_text(const struct view *view, const struct outage *outage, char ret_
     }
     if (outage->result == OUTAGE_PRIMARY_STAYS)
         SAY("%s stays the primary", outage->next->name);
-    else if (outage->result == OUTAGE_TAKEOVER)
-        say_takeover(outage, text);
+    else if (outage->result == OUTAGE_MANUAL_FAILOVER)
+        say_failover(outage, text);
     else
         say_operators_work(view, outage, text);
     if (!member_is_remote(view->topology, outage->place.first))

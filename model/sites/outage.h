@@ -19,7 +19,7 @@ unsigned places_list(const Topology *topology, struct place ret_places[static PL
 
 enum outage_result {
     OUTAGE_PRIMARY_STAYS,
-    OUTAGE_TAKEOVER,
+    OUTAGE_MANUAL_FAILOVER,
     OUTAGE_FAILOVER, /* a majority remains, and an operator has to choose the next primary */
     OUTAGE_RECOVER,  /* no majority remains */
     OUTAGE_NO_SURVIVOR

@@ -78,7 +78,7 @@ static void assign_parts(struct recovery *recovery, const struct recovery_member
         at->part = at == primary           ? RECOVERY_PRIMARY
                    : at->report.is_reading ? RECOVERY_UNREAD
                    : is_ahead              ? RECOVERY_AHEAD
-                                           : RECOVERY_FOLLOWS;
+                                           : RECOVERY_REJOINS;
         add_loss(recovery, end, at->report.end);
         add_loss(recovery, end, at->report.heard);
         recovery->id += hash_part(at);

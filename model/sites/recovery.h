@@ -17,7 +17,7 @@ enum recovery_state {
 };
 
 enum recovery_part {
-    RECOVERY_FOLLOWS,
+    RECOVERY_REJOINS,
     RECOVERY_PRIMARY,
     RECOVERY_AHEAD, /* it has more WAL than the new primary, so it waits for `ttorch rejoin` */
     RECOVERY_UNREAD /* the same, because its WAL is unknown */

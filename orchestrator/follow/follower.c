@@ -16,7 +16,7 @@ static bool has_own_clone(const struct core *core) {
     return facts->data == DATA_COMPLETE && facts->data_id != 0 && !facts->doubted && !core_data_is_foreign(core);
 }
 
-/* A detach would end the delay, so such a member is cloned after the takeover. */
+/* A detach would end the delay, so such a member is cloned after the switchover. */
 static bool is_delayed(const struct core *core) { return topology_member(&core->topology, core->self)->delay_s != 0; }
 
 /* ---- its PostgreSQL ---- */

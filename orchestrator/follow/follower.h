@@ -20,13 +20,13 @@ bool follower_fill(const struct core *core, struct operation *operation);
 void follower_begins(struct core *core);
 void follower_ended(struct core *core, bool is_done);
 
-/* Whether a look at the source would count now. For a takeover, this member must have detached first. */
+/* Whether a look at the source would count now. For a switchover, this member must have detached first. */
 bool follower_may_look(const struct core *core);
 /* A look that began at `began_at` has ended. `found.newest` is the position of the source's primary at that time. */
 void follower_looked(struct core *core, const SourceReport *found, nsec began_at);
 void follower_observe(const struct core *core, Observation *own, struct problems *problems);
 
-/* Why an operator's request makes no sense before the takeover; NULL if it does, or if there is no source. */
+/* Why an operator's request makes no sense before the switchover; NULL if it does, or if there is no source. */
 const char *follower_refusal(const struct core *core, const struct event *event);
 /* Makes the ChangeSource for a REQUEST_KIND_FOLLOW, or fails with the refusal. */
 status follower_change_source(const struct core *core, const struct event *event, Source *ret_change,

@@ -213,7 +213,7 @@ uint32_t relay_wanted_upstream(const struct core *core) {
 
 /* ---- what others have to know ---- */
 
-void relay_tell(const struct core *core, Observation *own) {
+void relay_fill_observation(const struct core *core, Observation *own) {
     const Member *self = find_self(core);
     if (core->facts.server != SERVER_STANDBY)
         return;

@@ -16,7 +16,7 @@ uint32_t relay_followed(const struct core *core);
 /* That standby may have written WAL of its own. On the primary's timeline, only a comparison can tell them apart. */
 bool relay_is_suspect(const struct core *core);
 /* Adds to this member's observation. */
-void relay_tell(const struct core *core, Observation *own);
+void relay_fill_observation(const struct core *core, Observation *own);
 /* Adds what pgctl has to know as a relay, or behind one. */
 void relay_fill_slots(const struct core *core, struct slots *slots);
 

@@ -43,7 +43,7 @@ struct next_op drain_then_stop(struct core *core, nsec limit, const char *why) {
     return (struct next_op){phase == DRAIN_WAITS || phase == DRAIN_ENDS ? OP_NONE : OP_STOP, why, phase};
 }
 
-void drain_follow(struct core *core, struct actions *actions, struct next_op next) {
+void drain_enter_phase(struct core *core, struct actions *actions, struct next_op next) {
     struct drain *drain = &core->drain;
     bool ends_server = next.kind == OP_STOP || next.kind == OP_KILL || !server_answers(core);
     enum drain_phase phase = drain_is_announced(core) && ends_server ? DRAIN_OVER : next.drain;

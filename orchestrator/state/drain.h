@@ -16,7 +16,7 @@ enum drain_phase drain_find_phase(struct core *core, nsec limit);
 /* Returns no operation until the drain is over, and then the STOP. */
 struct next_op drain_then_stop(struct core *core, nsec limit, const char *why);
 /* Enters the phase that comes with the next operation. */
-void drain_follow(struct core *core, struct actions *actions, struct next_op next);
+void drain_enter_phase(struct core *core, struct actions *actions, struct next_op next);
 
 bool drain_is_under_way(const struct core *core); /* and the stop has not begun */
 bool drain_is_announced(const struct core *core); /* routers send no new clients here */

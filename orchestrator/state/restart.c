@@ -100,7 +100,7 @@ static void lower_deadline(struct core *core, struct actions *actions) {
 }
 
 /* An earlier deadline than this daemon has asked for is an old report: the guard may have taken the late one since. */
-static bool guard_follows_lease(const struct core *core) {
+static bool guard_tracks_lease(const struct core *core) {
     const struct facts *facts = &core->facts;
     return facts->guard_epoch == core->topology.epoch && facts->guard_deadline >= core->restart.lowered_to &&
            (facts->guard_deadline <= core->lease.until || planted(UNLOWERED));
@@ -123,7 +123,7 @@ static void give_grant_back(struct core *core, struct actions *actions) {
         return;
     if (!lease_is_endless(core) && core->restart.lowered_for != topology->restart_grant)
         lower_deadline(core, actions);
-    else if (lease_is_endless(core) ? core->facts.guard_deadline == NSEC_NEVER : guard_follows_lease(core))
+    else if (lease_is_endless(core) ? core->facts.guard_deadline == NSEC_NEVER : guard_tracks_lease(core))
         propose_end(core, actions);
 }
 

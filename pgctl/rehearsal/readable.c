@@ -27,7 +27,7 @@ static void tell(struct pgctl *pgctl, const char *name, const struct stat *at) {
                 is_settings_file(name) ? "it will not start again" : "no member can be cloned from here");
 }
 
-/* One of them is told: whoever mends it sees the others in the same place. */
+/* Reports only one unreadable file. The operator who repairs it will see the others in the same place. */
 void readable_check(struct pgctl *pgctl) {
     struct stat at, worst = {0};
     char name[NAME_MAX + 1] = "";

@@ -52,8 +52,8 @@ static void round_end(struct pgctl *pgctl) {
  * status must not name this member as the next primary. */
 static void tell_hindrance(struct pgctl *pgctl) {
     struct rehearsal *rehearsal = &pgctl->rehearsal;
-    const Problem *found = problem_against_takeover(rehearsal->found.list, rehearsal->found.count);
-    if (found == NULL || problem_against_takeover(rehearsal->problems.list, rehearsal->problems.count) != NULL)
+    const Problem *found = problem_against_failover(rehearsal->found.list, rehearsal->found.count);
+    if (found == NULL || problem_against_failover(rehearsal->problems.list, rehearsal->problems.count) != NULL)
         return;
     problem_put(&rehearsal->problems, found);
     pgctl_tell_facts(pgctl);

@@ -13,7 +13,7 @@ import time
 from typing import Callable, Optional
 
 from cluster import Cluster, Member
-from router_links import Followers, add_router
+from router_links import RouterLinks, add_router
 from lease import Left
 from report import Report
 from usage import memory_mb
@@ -43,16 +43,16 @@ def measure(cluster: Cluster, work: Callable[[], object]) -> dict[str, Optional[
     return {"loop": loop, "thread": thread, "memory": memory_mb([primary.daemon.pid]), "left": min(left.samples, default=None)}
 
 
-def switch_over(cluster: Cluster, followers: Followers, rounds: int) -> float:
+def switch_over(cluster: Cluster, router_links: RouterLinks, rounds: int) -> float:
     """The median of the longest waits of a client that writes. The members send all their news, but the routers read it
     afterwards: on hosts of their own they would not take the members' processors."""
     gaps = []
     for _ in range(rounds):
         ledger = cluster.ledger()
-        followers.process.send_signal(signal.SIGSTOP)
+        router_links.process.send_signal(signal.SIGSTOP)
         cluster.primary().ttorch("switchover", "--yes")
         cluster.check_ledger(ledger)
-        followers.process.send_signal(signal.SIGCONT)
+        router_links.process.send_signal(signal.SIGCONT)
         ledger.stop()
         times = [when for _, when in ledger.acknowledged]
         gaps.append(1000 * max(later - earlier for earlier, later in zip(times, times[1:])))
@@ -64,22 +64,22 @@ def measure_routers(report: Report, cluster: Cluster, added: dict[str, str], opt
     """All connect at once, then they only report, and then the primary changes."""
     with contextlib.ExitStack() as stack:
         def connect_all() -> None:
-            nonlocal followers
-            followers = stack.enter_context(Followers(cluster, added["members"], added["token"], count))
+            nonlocal router_links
+            router_links = stack.enter_context(RouterLinks(cluster, added["members"], added["token"], count))
             wait_connected()
 
         def wait_connected() -> None:
-            cluster.wait(lambda: followers.links() == 3 * count, 60, "all routers follow all members")
+            cluster.wait(lambda: router_links.links() == 3 * count, 60, "all routers follow all members")
 
         def restart_standby() -> None:
             standby = cluster.standbys()[0]
             standby.signal(signal.SIGUSR1)
             standby.wait_exit()
-            cluster.wait(lambda: followers.links() <= 2 * count, 60, "the routers have lost it")
+            cluster.wait(lambda: router_links.links() <= 2 * count, 60, "the routers have lost it")
             standby.start()
             wait_connected()
 
-        followers: Followers
+        router_links: RouterLinks
         for name, work in (("start at once", connect_all), ("reconnect to a standby", restart_standby)):
             began = time.monotonic()
             used = measure(cluster, work)
@@ -87,7 +87,7 @@ def measure_routers(report: Report, cluster: Cluster, added: dict[str, str], opt
                 report.add(phase=f"{count} {name}", **used, switchover=None, connected=time.monotonic() - began)
         cluster.wait_redundant()
         used = measure(cluster, lambda: threading.Event().wait(options.seconds))
-        report.add(phase=str(count), **used, switchover=switch_over(cluster, followers, options.rounds), connected=None)
+        report.add(phase=str(count), **used, switchover=switch_over(cluster, router_links, options.rounds), connected=None)
 
 
 def run_routers(options: argparse.Namespace) -> Report:

@@ -1,4 +1,4 @@
-/* Follows a cluster as many routers do, with their own code and without their ports.
+/* Connects to a cluster as many routers do, with their own code and without their ports.
  *
  * usage: router_load MEMBERS COUNT, with the token in TTORCH_ROUTER_TOKEN
  *
@@ -16,7 +16,7 @@
 #define LOOK_MS 20
 
 struct router {
-    struct follow *follow;
+    struct member_links *member_links;
     uint64_t index;
     char heard[VOTERS_MAX][NAME_MAX_LENGTH + 1];
 };
@@ -52,7 +52,7 @@ static void on_routes(void *user, const Routes *routes) {
     }
     if (routes->fresh && routes->index > router->index) {
         router->index = routes->index;
-        follow_sources(router->follow, routes);
+        member_links_sources(router->member_links, routes);
     }
 }
 
@@ -86,7 +86,7 @@ static void on_look(uv_timer_t *timer) {
 }
 
 int main(int argc, char **argv) {
-    static const struct follow_callbacks callbacks = {.routes = on_routes, .lost = on_lost, .report = on_report};
+    static const struct member_links_callbacks callbacks = {.routes = on_routes, .lost = on_lost, .report = on_report};
     const char *text = getenv("TTORCH_ROUTER_TOKEN");
     struct router_token token;
     struct rlimit limit;
@@ -100,8 +100,8 @@ int main(int argc, char **argv) {
     routers = calloc(count, sizeof *routers);
     require(routers != NULL);
     for (unsigned i = 0; i < count; i++)
-        require(follow_open(&routers[i].follow, uv_default_loop(), &token, argv[1], &callbacks, &routers[i], NULL) ==
-                OK);
+        require(member_links_open(&routers[i].member_links, uv_default_loop(), &token, argv[1], &callbacks, &routers[i],
+                                  NULL) == OK);
     uv_timer_init(uv_default_loop(), &timer);
     uv_timer_start(&timer, on_look, LOOK_MS, LOOK_MS);
     return uv_run(uv_default_loop(), UV_RUN_DEFAULT);

@@ -1,4 +1,4 @@
-"""Follows a cluster as routers do, without their ports: tests/bench/router_load.c."""
+"""Connects to a cluster as routers do, without their ports: tests/bench/router_load.c."""
 import json
 import pathlib
 import re
@@ -13,11 +13,11 @@ def add_router(member, name):
     return json.loads(member.ttorch("router", "add", name, "--json"))
 
 
-class Followers:
+class RouterLinks:
     """`count` routers in one process, which know `members` at first."""
 
     def __init__(self, cluster, members, token, count=1):
-        descriptor, path = tempfile.mkstemp(prefix="followers-", suffix=".log", dir=cluster.directory)
+        descriptor, path = tempfile.mkstemp(prefix="router_links-", suffix=".log", dir=cluster.directory)
         self.file = pathlib.Path(path)
         with open(descriptor, "wb") as log:
             self.process = subprocess.Popen([BUILD / "tests/bench/router_load", members, str(count)], stdin=subprocess.DEVNULL,

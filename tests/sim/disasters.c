@@ -64,7 +64,7 @@ static bool has_more_wal(const struct modelled_postgres *a, const struct modelle
 static void leave_behind(struct world *world, unsigned host, unsigned survivor) {
     struct modelled_member *self = &world->members[host];
     const Member *member = topology_member_named(&world->topology, self->config.name);
-    bool follows = member != NULL && followers_have(&world->history, member);
+    bool follows = member != NULL && rejoiners_have(&world->history, member);
     if (follows && has_more_wal(&self->postgres, &world->members[survivor].postgres))
         violated(world, "I32: m%u rejoins by itself, and has more WAL than m%u", host + 1, survivor + 1);
     if (follows && self->postgres.server != SERVER_PRIMARY)
@@ -91,8 +91,8 @@ void disaster_recover(struct world *world) {
     }
     for (const struct recovery_member *at = plan.members; at < plan.members + plan.count; at++) {
         const Member *member = topology_member_named(&world->topology, at->name);
-        if (member != NULL && at->part == RECOVERY_FOLLOWS)
-            followers_add(recover->followers.bytes, &recover->followers.size, member);
+        if (member != NULL && at->part == RECOVERY_REJOINS)
+            rejoiners_add(recover->followers.bytes, &recover->followers.size, member);
     }
     tell(world, (int)survivor, "continues with its site");
     log_recover(world, survivor, &command);

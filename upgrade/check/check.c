@@ -56,7 +56,7 @@ status check_run(struct task *task, struct error *error) {
         return FAILED;
     *error = (struct error){""};
     /* pg_upgrade would repeat some of the findings, in words that help less. */
-    return task->report.findings_count == 0 ? trial_run(task, error) : FAILED;
+    return task->report.findings_count == 0 ? empty_cluster_check(task, error) : FAILED;
 }
 
 status check_access_rules(const struct task *task, struct error *error) {

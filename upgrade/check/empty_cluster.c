@@ -54,7 +54,7 @@ static status run_check(struct task *task, struct error *error) {
     return result;
 }
 
-status trial_run(struct task *task, struct error *error) {
+status empty_cluster_check(struct task *task, struct error *error) {
     bool is_keeper = task->order.is_keeper;
     if (!is_keeper && !file_exists(STR_FORMAT("%s/pgbackrest.conf", task->config->data_directory)))
         return OK; /* a standby needs the empty cluster only for pgBackRest */

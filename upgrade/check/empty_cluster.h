@@ -3,5 +3,5 @@
 #pragma once
 #include "upgrade/task.h"
 
-/* It works in the home, and removes that. FAILED has the first complaint. */
-status trial_run(struct task *task, struct error *error) must_check;
+/* It works in the upgrade directory, and removes that. FAILED has the first complaint. */
+status empty_cluster_check(struct task *task, struct error *error) must_check;

@@ -106,7 +106,7 @@ struct copying {
 };
 
 /* "  31245/7823423 kB (0%), 0/1 tablespace", or 'skipping special file "./base/16385"' in the server's language. */
-static void follow_progress(void *user, const char *line) {
+static void read_progress(void *user, const char *line) {
     static const char *const with_data[] = {"./base",         "./global",      "./pg_xact",    "./pg_multixact",
                                             "./pg_commit_ts", "./pg_twophase", "./pg_logical", "/PG_"};
     struct copying *copying = user;
@@ -156,7 +156,7 @@ static status run_backup(struct task *task, const struct pg_server *into, const 
         "--no-password",
         "--no-manifest"};
     struct copying copying = {.task = task, .percent = ULLONG_MAX};
-    struct tool backup = {.of = into, .argv = argv, .line = follow_progress, .user = &copying};
+    struct tool backup = {.of = into, .argv = argv, .line = read_progress, .user = &copying};
     for (unsigned i = 0; i < options->count; i++)
         argv[FIXED_WORDS + i] = options->list[i];
     status result = tool_run(&backup, error);

@@ -82,7 +82,7 @@ status convert_create(struct task *task, struct error *error) {
 /* ---- pg_upgrade ---- */
 
 /* It prints the name of a step at once, but ends the line only when that is done. */
-static void follow_steps(void *user, const char *line) {
+static void read_steps(void *user, const char *line) {
     const char *gap = strstr(line, "  ");
     if (gap != NULL && gap > line && strcmp(strrchr(line, ' '), " ok") == 0)
         task_step(user, "pg_upgrade, after \"%.*s\"", (int)(gap - line), line);
@@ -208,7 +208,7 @@ static status run_upgrade(struct task *task, const struct pg_server *copy, const
                                                                    : cores < PROCESSES_MAX ? cores
                                                                                            : PROCESSES_MAX)),
                            .directory = side_path(task->config, "", home),
-                           .line = follow_steps,
+                           .line = read_steps,
                            .user = task};
     task_step(task, "running pg_upgrade");
     status result = tool_run(&upgrade, error);

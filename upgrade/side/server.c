@@ -306,7 +306,7 @@ static void make_first_line(char line[static FIRST_LINE_MAX], const struct task 
     if (role == SERVER_ROLE_PRIMARY)
         str_append(line, FIRST_LINE_MAX, ", TLS %d, slots keep %llu, on %.1000s", config->replication.tls,
                    (unsigned long long)config->postgresql.slot_keep_bytes, config->postgresql.listen_addresses);
-    if (role == SERVER_ROLE_FOLLOWER && more != NULL)
+    if (role == SERVER_ROLE_STANDBY_SIDE && more != NULL)
         str_append(line, FIRST_LINE_MAX, ", %.1000s", more[0]);
     for (char *end; (end = strchr(line, '\n')) != NULL;)
         *end = ' ';

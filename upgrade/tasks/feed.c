@@ -23,8 +23,8 @@
 struct feed {
     struct task *task;
     PGconn *live, *side;
-    struct databases followed; /* without sessions */
-    uint64_t goal;             /* an earlier end of the live WAL */
+    struct databases subscribed; /* without sessions */
+    uint64_t goal;               /* an earlier end of the live WAL */
     nsec goal_at, tended_at;
     unsigned reloads;
     uint64_t applied, recorded; /* in the side's WAL */
@@ -66,8 +66,8 @@ static status record_applied(struct feed *feed, struct error *error) {
 /* ---- the start ---- */
 
 /* A database that was created later has no slot. The comparison before a switch reports it. */
-static status keep_followed(struct feed *feed, struct error *error) {
-    struct databases *databases = &feed->followed;
+static status keep_subscribed(struct feed *feed, struct error *error) {
+    struct databases *databases = &feed->subscribed;
     status result = OK;
     unsigned count = 0;
     EACH_DATABASE(database, databases) {
@@ -87,21 +87,21 @@ static status keep_followed(struct feed *feed, struct error *error) {
 /* A switch that was called off leaves slots on the side, and can leave the subscriptions disabled. */
 static status undo_switch(struct feed *feed, struct error *error) {
     struct task *task = feed->task;
-    if (databases_open(&feed->followed, &task->live, NULL, error) != OK || keep_followed(feed, error) != OK ||
+    if (databases_open(&feed->subscribed, &task->live, NULL, error) != OK || keep_subscribed(feed, error) != OK ||
         link_slots_drop(feed->side, error) != OK)
         return FAILED;
-    EACH_DATABASE(database, &feed->followed) {
+    EACH_DATABASE(database, &feed->subscribed) {
         database->side = db_connect(&task->side, database->name, error);
         if (database->side == NULL || link_enable(task, database, error) != OK)
             return FAILED;
     }
-    if (feed->followed.count == 0) {
+    if (feed->subscribed.count == 0) {
         error_set(error, "the copy for PostgreSQL %u has no subscriptions", task->side.major);
         return task_break(task);
     }
-    if (users_take_back(&feed->followed, error) != OK)
+    if (users_take_back(&feed->subscribed, error) != OK)
         return FAILED;
-    EACH_DATABASE(database, &feed->followed) {
+    EACH_DATABASE(database, &feed->subscribed) {
         PQfinish(database->live);
         PQfinish(database->side);
         database->live = database->side = NULL;
@@ -144,7 +144,7 @@ static status look(struct feed *feed, struct error *error) {
     if (feed->goal == 0)
         feed->goal = progress.end, feed->goal_at = time_now();
     progress.applied = progress.end;
-    EACH_DATABASE(database, &feed->followed) {
+    EACH_DATABASE(database, &feed->subscribed) {
         if (look_at_database(feed, database, &progress, error) != OK)
             return FAILED;
     }
@@ -192,7 +192,7 @@ status link_feed(struct task *task, struct error *error) {
             bool is_close = task->report.state != TASK_READY && msec_between(feed.goal_at, time_now()) < LEVEL_MS;
             task_wait(task, is_close ? BEHIND_LOOK_MS : LEVEL_LOOK_MS);
         }
-    databases_close(&feed.followed);
+    databases_close(&feed.subscribed);
     PQfinish(feed.live);
     PQfinish(feed.side);
     return FAILED;

@@ -78,7 +78,7 @@ status in_place_feed(struct task *task, struct error *error) {
 
 /* ---- the switch ---- */
 
-/* Their coordinator may have committed them elsewhere, so only that one can end them. */
+/* Only the application's transaction manager can end prepared transactions: it may have committed them elsewhere. */
 static status refuse_prepared(const struct pg_server *server, struct error *error) {
     uint64_t count;
     if (server_ask(server, "SELECT count(*) FROM pg_prepared_xacts", &count, error) != OK)

@@ -34,7 +34,7 @@ static status stop_servers(struct task *task, struct error *error) {
 }
 
 /* A side that became live as it was still subscribes to the live port, which is now its own. */
-static status stop_following(struct task *task, struct error *error) {
+static status stop_subscribing(struct task *task, struct error *error) {
     struct databases databases;
     status result = OK;
     if (!task->order.is_primary || !task->order.was_exchanged || task->order.in_place)
@@ -50,7 +50,7 @@ static status stop_following(struct task *task, struct error *error) {
 }
 
 status side_keep(struct task *task, struct error *error) {
-    if (stop_following(task, error) != OK || stop_servers(task, error) != OK ||
+    if (stop_subscribing(task, error) != OK || stop_servers(task, error) != OK ||
         side_drop_live_slots(task, error) != OK || side_drop_copying_slots(task, error) != OK ||
         resume_users(task, error) != OK)
         return FAILED;

@@ -8,7 +8,7 @@ status in_place_feed(struct task *task, struct error *error) must_check;
 status in_place_switch(struct task *task, struct error *error) must_check;
 
 /* follow.c */
-status side_follow(struct task *task, struct error *error) must_check;
+status standby_side_run(struct task *task, struct error *error) must_check;
 
 /* keep.c */
 status side_keep(struct task *task, struct error *error) must_check;

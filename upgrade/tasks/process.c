@@ -52,7 +52,7 @@ static status run_task(struct task *task, struct error *error) {
     case TASK_SWITCH:
         return link_switch(task, error);
     case TASK_FOLLOW:
-        return side_follow(task, error);
+        return standby_side_run(task, error);
     case TASK_KEEP:
         return side_keep(task, error);
     case TASK_REMOVE:
@@ -70,8 +70,8 @@ static status run_task(struct task *task, struct error *error) {
 static status run_with_neighbours(struct task *task, struct error *error) {
     const struct task_order *order = &task->order;
     bool is_switch = order->task == TASK_SWITCH && !order->accepts_loss;
-    bool follows_exchange = order->task == TASK_BUILD || order->task == TASK_KEEP || order->task == TASK_REMOVE;
-    if (follows_exchange && order->is_primary && order->was_exchanged && users_resume(task, error) != OK)
+    bool is_after_exchange = order->task == TASK_BUILD || order->task == TASK_KEEP || order->task == TASK_REMOVE;
+    if (is_after_exchange && order->is_primary && order->was_exchanged && users_resume(task, error) != OK)
         return FAILED;
     if ((is_switch || order->task == TASK_COMPARE) &&
         (check_again(task, error) != OK ||

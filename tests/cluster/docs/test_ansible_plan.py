@@ -1,4 +1,4 @@
-"""What the Ansible role decides from its surveys of the hosts. tests/hosts/test_ansible.py runs the role."""
+"""What the Ansible role decides from its inspections of the hosts. tests/hosts/test_ansible.py runs the role."""
 import importlib.util
 import json
 import re
@@ -51,14 +51,14 @@ def member(host, states=None, cluster_id="a1", fresh=True, **more):
                           "directories": directories("15", True, True), **more})
 
 
-def make_plan(surveys, present=None, lost=(), version="", members=None):
-    by_host = {f"m{number}": survey for number, survey in enumerate(surveys, 1) if survey}
-    members = members or [f"m{number}" for number in range(1, len(surveys) + 1)]
+def make_plan(inspections, present=None, lost=(), version="", members=None):
+    by_host = {f"m{number}": inspection for number, inspection in enumerate(inspections, 1) if inspection}
+    members = members or [f"m{number}" for number in range(1, len(inspections) + 1)]
     return filters.make_plan(by_host, members, present or list(by_host), list(lost), version)
 
 
-def make_file(surveys, host="m1", **wanted):
-    return filters.make_settings_file(surveys[int(host[1]) - 1], host, make_plan(surveys), {**WANTED, **wanted})
+def make_file(inspections, host="m1", **wanted):
+    return filters.make_settings_file(inspections[int(host[1]) - 1], host, make_plan(inspections), {**WANTED, **wanted})
 
 
 def others(state="unreachable", **more):
@@ -69,7 +69,7 @@ WHOLE = [member(name) for name in NAMES]
 UNFOUNDED = {"cluster_id": "0", "fresh": False, "directories": directories(has_raft=True)}
 
 
-@pytest.mark.parametrize("surveys, steps, key_holder", [
+@pytest.mark.parametrize("inspections, steps, key_holder", [
     ([empty(name) for name in NAMES], "found found found", ""),
     ([empty("m1"), member("m2", **UNFOUNDED), empty("m3")], "found found found", "m2"),
     (WHOLE, "keep keep keep", "m2"),
@@ -78,12 +78,12 @@ UNFOUNDED = {"cluster_id": "0", "fresh": False, "directories": directories(has_r
     ([empty("m1", key_hashes=["new", "k"]), *others("invited")], "add keep keep", "m2"),
     ([member(name, status=None) for name in NAMES], "start start start", "m1"),
     ([*WHOLE, empty("m4")], "keep keep keep add", "m2")])
-def test_steps(surveys, steps, key_holder):
-    plan = make_plan(surveys)
+def test_steps(inspections, steps, key_holder):
+    plan = make_plan(inspections)
     assert (plan["refusals"], " ".join(plan["steps"].values()), plan["key_holder"]) == ([], steps, key_holder)
 
 
-@pytest.mark.parametrize("surveys, options, words", [
+@pytest.mark.parametrize("inspections, options, words", [
     ([empty("m1"), None, None], {}, "needs all members in one run"),
     ([empty(name) for name in NAMES], {"present": ["m1"]}, "this run lacks m2, m3"),
     ([None, *others()], {"lost": ["m1"]}, "--limit '!m1'"),
@@ -103,8 +103,8 @@ def test_steps(surveys, steps, key_holder):
     ([empty("m1", name="db1.example.org")], {}, "Set ttorch_member for m1"),
     ([empty("m1"), empty("m2", address="10.0.0.1")], {}, "the same address"),
     ([member("m1", status=None)], {"present": ["app1"]}, "no router can be set up")])
-def test_refusals(surveys, options, words):
-    assert words in "\n".join(make_plan(surveys, **options)["refusals"])
+def test_refusals(inspections, options, words):
+    assert words in "\n".join(make_plan(inspections, **options)["refusals"])
 
 
 def test_the_primary_has_the_last_turn_and_a_broken_member_the_first():

@@ -8,7 +8,7 @@ import pytest
 import api
 from browser import complaints, open_browser, text_of
 from cluster import Cluster, free_ports
-from router_links import Followers, add_router
+from router_links import RouterLinks, add_router
 from test_certificates import Certified
 from test_keys import key, reload
 from test_publish import check_schema
@@ -28,20 +28,20 @@ def shop(of_file, limit):
     return cluster
 
 
-def wait_heard(cluster, followers, members=None):
+def wait_heard(cluster, router_links, members=None):
     names = {member.name for member in members or cluster.voters}
-    cluster.wait(lambda: set(followers.heard()) == names, 60, f"the router hears {sorted(names)}")
+    cluster.wait(lambda: set(router_links.heard()) == names, 60, f"the router hears {sorted(names)}")
 
 
 def router_row(member, name):
     return next((row for row in member.get("/v1/routers", 10)["routers"] if row["name"] == name), None)
 
 
-def restart_daemon(cluster, member, followers):
+def restart_daemon(cluster, member, router_links):
     """The router comes back by itself."""
-    seen = len(followers.log())
+    seen = len(router_links.log())
     member.kill_daemon()
-    cluster.wait(lambda: re.search(rf"^lost {member} (?s:.*)^routes {member} fresh=1", followers.log()[seen:], re.MULTILINE), 60,
+    cluster.wait(lambda: re.search(rf"^lost {member} (?s:.*)^routes {member} fresh=1", router_links.log()[seen:], re.MULTILINE), 60,
                  f"the router follows {member} again")
 
 
@@ -56,9 +56,9 @@ def test_from_add_to_remove(shop):
     shop.wait(lambda: router_row(observer, "app1"), 30, "the observer knows the name")
     shop.wait(lambda: "m4 has no vote" in observer.ttorch("router", "add", "app2", check=False).stderr, 30, "the observer refuses")
 
-    with Followers(shop, host, token) as followers, Followers(shop, host, token[:-1] + "01"[token[-1] == "0"]) as wrong:
-        wait_heard(shop, followers)
-        shop.wait(lambda: followers.heard()["m3"]["primary"] == shop.primary().name, 30, "the witness names the primary")
+    with RouterLinks(shop, host, token) as router_links, RouterLinks(shop, host, token[:-1] + "01"[token[-1] == "0"]) as wrong:
+        wait_heard(shop, router_links)
+        shop.wait(lambda: router_links.heard()["m3"]["primary"] == shop.primary().name, 30, "the witness names the primary")
         shop.wait(lambda: "the token is not the one" in wrong.log() and "it has another token" in m2.log(), 30, "both say why")
         assert "routes" not in wrong.log()
 
@@ -76,8 +76,8 @@ def test_from_add_to_remove(shop):
         asked = m1.ttorch("router", "remove", "app1", check=False)
         assert asked.returncode == 1 and "1 process of app1 follows m1" in asked.stdout and router_row(m1, "app1")
         m1.ttorch("router", "remove", "app1", "--yes")
-        shop.wait(lambda: not followers.heard(), 30, "no member tells it anything")
-        assert 'lost m1 router "app1" was removed from the cluster' in followers.log()
+        shop.wait(lambda: not router_links.heard(), 30, "no member tells it anything")
+        assert 'lost m1 router "app1" was removed from the cluster' in router_links.log()
     assert 'router "app1" does not exist' in m1.ttorch("router", "remove", "app1", "--yes", check=False).stderr
     history = m1.ttorch("history")
     assert "added the router app1" in history and "removed the router app1" in history
@@ -89,9 +89,9 @@ def test_the_dashboard(shop):
     added = add_router(m3, "web")
     add_router(m3, "absent")
     m3.write_config(http={"listen": "127.0.0.1", "port": port})
-    with Followers(shop, added["host"], added["token"]) as followers:
-        wait_heard(shop, followers)
-        restart_daemon(shop, m3, followers)
+    with RouterLinks(shop, added["host"], added["token"]) as router_links:
+        wait_heard(shop, router_links)
+        restart_daemon(shop, m3, router_links)
         driver = open_browser()
         try:
             driver.get(f"http://127.0.0.1:{port}/")
@@ -105,21 +105,21 @@ def test_the_dashboard(shop):
 
 def test_members_come_move_and_go(shop):
     added = add_router(shop["m1"], "mover")
-    with Followers(shop, added["host"], added["token"]) as followers:
-        wait_heard(shop, followers)
+    with RouterLinks(shop, added["host"], added["token"]) as router_links:
+        wait_heard(shop, router_links)
         shop.members.sort(key=lambda member: member.name != "m3")  # with m1's file, `ttorch join` would wait for m1's PostgreSQL
         newcomer = shop.join("m5", "--witness")
         shop.members.sort(key=lambda member: member.name)
-        wait_heard(shop, followers)
+        wait_heard(shop, router_links)
         newcomer.stop()
         former, newcomer.peer_port = newcomer.peer_port, free_ports(1)[0]
         settings = newcomer.config.read_text(encoding="utf-8")
         newcomer.config.write_text(settings.replace(f":{former}", f":{newcomer.peer_port}"), encoding="utf-8")
         newcomer.start()
-        shop.wait(lambda: f"m5:{newcomer.peer_port}," in followers.heard().get("m5", {}).get("sources", ""), 60, "it follows m5 there")
+        shop.wait(lambda: f"m5:{newcomer.peer_port}," in router_links.heard().get("m5", {}).get("sources", ""), 60, "it follows m5 there")
         shop.remove(newcomer)
-        shop.wait(lambda: "m5" not in followers.heard()["m1"]["sources"], 30, "m5 is no source any more")
-        wait_heard(shop, followers)
+        shop.wait(lambda: "m5" not in router_links.heard()["m1"]["sources"], 30, "m5 is no source any more")
+        wait_heard(shop, router_links)
 
 
 @pytest.mark.limit(240)
@@ -128,8 +128,8 @@ def test_the_token_outlives_keys_snapshots_and_the_majority(clusters, shop):
     clusters.hurt.add(__name__)
     m1, m2, m3, observer = shop.members
     added = add_router(m1, "app")
-    with Followers(shop, added["members"], added["token"]) as followers:
-        wait_heard(shop, followers)
+    with RouterLinks(shop, added["members"], added["token"]) as router_links:
+        wait_heard(shop, router_links)
         for number in range(10):
             add_router(m1, f"more{number}")
         count = m1.status()["routers"]["count"]
@@ -142,7 +142,7 @@ def test_the_token_outlives_keys_snapshots_and_the_majority(clusters, shop):
             key(shop, step)
             for member in shop.voters:
                 reload(member)
-        restart_daemon(shop, m3, followers)
+        restart_daemon(shop, m3, router_links)
         assert m3.status()["routers"]["count"] == count
 
         observer.stop()
@@ -154,7 +154,7 @@ def test_the_token_outlives_keys_snapshots_and_the_majority(clusters, shop):
             reload(member)
         kept, = (m1.directory / "ttorch").glob("*password*")
         assert kept.read_text(encoding="utf-8") == password, "certificates have no key of which to make another one"
-        restart_daemon(shop, m3, followers)
+        restart_daemon(shop, m3, router_links)
 
         survivor = shop.wait(shop.primary, 60, "a primary")
         epoch = survivor.status()["epoch"]
@@ -162,7 +162,7 @@ def test_the_token_outlives_keys_snapshots_and_the_majority(clusters, shop):
             member.kill_everything()
         shop.wait(lambda: survivor.status()["stranded"], 60, "it has no majority")
         survivor.ttorch("recover", "--yes")
-        shop.wait(lambda: (routes := followers.heard().get(survivor.name)) and routes["primary"] == survivor.name and
+        shop.wait(lambda: (routes := router_links.heard().get(survivor.name)) and routes["primary"] == survivor.name and
                   int(routes["epoch"]) > epoch + 100, 60, "the router learns of the new cluster")
         survivor.signal(signal.SIGTERM)
         assert survivor.wait_exit() == 0

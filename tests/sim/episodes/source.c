@@ -1,4 +1,4 @@
-/* A cluster follows a PostgreSQL on other hosts, and an operator asks for the takeover at good and bad moments.
+/* A cluster follows a PostgreSQL on other hosts, and an operator asks for the switchover at good and bad moments.
  * I39: the first primary has all WAL of the source, which has stopped. If the operator says that the source is off, it
  * has all WAL of every copy, and the source does not answer. */
 #include <string.h>

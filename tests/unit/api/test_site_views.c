@@ -85,9 +85,9 @@ static const struct alert *first_condition(void) { return conditions_find(&view,
 
 static void test_forecast_of_sites(void **state) {
     (void)state;
-    struct takeover takeover;
-    assert_true(takeover_forecast(&view, &takeover));
-    assert_string_equal(takeover.by->name, "m2");
+    struct forecast forecast;
+    assert_true(forecast_failover(&view, &forecast));
+    assert_string_equal(forecast.by->name, "m2");
     assert_int_equal(redundancy_bearable_failures(&view), 1);
     assert_outage(0,
                   "If site east fails: run \"ttorch recover\" on w1; it has caught up, but the latest commits can be "
@@ -192,9 +192,9 @@ static void test_a_primary_that_is_alone_at_its_site_is_not_degraded(void **stat
     assert_non_null(strstr(first_condition()->text, "no other member of its site has its data"));
     strcpy(topology.members[M2].site, "east");
     seen[M2].attached_epoch = 2;
-    struct takeover takeover;
-    assert_true(takeover_forecast(&view, &takeover));
-    assert_string_equal(takeover.why, "only the primary votes, and m2 cannot take over at present");
+    struct forecast forecast;
+    assert_true(forecast_failover(&view, &forecast));
+    assert_string_equal(forecast.why, "only the primary votes, and m2 cannot take over at present");
 }
 
 static void test_members_that_were_left_behind_are_told_to_rejoin(void **state) {

@@ -1482,11 +1482,11 @@ static void test_a_full_list_keeps_important_problems(void **state) {
     for (unsigned i = 0; i < problems.count; i++)
         critical += problems.list[i].critical;
     assert_int_equal(critical, 2);
-    assert_string_equal(problem_against_takeover(problems.list, problems.count)->kind, "login");
+    assert_string_equal(problem_against_failover(problems.list, problems.count)->kind, "login");
     for (unsigned i = 0; i < 2 * PROBLEMS_MAX; i++)
         problem_add(&problems, "port", PROBLEM_CRITICAL, "ss -ltnp", "port %u is taken", i);
     problem_add(&problems, "clock", PROBLEM_WARNING, "timedatectl", "the clock is wrong");
-    assert_non_null(problem_against_takeover(problems.list, problems.count));
+    assert_non_null(problem_against_failover(problems.list, problems.count));
     for (unsigned i = 0; i < problems.count; i++)
         assert_true(problems.list[i].critical);
 }

@@ -146,7 +146,7 @@ static uv_loop_t loop;
 static uv_timer_t ticker;
 static struct member members[2];
 static struct router_token token;
-static struct follow *follow;
+static struct member_links *member_links;
 
 #define AWAIT(fact)                                                       \
     for (nsec until = time_now() + PATIENCE_S * NSEC_PER_SEC; !(fact);) { \
@@ -224,8 +224,8 @@ static void on_report(void *user, RouterReport *ret_report) {
 }
 
 static void start_following(const char *first_sources) {
-    static const struct follow_callbacks callbacks = {.routes = on_routes, .lost = on_lost, .report = on_report};
-    assert_int_equal(follow_open(&follow, &loop, &token, first_sources, &callbacks, NULL, NULL), OK);
+    static const struct member_links_callbacks callbacks = {.routes = on_routes, .lost = on_lost, .report = on_report};
+    assert_int_equal(member_links_open(&member_links, &loop, &token, first_sources, &callbacks, NULL, NULL), OK);
 }
 
 static int set_up(void **state) {
@@ -249,9 +249,9 @@ static int set_up(void **state) {
 
 static int tear_down(void **state) {
     (void)state;
-    if (follow != NULL)
-        follow_close(follow);
-    follow = NULL;
+    if (member_links != NULL)
+        member_links_close(member_links);
+    member_links = NULL;
     for (struct member *member = members; member < members + 2; member++) {
         stop_accepting(member);
         router_service_close(member->service);
@@ -347,8 +347,8 @@ static void test_news_and_reports(void **state) {
     assert_string_equal(member->census.list->address, "127.0.0.1");
     assert_string_equal(member->census.list->report.host, "app?[2J?");
     assert_int_equal(member->census.list->report.writers, 3);
-    follow_close(follow);
-    follow = NULL;
+    member_links_close(member_links);
+    member_links = NULL;
     AWAIT(member->census.count == 0);
 }
 
@@ -372,7 +372,7 @@ static void test_the_first_sources_are_a_fallback(void **state) {
     start_following(STR_FORMAT("127.0.0.1:%u", members[0].port));
     AWAIT(members[0].epoch == 1);
     routes.sources[0] = (RouteSource){"m1", "127.0.0.1", members[1].port};
-    follow_sources(follow, &routes);
+    member_links_sources(member_links, &routes);
     AWAIT(members[1].epoch == 1 && members[0].epoch == 0);
     admit(&members[1], RouterVerdict_Kind_NOT_READY, &token);
     AWAIT(members[1].epoch == 0 && members[0].epoch == 1);

@@ -84,12 +84,12 @@ static void primary_returns(void) {
     member_is_heard(1);
 }
 
-static struct takeover forecast(void) {
+static struct forecast forecast(void) {
     static struct view view;
-    struct takeover takeover;
+    struct forecast takeover;
     core_show(&core, core.now, &view);
     view.fresh = true;
-    assert_true(takeover_forecast(&view, &takeover));
+    assert_true(forecast_failover(&view, &takeover));
     return takeover;
 }
 

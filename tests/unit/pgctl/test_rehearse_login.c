@@ -21,7 +21,7 @@ static void refuse(const char *check, const char *question) {
 static void test_it_is_told_before_the_round_ends(void **state) {
     (void)state;
     refuse("a new session", LOGIN);
-    assert_non_null(problem_against_takeover(pgctl->facts.problems.list, pgctl->facts.problems.count));
+    assert_non_null(problem_against_failover(pgctl->facts.problems.list, pgctl->facts.problems.count));
 }
 
 /* The last round still had a session, which has ended since. */

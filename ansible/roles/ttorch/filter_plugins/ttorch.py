@@ -65,19 +65,19 @@ def split_place(place: str) -> tuple[str, str]:
 
 
 class Host:
-    """What a survey says of one host."""
+    """What an inspection says of one host."""
 
-    def __init__(self, host: str, survey: Mapping[str, Any]) -> None:
-        self.host, self.survey, self.name, self.address = host, survey, survey["name"], survey["address"].strip("[]")
-        parsed = parse_settings(survey["settings"])
+    def __init__(self, host: str, inspection: Mapping[str, Any]) -> None:
+        self.host, self.inspection, self.name, self.address = host, inspection, inspection["name"], inspection["address"].strip("[]")
+        parsed = parse_settings(inspection["settings"])
         self.is_damaged, self.settings = parsed is None, parsed or {}
         self.flat = flatten(self.settings)
-        self.status = survey["status"] or {}
+        self.status = inspection["status"] or {}
         self.cluster_id = int(self.status.get("cluster_id", "0"), 16)
-        self.keys = survey["key_hashes"]
-        self.data_directory = self.flat.get("postgresql.data_directory") or survey["new_directory"]
-        found = survey["directories"]
-        # Without a settings file, the inventory can name the directories; the survey has looked into those, too.
+        self.keys = inspection["key_hashes"]
+        self.data_directory = self.flat.get("postgresql.data_directory") or inspection["new_directory"]
+        found = inspection["directories"]
+        # Without a settings file, the inventory can name the directories; the inspection has looked into those, too.
         places = [found[self.data_directory]] if self.settings and self.data_directory in found else list(found.values())
         self.version = next((place["version"] for place in places if place["version"]), "")
         self.has_label = any(place["has_label"] for place in places)
@@ -91,8 +91,8 @@ class Host:
         """Returns its entry of `members`. The inventory decides the address, and the ports stay."""
         entry = dict(self.settings.get("members", {}).get(self.name, {}))
         if not entry:
-            entry = {"peer": "", "witness": True} if self.survey["is_witness"] else {"peer": "", "postgres": ""}
-            entry.update({"site": self.survey["site"]} if self.survey.get("site") else {})
+            entry = {"peer": "", "witness": True} if self.inspection["is_witness"] else {"peer": "", "postgres": ""}
+            entry.update({"site": self.inspection["site"]} if self.inspection.get("site") else {})
         if split_place(entry.get("peer", ""))[0] != self.address:
             host = f"[{self.address}]" if ":" in self.address else self.address
             entry.update({kind: f"{host}:{split_place(entry[kind])[1] or port}" for kind, port in PORTS.items() if kind in entry})
@@ -132,7 +132,7 @@ class Cluster:
         if self.exists:
             known = self.source or next((host for host in self.hosts if host.settings), None)
             return dict(known.settings.get("members", {})) if known else {}
-        return {host.name: host.describe_entry() for host in sorted(self.hosts, key=lambda host: host.survey["is_witness"])}
+        return {host.name: host.describe_entry() for host in sorted(self.hosts, key=lambda host: host.inspection["is_witness"])}
 
 
 def check_identities(cluster: Cluster) -> Iterator[str]:
@@ -169,8 +169,8 @@ def check_founding(cluster: Cluster, absent: list[str]) -> Iterator[str]:
     owners = [host.host for host in cluster.hosts if host.version]
     if len(owners) > 1:
         yield f"{' and '.join(owners)} each have a database, and a new cluster can adopt only one. Move the other data directories away."
-    programs = {host.host: host.survey["platform"]["version"] for host in cluster.hosts
-                if host.survey["platform"] and host.survey["platform"]["version"] and not host.survey["is_witness"]}
+    programs = {host.host: host.inspection["platform"]["version"] for host in cluster.hosts
+                if host.inspection["platform"] and host.inspection["platform"]["version"] and not host.inspection["is_witness"]}
     if len(set(programs.values())) > 1:
         yield ("the hosts have different versions of PostgreSQL: " + ", ".join(f"{host} {version}" for host, version in programs.items()) +
                ". Set ttorch_postgresql_version.")
@@ -190,7 +190,7 @@ def check_newcomer(cluster: Cluster, host: Host, step: str) -> Iterator[str]:
     address = split_place(source.settings.get("members", {}).get(host.name, {}).get("peer", ""))[0] or row["host"]
     if row["state"] not in ("unreachable", "unknown"):
         yield f"{host.host} has no Raft log, but the member {host.name} is {row['state']}, at {address}. Correct the inventory."
-    elif address != host.address or row["duty"] == "observer" or (row["duty"] == "witness") != host.survey["is_witness"]:
+    elif address != host.address or row["duty"] == "observer" or (row["duty"] == "witness") != host.inspection["is_witness"]:
         yield (f"{host.host} is empty, and has another address or kind than the member {host.name}, at {address}. If that host is "
                f'lost for good, run "ttorch member remove {host.name}" on a member first.')
 
@@ -216,9 +216,9 @@ def list_refusals(cluster: Cluster, steps: dict[str, str], absent: list[str], ve
         yield from check_newcomer(cluster, host, step) if step in ("add", "replace") else check_member(cluster, host)
 
 
-def make_plan(surveys: Mapping[str, Any], members: list[str], present: list[str], lost: list[str], version: str) -> dict[str, Any]:
+def make_plan(inspections: Mapping[str, Any], members: list[str], present: list[str], lost: list[str], version: str) -> dict[str, Any]:
     """`members` is the inventory's group. The run can change the hosts `present`; it was meant to change those of `lost`, too."""
-    cluster = Cluster([Host(host, surveys[host]) for host in members if host in surveys])
+    cluster = Cluster([Host(host, inspections[host]) for host in members if host in inspections])
     steps = {host.host: cluster.choose_step(host) for host in cluster.hosts if host.host in present}
     absent = [host for host in members if host not in present]
     refusals = list(list_refusals(cluster, steps, absent, version))
@@ -229,12 +229,12 @@ def make_plan(surveys: Mapping[str, Any], members: list[str], present: list[str]
         refusals = ['no member has contact with a majority, so no router can be set up. See "ttorch status" on a member.']
     if not members:
         refusals = ["the inventory has no members. Put them into the group that ttorch_group names."]
-    names = [host.name for host in cluster.hosts] + [host for host in members if host not in surveys]
+    names = [host.name for host in cluster.hosts] + [host for host in members if host not in inspections]
     strangers = [name for name in cluster.rows if name not in names]
     # A member that does not work goes first, because the change may repair it. The primary goes last.
     order = sorted((host for host in cluster.hosts if host.host in steps), key=lambda host: (
         cluster.rows.get(host.name, {}).get("state") in ("running", "streaming"), host.status.get("primary") == host.name))
-    speakers = sorted(order, key=lambda host: host.survey["is_witness"])
+    speakers = sorted(order, key=lambda host: host.inspection["is_witness"])
     speaker = speakers[0].host if speakers else ""
     return {"refusals": refusals, "steps": steps, "order": [host.host for host in order], "speaker": speaker,
             "source": cluster.source.host if cluster.source else speaker, "members": cluster.list_members(),
@@ -242,7 +242,7 @@ def make_plan(surveys: Mapping[str, Any], members: list[str], present: list[str]
             "runs": cluster.source is not None, "has_newcomers": any(not host.settings for host in order),
             "version": cluster.version or version or next((host.version for host in cluster.hosts if host.version), ""),
             "strangers": strangers, "is_complete": not absent and not strangers,
-            "backup_records": " ".join(host.survey["backup_record"] for host in cluster.hosts).strip()}
+            "backup_records": " ".join(host.inspection["backup_record"] for host in cluster.hosts).strip()}
 
 
 # ---- the settings file ----
@@ -255,10 +255,10 @@ def compose_settings(host: Host, plan: Mapping[str, Any], wanted: Mapping[str, A
     server = {"parameters": wanted["parameters"] or {}, "hba": wanted["hba"] or []}
     settings = {"cluster": wanted["cluster"], "member": host.name, "members": {**(members or plan["members"]), host.name: entry},
                 "postgresql": server}
-    if not host.settings and "postgres" in entry and host.survey["platform"]:
+    if not host.settings and "postgres" in entry and host.inspection["platform"]:
         server["data_directory"] = host.data_directory
-        if host.survey["platform"]["bin_directory"]:
-            server["bin_directory"] = host.survey["platform"]["bin_directory"]
+        if host.inspection["platform"]["bin_directory"]:
+            server["bin_directory"] = host.inspection["platform"]["bin_directory"]
     for name in KEPT:
         if name in host.flat:
             (server if name.startswith("postgresql.") else settings)[name.rpartition(".")[2]] = host.flat[name]
@@ -281,7 +281,7 @@ def check_file(host: Host, wanted: Mapping[str, Any], new: Mapping[str, Any], st
         if name in old and new.get(name, old[name]) != old[name]:
             yield (f'this host has {name} "{old[name]}" in /etc/ttorch/ttorch.yaml, and the inventory says "{new[name]}". The role '
                    "moves no data, and renames nothing. Correct the inventory.")
-    if not host.survey["settings"].startswith(MARK) and (lost := [name for name in host.flat if name not in new]):
+    if not host.inspection["settings"].startswith(MARK) and (lost := [name for name in host.flat if name not in new]):
         yield (f"this role has not written /etc/ttorch/ttorch.yaml, and would remove from it: {', '.join(lost)}. Add these to "
                "ttorch_parameters, ttorch_hba or ttorch_settings, or remove them from the file.")
 
@@ -300,14 +300,14 @@ def show_settings(flat: Mapping[str, Any], other: Mapping[str, Any], word: str) 
     return "".join(f"{line}\n" for line in lines)
 
 
-def make_settings_file(survey: Mapping[str, Any], name: str, plan: Mapping[str, Any], wanted: Mapping[str, Any]) -> dict[str, Any]:
+def make_settings_file(inspection: Mapping[str, Any], name: str, plan: Mapping[str, Any], wanted: Mapping[str, Any]) -> dict[str, Any]:
     """`text` is empty if the host's file has these settings already."""
-    host, wanted = Host(name, survey), make_plain(wanted)
+    host, wanted = Host(name, inspection), make_plain(wanted)
     step = plan["steps"][name]
     text = HEAD + yaml.safe_dump(make_plain(compose_settings(host, plan, wanted)), sort_keys=False, allow_unicode=True, width=1 << 20)
     parsed = parse_settings(text) or {}
     new = flatten(parsed)
-    is_same = new == host.flat and survey["settings"].startswith(MARK)
+    is_same = new == host.flat and inspection["settings"].startswith(MARK)
     if step == "found":  # all members must agree on the first one
         is_same = is_same and list(parsed["members"]) == list(host.settings["members"])
     return {"text": "" if is_same else text, "refusals": list(check_file(host, wanted, new, step)),

@@ -36,7 +36,7 @@ def main() -> None:
     platform = ask_ttorch(module, "platform", *(["--postgresql", given["version"]] if given["version"] else []))
     new_directory = f"{platform['data_parent']}/main" if platform else ""
     paths = [*given["directories"], new_directory, *map(str.strip, DIRECTORY_IN_SETTINGS.findall(settings or ""))]
-    module.exit_json(changed=False, survey={
+    module.exit_json(changed=False, inspection={
         "name": given["name"], "address": given["address"], "is_witness": given["is_witness"], "settings": settings,
         "site": given["site"],
         "key_hashes": hash_keys(), "status": ask_status(module), "platform": platform, "new_directory": new_directory,

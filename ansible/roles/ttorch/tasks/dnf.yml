@@ -7,4 +7,4 @@
   ansible.builtin.dnf:
     name: "{{ item }}"
   loop: "{{ ttorch_rpm_repositories }}"
-  when: not ansible_check_mode or ttorch__own.survey.settings is string
+  when: not ansible_check_mode or ttorch__own.inspection.settings is string

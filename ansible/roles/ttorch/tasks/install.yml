@@ -10,11 +10,11 @@
   ansible.builtin.command:
     argv: "{{ ['ttorch', 'platform', '--json'] + (['--postgresql', ttorch__plan.version] if ttorch__plan.version else []) }}"
   changed_when: false
-  when: ttorch__is_member and not ttorch__own.survey.settings and not ansible_check_mode
+  when: ttorch__is_member and not ttorch__own.inspection.settings and not ansible_check_mode
   register: ttorch__platform
 
 - name: Install what a member needs
-  when: ttorch__is_member and not (ansible_check_mode and not ttorch__own.survey.settings)
+  when: ttorch__is_member and not (ansible_check_mode and not ttorch__own.inspection.settings)
   vars:
     ttorch__answer: "{{ ttorch__platform.stdout | default('{}') | from_json }}"
     ttorch__server: "{{ [] if ttorch__answer.version | default(true) else ttorch__answer.packages }}"

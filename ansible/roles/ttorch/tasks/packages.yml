@@ -29,4 +29,4 @@
 # apt and dnf are slow, so a host that lacks nothing does without them.
 - name: Install what this host lacks
   ansible.builtin.include_tasks: install.yml
-  when: ttorch__is_outdated or ttorch__is_member and (not ttorch__own.survey.settings or ttorch__missing_tools | length > 0)
+  when: ttorch__is_outdated or ttorch__is_member and (not ttorch__own.inspection.settings or ttorch__missing_tools | length > 0)

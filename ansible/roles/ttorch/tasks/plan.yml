@@ -1,4 +1,4 @@
-# Changes nothing. A settings file can contain secrets, so no task shows a survey.
+# Changes nothing. A settings file can contain secrets, so no task shows an inspection.
 - name: Look at this host
   ttorch_inspection:
     name: "{{ ttorch_member }}"
@@ -31,19 +31,19 @@
 - name: Make the plan
   ansible.builtin.set_fact:
     ttorch__plan: >-
-      {{ dict(ttorch__present | zip(ttorch__present | map('extract', hostvars, ['ttorch__own', 'survey'])))
-         | combine(ttorch__reached | items2dict('item', 'survey'))
+      {{ dict(ttorch__present | zip(ttorch__present | map('extract', hostvars, ['ttorch__own', 'inspection'])))
+         | combine(ttorch__reached | items2dict('item', 'inspection'))
          | ttorch_plan(ttorch__members, ttorch__present, ansible_play_hosts_all | reject('in', ansible_play_hosts) | list,
                        ttorch_postgresql_version | string) }}
   vars:
     ttorch__present: "{{ ansible_play_batch | select('in', ttorch__members) | list }}"
     ttorch__reached: >-
       {{ ansible_play_batch | map('extract', hostvars, ['ttorch__outside', 'results']) | select('defined') | flatten(1)
-         | selectattr('survey', 'defined') | list }}
+         | selectattr('inspection', 'defined') | list }}
 
 - name: Compose the settings file
   ansible.builtin.set_fact:
-    ttorch__file: "{{ ttorch__own.survey | ttorch_settings_file(inventory_hostname, ttorch__plan, ttorch__wanted) }}"
+    ttorch__file: "{{ ttorch__own.inspection | ttorch_settings_file(inventory_hostname, ttorch__plan, ttorch__wanted) }}"
   when: ttorch__is_member
   no_log: true
 

@@ -31,4 +31,4 @@
       ansible.builtin.systemd:
         name: ttorch-router
         enabled: true
-      when: ttorch__own.survey.has_router
+      when: ttorch__own.inspection.has_router

@@ -8,7 +8,7 @@
   ansible.builtin.slurp:
     src: /etc/ttorch/cluster.key
   delegate_to: "{{ ttorch__plan.key_holder or ttorch__plan.source or inventory_hostname }}"
-  when: ttorch__is_member and ttorch__own.survey.key_hashes is none and not ansible_check_mode
+  when: ttorch__is_member and ttorch__own.inspection.key_hashes is none and not ansible_check_mode
   register: ttorch__key
   no_log: true
 
@@ -18,7 +18,7 @@
     text: "{{ ttorch__file.text if ttorch__step != 'keep' else '' }}"
     diff: "{{ ttorch__file.diff }}"
     key: "{{ ttorch__key.content | default('') }}"
-  when: ttorch__is_member and (ttorch__step != 'keep' or ttorch__own.survey.key_hashes is none)
+  when: ttorch__is_member and (ttorch__step != 'keep' or ttorch__own.inspection.key_hashes is none)
   register: ttorch__written
 
 # The command prints a token, which a host with the key does not need.
@@ -39,7 +39,7 @@
     enabled: true
     state: "{{ 'restarted' if ttorch__written.changed and ttorch__step != 'keep' else 'started' }}"
     no_block: true
-  when: ttorch__is_member and not (ansible_check_mode and not ttorch__own.survey.settings)
+  when: ttorch__is_member and not (ansible_check_mode and not ttorch__own.inspection.settings)
 
 - name: Note whether this host needs a turn
   ansible.builtin.set_fact:

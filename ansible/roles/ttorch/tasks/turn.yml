@@ -31,4 +31,4 @@
     - name: Wait for the router of {{ ttorch__turn }}
       ansible.builtin.command: ttorch status --router --wait {{ ttorch_timeout | int }}
       changed_when: false
-      when: ttorch__own.survey.has_router
+      when: ttorch__own.inspection.has_router

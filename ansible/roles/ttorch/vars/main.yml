@@ -6,9 +6,9 @@ ttorch__step: "{{ ttorch__plan.steps[inventory_hostname] | default('') }}"
 ttorch__is_debian: "{{ ansible_facts.os_family == 'Debian' }}"
 ttorch__cached_package: /var/cache/ttorch.{{ 'deb' if ttorch__is_debian else 'rpm' }}
 ttorch__is_outdated: "{{ ttorch__probe is changed or ttorch__probe is skipped }}"
-ttorch__missing_tools: "{{ ['pgbackrest'] if ttorch_backup and not ttorch__own.survey.has_pgbackrest else [] }}"
+ttorch__missing_tools: "{{ ['pgbackrest'] if ttorch_backup and not ttorch__own.inspection.has_pgbackrest else [] }}"
 # The package restarts the programs that run, so such a host upgrades only in its turn.
-ttorch__serves: "{{ ttorch__step == 'keep' or ttorch__own.survey.has_router }}"
+ttorch__serves: "{{ ttorch__step == 'keep' or ttorch__own.inspection.has_router }}"
 ttorch__wanted:
   cluster: "{{ ttorch_cluster }}"
   parameters: "{{ ttorch_parameters }}"

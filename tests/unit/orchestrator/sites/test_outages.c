@@ -138,7 +138,8 @@ static void compare(void) {
     commits[outage.commits]++;
     must((world->topology.epoch == epoch) == (outage.result == OUTAGE_PRIMARY_STAYS), "the epoch is another one");
     const Member *primary = topology_member(&world->topology, world->topology.primary.member);
-    must(outage.result == OUTAGE_TAKEOVER ? primary->priority == outage.next->priority : primary->id == outage.next->id,
+    must(outage.result == OUTAGE_MANUAL_FAILOVER ? primary->priority == outage.next->priority
+                                                 : primary->id == outage.next->id,
          "another member is the primary");
     if (outage.commits == COMMITS_BLOCKED && trial.situation == MAINTENANCE && !is_lost(1) && is_lost(0))
         return; /* whether m2 stays in the first rule depends on how soon it answers the seal */
