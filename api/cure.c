@@ -8,7 +8,7 @@
 #include "base/str.h"
 #include "model/jobs.h"
 #include "model/sites.h"
-#include "model/sites/followers.h"
+#include "model/sites/rejoiners.h"
 #include "model/successor.h"
 
 #define REJOINS_MS 30000

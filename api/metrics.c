@@ -11,12 +11,12 @@
 #include "api/redundancy.h"
 #include "api/routers.h"
 #include "api/upgrade/progress.h"
+#include "model/forecast.h"
 #include "model/jobs.h"
 #include "model/operations/progress.h"
 #include "model/sites.h"
 #include "model/sites/outage.h"
 #include "model/sites/site_state.h"
-#include "model/takeover.h"
 #include "model/upgrade/upgrade.h"
 
 static void print_head(FILE *out, const char *name, const char *help, bool counter) {

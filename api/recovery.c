@@ -5,8 +5,8 @@
 #include <string.h>
 
 #include "model/sites.h"
-#include "model/sites/followers.h"
 #include "model/sites/recovery.h"
+#include "model/sites/rejoiners.h"
 #include "publish/json.h"
 
 static json_t *lsn_json(uint64_t lsn) {

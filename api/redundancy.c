@@ -1,6 +1,6 @@
 #include "api/redundancy.h"
 
-#include "model/takeover.h"
+#include "model/forecast.h"
 
 /* Votes that may go before no majority is left. */
 static unsigned spare_votes(const struct view *view) {

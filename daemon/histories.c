@@ -12,7 +12,7 @@
 #include "daemon/stop.h"
 #include "daemon/stored/late_file.h"
 #include "model/backup_access.h"
-#include "model/sites/followers.h"
+#include "model/sites/rejoiners.h"
 #include "postgres/files/names.h"
 
 #define MARK_FILE "%s/committed"

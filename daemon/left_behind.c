@@ -4,7 +4,7 @@
 
 #include "daemon/propose.h"
 #include "model/sites.h"
-#include "model/sites/followers.h"
+#include "model/sites/rejoiners.h"
 
 #define PROPOSE_DEADLINE_MS 4000 /* `ttorch` waits 5 s for the answer */
 

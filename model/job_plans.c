@@ -8,13 +8,13 @@
 #include "model/clone_fit.h"
 #include "model/delay/delay.h"
 #include "model/follow/source.h"
+#include "model/forecast.h"
 #include "model/jobs.h"
 #include "model/move.h"
 #include "model/move_plan.h"
 #include "model/operations/conflicts.h"
 #include "model/slots.h"
 #include "model/successor.h"
-#include "model/takeover.h"
 #include "model/upgrade/upgrade.h"
 
 #define INDENT "     " /* below a numbered step */

@@ -2,7 +2,7 @@
  * primary may still run then. It can acknowledge no commit, because the standbys that its rule requires have detached.
  *
  * This file has what the replicated state says about that. Voters ask the hosts in orchestrator/quick/silence.h, and
- * model/takeover.h judges whether a standby is ready. */
+ * model/forecast.h judges whether a standby is ready. */
 #pragma once
 #include "model/applying.h"
 

@@ -1,7 +1,7 @@
 #include "orchestrator/suspicion.h"
 
+#include "model/forecast.h"
 #include "model/quick.h"
-#include "model/takeover.h"
 #include "orchestrator/show.h"
 #include "orchestrator/state/lease.h"
 #include "orchestrator/state/votes.h"

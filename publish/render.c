@@ -10,8 +10,8 @@
 #include "config/client_tls.h"
 #include "config/client_url.h"
 #include "config/router/forms.h"
-#include "model/sites/followers.h"
-#include "model/takeover.h"
+#include "model/forecast.h"
+#include "model/sites/rejoiners.h"
 #include "publish/json.h"
 
 /* ---- hosts ---- */

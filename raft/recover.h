@@ -11,7 +11,7 @@
  *
  * The members that were lost may come back with their old log, and be a majority of what the cluster was. Nothing can
  * stop them while they hear of nobody else. The first hello between them and a member of the newer line tells them, and
- * they give up what they have. It also tells a follower (model/sites/followers.h) to rejoin by itself. */
+ * they give up what they have. It also tells a follower (model/sites/rejoiners.h) to rejoin by itself. */
 #pragma once
 #include "raft/internal.h"
 

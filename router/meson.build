@@ -11,5 +11,5 @@ router_lib = static_library('router', 'admit.c', 'cancel.c', 'flow.c', 'handover
                             link_with: handover_pb_lib, dependencies: router_config_dep, include_directories: root)
 router_dep = declare_dependency(link_with: router_lib, dependencies: router_config_dep)
 # It uses nothing of libpq, so the linker leaves that out.
-ttorch_router = executable('ttorch-router', 'main.c', 'router.c', 'follow.c', dependencies: [router_dep, notify_dep, peers_dep],
+ttorch_router = executable('ttorch-router', 'main.c', 'router.c', 'member_links.c', dependencies: [router_dep, notify_dep, peers_dep],
                            install: true, install_dir: get_option('sbindir'))

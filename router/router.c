@@ -12,7 +12,7 @@
 #include "config/router/files.h"
 #include "net/routes.h"
 #include "router/admit.h"
-#include "router/follow.h"
+#include "router/member_links.h"
 #include "router/merge.h"
 #include "router/relay.h"
 #include "router/store.h"

@@ -13,7 +13,7 @@
 #include "daemon/stored/late_file.h"
 #include "model/follow/source.h"
 #include "model/sites.h"
-#include "model/sites/followers.h"
+#include "model/sites/rejoiners.h"
 #include "orchestrator/data/unreplicated.h"
 #include "orchestrator/reconcile.h"
 #include "orchestrator/state/votes.h"

@@ -18,7 +18,7 @@
 #include "model/planted.h"
 #include "model/quick.h"
 #include "model/restore.h"
-#include "model/sites/followers.h"
+#include "model/sites/rejoiners.h"
 #include "model/sites/ticket.h"
 #include "model/upgrade/upgrade.h"
 

@@ -2,10 +2,10 @@
 #include "model/sites/outage.h"
 
 #include "base/str.h"
+#include "model/forecast.h"
 #include "model/jobs.h"
 #include "model/sites.h"
 #include "model/successor.h"
-#include "model/takeover.h"
 
 /* ---- places ---- */
 

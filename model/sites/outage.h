@@ -1,4 +1,4 @@
-/* What would happen if a whole zone or site failed now. The successor is that of model/takeover.h, in a view that
+/* What would happen if a whole zone or site failed now. The successor is that of model/forecast.h, in a view that
  * lacks the lost members. */
 #pragma once
 #include "model/view.h"

@@ -11,7 +11,7 @@
 #include "base/panic.h"
 #include "base/str.h"
 #include "base/time.h"
-#include "router/follow.h"
+#include "router/member_links.h"
 
 #define LOOK_MS 20
 

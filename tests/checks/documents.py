@@ -59,7 +59,7 @@ def messages_without_entry(root):
     """An entry need not have names and numbers, nor all of a long message."""
     pages = [root / "docs/TROUBLESHOOTING.md", root / "docs/COMMAND_ERRORS.md"]
     entries = "".join(page.read_text(encoding="utf-8") for page in pages).replace("`", "")
-    sources = [*(root / "orchestrator").rglob("*.c"), root / "model/takeover.c"]
+    sources = [*(root / "orchestrator").rglob("*.c"), root / "model/forecast.c"]
     texts = {re.sub(r'"\s*"', "", text).strip()[1:-1] for path in sources for text in SAYS.findall(path.read_text(encoding="utf-8"))}
     parts = {text: [part.strip() for part in VALUE.split(text) if len(part.strip()) > 9] for text in texts}
     lost = [text for text in sorted(texts) if parts[text] and not any(part in entries for part in parts[text])]

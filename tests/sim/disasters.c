@@ -2,8 +2,8 @@
 
 #include <string.h>
 
-#include "model/sites/followers.h"
 #include "model/sites/recovery.h"
+#include "model/sites/rejoiners.h"
 #include "orchestrator/data/unreplicated.h"
 #include "tests/sim/sites.h"
 

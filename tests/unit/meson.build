@@ -172,7 +172,7 @@ unit_tests = {
                                                             '../../daemon/stored/saved_settings.c'))],
   'daemon/test_clients_again': [api_dep, scripted_session_dep, declare_dependency(link_args: '-Wl,--wrap=getaddrinfo')],
   'net/test_certificate': [net_dep],
-  'net/test_router_links': [routes_dep, declare_dependency(sources: files('../../router/follow.c'), include_directories: root)],
+  'net/test_router_links': [routes_dep, declare_dependency(sources: files('../../router/member_links.c'), include_directories: root)],
   'api/test_routers': [publish_world_dep],
   'net/test_pem': [net_dep],
   'net/test_knock': [net_dep],

@@ -13,7 +13,7 @@
 #include "api/redundancy.h"
 #include "api/sites.h"
 #include "base/str.h"
-#include "model/takeover.h"
+#include "model/forecast.h"
 #include "publish/render.h"
 
 #define END (64 << 20) /* of the primary's WAL */

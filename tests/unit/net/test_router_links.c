@@ -16,7 +16,7 @@
 #include "net/router_call.h"
 #include "net/router_service.h"
 #include "net/routes.h"
-#include "router/follow.h"
+#include "router/member_links.h"
 
 #define DIGITS_32  "0123456789abcdef0123456789abcdef"
 #define DIGITS     DIGITS_32 DIGITS_32

@@ -1,8 +1,8 @@
 /* `failover: quick`: the knocks of a voter, the early seal and assignment, and the count of false alarms. */
 #include <string.h>
 
+#include "model/forecast.h"
 #include "model/quick.h"
-#include "model/takeover.h"
 #include "orchestrator/show.h"
 #include "tests/unit/core_world.h"
 

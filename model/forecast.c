@@ -1,4 +1,4 @@
-#include "model/takeover.h"
+#include "model/forecast.h"
 
 #include <stdarg.h>
 #include <stdio.h>

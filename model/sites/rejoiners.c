@@ -1,4 +1,4 @@
-#include "model/sites/followers.h"
+#include "model/sites/rejoiners.h"
 #include "model/delay/delay.h"
 
 #include <string.h>

@@ -1,4 +1,4 @@
-#include "router/follow.h"
+#include "router/member_links.h"
 
 #include <stdlib.h>
 #include <sys/random.h>
