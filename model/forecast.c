@@ -8,17 +8,17 @@
 #include "model/sites.h"
 #include "model/successor.h"
 
-#define TAKEOVER_MS  300  /* from the end of the lease until writes go on, with nothing to replay */
+#define FAILOVER_MS  300  /* from the end of the lease until writes go on, with nothing to replay */
 #define QUICK_MS     500  /* from a power cut until writes go on, with `failover: quick` */
 #define QUICK_AGE_MS 1000 /* an older observation is no reason to end a lease early, however long that is */
 
-__attribute__((format(printf, 2, 3))) static bool nobody(struct forecast *takeover, const char *format, ...) {
+__attribute__((format(printf, 2, 3))) static bool nobody(struct forecast *forecast, const char *format, ...) {
     va_list arguments;
     va_start(arguments, format);
-    vsnprintf(takeover->why, sizeof takeover->why, format, arguments);
+    vsnprintf(forecast->why, sizeof forecast->why, format, arguments);
     va_end(arguments);
-    takeover->by = NULL;
-    takeover->may_be_quick = false;
+    forecast->by = NULL;
+    forecast->may_be_quick = false;
     return true;
 }
 
@@ -51,13 +51,13 @@ static bool covers(const struct view *view, const Rule *rule) {
 }
 
 /* One of them would not answer the seal, and says why; false if none does. */
-static bool hindered_standby(const struct view *view, const Rule *rule, struct forecast *takeover) {
+static bool hindered_standby(const struct view *view, const Rule *rule, struct forecast *forecast) {
     for (unsigned i = 0; i < rule->standbys_count; i++) {
         const Member *member = topology_member(view->topology, rule->standbys[i].member);
         const Observation *seen = member != NULL ? view_observation(view, member->id) : NULL;
         const Problem *problem = seen != NULL ? problem_against_failover(seen->problems, seen->problems_count) : NULL;
         if (problem != NULL)
-            return nobody(takeover, "%s could not report its WAL position: %s", member->name, problem->text);
+            return nobody(forecast, "%s could not report its WAL position: %s", member->name, problem->text);
     }
     return false;
 }
@@ -81,7 +81,7 @@ static unsigned cut_off_from(const struct view *view, const Member *member, cons
 
 /* The best by the rules of a failover, which asks all that follow the primary. Returns false if a failover would
  * choose a member that no other one can follow. */
-static bool choose_among(const struct view *view, const Member *primary, bool streaming, struct forecast *takeover) {
+static bool choose_among(const struct view *view, const Member *primary, bool streaming, struct forecast *forecast) {
     struct successor best = {0};
     bool any_alone = false;
     for (unsigned i = 0; i < view->topology->members_count; i++) {
@@ -97,36 +97,36 @@ static bool choose_among(const struct view *view, const Member *primary, bool st
         const char *obstacle = successor_obstacle(seen);
         any_alone = any_alone || (alone && obstacle == NULL);
         if (obstacle != NULL)
-            nobody(takeover, "%s cannot become primary: %s", member->name, obstacle);
+            nobody(forecast, "%s cannot become primary: %s", member->name, obstacle);
         else if (alone)
-            nobody(takeover, "no other member can connect to PostgreSQL of %s, and follow it", member->name);
+            nobody(forecast, "no other member can connect to PostgreSQL of %s, and follow it", member->name);
         else if (best.member == 0 || successor_compare(&successor, &best) < 0)
             best = successor;
     }
     if (best.member == 0)
         return !any_alone;
-    takeover->by = topology_member(view->topology, best.member);
-    takeover->time_known =
-        successor_time_to_replay(view_observation(view, best.member), &takeover->time_ms, &takeover->replay_bytes);
-    takeover->why[0] = '\0';
+    forecast->by = topology_member(view->topology, best.member);
+    forecast->time_known =
+        successor_time_to_replay(view_observation(view, best.member), &forecast->time_ms, &forecast->replay_bytes);
+    forecast->why[0] = '\0';
     return true;
 }
 
 /* Once the primary is dead, no standby streams. Then each that followed it may take over. */
-static void choose(const struct view *view, const Member *primary, struct forecast *takeover) {
-    if (choose_among(view, primary, true, takeover) && takeover->by == NULL)
-        choose_among(view, primary, false, takeover);
+static void choose(const struct view *view, const Member *primary, struct forecast *forecast) {
+    if (choose_among(view, primary, true, forecast) && forecast->by == NULL)
+        choose_among(view, primary, false, forecast);
 }
 
-static bool forecast_async(const struct view *view, struct forecast *takeover) {
-    int64_t lag = view_lag_bytes(view, takeover->by);
+static bool forecast_async(const struct view *view, struct forecast *forecast) {
+    int64_t lag = view_lag_bytes(view, forecast->by);
     uint64_t most = view->topology->settings.max_loss_bytes;
-    takeover->lost_bytes = lag != LAG_UNKNOWN ? (uint64_t)lag : 0;
-    if (takeover->lost_bytes <= most)
+    forecast->lost_bytes = lag != LAG_UNKNOWN ? (uint64_t)lag : 0;
+    if (forecast->lost_bytes <= most)
         return true;
     char loss[SIZE_TEXT_MAX], bound[SIZE_TEXT_MAX];
-    return nobody(takeover, "failover to %s would lose %s, and max_loss is %s", takeover->by->name,
-                  size_text(takeover->lost_bytes, loss), size_text(most, bound));
+    return nobody(forecast, "failover to %s would lose %s, and max_loss is %s", forecast->by->name,
+                  size_text(forecast->lost_bytes, loss), size_text(most, bound));
 }
 
 static const Member *other_full_member_at_site(const Topology *topology, const Member *primary) {
@@ -138,23 +138,23 @@ static const Member *other_full_member_at_site(const Topology *topology, const M
 }
 
 /* Of two members only the primary votes, so that the other's loss stops nothing. */
-static bool only_the_primary_votes(const struct view *view, struct forecast *takeover) {
+static bool only_the_primary_votes(const struct view *view, struct forecast *forecast) {
     struct forecast other = {0};
     choose(view, view_open_primary(view), &other);
     if (other.by == NULL && other.why[0] != '\0')
-        return nobody(takeover, "only the primary votes, and %s", other.why);
+        return nobody(forecast, "only the primary votes, and %s", other.why);
     const Member *standby = other_full_member_at_site(view->topology, view_open_primary(view));
     if (other.by == NULL && topology_has_sites(view->topology) && standby != NULL)
-        return nobody(takeover, "only the primary votes, and %s %s", standby->name,
+        return nobody(forecast, "only the primary votes, and %s %s", standby->name,
                       topology_maintained(view->topology, standby->id) != NULL ? "is in maintenance"
                                                                                : "cannot take over at present");
     if (other.by == NULL && topology_has_sites(view->topology))
-        return nobody(takeover,
+        return nobody(forecast,
                       "no other member of its site has its data; add one with \"ttorch member add NAME --site %s\"",
                       site_name(view->topology->site));
     if (other.by == NULL)
-        return nobody(takeover, "no other member has its data; add one with \"ttorch member add NAME\"");
-    return nobody(takeover,
+        return nobody(forecast, "no other member has its data; add one with \"ttorch member add NAME\"");
+    return nobody(forecast,
                   "only the primary votes in a cluster of two; then run \"ttorch recover\" on %s, or add a third "
                   "member now, such as a witness",
                   other.by->name);
@@ -162,10 +162,10 @@ static bool only_the_primary_votes(const struct view *view, struct forecast *tak
 
 /* ---- before the lease ends ---- */
 
-__attribute__((format(printf, 2, 3))) static bool not_quick(struct forecast *takeover, const char *format, ...) {
+__attribute__((format(printf, 2, 3))) static bool not_quick(struct forecast *forecast, const char *format, ...) {
     va_list arguments;
     va_start(arguments, format);
-    vsnprintf(takeover->why_not_quick, sizeof takeover->why_not_quick, format, arguments);
+    vsnprintf(forecast->why_not_quick, sizeof forecast->why_not_quick, format, arguments);
     va_end(arguments);
     return false;
 }
@@ -195,7 +195,7 @@ static bool would_find_silence(const struct view *view, const Observation *seen)
            answers > topology_voters(topology) / 2;
 }
 
-static bool voters_would_tell(const struct view *view, const Rule *rule, struct forecast *takeover) {
+static bool voters_would_tell(const struct view *view, const Rule *rule, struct forecast *forecast) {
     const Member *primary = view_primary(view);
     char unanswered[REASON_MAX_LENGTH + 1] = "";
     unsigned telling = 0;
@@ -211,93 +211,93 @@ static bool voters_would_tell(const struct view *view, const Rule *rule, struct 
     }
     if (telling > rule->voters_count / 2)
         return true;
-    return unanswered[0] != '\0' ? not_quick(takeover, "%s", unanswered)
-                                 : not_quick(takeover, "too few voters watch the host of %s yet", primary->name);
+    return unanswered[0] != '\0' ? not_quick(forecast, "%s", unanswered)
+                                 : not_quick(forecast, "too few voters watch the host of %s yet", primary->name);
 }
 
 /* The primary may be alive. So it keeps its lease if clients would be worse off with its successor. */
-static bool successor_is_ready(const struct view *view, struct forecast *takeover) {
-    const Member *by = takeover->by;
+static bool successor_is_ready(const struct view *view, struct forecast *forecast) {
+    const Member *by = forecast->by;
     const Observation *seen = find_recent(view, by->id);
     if (seen == NULL)
-        return not_quick(takeover, "%s does not answer", by->name);
+        return not_quick(forecast, "%s does not answer", by->name);
     if (find_staying(view, by->id) == NULL)
-        return not_quick(takeover, "%s is being stopped", by->name);
-    if (!takeover->time_known || takeover->time_ms > view->topology->settings.lease_ms)
-        return not_quick(takeover, "%s has much WAL to replay", by->name);
+        return not_quick(forecast, "%s is being stopped", by->name);
+    if (!forecast->time_known || forecast->time_ms > view->topology->settings.lease_ms)
+        return not_quick(forecast, "%s has much WAL to replay", by->name);
     if (successor_drawback(seen, view_last_observation(view, view_primary(view))) != NULL)
-        return not_quick(takeover, "%s could not serve all clients", by->name);
+        return not_quick(forecast, "%s could not serve all clients", by->name);
     if (view_slots_at_risk(view, by) != 0)
-        return not_quick(takeover, "a subscriber's slot is not ready on %s", by->name);
+        return not_quick(forecast, "a subscriber's slot is not ready on %s", by->name);
     if (seen->lacks_unarchived)
-        return not_quick(takeover, "%s lacks WAL that is not archived yet", by->name);
+        return not_quick(forecast, "%s lacks WAL that is not archived yet", by->name);
     return true;
 }
 
-/* `takeover` names a successor, and its time is that of the replay. */
-static bool judge_quick(const struct view *view, struct forecast *takeover) {
+/* `forecast` names a successor, and its time is that of the replay. */
+static bool judge_quick(const struct view *view, struct forecast *forecast) {
     const Topology *topology = view->topology;
     if (quick_find_ban(topology) != NULL)
-        return not_quick(takeover, "%s", quick_find_ban(topology));
+        return not_quick(forecast, "%s", quick_find_ban(topology));
     for (unsigned i = 0; i < topology->members_count; i++) {
         const Member *member = &topology->members[i];
         const Observation *seen = view_observation(view, member->id);
         if (member != view_primary(view) && member_is_full(member) && seen != NULL && seen->doubted)
-            return not_quick(takeover, "%s may have WAL from outside of ttorch", member->name);
+            return not_quick(forecast, "%s may have WAL from outside of ttorch", member->name);
     }
     for (const Rule *rule = topology->rules; rule < topology->rules + topology->rules_count; rule++) {
         unsigned reports = count_reports(view, rule, find_staying);
         if (reports + rule->needed <= rule->standbys_count && rule->needed > 0)
-            return not_quick(takeover, "too few standbys answer");
+            return not_quick(forecast, "too few standbys answer");
         if (reports < 2 && topology->settings.durability == DURABILITY_STRICT)
-            return not_quick(takeover, "durability is strict, and no standby would be left to confirm commits");
-        if (!voters_would_tell(view, rule, takeover))
+            return not_quick(forecast, "durability is strict, and no standby would be left to confirm commits");
+        if (!voters_would_tell(view, rule, forecast))
             return false;
     }
-    return successor_is_ready(view, takeover);
+    return successor_is_ready(view, forecast);
 }
 
 /* ---- all together ---- */
 
-bool forecast_failover(const struct view *view, struct forecast *ret_takeover) {
+bool forecast_failover(const struct view *view, struct forecast *ret_forecast) {
     const Topology *topology = view->topology;
     const Member *primary = view_open_primary(view);
     bool async = topology->settings.durability == DURABILITY_ASYNC;
-    *ret_takeover = (struct forecast){0};
+    *ret_forecast = (struct forecast){0};
     if (primary == NULL)
         return false;
     if (topology->intent.kind == INTENT_RELEASE)
-        return nobody(ret_takeover, "the cluster is released");
+        return nobody(ret_forecast, "the cluster is released");
     if (topology_voters(topology) == 1)
-        return only_the_primary_votes(view, ret_takeover);
+        return only_the_primary_votes(view, ret_forecast);
     if (!votes_suffice(view, primary))
-        return nobody(ret_takeover, "no majority would remain");
+        return nobody(ret_forecast, "no majority would remain");
     for (unsigned i = 0; i < topology->rules_count && !async; i++) {
         const Rule *rule = &topology->rules[i];
         if (rule->needed == 0)
-            return nobody(ret_takeover, "no standby has every acknowledged commit of %s", primary->name);
+            return nobody(ret_forecast, "no standby has every acknowledged commit of %s", primary->name);
         if (!covers(view, rule))
-            return hindered_standby(view, rule, ret_takeover) ||
-                   nobody(ret_takeover, "another standby could have more WAL");
+            return hindered_standby(view, rule, ret_forecast) ||
+                   nobody(ret_forecast, "another standby could have more WAL");
     }
-    choose(view, primary, ret_takeover);
-    if (ret_takeover->by == NULL && ret_takeover->why[0] != '\0')
+    choose(view, primary, ret_forecast);
+    if (ret_forecast->by == NULL && ret_forecast->why[0] != '\0')
         return true;
-    if (ret_takeover->by == NULL)
-        return nobody(ret_takeover, "no eligible standby follows it");
-    ret_takeover->may_be_quick = judge_quick(view, ret_takeover);
+    if (ret_forecast->by == NULL)
+        return nobody(ret_forecast, "no eligible standby follows it");
+    ret_forecast->may_be_quick = judge_quick(view, ret_forecast);
     uint32_t lease_ms = topology->settings.lease_ms;
     if (topology->restart_grant != 0 && lease_ms < RESTART_GRANT_MS)
         lease_ms = RESTART_GRANT_MS;
-    ret_takeover->time_ms +=
-        ret_takeover->may_be_quick && quick_is_enabled(topology) ? QUICK_MS : lease_ms + TAKEOVER_MS;
-    return async ? forecast_async(view, ret_takeover) : true;
+    ret_forecast->time_ms +=
+        ret_forecast->may_be_quick && quick_is_enabled(topology) ? QUICK_MS : lease_ms + FAILOVER_MS;
+    return async ? forecast_async(view, ret_forecast) : true;
 }
 
-bool forecast_promise(const struct view *view, struct forecast *ret_takeover) {
-    if (!forecast_failover(view, ret_takeover))
+bool forecast_promise(const struct view *view, struct forecast *ret_forecast) {
+    if (!forecast_failover(view, ret_forecast))
         return false;
-    return topology_is_paused(view->topology) ? nobody(ret_takeover, "the cluster is paused") : true;
+    return topology_is_paused(view->topology) ? nobody(ret_forecast, "the cluster is paused") : true;
 }
 
 bool forecast_keeps_commits(const struct view *view) {
@@ -308,15 +308,15 @@ bool forecast_keeps_commits(const struct view *view) {
 }
 
 const Member *forecast_by_handover(const struct view *view) {
-    struct forecast takeover = {0};
+    struct forecast forecast = {0};
     if (view_open_primary(view) != NULL)
-        (void)choose_among(view, view_open_primary(view), true, &takeover);
-    return takeover.by;
+        (void)choose_among(view, view_open_primary(view), true, &forecast);
+    return forecast.by;
 }
 
-void forecast_why_not(const struct view *view, const struct forecast *takeover, const Member *member,
+void forecast_why_not(const struct view *view, const struct forecast *forecast, const Member *member,
                       char ret_text[static REASON_MAX_LENGTH + 1]) {
-    const Member *primary = view_primary(view), *by = takeover->by;
+    const Member *primary = view_primary(view), *by = forecast->by;
     const Observation *seen = view_observation(view, member->id);
     const char *why = member == primary || member == by ? "" : member_exclusion(view->topology, member);
     if (why == NULL)
@@ -328,7 +328,7 @@ void forecast_why_not(const struct view *view, const struct forecast *takeover, 
                  seen->trouble[0] != '\0' ? ": " : "", seen->trouble);
     else if (by == NULL)
         snprintf(ret_text, REASON_MAX_LENGTH + 1, "%s",
-                 takeover->why[0] != '\0' ? takeover->why : "there is no primary");
+                 forecast->why[0] != '\0' ? forecast->why : "there is no primary");
     else {
         bool is_alone;
         struct successor better = successor_of(by, view_observation(view, by->id)), own = successor_of(member, seen);

@@ -14,15 +14,15 @@ struct forecast {
     char why_not_quick[REASON_MAX_LENGTH + 1]; /* "" unless `by` would have to wait for the lease in any case */
 };
 /* False while there is no open primary. */
-bool forecast_failover(const struct view *view, struct forecast *ret_takeover);
+bool forecast_failover(const struct view *view, struct forecast *ret_forecast);
 /* The same for users. During a pause it names no member, whereas the forecast is that for the end of the pause. */
-bool forecast_promise(const struct view *view, struct forecast *ret_takeover);
+bool forecast_promise(const struct view *view, struct forecast *ret_forecast);
 /* The standbys that are heard have every commit that waited for a standby. Never with `async`. */
 bool forecast_keeps_commits(const struct view *view);
 /* Who would take over if the primary handed over now, which needs no majority without it. NULL = nobody is ready. */
 const Member *forecast_by_handover(const struct view *view);
 /* Why the forecast does not name this member; "" if it does, or if the member is the primary. */
-void forecast_why_not(const struct view *view, const struct forecast *takeover, const Member *member,
+void forecast_why_not(const struct view *view, const struct forecast *forecast, const Member *member,
                       char ret_text[static REASON_MAX_LENGTH + 1]);
 /* Whether a majority of the voters has contact with the primary without this member, and without those in maintenance,
  * which may be switched off at any time. */

@@ -36,7 +36,7 @@ static const struct op_steps *const steps_of[] = {
 
 void pgctl_operate(struct pgctl *pgctl, const struct operation *operation) {
     if (operation->kind == OP_CLONE) /* an operator may just have moved a directory of the former version away */
-        editions_follow(pgctl);
+        editions_update(pgctl);
     space_prepare(pgctl, operation->kind);
     op_begin(pgctl, operation, steps_of[operation->kind]);
 }

@@ -1,5 +1,5 @@
-/* Follows the members of a cluster: keeps a link to each, passes on the Routes that it sends, and answers its requests
- * for a report. A link that fails is opened again, after a random wait that grows.
+/* Stays connected to the members of a cluster: keeps a link to each, passes on the Routes that it sends, and answers
+ * its requests for a report. A link that fails is opened again, after a random wait that grows.
  *
  * Everything runs on the caller's libuv loop, and nothing blocks it. No callback comes from within these functions, and
  * a callback can call member_links_sources and member_links_close. */
@@ -25,7 +25,7 @@ struct member_links_callbacks {
 status member_links_open(struct member_links **ret_links, uv_loop_t *loop, const struct router_token *token,
                          const char *first_sources, const struct member_links_callbacks *callbacks, void *user,
                          struct error *error) must_check;
-/* Follows `routes->sources` from now on. The first sources are used whenever none of these answers. */
+/* Connects to `routes->sources` from now on. The first sources are used whenever none of these answers. */
 void member_links_sources(struct member_links *member_links, const Routes *routes);
 /* No callback comes after this call. The memory is freed when the loop runs again. */
 void member_links_close(struct member_links *member_links);

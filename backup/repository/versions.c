@@ -40,7 +40,7 @@ bool versions_are_several(const struct backup_set *sets, unsigned count) {
     return false;
 }
 
-void versions_print_reach(const struct backup_set *sets, unsigned count, FILE *out) {
+void versions_print_restore_limits(const struct backup_set *sets, unsigned count, FILE *out) {
     for (unsigned i = 0; i < count; i++) {
         unsigned next = i + 1;
         while (next < count && sets[next].is_elsewhere)

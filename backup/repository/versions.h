@@ -18,4 +18,4 @@ unsigned versions_choose_server(const struct backup_set *sets, unsigned count, c
                                 uint32_t timeline);
 bool versions_are_several(const struct backup_set *sets, unsigned count);
 /* Says for `ttorch backup list` how far the backups of former servers reach. */
-void versions_print_reach(const struct backup_set *sets, unsigned count, FILE *out);
+void versions_print_restore_limits(const struct backup_set *sets, unsigned count, FILE *out);

@@ -505,7 +505,7 @@ static int list(void) {
         puts("The repository has no backup. To make one, run: ttorch backup now");
     else
         table_print(table, stdout, text_colours(stdout));
-    versions_print_reach(sets, count, stdout);
+    versions_print_restore_limits(sets, count, stdout);
     table_free(table);
     free(sets);
     return EXIT_DONE;

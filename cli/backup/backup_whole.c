@@ -163,7 +163,7 @@ static int wait_for_job(const struct client *client, const json_t *job) {
     printf("Waiting for the %s. Its output is in " RESTORE_LOG " in the directory of ttorchd there.\n",
            text_of(job, "text"));
     fflush(stdout);
-    int code = job_follow(client, number_of(job, "number"), JOB_WAIT_MAX_S);
+    int code = job_await(client, number_of(job, "number"), JOB_WAIT_MAX_S);
     return code == EXIT_DONE ? whole_watch(client, 0, false) : code;
 }
 

@@ -72,7 +72,7 @@ static void wait_while_hidden(const struct client *client, struct cluster_status
             return;
 }
 
-static int follow_to_end(const struct client *client, int64_t number, double timeout, bool is_pause) {
+static int await_end(const struct client *client, int64_t number, double timeout, bool is_pause) {
     struct waiter waiter = waiter_begin(client, timeout);
     struct waiter_phase phase = {0};
     json_auto_t *told = json_object();
@@ -90,8 +90,8 @@ static int follow_to_end(const struct client *client, int64_t number, double tim
                     "not finished after %g s; it continues in the background", timeout);
 }
 
-int job_follow(const struct client *client, int64_t number, double timeout) {
-    return follow_to_end(client, number, timeout, false);
+int job_await(const struct client *client, int64_t number, double timeout) {
+    return await_end(client, number, timeout, false);
 }
 
 int job_run(const struct client *client, json_t *body, double timeout) {
@@ -105,7 +105,7 @@ int job_run(const struct client *client, json_t *body, double timeout) {
         return cli_failed(&error);
     int64_t number = number_of(answer, "number");
     if (at_ms <= 0)
-        return follow_to_end(client, number, timeout, is_pause);
+        return await_end(client, number, timeout, is_pause);
     char when[TEXT_MAX];
     printf("Recorded for %s. To cancel it: ttorch cancel --number %lld\n",
            text_time(at_ms, (int64_t)time_wall_ms(), when), (long long)number);

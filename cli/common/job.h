@@ -7,7 +7,7 @@
 int job_run(const struct client *client, json_t *body, double timeout);
 
 /* The same for a job that is recorded already. */
-int job_follow(const struct client *client, int64_t number, double timeout);
+int job_await(const struct client *client, int64_t number, double timeout);
 
 /* As moment_read_future (client/moment.h) says. */
 status job_read_time(const char *text, uint64_t *ret_ms, struct error *error) must_check;

@@ -190,7 +190,7 @@ static void try_login(const struct visit *primary, const struct router_forms *fo
         sql_connect(&(struct sql_login){.role = SQL_ANY_ROLE,
                                         .host = runs ? forms->address : primary->address,
                                         .port = STR_FORMAT("%u", runs ? forms->port : primary->server->port),
-                                        .user = forms->user[0] != '\0' ? forms->user : ROUTER_TRIAL_ROLE,
+                                        .user = forms->user[0] != '\0' ? forms->user : ROUTER_LOGIN_TEST_ROLE,
                                         .database = forms->database,
                                         .keywords = keywords});
     const char *message = PQerrorMessage(connection), *fatal = strstr(message, ":  "); /* behind the severity */
@@ -201,7 +201,7 @@ static void try_login(const struct visit *primary, const struct router_forms *fo
     bool is_admitted = PQstatus(connection) == CONNECTION_OK || PQconnectionNeedsPassword(connection);
     if (!is_admitted && strstr(answer, PG_HBA_CONF) != NULL)
         warn_of_hba(primary, forms, answer);
-    else if (!is_admitted && strstr(answer, ROUTER_TRIAL_ROLE) == NULL) /* "trust" lets it get as far as that */
+    else if (!is_admitted && strstr(answer, ROUTER_LOGIN_TEST_ROLE) == NULL) /* "trust" lets it get as far as that */
         doubt(
             STR_FORMAT("could not check whether PostgreSQL on %s admits this host: %s", primary->server->name, answer),
             "Connect with the application's role and its credentials to be sure.");

@@ -9,7 +9,7 @@
 #define ROUTER_LISTEN_MAX 8 /* addresses */
 
 /* `ttorch join` begins a login as this role, which only a line of pg_hba.conf for all roles admits. */
-#define ROUTER_TRIAL_ROLE "ttorch_router_check"
+#define ROUTER_LOGIN_TEST_ROLE "ttorch_router_check"
 
 struct router_listen {
     char addresses[ROUTER_LISTEN_MAX][INET6_ADDRSTRLEN]; /* numeric */

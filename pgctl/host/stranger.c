@@ -125,7 +125,7 @@ static void server_visit(void *user, pid_t pid) {
 }
 
 void stranger_in_directory(struct stranger *ret_stranger, const char *data_directory, const char *bin_directory,
-                           bool thorough) {
+                           bool full_round) {
     char path[PATH_MAX];
     struct search search = {.found = 0};
     *ret_stranger = (struct stranger){.pid = 0};
@@ -135,7 +135,7 @@ void stranger_in_directory(struct stranger *ret_stranger, const char *data_direc
     pid_t locked = lock_file_pid(path);
     if (locked != 0 && is_server_in(locked, &search.directory, true))
         search.found = locked;
-    if (search.found == 0 && thorough && realpath(data_directory, search.real_path) != NULL)
+    if (search.found == 0 && full_round && realpath(data_directory, search.real_path) != NULL)
         processes_visit(server_visit, &search);
     if (search.found == 0)
         return;

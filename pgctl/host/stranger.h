@@ -20,7 +20,7 @@ struct stranger {
 /* Who runs PostgreSQL in `data_directory`. `thorough` looks at all processes: a server may have lost its lock file, or
  * its postmaster, and pg_checksums has none. `bin_directory` is where an operator finds pg_ctl. */
 void stranger_in_directory(struct stranger *ret_stranger, const char *data_directory, const char *bin_directory,
-                           bool thorough);
+                           bool full_round);
 
 /* PostgreSQL does not start while the process exists that a lock file names, whoever that is now: after a power cut it
  * may be anybody, a thread of ours too. Removes the lock files of the data directory and of the socket if the process

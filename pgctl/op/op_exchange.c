@@ -139,7 +139,7 @@ static void finish(struct pgctl *pgctl) {
     diverged_forget(pgctl);
     subscribers_cancel_install(pgctl);
     subscribers_forget(pgctl);
-    editions_follow(pgctl);
+    editions_update(pgctl);
     op_done(pgctl);
 }
 

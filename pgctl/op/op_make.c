@@ -346,7 +346,7 @@ static void restore(struct pgctl *pgctl) {
     if (pgctl->data.state == DATA_REFUSED)
         op_refuse(pgctl, "%s", pgctl->data.refused);
     else if (op_need_ok(pgctl, put_in_place(pgctl, &error), &error) == OK) {
-        editions_follow(pgctl); /* the backup can be from before an upgrade */
+        editions_update(pgctl); /* the backup can be from before an upgrade */
         op_done(pgctl);
     }
 }

@@ -305,9 +305,9 @@ static void commit_trial(struct pgctl *pgctl) {
 static void on_trial_ready(void *user, const PGresult *result, const struct error *error) {
     struct pgctl *pgctl = user;
     struct op *op = &pgctl->op;
-    if (result == NULL && !state(pgctl)->trial_is_kept && reserve_has(pgctl, RESERVE_TRIAL)) {
+    if (result == NULL && !state(pgctl)->trial_is_kept && reserve_has(pgctl, RESERVE_TEST_COMMIT)) {
         session_free(op->trial);
-        op->trial = reserve_take(pgctl, RESERVE_TRIAL);
+        op->trial = reserve_take(pgctl, RESERVE_TEST_COMMIT);
         state(pgctl)->trial_is_kept = true;
         session_ask(pgctl->op.trial, "SELECT 1", LOGIN_MS, on_trial_ready, pgctl);
     } else if (result == NULL) {
@@ -352,7 +352,7 @@ static void rule_trial_seen(struct pgctl *pgctl, const PGresult *result) {
     }
     state(pgctl)->trial_waited = true;
     if (state(pgctl)->trial_is_kept)
-        reserve_keep(pgctl, RESERVE_TRIAL, pgctl->op.trial);
+        reserve_keep(pgctl, RESERVE_TEST_COMMIT, pgctl->op.trial);
     else
         session_free(pgctl->op.trial);
     pgctl->op.trial = NULL;

@@ -47,7 +47,7 @@ void server_checkup_begin(struct pgctl *pgctl, uint64_t serial) {
     pgctl->probe.durable_transactions = 0; /* an idle primary then commits too */
     uv_async_send(&pgctl->probe.look_now);
     slots_check_restart(pgctl);
-    rehearse_thoroughly(pgctl);
+    rehearse_all_checks(pgctl);
 }
 
 status server_checkup_open(struct pgctl *pgctl, struct error *error) {

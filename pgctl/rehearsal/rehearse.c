@@ -10,11 +10,12 @@
 #include "pgctl/state/internal.h"
 #include "pgctl/watch/rehearse_start.h"
 
-#define FIRST_MS     200  /* after a start: from then on there is a way in, whatever happens */
-#define CHANGE_MS    1000 /* by then an editor has written the whole file */
-#define BUSY_MS      100  /* an operation is under way */
-#define AWAITED_MS   7000 /* a rolling restart waits no longer for a round: a file may change all the time */
-#define THOROUGH_MAX 2 /* rounds for a checkup: the second one tries a list of needs that the first one has fetched */
+#define FIRST_MS   200  /* after a start: from then on there is a way in, whatever happens */
+#define CHANGE_MS  1000 /* by then an editor has written the whole file */
+#define BUSY_MS    100  /* an operation is under way */
+#define AWAITED_MS 7000 /* a rolling restart waits no longer for a round: a file may change all the time */
+#define FULL_ROUNDS_MAX \
+    2 /* rounds for a checkup: the second one tries a list of needs that the first one has fetched */
 
 static void tick(uv_timer_t *timer);
 
@@ -29,9 +30,9 @@ static void round_end(struct pgctl *pgctl) {
     bool again = rehearsal->again;
     rehearsal->check = -1;
     rehearsal->again = false;
-    if (again && rehearsal->thorough > 0 && rehearsal->thorough_left == 0)
-        rehearsal->thorough_left = rehearsal->thorough - 1;
-    rehearsal->thorough = 0;
+    if (again && rehearsal->full_round > 0 && rehearsal->full_rounds_left == 0)
+        rehearsal->full_rounds_left = rehearsal->full_round - 1;
+    rehearsal->full_round = 0;
     pgctl->rehearsal.problems = rehearsal->found;
     if (!again) { /* else it began before the last change, and the first round after a change checks more */
         rehearsal->rounds++;
@@ -42,13 +43,13 @@ static void round_end(struct pgctl *pgctl) {
     const struct serving *serving = &rehearsal->serving;
     bool has_work = rehearsal->found.count > 0 || serving->problems.count > 0 || serving->is_behind ||
                     serving->is_awaited || rehearsal->lacks_list;
-    if (rehearsal->thorough_left > 0)
+    if (rehearsal->full_rounds_left > 0)
         begin_in(pgctl, 0);
     else
         begin_in(pgctl, again ? CHANGE_MS : period_ms(has_work ? PERIOD_REHEARSAL_TROUBLE : PERIOD_REHEARSAL));
 }
 
-/* Reports a problem that prevents a takeover at once. The rest of the round may take seconds, and in that time the
+/* Reports a problem that prevents a promotion at once. The rest of the round may take seconds, and in that time the
  * status must not name this member as the next primary. */
 static void tell_hindrance(struct pgctl *pgctl) {
     struct rehearsal *rehearsal = &pgctl->rehearsal;
@@ -100,9 +101,9 @@ static void tick(uv_timer_t *timer) {
     }
     point_reach("rehearsal", "begin");
     watch_files(pgctl);
-    pgctl->rehearsal.thorough = pgctl->rehearsal.thorough_left;
-    pgctl->rehearsal.thorough_left = pgctl->rehearsal.peers_tried = 0;
-    if (pgctl->rehearsal.thorough > 0)
+    pgctl->rehearsal.full_round = pgctl->rehearsal.full_rounds_left;
+    pgctl->rehearsal.full_rounds_left = pgctl->rehearsal.peers_tried = 0;
+    if (pgctl->rehearsal.full_round > 0)
         pgctl->rehearsal.rounds = 0;
     memset(&pgctl->rehearsal.found, 0, sizeof pgctl->rehearsal.found);
     pgctl->rehearsal.check = -1;
@@ -122,14 +123,14 @@ static void on_changed(uv_async_t *changed) {
         begin_in(pgctl, pgctl->rehearsal.watches ? CHANGE_MS : FIRST_MS);
 }
 
-void rehearse_thoroughly(struct pgctl *pgctl) {
-    pgctl->rehearsal.thorough_left = THOROUGH_MAX;
+void rehearse_all_checks(struct pgctl *pgctl) {
+    pgctl->rehearsal.full_rounds_left = FULL_ROUNDS_MAX;
     if (pgctl->rehearsal.check < 0)
         begin_in(pgctl, 0);
 }
 
 bool rehearse_owes_round(const struct pgctl *pgctl) {
-    return pgctl->rehearsal.thorough_left > 0 || pgctl->rehearsal.thorough > 0;
+    return pgctl->rehearsal.full_rounds_left > 0 || pgctl->rehearsal.full_round > 0;
 }
 
 void rehearse_server_changed(struct pgctl *pgctl) {
@@ -137,7 +138,7 @@ void rehearse_server_changed(struct pgctl *pgctl) {
     rehearse_check_cancel(pgctl);
     uv_timer_stop(&rehearsal->tick);
     rehearsal->check = -1;
-    rehearsal->rounds = rehearsal->thorough = 0;
+    rehearsal->rounds = rehearsal->full_round = 0;
     rehearsal->awaited_until = 0;
     rehearsal->watches = rehearsal->again = rehearsal->settings_kept = rehearsal->keeps_former_tls = false;
     serving_expect(pgctl);

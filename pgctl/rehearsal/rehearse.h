@@ -33,8 +33,8 @@ struct rehearsal {
     nsec awaited_until;           /* not 0: a change has asked for a round, which has not ended */
     nsec start_due;               /* see rehearse_start.h */
     nsec not_before;              /* no round begins earlier */
-    unsigned thorough_left;       /* the most thorough rounds that may still begin for a checkup */
-    unsigned thorough;            /* thorough_left when this round began; 0 = an ordinary round */
+    unsigned full_rounds_left;    /* how many more rounds with all checks a checkup may start */
+    unsigned full_round;          /* full_rounds_left when this round began; 0 = an ordinary round */
     /* ---- of the check under way, see rehearse_checks.c ---- */
     uv_timer_t pause;
     unsigned tries;
@@ -64,9 +64,9 @@ status rehearse_open(struct pgctl *pgctl, struct error *error) must_check;
 void rehearse_close(struct pgctl *pgctl);
 /* The server has gone, or is another one. */
 void rehearse_server_changed(struct pgctl *pgctl);
-/* Starts a thorough round as soon as possible. It includes the costly checks that most rounds skip. */
-void rehearse_thoroughly(struct pgctl *pgctl);
-/* Returns true while a thorough round is running or waiting to start. */
+/* Starts a full round as soon as possible: one that includes the costly checks that most rounds skip. */
+void rehearse_all_checks(struct pgctl *pgctl);
+/* Returns true while a full round is running or waiting to start. */
 bool rehearse_owes_round(const struct pgctl *pgctl);
 
 /* A check calls this when it has failed to reach a member. Returns true if the check may try that member once more.

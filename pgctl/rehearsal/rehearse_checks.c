@@ -128,7 +128,7 @@ static void take_mistake(struct pgctl *pgctl, const PGresult *result, const char
     if (strcmp(column, "hba_mistake") == 0)
         redact_hba_error(rest);
     const char *name = strrchr(file, '/') != NULL ? strrchr(file, '/') + 1 : file;
-    if (weight == PROBLEM_NO_TAKEOVER && unblock_is_possible(file)) /* a takeover makes that line a comment */
+    if (weight == PROBLEM_NO_TAKEOVER && unblock_is_possible(file)) /* a promotion makes that line a comment */
         weight = PROBLEM_CRITICAL;
     problem_add(found(pgctl), "settings_file", weight,
                 STR_FORMAT("%s +%.10s %.120s", packages_name_editor(), line, file), "%.40s, line %.10s: %.70s: %s",
@@ -465,7 +465,7 @@ static void on_peer(void *user, const PGresult *result, const struct error *erro
     else
         rehearsal->peer++; /* one that refuses is tried again, until it does not */
     end_session(pgctl);
-    if (rehearsal->thorough > 0 && !rehearsal->peer_refused && ++rehearsal->peers_tried < count_running_peers(slots))
+    if (rehearsal->full_round > 0 && !rehearsal->peer_refused && ++rehearsal->peers_tried < count_running_peers(slots))
         again_in(pgctl, 0);
     else
         next(pgctl);

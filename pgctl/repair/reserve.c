@@ -52,15 +52,15 @@ void reserve_cancel(struct pgctl *pgctl, session_answered *answered) {
 
 bool reserve_has(const struct pgctl *pgctl, enum reserve_kind kind) {
     struct session *session = pgctl->reserve.sessions[kind];
-    bool is_asked = pgctl->reserve.answered != NULL && kind != RESERVE_TRIAL;
+    bool is_asked = pgctl->reserve.answered != NULL && kind != RESERVE_TEST_COMMIT;
     return session != NULL && !is_asked && session_is_alive(session);
 }
 
 void reserve_keep(struct pgctl *pgctl, enum reserve_kind kind, struct session *session) {
     struct session **kept = &pgctl->reserve.sessions[kind];
-    bool is_asked = pgctl->reserve.answered != NULL && kind != RESERVE_TRIAL;
-    if (kind == RESERVE_SQL && !is_asked && session != NULL && !reserve_has(pgctl, RESERVE_TRIAL)) {
-        reserve_keep(pgctl, RESERVE_TRIAL, *kept);
+    bool is_asked = pgctl->reserve.answered != NULL && kind != RESERVE_TEST_COMMIT;
+    if (kind == RESERVE_SQL && !is_asked && session != NULL && !reserve_has(pgctl, RESERVE_TEST_COMMIT)) {
+        reserve_keep(pgctl, RESERVE_TEST_COMMIT, *kept);
         *kept = NULL;
     }
     session_free(is_asked ? session : *kept);

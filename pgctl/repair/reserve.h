@@ -1,6 +1,6 @@
 /* Sessions that stay open: a way in when PostgreSQL lets nobody new in. Other programs may take all connections or
  * WAL senders, a catalog may be locked that logins need, or somebody locks the superuser. An operation that gets no new
- * session asks here (op.c). The rehearsal replaces them each time that it gets new ones. The one for a trial commit is
+ * session asks here (op.c). The rehearsal replaces them each time that it gets new ones. The one for a test commit is
  * an older one for SQL: a rule cannot be put in force without it. On a standby the probe takes that one if it has lost
  * its own.
  *
@@ -11,7 +11,7 @@
 
 struct pgctl;
 
-enum reserve_kind { RESERVE_SQL, RESERVE_REPLICATION, RESERVE_TRIAL, RESERVE_KINDS };
+enum reserve_kind { RESERVE_SQL, RESERVE_REPLICATION, RESERVE_TEST_COMMIT, RESERVE_KINDS };
 
 struct reserve {
     struct session *sessions[RESERVE_KINDS]; /* NULL = there is none */

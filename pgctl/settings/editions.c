@@ -186,7 +186,7 @@ static void write_note(struct pgctl *pgctl) {
         editions->look_due = time_now() + RETRY_AFTER;
 }
 
-void editions_follow(struct pgctl *pgctl) {
+void editions_update(struct pgctl *pgctl) {
     struct editions *editions = &pgctl->editions;
     struct error error;
     if (editions->given == NULL || !pgctl->guard_state.connected || pgctl->guard_state.server != GUARD_DOWN)
@@ -240,7 +240,7 @@ void editions_look(struct pgctl *pgctl) {
         pgctl->op.writes_nothing)
         return;
     editions->look_due = time_now() + LOOK_EVERY;
-    editions_follow(pgctl);
+    editions_update(pgctl);
     write_note(pgctl);
     protect_from_purge(pgctl);
     warn_of_newer_rules(pgctl);

@@ -34,7 +34,7 @@ struct editions {
 status editions_load(struct pgctl *pgctl, struct config *given, struct error *error) must_check;
 void editions_free(struct editions *editions);
 /* Changes the programs if PostgreSQL is down, and the data directory or the cluster has another version. */
-void editions_follow(struct pgctl *pgctl);
+void editions_update(struct pgctl *pgctl);
 /* Does so now and then, and prepares the edition of the side. */
 void editions_look(struct pgctl *pgctl);
 /* Makes sure that `next` has this version, and that `of_next` is up to date. */

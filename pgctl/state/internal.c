@@ -85,13 +85,13 @@ bool pgctl_is_in_a_hurry(const struct pgctl *pgctl) {
 /* ---- the data directory ---- */
 
 /* A PostgreSQL that the guard did not start is left alone, and so is the data directory. */
-static void look_for_stranger(struct pgctl *pgctl, bool thorough) {
+static void look_for_stranger(struct pgctl *pgctl, bool full_round) {
     struct stranger *stranger = &pgctl->stranger;
     const char *directory = pgctl->config->postgresql.data_directory;
     pid_t before = stranger->pid;
     *stranger = (struct stranger){.pid = 0};
     if (pgctl->guard_state.connected && pgctl->guard_state.server == GUARD_DOWN)
-        stranger_in_directory(stranger, directory, pgctl->config->postgresql.bin_directory, thorough || before != 0);
+        stranger_in_directory(stranger, directory, pgctl->config->postgresql.bin_directory, full_round || before != 0);
     bool is_tool = str_starts_with(stranger->name, "pg_");
     if (stranger->pid != 0)
         pgctl->data.state = DATA_REFUSED;

@@ -5,26 +5,26 @@
 #include <stdlib.h>
 #include <string.h>
 
-void statements_add(struct slots_keeper *keeper, const char *format, ...) {
+void statements_add(struct slots_keeper *slots, const char *format, ...) {
     va_list arguments;
-    if (keeper->statements_count == SLOTS_STATEMENTS_MAX)
+    if (slots->statements_count == SLOTS_STATEMENTS_MAX)
         return;
     va_start(arguments, format);
-    if (vasprintf(&keeper->statements[keeper->statements_count], format, arguments) >= 0)
-        keeper->statements_count++;
+    if (vasprintf(&slots->statements[slots->statements_count], format, arguments) >= 0)
+        slots->statements_count++;
     va_end(arguments);
 }
 
-void statements_take(struct slots_keeper *keeper, char *sql) {
-    statements_add(keeper, "%s", sql);
+void statements_take(struct slots_keeper *slots, char *sql) {
+    statements_add(slots, "%s", sql);
     explicit_bzero(sql, strlen(sql));
     free(sql);
 }
 
-void statements_forget(struct slots_keeper *keeper) {
-    for (unsigned i = 0; i < keeper->statements_count; i++) {
-        explicit_bzero(keeper->statements[i], strlen(keeper->statements[i]));
-        free(keeper->statements[i]);
+void statements_forget(struct slots_keeper *slots) {
+    for (unsigned i = 0; i < slots->statements_count; i++) {
+        explicit_bzero(slots->statements[i], strlen(slots->statements[i]));
+        free(slots->statements[i]);
     }
-    keeper->statements_count = keeper->statement = 0;
+    slots->statements_count = slots->statement = 0;
 }

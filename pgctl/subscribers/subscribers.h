@@ -13,7 +13,7 @@ extern const char subscribers_sql[];
 
 /* Reads from the marks which slots are ready: the list has changed, or PostgreSQL cannot be asked. */
 void subscribers_read_marks(struct pgctl *pgctl);
-/* Adds what is to be done to the statements of the slots' keeper. */
+/* Adds what is to be done to the statements of pgctl/watch/slots.c. */
 void subscribers_judge(struct pgctl *pgctl, const PGresult *found);
 /* A slot is not ready here yet: the next round comes soon. */
 bool subscribers_wait(const struct pgctl *pgctl);

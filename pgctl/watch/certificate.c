@@ -61,17 +61,17 @@ static bool knows_roots(const struct client_tls *tls) { return tls->checks_ca &&
 
 /* OpenSSL completes the chain of a lone certificate from ssl_ca_file. Without the clients' roots, ttorchd could not
  * tell whether a new one locks them out. */
-static bool follows_ca_file(const struct certificate_watch *watch, const struct client_tls *tls) {
+static bool tracks_ca_file(const struct certificate_watch *watch, const struct client_tls *tls) {
     struct error error;
     char *chain = watch->ca_path[0] != '\0' && knows_roots(tls) ? read_certificates(watch->chain_path, &error) : NULL;
-    bool follows = chain != NULL && pem_is_alone(chain);
+    bool tracks = chain != NULL && pem_is_alone(chain);
     free(chain);
-    return follows;
+    return tracks;
 }
 
 static uint64_t fingerprint_of_sent(const struct certificate_watch *watch, const struct client_tls *tls) {
     uint64_t pair = fingerprint(fingerprint(1, watch->chain_path), watch->key_path);
-    return follows_ca_file(watch, tls) ? fingerprint(pair, watch->ca_path) : pair;
+    return tracks_ca_file(watch, tls) ? fingerprint(pair, watch->ca_path) : pair;
 }
 
 /* The rule for owner and mode is PostgreSQL's. */
@@ -200,7 +200,7 @@ static void load_files(struct judgement *j, uint64_t files) {
         return;
     }
     pgctl_notice(j->pgctl, "reloading PostgreSQL, because %s%s or its key has changed", watch->chain_path,
-                 follows_ca_file(watch, &j->tls) ? ", ssl_ca_file" : "");
+                 tracks_ca_file(watch, &j->tls) ? ", ssl_ca_file" : "");
     watch->loaded = files;
     watch->load_us = 0; /* a mistake in postgresql.conf would leave the probe's as it is */
     pgctl_rehearse_soon(j->pgctl);
@@ -220,7 +220,7 @@ static enum verdict judge_file(const struct judgement *j, const char *chain, str
 
 /* `files` is the fingerprint from before they are read. Files that are worse for clients than the served certificate
  * are not loaded. But PostgreSQL reads them at any other reload, such as that of a promotion. */
-static void follow_files(struct judgement *j, enum verdict served, uint64_t files) {
+static void track_files(struct judgement *j, enum verdict served, uint64_t files) {
     struct certificate_watch *watch = &j->pgctl->certificate;
     struct error error;
     char *chain = read_certificates(watch->chain_path, &error);
@@ -235,7 +235,7 @@ static void follow_files(struct judgement *j, enum verdict served, uint64_t file
     else if (verdict > served)
         problem_add(&j->problems, "certificate", weight_of(verdict),
                     STR_FORMAT("correct %.100s%s before PostgreSQL's next reload", watch->chain_path,
-                               follows_ca_file(watch, &j->tls) ? " or ssl_ca_file" : ""),
+                               tracks_ca_file(watch, &j->tls) ? " or ssl_ca_file" : ""),
                     "PostgreSQL's new certificate is not loaded, because it %.130s", error.text);
     else if (watch->loaded != files)
         load_files(j, files);
@@ -260,7 +260,7 @@ static void judge_served(struct judgement *j, uint64_t files) {
                     "PostgreSQL's certificate %.115s: clients that verify it cannot connect", error.text);
     if (chain != NULL)
         warn_of_expiry(j, chain);
-    follow_files(j, verdict, files);
+    track_files(j, verdict, files);
     free(j->authorities);
 }
 

@@ -45,7 +45,7 @@ static void count_refusal(struct clients_counts *counts, const char *message, co
     char english[400];
     log_language_to_english(language, message, english, sizeof english);
     if (strstr(english, STR_FORMAT("user \"%s\"", replication_role)) != NULL ||
-        strstr(english, "\"" ROUTER_TRIAL_ROLE "\"") != NULL)
+        strstr(english, "\"" ROUTER_LOGIN_TEST_ROLE "\"") != NULL)
         return;
     if (refusal_count_authentication(&counts->retries, english, &counts->refused, counts->refusal,
                                      sizeof counts->refusal)) {

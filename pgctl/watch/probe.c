@@ -406,10 +406,10 @@ static bool is_exhausted(const struct session *session) {
  * needs it more: in a failover, a standby reports its position only after the probe has seen its WAL receiver end. */
 static bool take_spare_session(struct pgctl *pgctl) {
     struct probe *probe = &pgctl->probe;
-    if (session_is_open(probe->session) || !reserve_has(pgctl, RESERVE_TRIAL))
+    if (session_is_open(probe->session) || !reserve_has(pgctl, RESERVE_TEST_COMMIT))
         return false;
     session_free(probe->session);
-    probe->session = reserve_take(pgctl, RESERVE_TRIAL);
+    probe->session = reserve_take(pgctl, RESERVE_TEST_COMMIT);
     session_prepare(probe->session, PROBE_STATE_SQL);
     return true;
 }

@@ -559,7 +559,7 @@ void pgctl_keep_slots(struct pgctl *pgctl, const struct slots *slots) {
     keeper->known = true;
     if (slots->major != 0 && slots->major != pgctl->editions.major) {
         pgctl->editions.major = slots->major;
-        editions_follow(pgctl);
+        editions_update(pgctl);
     }
     if (!same_subscribers) {
         pgctl->facts.slots_absent = 0; /* another slot can have the place in the list */

@@ -18,6 +18,8 @@ test('one_process', system_python, args: [files('one_process.py'), meson.project
 foreach name : ['one_launcher', 'one_libpq', 'one_log']
   test(name, system_python, args: [files(name + '.py'), meson.project_source_root()], protocol: 'tap', suite: 'checks')
 endforeach
+test('one_meaning', system_python, args: [files('one_meaning.py'), meson.project_source_root()], protocol: 'tap',
+     suite: 'checks')
 test('one_sql', system_python, args: [files('one_sql.py'), meson.project_source_root()], protocol: 'tap',
      suite: 'checks')
 test('platforms', system_python, args: [files('platforms.py'), meson.project_source_root()], protocol: 'tap',

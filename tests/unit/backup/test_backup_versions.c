@@ -46,7 +46,7 @@ static void test_the_list_names_the_last_backup_of_each_former_server(void **sta
     size_t length;
     FILE *out = open_memstream(&text, &length);
     (void)state;
-    versions_print_reach(sets, COUNT, out);
+    versions_print_restore_limits(sets, COUNT, out);
     fclose(out);
     assert_non_null(strstr(text, "after old-2 ends where the cluster left PostgreSQL 15"));
     assert_non_null(strstr(text, "after new ends where the cluster left PostgreSQL 17"));
