@@ -51,6 +51,16 @@ static void set_flags_of_secrets(int flags) {
     }
 }
 
+void order_inherit_secrets(pid_t parent) {
+    const char *prefix = STR_FORMAT("_FILE=/proc/%d/fd/", (int)parent);
+    for (size_t i = 0; environ[i] != NULL; i++) {
+        const char *found = strstr(environ[i], prefix);
+        if (found != NULL)
+            setenv(STR_FORMAT("%.*s_FILE", (int)(found - environ[i]), environ[i]),
+                   STR_FORMAT("/proc/%d/fd/%s", (int)getpid(), found + strlen(prefix)), 1);
+    }
+}
+
 status order_start(struct worker_order *order, const char *task, const char *settings_file, struct error *error) {
     const char *const argv[] = WORKER_ARGV(task, settings_file, STR_FORMAT("%d", order->fd));
     if (order->failure == 0) {

@@ -6,6 +6,7 @@
 #pragma once
 #include <stdbool.h>
 #include <stddef.h>
+#include <sys/types.h>
 
 #include "base/error.h"
 
@@ -32,3 +33,5 @@ void order_bytes(struct worker_order *order, void *bytes, size_t size);
 void order_text(struct worker_order *order, const char **text);
 /* The file stays open, so its lock is held without a gap. Programs of the worker do not inherit the file. */
 void order_descriptor(struct worker_order *order, int *fd);
+/* After a fork: variables with secrets name this process's files from now on, so the worker can outlive `parent`. */
+void order_inherit_secrets(pid_t parent);

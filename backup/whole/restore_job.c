@@ -204,6 +204,7 @@ status restore_job_begin(const struct client *client, const struct backups *back
         wait_for_worker(&former_mask, pipes);
     if (worker == 0) {
         leave_terminal(pipes);
+        order_inherit_secrets(command);
         return OK;
     }
     (void)error_set(error, "could not start a process: %s", strerror(errno));

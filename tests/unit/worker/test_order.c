@@ -56,7 +56,8 @@ static int run_worker(bool has_parts) {
     parts.process = getpid();
     parts.lock = memfd_create("lock", MFD_CLOEXEC);
     (void)flock(parts.lock, LOCK_EX);
-    setenv("SECRET_FILE", STR_FORMAT("/proc/%d/fd/%d", (int)getpid(), memfd_create("secret", MFD_CLOEXEC)), 1);
+    setenv("SECRET_FILE", STR_FORMAT("/proc/%d/fd/%d", (int)getppid(), memfd_create("secret", MFD_CLOEXEC)), 1);
+    order_inherit_secrets(getppid());
     struct worker_order order = order_begin();
     if (has_parts)
         pass_order(&order);
