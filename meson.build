@@ -75,7 +75,6 @@ if portable or get_option('static_raft') # its .pc file does not tell what it ne
 endif
 
 root = include_directories('.')
-list_sources = find_program('tools/list_sources')
 
 # The headers of the .sql files are written now, because a target's outputs cannot lie in several folders. Meson configures
 # again when one of these files changes.

@@ -1,5 +1,13 @@
 # Only these files are compiled anew for another version.
-base_lib = static_library('base', run_command(list_sources, meson.current_source_dir(), check: true).stdout().split(),
+base_lib = static_library('base',
+  'amount.c', 'checksum.c', 'companion.c', 'directory.c', 'disk_reserve.c', 'environment.c', 'error.c', 'file.c', 'log.c',
+  'lookalike.c', 'mounted.c', 'names.c', 'nearest.c', 'path.c', 'period.c', 'point.c', 'priority.c', 'proc.c', 'program.c',
+  'redact.c', 'secret.c', 'spare_files.c', 'sparse.c', 'time.c', 'version.c',
+  'platform/debian.c', 'platform/distribution.c', 'platform/firewalld.c', 'platform/helper.c', 'platform/lasting.c',
+  'platform/layout.c', 'platform/packages.c', 'platform/platform.c', 'platform/selinux.c', 'platform/servers.c',
+  'platform/service.c', 'platform/starter.c', 'platform/subtree.c', 'platform/units.c', 'platform/zones.c',
+  'process/background.c', 'process/binding.c', 'process/child.c', 'process/fork.c', 'process/inherit.c', 'process/subprocess.c',
+  'process/supervisor.c',
   c_args: '-DTTORCH_VERSION="@0@"'.format(meson.project_version()), include_directories: root,
   dependencies: uv_dep.partial_dependency(compile_args: true, includes: true), # the guard must not link libuv
   implicit_include_directories: false) # base/time.h is not <time.h>
