@@ -10,7 +10,8 @@ import sys
 
 from tap import report
 
-FOLDERS = "postgres|client|backup|move_in|worker|api|base|cli|config|daemon|debian|docs|guard|model|net|orchestrator|pgctl|publish|raft|systemd|tests|upgrade"
+FOLDERS = ("api|backup|base|cli|client|config|daemon|debian|docs|guard|model|move_in|net|orchestrator|pgctl|postgres|publish|raft|"
+           "systemd|tasks|tests|upgrade|worker")
 FILE = re.compile(rf"`((?:{FOLDERS})/[a-z\w./-]+\.[a-z]+)`")
 LINK = re.compile(r"\]\(([^)#: ]*)(?:#([^)]*))?\)")
 HEADING = re.compile(r"^#+ (.*)$", re.MULTILINE)

@@ -27,8 +27,8 @@ ARROWS = {  # folder: what else it may include
     "tasks": {"backup", "move_in", "upgrade", "client", "worker", "config", "base"},
     "publish": {"model", "config", "net", "base"},
     "api": {"worker", "publish", "model", "config", "net", "base"},
-    "daemon": {"tasks", "worker", "postgres", "base", "model", "orchestrator", "raft", "net", "pgctl", "config", "publish", "api", "systemd",
-               "upgrade"},
+    "daemon": {"tasks", "worker", "postgres", "base", "model", "orchestrator", "raft", "net", "pgctl", "config", "publish", "api",
+               "systemd", "upgrade"},
     "router": {"config", "net", "systemd", "base"},
     "cli": {"tasks", "worker", "backup", "move_in", "client", "postgres", "model", "net", "config", "guard", "upgrade", "base"},
 }
@@ -39,7 +39,7 @@ LIBRARIES = {  # header: the folders that may know it
     r"microhttpd\.h": {"api"},
     r"gnutls/.*": {"net", "publish", "api"},
     r"ldns/.*|openssl/.*": set(),  # GnuTLS is the only TLS library, and ldns would bring OpenSSL
-    r"curl/.*": {"cli", "client", "backup"},
+    r"curl/.*": {"cli", "client"},
     r"systemd/.*": {"base", "systemd"},
     r"uv\.h|sys/socket\.h|pthread\.h|unistd\.h|time\.h": set(ARROWS) - {"model", "orchestrator"},
 }
