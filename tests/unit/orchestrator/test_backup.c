@@ -81,6 +81,7 @@ static void test_backups_are_due(void **state) {
         core.history.backup = backup;
         core.archived.lsn = 1;
         core.topology.jobs_count = rows[i].restarts;
+        core.topology.jobs[0].kind = JOB_RESTART;
         core.archives_nothing = rows[i].no_archive;
         core.wall_ms = NOW_MS;
         core.heard_at[0] = core.now;
@@ -389,6 +390,7 @@ static void test_changed_settings_get_a_backup(void **state) {
         core.archived.lsn = 1;
         core.archives_nothing = false;
         core.topology.jobs_count = rows[i].restarts;
+        core.topology.jobs[0].kind = JOB_RESTART;
         core.wall_ms = NOW_MS;
         core.heard_at[0] = core.heard_at[1] = core.heard_at[2] = core.now;
         core.seen[1].streaming = true;
