@@ -8,11 +8,14 @@
 #include "base/error.h"
 
 /* Add a function only if libcurl 7.76 has it. */
-#define LIBCURL_FUNCTIONS(F)                                                                            \
-    F(easy_cleanup)                                                                                     \
-    F(easy_getinfo)                                                                                     \
-    F(easy_init) F(easy_perform) F(easy_setopt) F(easy_strerror) F(free) F(global_init) F(slist_append) \
-        F(slist_free_all) F(url) F(url_cleanup) F(url_get) F(url_set)
+#define LIBCURL_FUNCTIONS(F) \
+    F(easy_cleanup)          \
+    F(easy_getinfo)          \
+    F(easy_init)             \
+    F(easy_perform)          \
+    F(easy_setopt)           \
+    F(easy_strerror)         \
+    F(free) F(global_init) F(slist_append) F(slist_free_all) F(url) F(url_cleanup) F(url_get) F(url_set)
 
 #define LIBCURL_POINTER(name) __typeof__(curl_##name) *(name);
 /* Valid after libcurl_load has succeeded. */

@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "base/panic.h"
+#include "base/path.h"
 #include "base/str.h"
 #include "worker/worker.h"
 
@@ -49,6 +50,12 @@ static void set_flags_of_secrets(int flags) {
         if (found != NULL)
             (void)fcntl((int)strtol(found + strlen(prefix), NULL, 10), F_SETFD, flags);
     }
+}
+
+void order_inherit_path(char *path, size_t size, pid_t parent) {
+    const char *prefix = STR_FORMAT("/proc/%d/fd/", (int)parent);
+    if (str_starts_with(path, prefix))
+        path_format(path, size, "/proc/%d/fd/%ld", (int)getpid(), strtol(path + strlen(prefix), NULL, 10));
 }
 
 void order_inherit_secrets(pid_t parent) {

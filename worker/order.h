@@ -35,3 +35,5 @@ void order_text(struct worker_order *order, const char **text);
 void order_descriptor(struct worker_order *order, int *fd);
 /* After a fork: variables with secrets name this process's files from now on, so the worker can outlive `parent`. */
 void order_inherit_secrets(pid_t parent);
+/* The same for a path that was read from such a variable before the fork. Other paths stay unchanged. */
+void order_inherit_path(char *path, size_t size, pid_t parent);

@@ -16,6 +16,7 @@
 #include "client/jobs.h"
 #include "client/text.h"
 #include "client/waiter.h"
+#include "config/settings.h"
 #include "model/topology.h"
 #include "postgres/programs/run.h"
 #include "worker/worker.h"
@@ -136,6 +137,14 @@ static void leave_terminal(int pipes[2][2]) {
     }
 }
 
+/* The worker cannot open the command's files: the command can end, or belong to root. */
+static void inherit_secrets(struct config *config) {
+    order_inherit_secrets(command);
+    for (const struct setting *setting = settings; setting < settings + settings_count; setting++)
+        if (setting->type == &value_secret_path)
+            order_inherit_path((char *)config + setting->offset, setting->size, command);
+}
+
 void restore_job_pass(struct worker_order *order) {
     ORDER_VALUE(order, number);
     ORDER_VALUE(order, command);
@@ -204,7 +213,7 @@ status restore_job_begin(const struct client *client, const struct backups *back
         wait_for_worker(&former_mask, pipes);
     if (worker == 0) {
         leave_terminal(pipes);
-        order_inherit_secrets(command);
+        inherit_secrets(backups->config);
         return OK;
     }
     (void)error_set(error, "could not start a process: %s", strerror(errno));

@@ -23,7 +23,12 @@ static status become(const char *name, uid_t user, gid_t group, struct error *er
     return OK;
 }
 
-status run_as(uid_t user, gid_t group, struct error *error) { return become(NULL, user, group, error); }
+status run_as(uid_t user, gid_t group, struct error *error) {
+    struct passwd entry, *found = NULL;
+    char texts[4096];
+    (void)getpwuid_r(user, &entry, texts, sizeof texts, &found);
+    return become(found != NULL ? found->pw_name : NULL, user, group, error);
+}
 
 status run_as_user(const struct passwd *user, struct error *error) {
     return become(user->pw_name, user->pw_uid, user->pw_gid, error);

@@ -10,7 +10,7 @@
 /* Until run_as_root, this process and the programs that it runs have the rights of this user. Without that, a link that
  * he has put where he may write would lead root to any file. Does nothing if this process is not root's. */
 status run_as(uid_t user, gid_t group, struct error *error) must_check;
-/* The same with the other groups of that user. */
+/* The same with that user's primary group. Both functions also give the user's other groups. */
 status run_as_user(const struct passwd *user, struct error *error) must_check;
 void run_as_root(void);
 
