@@ -40,12 +40,13 @@ static int copy_source_settings(void) { return copy_settings_into(call.order); }
 
 static const struct {
     const char *name;
-    int (*run)(void); /* returns the exit status */
+    int (*run)(void);   /* returns the exit status */
+    bool is_of_command; /* `ttorch` starts it, and the task itself handles the loss of the terminal */
 } tasks[] = {
     {WORKER_UPGRADE, upgrade_run_task},
     {WORKER_BACKUP, run_backup},
-    {WORKER_RESTORE_WHOLE, restore_whole},
-    {WORKER_RESTORE_TABLES, restore_tables},
+    {WORKER_RESTORE_WHOLE, restore_whole, .is_of_command = true},
+    {WORKER_RESTORE_TABLES, restore_tables, .is_of_command = true},
     {WORKER_SOURCE_LOOK, look_at_source},
     {WORKER_SOURCE_DANGER, danger_find_host},
     {WORKER_SOURCE_SETTINGS, copy_source_settings},
@@ -55,8 +56,11 @@ static const struct {
 static const char *get_settings_file(void) { return call.settings_file; }
 
 /* A worker inherits the umask, the time zone, and the variables that override or replace the settings file. */
-static void prepare_process(void) {
+static void prepare_process(char **argv, bool is_of_command) {
+    if (!is_of_command)
+        signal(SIGHUP, SIG_IGN); /* a reload can reach a worker, because pidof finds it by the program's file */
     (void)prctl(PR_SET_NAME, PROCESS_NAME);
+    snprintf(argv[0], strlen(argv[0]) + 1, "%-*s", (int)strlen(argv[0]), PROCESS_NAME); /* for "ps aux" */
     signal(SIGPIPE, SIG_IGN);
     signal(SIGCHLD, SIG_DFL);
     variables_take(get_settings_file);
@@ -68,14 +72,15 @@ static void prepare_process(void) {
 void tasks_run_if_worker(char **argv) {
     call.settings_file = getenv(BACKUP_REMOTE_VARIABLE);
     if (call.settings_file != NULL) { /* pgBackRest has chosen the arguments */
-        prepare_process();
+        prepare_process(argv, false);
         exit(backup_remote_run(call.settings_file, argv));
     }
     if (!worker_read_call(argv, &call))
         return;
-    prepare_process();
     for (size_t i = 0; i < sizeof tasks / sizeof *tasks; i++)
-        if (strcmp(call.task, tasks[i].name) == 0)
+        if (strcmp(call.task, tasks[i].name) == 0) {
+            prepare_process(argv, tasks[i].is_of_command);
             exit(tasks[i].run());
+        }
     exit(worker_fail(STR_FORMAT("there is no task \"%s\"", call.task)));
 }

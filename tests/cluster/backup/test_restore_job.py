@@ -17,7 +17,7 @@ from test_restore_interrupted import take_idle_cluster, write
 pytestmark = pytest.mark.limit(300)
 
 SLOW_PGBACKREST = """#!/bin/sh
-case " $* " in *" restore "*) touch {0}/began; while [ ! -e {0}/go ]; do sleep 0.1; done ;; esac
+case " $* " in *" restore "*) id -G >{0}/groups; touch {0}/began; while [ ! -e {0}/go ]; do sleep 0.1; done ;; esac
 exec {1} "$@"
 """
 
@@ -28,7 +28,7 @@ def cluster(of_file, limit):
 
 
 @contextlib.contextmanager
-def restore_that_fetches(member, table):
+def restore_that_fetches(member, table, **variables):
     """A restore on a terminal, to a time when the table had a row. pgBackRest waits until the file `go` exists."""
     cluster, gate = member.cluster, member.cluster.directory / f"gate-{table}"
     moment = write(cluster, f"CREATE TABLE {table} AS SELECT 1 AS id")
@@ -41,7 +41,7 @@ def restore_that_fetches(member, table):
     master, slave = pty.openpty()
     words = ["env", "--default-signal", cluster.program("ttorch"), "--config", member.config]
     words += ["backup", "restore", "--to-time", moment, "--yes"]
-    environment = {**os.environ, "PATH": f"{gate}:{os.environ['PATH']}"}
+    environment = {**os.environ, **variables, "PATH": f"{gate}:{os.environ['PATH']}"}
     with (
         open(master, "wb", buffering=0) as terminal,
         subprocess.Popen(["setsid", "--ctty", *words], stdin=slave, stdout=slave, stderr=slave, env=environment) as run,
@@ -81,6 +81,35 @@ def test_it_survives_the_loss_of_the_terminal(cluster):
     cluster.wait(lambda: "with the restored data" in log.read_text(), 30, "the log has the result")
     later = other.ttorch("backup", "restore", "--continue", check=False)
     assert later.returncode == 1 and "the primary has the restored data" in later.stdout
+
+
+def test_the_worker_keeps_a_key_from_a_variable(cluster):
+    """A standby needs the key to ask the primary for its last WAL, and for the check before the data is replaced."""
+    member, key = cluster.standbys()[0], (cluster.directory / "cluster.key").read_text().strip()
+    with restore_that_fetches(member, "variable", TTORCH_KEY=key) as (run, terminal, go):
+        terminal.close()
+        assert run.wait(10) == -signal.SIGHUP
+        go.touch()
+        assert wait_for_result(member)["result"] == "done"
+    log = next(member.directory.rglob("restore.log"))
+    assert "has not archived" not in log.read_text()
+
+
+def test_pgbackrest_has_all_groups_of_its_user(cluster):
+    """A group can protect the share with the repository. Debian's postgres is also in the group ssl-cert."""
+    member = cluster.standbys()[0]
+    with restore_that_fetches(member, "grouped") as (run, _, go):
+        run.send_signal(signal.SIGINT)
+        assert run.wait(60) == 1
+    groups = go.with_name("groups")
+    assert set(groups.read_text().split()) == set(subprocess.check_output(["id", "-G", groups.owner()], text=True).split())
+
+
+def test_a_reload_by_pidof_does_not_end_a_worker(cluster):
+    with subprocess.Popen([cluster.program("ttorchd"), "--worker", "source-look", "", ""], stdin=subprocess.PIPE) as worker:
+        cluster.wait(lambda: "ttorch-worker" in pathlib.Path(f"/proc/{worker.pid}/cmdline").read_text(), 10, "ps shows a worker")
+        worker.send_signal(signal.SIGHUP)
+    assert worker.returncode == 1  # it has read its empty input
 
 
 def test_a_blocked_terminal_holds_back_no_step(cluster):
