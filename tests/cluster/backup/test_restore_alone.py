@@ -29,3 +29,4 @@ def test_a_survivor_that_has_restarted(make_cluster):
     own.unlink()
     assert "ttorch rejoin" in member.ttorch("backup", "restore", "--latest", "--yes", timeout=120)
     assert member.query("SELECT count(*) FROM stock") == 1000
+    assert "PostgreSQL has ended during the restore" in member.log_file.read_text()
