@@ -25,6 +25,7 @@
 #include "daemon/stored/saved_settings.h"
 #include "model/backup_access.h"
 #include "model/backup_options.h"
+#include "model/codec.h"
 #include "orchestrator/backup.h"
 #include "orchestrator/data/checksums.h"
 #include "worker/worker.h"
@@ -207,6 +208,17 @@ static nsec *again_at(struct daemon *daemon, BackupKind kind) {
     return kind == BACKUP_DRILL ? &daemon->backup.drill_again_at : &daemon->backup.again_at;
 }
 
+/* A worker that is killed, or cannot read the settings, reports nothing. A command would wait for it in vain. */
+static void note_unreported(struct daemon *daemon, const struct error *error) {
+    BackupRun *run = &daemon->backup.unreported;
+    *run = (BackupRun){.kind = daemon->backup.kind,
+                       .began_index = daemon->backup.began_index,
+                       .began_ms = daemon->core.wall_ms,
+                       .ended_ms = daemon->core.wall_ms};
+    str_shorten(run->failure, sizeof run->failure, STR_FORMAT("its process gave no result: %s", error->text));
+    text_clean(run->failure);
+}
+
 static void on_ended(void *user, const struct child_result *result) {
     struct daemon *daemon = user;
     struct error error;
@@ -218,6 +230,8 @@ static void on_ended(void *user, const struct child_result *result) {
         log_warning("backup: %s; an operator has asked for another one", error.text);
         return;
     }
+    if (!daemon->backup.has_reported)
+        note_unreported(daemon, &error);
     /* Damaged pages give the same result again, and each try would leave another backup in the repository. A standby
      * needs no such pause: after its failure, the next try is the primary's. */
     nsec interval = (nsec)backup->every_s * NSEC_PER_SEC;
@@ -247,6 +261,7 @@ static status spawn(struct daemon *daemon, struct child **ret_child, const char 
 
 static void start(struct daemon *daemon, BackupKind kind, const char *name) {
     daemon->backup.kind = kind;
+    daemon->backup.has_reported = false;
     daemon->backup.began_index = daemon->core.topology.index;
     daemon->backup.checksums = checksums_of_primary(&daemon->core);
     if (spawn(daemon, &daemon->backup.child, name, on_ended) != OK)

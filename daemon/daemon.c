@@ -535,8 +535,10 @@ static void on_watchdog(uv_timer_t *timer) {
         reload_pgctl(daemon);
     if (!daemon->ending && backup_has_found_gap(daemon))
         events_archive_has_gap(daemon);
-    if (!daemon->ending && daemon->core.synced)
+    if (!daemon->ending && daemon->core.synced) {
+        events_report_backup(daemon);
         events_watch_restore(daemon);
+    }
     const struct op *op = &daemon->core.op;
     nsec patience = op->running && op->operation.kind == OP_STOP ? STOP_DEADLINE : LEAVE_DEADLINE;
     if (daemon->stopping_since != 0 && time_now() > daemon->stopping_since + patience)

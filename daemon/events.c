@@ -448,8 +448,11 @@ static void pass_on(struct daemon *daemon, enum request_kind kind, const struct 
         item->event.request.has_failover = request->has_failover;
         item->event.request.backup = request->backup;
         item->event.request.run = request->run;
-        item->event.request.run.began_index = daemon->backup.child != NULL ? daemon->backup.began_index : 0;
-        item->event.request.run.checksums = daemon->backup.child != NULL ? daemon->backup.checksums : CHECKSUMS_UNKNOWN;
+        if (daemon->backup.child != NULL && request->run.began_index == 0) {
+            item->event.request.run.began_index = daemon->backup.began_index;
+            item->event.request.run.checksums = daemon->backup.checksums;
+            daemon->backup.has_reported |= kind == REQUEST_KIND_BACKUP_DONE;
+        }
         memcpy(item->event.request.by, request->by, sizeof item->event.request.by);
         return;
     }
@@ -658,6 +661,18 @@ void events_archive_has_gap(struct daemon *daemon) {
     request->run.kind = BACKUP_INCREMENTAL;
     snprintf(request->run.failure, sizeof request->run.failure, "the archive lacks WAL");
     snprintf(request->by, sizeof request->by, "%s", daemon->config->member);
+    on_request(daemon, request, ignore_answer, NULL);
+    free(request);
+}
+
+void events_report_backup(struct daemon *daemon) {
+    if (daemon->backup.unreported.failure[0] == '\0')
+        return;
+    struct api_request *request = calloc(1, sizeof *request);
+    require(request != NULL);
+    request->kind = REQUEST_BACKUP_DONE;
+    request->run = daemon->backup.unreported;
+    daemon->backup.unreported.failure[0] = '\0';
     on_request(daemon, request, ignore_answer, NULL);
     free(request);
 }

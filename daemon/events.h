@@ -19,5 +19,8 @@ void events_clients_wait(void *user);
  * promised no more. */
 void events_archive_has_gap(struct daemon *daemon);
 
+/* Proposes the failure of a backup whose worker has reported nothing. */
+void events_report_backup(struct daemon *daemon);
+
 /* Ends the job of a restore whose process on this host is gone. */
 void events_watch_restore(struct daemon *daemon);

@@ -94,13 +94,15 @@ struct daemon {
     } answers[ANSWERS_MAX];
     uint64_t next_serial;
     struct {
-        struct child *child;         /* that makes a backup; NULL = none does */
-        BackupKind kind;             /* of that one */
-        uint64_t began_index;        /* see BackupRun */
-        Checksums checksums;         /* likewise */
-        nsec again_at;               /* no other backup before */
-        nsec drill_again_at;         /* no other restore test before */
-        nsec cleaned_at;             /* when it was last looked for what an interrupted restore has left */
+        struct child *child;  /* that makes a backup; NULL = none does */
+        BackupKind kind;      /* of that one */
+        uint64_t began_index; /* see BackupRun */
+        Checksums checksums;  /* likewise */
+        bool has_reported;    /* that child has sent its result */
+        BackupRun unreported; /* the failure of a child that has not, until it is proposed; else its text is "" */
+        nsec again_at;        /* no other backup before */
+        nsec drill_again_at;  /* no other restore test before */
+        nsec cleaned_at;      /* when it was last looked for what an interrupted restore has left */
         uint64_t asked, drill_asked; /* as in Backup, at the last look */
         uint32_t every_s;
         uint32_t epoch; /* in which the last one began, or a later one */

@@ -7,6 +7,7 @@
 
 #include "base/environment.h"
 #include "base/panic.h"
+#include "base/path.h"
 #include "base/program.h"
 #include "base/str.h"
 #include "base/version.h"
@@ -103,7 +104,18 @@ static struct config *new_config(void) {
     return config;
 }
 
+/* Workers run in another directory. Links are not resolved, because they can get a new target before a reload. */
+static void make_settings_path_absolute(void) {
+    static char whole[PATH_MAX];
+    char here[PATH_MAX];
+    if (given.config[0] == '/' || getcwd(here, sizeof here) == NULL)
+        return;
+    path_format(whole, sizeof whole, "%s/%s", here, given.config);
+    given.config = whole;
+}
+
 static int run_daemon(void) {
+    make_settings_path_absolute();
     struct config *config = new_config();
     if (config_load(config, given.config, complain, NULL) == OK &&
         (!former_set_files_aside(config) || config_load(config, given.config, ignore, NULL) == OK))
