@@ -148,6 +148,9 @@ static bool creates_database(const struct tables *tables, bool is_sql) {
     return tables->names == NULL && !is_sql && strcmp(tables->database, "postgres") != 0;
 }
 
+/* Only root can use runuser. The real user is the one who typed the command. */
+static const char *as_postgres(void) { return getuid() == 0 ? "runuser -u postgres -- " : ""; }
+
 /* root has no role in PostgreSQL, and the user postgres cannot open the file. A new database has its settings before
  * its tables. */
 static void print_client(const struct load *load, const char *program) {
@@ -155,7 +158,7 @@ static void print_client(const struct load *load, const char *program) {
     const struct config *config = load->restored->backups->config;
     bool creates = creates_database(&load->contents->tables, load->is_sql);
     const char *database = creates ? "postgres" : load->contents->tables.database, *locale = load->contents->monetary;
-    fputs("  runuser -u postgres -- ", stdout);
+    printf("  %s", as_postgres());
     if (!load->is_sql) /* an SQL file has these settings itself */
         printf("env PGOPTIONS='-carray_nulls=on%s%s%s' ", *locale != '\0' ? " -clc_monetary=" : "", locale,
                creates ? " -cdefault_transaction_read_only=off -crole=none" : "");
@@ -319,7 +322,7 @@ static status serve(const struct restored *restored, struct error *error) {
     struct error gap;
     if (restored_check_complete(restored, &gap) != OK || restored_check_databases(restored, NULL, &gap) != OK)
         fprintf(stderr, "ttorch: warning: %s\n", gap.text);
-    printf("It runs until you press Enter:\n\n    runuser -u postgres -- psql -h %s -U %s\n\n", restored->directory,
+    printf("It runs until you press Enter:\n\n    %spsql -h %s -U %s\n\n", as_postgres(), restored->directory,
            restored->superuser);
     fflush(stdout);
     while (!restored_is_interrupted() && !*watcher_alarm() && poll(&input, 1, 200) <= 0)

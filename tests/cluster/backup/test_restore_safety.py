@@ -167,7 +167,7 @@ def test_owners_function_does_not_run_and_the_dump_is_private(live):
     rows, done = restore_table(live, "carts")
     dump = live.cluster.directory / "carts.sql"
     assert rows == [7] and f"-d 'app' -p {live.port} -h '{live.directory}' < '{dump}'" in done.stdout
-    program, *options = done.stdout.split("runuser -u postgres -- ")[1].split(" -d ")[0].split()
+    program, *options = done.stdout.split("check -p and -h:\n")[1].split(" -d ")[0].split()
     for database, code in ("app", 3), ("source", 0):
         load = [postgres_programs() / program, *options, "-d", f"{live.conninfo()} dbname={database}"]
         assert subprocess.run(load, input=dump.read_bytes(), check=False).returncode == code, "an existing table gets no rows"

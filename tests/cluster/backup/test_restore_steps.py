@@ -51,7 +51,7 @@ def drop_and_restore(member, statement):
 
 
 def loads(said):
-    return [load.replace("runuser -u postgres --", "PGUSER=postgres") for load in re.findall(r"(?:.*\|\n)*  runuser .*", said)]
+    return [f"(export PGUSER=postgres; {load})" for load in re.findall(r"^(?:.*\|\n)*  .* -d .* -h .*", said, re.MULTILINE)]
 
 
 def test_privileges_and_policies_are_those_of_the_target(member):

@@ -161,7 +161,7 @@ def test_a_table_that_an_earlier_primary_has_dropped_comes_back_with_its_depende
     assert re.findall(r"^    (\w.*)", said.split("If they are gone")[0], re.M) == [
         "foreign key items_order_id_fkey of public.items", "view public.recent", 'view public."Older view"',
         "materialized view public.total"]
-    paste(new, "PGUSER=postgres " + re.search(r"runuser -u postgres -- (.*)", said)[1])
+    paste(new, "PGUSER=postgres " + re.search(r"check -p and -h:\n(.*)", said)[1])
     sql_in(new, "postgres", *transactions(said))
     assert dump_schema(new) == schema and new.query("TABLE total") == 291
     assert new.query("SELECT count(*) FROM orders WHERE note = 'last'") == 300
