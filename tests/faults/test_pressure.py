@@ -157,6 +157,16 @@ def test_temporary_files_are_named_and_cause_no_switchover(fresh):
     assert hosts.epoch() == epoch
 
 
+def measure_anew(hosts, standby):
+    """A member's last measurement of its data can be from the middle of a load. A new ttorchd measures at once."""
+    hosts.settle()
+    former = standby.daemon
+    former.kill()
+    hosts.wait(lambda: standby.daemon is not former and standby.status(), 30, "a new ttorchd answers")
+    hosts.wait_redundant()
+    hosts.settle()
+
+
 def test_the_only_good_page_is_not_removed_for_a_clone(fresh):
     hosts = fresh(data=2, witness=True)
     primary, (standby,) = hosts.primary(), hosts.standbys()
@@ -165,7 +175,7 @@ def test_the_only_good_page_is_not_removed_for_a_clone(fresh):
     primary.query("CREATE TABLE big WITH (fillfactor = 10, autovacuum_enabled = off) AS "
                   "SELECT repeat('x', 700) FROM generate_series(1, 16000)")
     primary.query("CHECKPOINT")
-    hosts.settle()
+    measure_anew(hosts, standby)
     with (primary.pgdata / primary.query("SELECT pg_relation_filepath('big')")).open("r+b") as table:
         table.seek(8000)
         table.write(b"damage")
@@ -181,7 +191,7 @@ def test_a_clone_replaces_data_beside_which_it_does_not_fit(fresh):
     primary, standby = hosts.primary(), hosts.standbys()[0]
     primary.query("CREATE TABLE big WITH (fillfactor = 10) AS SELECT repeat('x', 700) FROM generate_series(1, 16000)")
     primary.query("CREATE UNLOGGED TABLE not_copied WITH (fillfactor = 10) AS TABLE big")
-    hosts.settle()
+    measure_anew(hosts, standby)
     copies = count_copies(hosts)
     with shortages.little_space(standby, 45):
         hosts.wait(lambda: "is removed first" in str(primary.get(f"/v1/jobs/plan?kind=reclone&member={standby}")), 60, "the plan knows it")

@@ -194,7 +194,7 @@ def test_a_new_cluster_gets_the_settings_of_the_backup(origin, make_cluster):
 
 @pytest.fixture
 def disk():
-    """A directory on another file system than the clusters' directories."""
+    """A directory on another file system than the clusters' directories. Ask for it first, so that the cluster ends before it."""
     place = next(place for place in ("/dev/shm", "/tmp") if not Cluster.place.startswith(place))
     with tempfile.TemporaryDirectory(dir=place) as path:
         give(path)
@@ -222,7 +222,7 @@ def spread_over(member, disk):
 
 
 @pytest.mark.limit(300)
-def test_a_living_cluster_keeps_its_disks_and_settings(make_cluster, disk):
+def test_a_living_cluster_keeps_its_disks_and_settings(disk, make_cluster):
     cluster = make_cluster(1, postgresql={"hba": ONLY_SUPERUSER})
     member = cluster.bootstrap().primary()
     member.ttorch("token", "add", "revoked", "--read")
