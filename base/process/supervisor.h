@@ -30,8 +30,8 @@ struct supervision {
     int link;
     pid_t work;        /* a child of the supervisor; 0 = the caller does the work itself */
     int orphan_signal; /* the work gets it when the caller is gone; 0 = the work continues */
-    int (*look)(
-        void *user); /* runs at least every SUPERVISOR_LOOK_MS, until it returns a signal for the work; may be NULL */
+    /* Runs at least every SUPERVISOR_LOOK_MS, until it returns a signal for the work. May be NULL. */
+    int (*look)(void *user);
     void (*serve)(void *user); /* runs when `requests` is readable; may be NULL */
     int requests;
     void *user;

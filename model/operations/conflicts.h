@@ -32,8 +32,7 @@ const char *conflict_ask(const struct conflict_query *query);
 const char *conflict_find(const Topology *topology, const History *history, enum long_kind wanted,
                           enum conflict_moment moment);
 
-/* Returns the refusal for a pair that always conflicts, or NULL. It serves commands, which have only the API's status.
- */
+/* Returns the refusal for a pair that always conflicts, or NULL. The command line uses this. */
 const char *conflict_between(enum long_kind wanted, enum long_kind running);
 /* Whether jobs of this kind take turns. A restore runs beside them. */
 bool conflict_job_is_queued(JobKind kind);
