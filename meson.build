@@ -66,8 +66,7 @@ if portable
   # Debian gives libcurl's symbols a version, and RHEL does not. A program that asks for none runs on both, so the linker gets
   # a library that has only the names. Add a function here if libcurl 7.76 has it.
   curl_names = configure_file(output: 'curl_names.c', capture: true, command: ['printf', 'void curl_%s(void) {} ',
-    'easy_cleanup', 'easy_escape', 'easy_getinfo', 'easy_init', 'easy_perform', 'easy_setopt', 'easy_strerror', 'free',
-    'global_init', 'slist_append', 'slist_free_all', 'url', 'url_cleanup', 'url_get', 'url_set'])
+    'easy_escape', 'free'])
   curl_dep = declare_dependency(link_with: shared_library('curl_names', curl_names, c_args: '-w', link_args: '-Wl,-soname,libcurl.so.4'))
 endif
 if portable or get_option('static_raft') # its .pc file does not tell what it needs then
@@ -77,15 +76,28 @@ endif
 
 root = include_directories('.')
 
+# The headers of the .sql files are written now, because a target's outputs cannot lie in several folders. Meson configures
+# again when one of these files changes.
+embed_sql = [system_python, files('tools/embed_sql.py'), meson.project_source_root()]
+sql_files = files(run_command(embed_sql, check: true).stdout().split())
+run_command(embed_sql, meson.project_build_root(), sql_files, check: true)
+
+subdir('postgres/files')
 subdir('base')
+subdir('worker')
 subdir('model')
 subdir('orchestrator')
 subdir('net')
+subdir('postgres')
 subdir('raft')
 subdir('guard')
 subdir('config')
 subdir('pgctl')
 subdir('upgrade')
+subdir('client')
+subdir('backup')
+subdir('move_in')
+subdir('tasks')
 subdir('publish')
 subdir('api')
 subdir('systemd')

@@ -4,18 +4,18 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "api/follow.h"
+#include "api/source.h"
 #include "api/upgrade/progress.h"
 #include "base/period.h"
 #include "base/platform/platform.h"
 #include "base/str.h"
 #include "model/delay/delay.h"
+#include "model/forecast.h"
 #include "model/jobs.h"
 #include "model/sites.h"
-#include "model/sites/followers.h"
+#include "model/sites/rejoiners.h"
 #include "model/sites/site_state.h"
 #include "model/successor.h"
-#include "model/takeover.h"
 #include "model/upgrade/upgrade.h"
 #include "publish/json.h"
 
@@ -125,6 +125,13 @@ find(struct conditions *found, enum kind kind, const char *member, const char *r
     vsnprintf(row.text, sizeof row.text, format, arguments);
     va_end(arguments);
     return add_row(found, &row);
+}
+
+static struct alert *find_with_cure(struct conditions *found, enum kind kind, const char *member,
+                                    const struct cure *cure, const char *text) {
+    struct alert *row = find(found, kind, member, cure->remedy, "%s", text);
+    row->names_host = cure->names_host;
+    return row;
 }
 
 static enum severity beyond(int64_t value, unsigned warning, unsigned critical) {
@@ -266,11 +273,11 @@ static bool is_cloning(const struct view *view) {
 static bool is_able(const struct view *view, const Member *member) {
     const Observation *seen = view_observation(view, member->id);
     return seen != NULL && member_may_take_over(view->topology, member) && view_is_streaming(view, member) &&
-           successor_obstacle(seen) == NULL && problem_against_takeover(seen->problems, seen->problems_count) == NULL;
+           successor_obstacle(seen) == NULL && problem_against_failover(seen->problems, seen->problems_count) == NULL;
 }
 
 static void find_no_takeover(struct conditions *found, const struct view *view, const struct config *config,
-                             const struct takeover *takeover) {
+                             const struct forecast *forecast) {
     struct cure cure = {.remedy = "ttorch member add NAME"};
     const Member *primary = view_open_primary(view);
     bool is_known = false, has_sites = topology_has_sites(view->topology);
@@ -284,13 +291,13 @@ static void find_no_takeover(struct conditions *found, const struct view *view, 
                    cure_member(view, member, config, &cure);
     }
     find(found, NO_TAKEOVER, "", cure.remedy, "if %s fails, no member takes over: %.140s", primary->name,
-         is_known ? cure.why : takeover->why)
+         is_known ? cure.why : forecast->why)
         ->is_quiet = is_too_small || is_expected(view);
 }
 
 static void find_missing_successor(struct conditions *found, const struct view *view, const struct config *config) {
     struct cure cure = {.remedy = "ttorch member add NAME"};
-    struct takeover takeover;
+    struct forecast forecast;
     bool is_known = cure_any(view, config, &cure);
     const char *primary = view_open_primary(view)->name;
     if (topology_is_weakened(view->topology))
@@ -301,8 +308,8 @@ static void find_missing_successor(struct conditions *found, const struct view *
         find(found, DEGRADED, "", is_known ? cure.remedy : "ttorch why",
              "no standby confirms commits, so there is no automatic failover%s%.90s", is_known ? ": " : "", cure.why)
             ->is_quiet = !is_known && is_cloning(view);
-    else if (takeover_forecast(view, &takeover) && takeover.by == NULL)
-        find_no_takeover(found, view, config, &takeover);
+    else if (forecast_failover(view, &forecast) && forecast.by == NULL)
+        find_no_takeover(found, view, config, &forecast);
 }
 
 static void find_waiting_commits(struct conditions *found, const struct view *view, const struct config *config) {
@@ -320,13 +327,14 @@ static void find_waiting_commits(struct conditions *found, const struct view *vi
     if (is_known && view_lacks_standby(view) && member_is_left_behind(cure.member)) /* its host may be lost for good */
         str_append(cure.remedy, sizeof cure.remedy, "; to write before that: ttorch config set durability=quorum");
     if (have_waited)
-        find(found, COMMITS_WAIT, primary->name, cure.remedy,
-             "commits on %s have been waiting for standbys for %u s%s%.120s", primary->name,
-             (unsigned)seen->commits_wait_ms / 1000, is_known ? ": " : "", cure.why);
+        find_with_cure(found, COMMITS_WAIT, primary->name, &cure,
+                       STR_FORMAT("commits on %s have been waiting for standbys for %u s%s%.120s", primary->name,
+                                  (unsigned)seen->commits_wait_ms / 1000, is_known ? ": " : "", cure.why));
     else
-        find(found, COMMITS_WAIT, primary->name, cure.remedy,
-             "every commit on %s waits, because durability is strict and no standby streams%s%.100s", primary->name,
-             is_known ? ": " : "", cure.why);
+        find_with_cure(
+            found, COMMITS_WAIT, primary->name, &cure,
+            STR_FORMAT("every commit on %s waits, because durability is strict and no standby streams%s%.100s",
+                       primary->name, is_known ? ": " : "", cure.why));
 }
 
 /* A remote member that hears nothing of the primary's site cannot tell whether clients can write. */
@@ -544,13 +552,13 @@ static void find_of_server(struct conditions *found, const struct view *view, co
     bool is_known = !is_being_made && cure_member(view, member, config, &cure);
     bool lacks_link = is_cut_off_site(view) && strcmp(state, "not streaming") == 0; /* the site's row says that */
     if (view->topology->follows && member->delay_s != 0 && seen->data == DATA_EMPTY)
-        return; /* it is cloned after the takeover */
+        return; /* it is cloned after the switchover */
     if (fails && is_known)
-        find(found, DOWN, member->name, cure.remedy, "%s", cure.why);
+        find_with_cure(found, DOWN, member->name, &cure, cure.why);
     else if (member != view_primary(view) && strcmp(state, "streaming") != 0 && !lacks_link && !has_stopped_following &&
              !replay_explains_state(seen))
-        find(found, NOT_STREAMING, member->name, cure.remedy, "%s does not follow the primary; its state is \"%s\"",
-             member->name, state)
+        find_with_cure(found, NOT_STREAMING, member->name, &cure,
+                       STR_FORMAT("%s does not follow the primary; its state is \"%s\"", member->name, state))
             ->is_quiet = is_being_made || lacks_primary;
     else if (seen->trouble[0] != '\0' && seen->problems_count == 0)
         find(found, TROUBLE, member->name, "ttorch why", "%s reports: %.140s", member->name, seen->trouble);
@@ -567,6 +575,7 @@ static void find_of_server(struct conditions *found, const struct view *view, co
 static void find_problems(struct conditions *found, const Member *member, const Problem *list, unsigned count) {
     for (const Problem *problem = list; problem < list + count; problem++) {
         struct alert row = {.severity = problem->critical ? SEVERITY_CRITICAL : SEVERITY_WARNING,
+                            .names_host = problem_names_host(problem),
                             .reason_at = (unsigned)strlen(member->name) + 2,
                             .delay_ms = period_ms(PERIOD_ALERT_START)};
         snprintf(row.kind, sizeof row.kind, "%s", problem->kind);
@@ -648,8 +657,10 @@ const struct conditions *conditions_find(const struct view *view, const struct c
     struct cure cure;
     bool is_known = of_cluster > 0 && cure_any(view, config, &cure);
     for (unsigned i = 0; i < of_cluster && is_known; i++)
-        if (strcmp(found.list[i].remedy, cure.remedy) == 0)
+        if (strcmp(found.list[i].remedy, cure.remedy) == 0) {
             snprintf(found.list[i].cause, sizeof found.list[i].cause, "%s", cure.member->name);
+            found.list[i].names_host = cure.names_host;
+        }
     if (view->fresh && topology_has_sites(view->topology)) {
         find_silent_sites(&found, view, config);
         find_lagging_sites(&found, view, config);

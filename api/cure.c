@@ -8,7 +8,7 @@
 #include "base/str.h"
 #include "model/jobs.h"
 #include "model/sites.h"
-#include "model/sites/followers.h"
+#include "model/sites/rejoiners.h"
 #include "model/successor.h"
 
 #define REJOINS_MS 30000
@@ -23,11 +23,12 @@ __attribute__((format(printf, 3, 4))) static bool fill(struct cure *cure, const 
     vsnprintf(cure->why, sizeof cure->why, format, arguments);
     va_end(arguments);
     snprintf(cure->remedy, sizeof cure->remedy, "%s", remedy);
+    cure->names_host = false;
     return true;
 }
 
 static const Problem *worst_problem(const Observation *seen) {
-    const Problem *found = problem_against_takeover(seen->problems, seen->problems_count);
+    const Problem *found = problem_against_failover(seen->problems, seen->problems_count);
     for (unsigned i = 0; i < seen->problems_count && found == NULL; i++)
         if (seen->problems[i].critical)
             found = &seen->problems[i];
@@ -65,7 +66,7 @@ static bool has_just_handed_over(const struct view *view, const Member *member) 
 }
 
 bool cure_is_of_original(const struct view *view, const Member *member) {
-    return view->side.is_independent && member_is_left_behind(member) && !followers_have(view->history, member);
+    return view->side.is_independent && member_is_left_behind(member) && !rejoiners_have(view->history, member);
 }
 
 bool cure_member(const struct view *view, const Member *member, const struct config *config, struct cure *ret_cure) {
@@ -86,7 +87,7 @@ bool cure_member(const struct view *view, const Member *member, const struct con
                     "%s %s", member->name,
                     shown->has_diverged ? "has another history of the cluster, and keeps its data"
                                         : "belongs to an independent copy of the cluster");
-    if (seen == NULL && member_is_left_behind(member) && !followers_have(view->history, member)) {
+    if (seen == NULL && member_is_left_behind(member) && !rejoiners_have(view->history, member)) {
         snprintf(remedy, sizeof remedy, "ttorch rejoin # on %s, once its ttorchd runs", member->name);
         return fill(ret_cure, remedy, "%s was left behind by a recovery, and has not rejoined", member->name);
     }
@@ -109,8 +110,11 @@ bool cure_member(const struct view *view, const Member *member, const struct con
     if (topology_is_paused(view->topology) && !works)
         return cure_in_pause(view, member, seen, ret_cure);
     const Problem *problem = worst_problem(seen);
-    if (problem != NULL)
-        return fill(ret_cure, problem->remedy, "%s: %.150s", member->name, problem->text);
+    if (problem != NULL) {
+        fill(ret_cure, problem->remedy, "%s: %.150s", member->name, problem->text);
+        ret_cure->names_host = problem_names_host(problem);
+        return true;
+    }
     if (seen->hand != HAND_NONE)
         return fill(ret_cure, "ttorch status", "%s waits for another program in its data directory", member->name);
     /* A job needs a primary that accepts writes, and this member may have the only copy. */

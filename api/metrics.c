@@ -11,11 +11,12 @@
 #include "api/redundancy.h"
 #include "api/routers.h"
 #include "api/upgrade/progress.h"
+#include "model/forecast.h"
 #include "model/jobs.h"
+#include "model/operations/progress.h"
 #include "model/sites.h"
 #include "model/sites/outage.h"
 #include "model/sites/site_state.h"
-#include "model/takeover.h"
 #include "model/upgrade/upgrade.h"
 
 static void print_head(FILE *out, const char *name, const char *help, bool counter) {
@@ -50,8 +51,8 @@ static void print_metrics(FILE *out, const struct view *view, const struct metri
 static void print_of_cluster(FILE *out, const struct view *view, const Observation *seen, nsec now) {
     const Topology *topology = view->topology;
     const Rule *rule = rule_newest(topology);
-    struct takeover takeover;
-    bool has_successor = takeover_promise(view, &takeover) && takeover.by != NULL;
+    struct forecast takeover;
+    bool has_successor = forecast_promise(view, &takeover) && takeover.by != NULL;
     const struct metric metrics[] = {
         {"ttorch_primary", "1 if this member is the primary and clients can write",
          check_primary(view, &(struct check_query){.now = now, .lag_bytes_max = UINT64_MAX})},
@@ -102,7 +103,7 @@ static void print_of_upgrade(FILE *out, const struct view *view) {
     };
     print_metrics(out, view, metrics, sizeof metrics / sizeof *metrics);
     print_head(out, "ttorch_upgrade_phase", "1 for the phase of the major upgrade; none if there is none", false);
-    print_sample(out, "ttorch_upgrade_phase", view, ",phase=\"%s\"} 1\n", upgrade_phase_name(upgrade->phase));
+    print_sample(out, "ttorch_upgrade_phase", view, ",phase=\"%s\"} 1\n", progress_of_upgrade(upgrade).phase);
 }
 
 static double backup_drilled(const Backup *backup) {

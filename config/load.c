@@ -8,6 +8,7 @@
 
 #include "base/file.h"
 #include "base/panic.h"
+#include "base/path.h"
 #include "base/sparse.h"
 #include "base/str.h"
 #include "config/client_tls.h"
@@ -167,8 +168,12 @@ static status try_values(const char *file, const char *text, const char *draft, 
     require(config != NULL);
     while (result == OK && draft != NULL && (changed = common_replace(text, &draft, name, sizeof name)) != NULL) {
         struct error first = {""};
-        bool is_read = config_parse(config, file, changed, strlen(changed), false, keep_first, &first) == OK;
-        if (!is_read && strstr(first.text, STR_FORMAT(" %s:", name)) != NULL) {
+        struct loader *loader = loader_new(file, false);
+        parse(loader, changed, strlen(changed));
+        bool is_at_fault =
+            complaints_tell(loader, keep_first, &first) != OK && strcmp(loader->complaints[0].setting, name) == 0;
+        bool is_read = loader_end(loader, config, keep_first, &first) == OK;
+        if (is_at_fault) {
             *error = first;
             result = FAILED;
         }
@@ -223,17 +228,17 @@ void config_password_path(const struct config *config, char *buffer, size_t size
     if (config->replication.password_file[0] != '\0')
         snprintf(buffer, size, "%s", config->replication.password_file);
     else
-        snprintf(buffer, size, "%s/replication.password", config->data_directory);
+        path_format(buffer, size, "%s/replication.password", config->data_directory);
 }
 
 void config_raft_path(const struct config *config, char *buffer, size_t size) {
-    snprintf(buffer, size, "%s/raft", config->data_directory);
+    path_format(buffer, size, "%s/raft", config->data_directory);
 }
 
 void config_cluster_path(const struct config *config, char *buffer, size_t size) {
-    snprintf(buffer, size, "%s/cluster.settings", config->data_directory);
+    path_format(buffer, size, "%s/cluster.settings", config->data_directory);
 }
 
 void config_certificate_path(const struct config *config, char *buffer, size_t size) {
-    snprintf(buffer, size, "%s/postgresql.pem", config->data_directory);
+    path_format(buffer, size, "%s/postgresql.pem", config->data_directory);
 }

@@ -12,7 +12,6 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
-#include "base/companion.h"
 #include "base/file.h"
 #include "base/log.h"
 #include "base/panic.h"
@@ -26,8 +25,10 @@
 #include "daemon/stored/saved_settings.h"
 #include "model/backup_access.h"
 #include "model/backup_options.h"
+#include "model/codec.h"
 #include "orchestrator/backup.h"
 #include "orchestrator/data/checksums.h"
+#include "worker/worker.h"
 
 #define SETTINGS_FILE   "%s/pgbackrest.conf"
 #define FIRST_LINE      "# Written by ttorchd for the backups of "
@@ -207,6 +208,17 @@ static nsec *again_at(struct daemon *daemon, BackupKind kind) {
     return kind == BACKUP_DRILL ? &daemon->backup.drill_again_at : &daemon->backup.again_at;
 }
 
+/* A worker that is killed, or cannot read the settings, reports nothing. A command would wait for it in vain. */
+static void note_unreported(struct daemon *daemon, const struct error *error) {
+    BackupRun *run = &daemon->backup.unreported;
+    *run = (BackupRun){.kind = daemon->backup.kind,
+                       .began_index = daemon->backup.began_index,
+                       .began_ms = daemon->core.wall_ms,
+                       .ended_ms = daemon->core.wall_ms};
+    str_shorten(run->failure, sizeof run->failure, STR_FORMAT("its process gave no result: %s", error->text));
+    text_clean(run->failure);
+}
+
 static void on_ended(void *user, const struct child_result *result) {
     struct daemon *daemon = user;
     struct error error;
@@ -218,6 +230,8 @@ static void on_ended(void *user, const struct child_result *result) {
         log_warning("backup: %s; an operator has asked for another one", error.text);
         return;
     }
+    if (!daemon->backup.has_reported)
+        note_unreported(daemon, &error);
     /* Damaged pages give the same result again, and each try would leave another backup in the repository. A standby
      * needs no such pause: after its failure, the next try is the primary's. */
     nsec interval = (nsec)backup->every_s * NSEC_PER_SEC;
@@ -235,12 +249,11 @@ static void on_line(void *user, const char *line) {
 
 static status spawn(struct daemon *daemon, struct child **ret_child, const char *name,
                     void (*ended)(void *user, const struct child_result *result)) {
-    char program[PATH_MAX];
     struct error error;
-    const char *const argv[] = {program, "--config", daemon->config->file, "backup", "run", name, NULL};
-    const struct child_config child = {.argv = argv, .line = on_line, .ended = ended, .user = daemon};
-    if (companion_find_ttorch(program, sizeof program, &error) == OK &&
-        child_spawn(ret_child, daemon->loop, &child, &error) == OK)
+    const char *const argv[] = WORKER_ARGV(WORKER_BACKUP, daemon->config->file, name);
+    const struct child_config child = {
+        .argv = argv, .line = on_line, .ended = ended, .user = daemon, .deadline_ms = NO_DEADLINE_GROWS_WITH_DATA};
+    if (child_spawn(ret_child, daemon->loop, &child, &error) == OK)
         return OK;
     log_error("backup: %s", error.text);
     return FAILED;
@@ -248,6 +261,7 @@ static status spawn(struct daemon *daemon, struct child **ret_child, const char 
 
 static void start(struct daemon *daemon, BackupKind kind, const char *name) {
     daemon->backup.kind = kind;
+    daemon->backup.has_reported = false;
     daemon->backup.began_index = daemon->core.topology.index;
     daemon->backup.checksums = checksums_of_primary(&daemon->core);
     if (spawn(daemon, &daemon->backup.child, name, on_ended) != OK)
@@ -322,7 +336,7 @@ static void fill_archive(struct daemon *daemon, bool has_changed) {
 }
 
 /* The backup behind a gap does not wait for its next try once the repository takes WAL again. */
-static void follow_gap(struct daemon *daemon) {
+static void track_gap(struct daemon *daemon) {
     if (!backup_has_gap(&daemon->core.history.backup)) {
         daemon->backup.has_hurried = false;
         return;
@@ -387,7 +401,7 @@ bool backup_tick(struct daemon *daemon) {
         child_cancel(&daemon->backup.child);
     check_archive(daemon, changed);
     fill_archive(daemon, changed);
-    follow_gap(daemon);
+    track_gap(daemon);
     repository_watch_tick(daemon, changed);
     /* An operator does not wait until it is tried again. Nor does a backup that the loss of the primary has ended. */
     if (changed || backup->every_s != daemon->backup.every_s ||

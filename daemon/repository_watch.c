@@ -1,16 +1,16 @@
-/* Runs `ttorch backup run reach` and `newest`: see daemon/repository_watch.h. */
+/* Runs the backup task `reach` and `newest`: see daemon/repository_watch.h. */
 #include "daemon/repository_watch.h"
 
 #include <limits.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/companion.h"
 #include "base/file.h"
 #include "base/log.h"
 #include "base/str.h"
 #include "model/backup_access.h"
 #include "model/sites.h"
+#include "worker/worker.h"
 
 #define EVERY       msec(300000)
 #define AGAIN       msec(5000)  /* after a failure, which keeps a switchover from this member */
@@ -21,7 +21,7 @@
 #define LIST_UNTIL  msec(60000)
 #define LISTING_MS  5000 /* a cluster that starts waits for the listing */
 
-/* The trial looks for the last backup, which tells the cluster's repository from another one at the same path. */
+/* The test looks for the last backup, which tells the cluster's repository from another one at the same path. */
 static bool is_wanted(const struct core *core) {
     const Member *self = topology_full_member(&core->topology, core->self);
     const Backup *backup = &core->history.backup;
@@ -63,14 +63,12 @@ static void on_ended(void *user, const struct child_result *result) {
 }
 
 static void start(struct daemon *daemon, struct repository_watch *watch) {
-    char program[PATH_MAX];
     struct error error;
-    const char *const argv[] = {program, "--config", daemon->config->file, "backup", "run", REACH_CHECK, NULL};
+    const char *const argv[] = WORKER_ARGV(WORKER_BACKUP, daemon->config->file, REACH_CHECK);
     const struct child_config child = {.argv = argv, .deadline_ms = DEADLINE_MS, .ended = on_ended, .user = daemon};
     watch->again_at = time_now() + EVERY;
     watch->backup_ms = daemon->core.history.backup.last.ended_ms;
-    if (companion_find_ttorch(program, sizeof program, &error) != OK ||
-        child_spawn(&watch->child, daemon->loop, &child, &error) != OK)
+    if (child_spawn(&watch->child, daemon->loop, &child, &error) != OK)
         log_error("could not try the repository of the backups: %s", error.text);
 }
 
@@ -84,8 +82,8 @@ void repository_watch_tick(struct daemon *daemon, bool has_changed) {
     if (watch->again_at == 0) /* a member that starts has more urgent work */
         watch->again_at = time_now() + EVERY;
     watch->is_late = watch->asked_at != 0 && time_now() >= watch->asked_at + AWAITED_S * NSEC_PER_SEC;
-    bool lacks_trial = is_remote(&daemon->core) && watch->backup_ms != daemon->core.history.backup.last.ended_ms;
-    if (watch->child == NULL && has_server(&daemon->core) && (is_due(&daemon->core, watch) || lacks_trial))
+    bool lacks_test = is_remote(&daemon->core) && watch->backup_ms != daemon->core.history.backup.last.ended_ms;
+    if (watch->child == NULL && has_server(&daemon->core) && (is_due(&daemon->core, watch) || lacks_test))
         start(daemon, watch);
 }
 
@@ -119,24 +117,21 @@ static void on_listed(void *user, const struct child_result *result) {
 }
 
 static void start_listing(struct daemon *daemon, struct first_listing *listing) {
-    char program[PATH_MAX];
     struct error error;
-    const char *const argv[] = {program, "--config", daemon->config->file, "backup", "run", ARCHIVE_NEWEST, NULL};
+    const char *const argv[] = WORKER_ARGV(WORKER_BACKUP, daemon->config->file, ARCHIVE_NEWEST);
     const struct child_config child = {
         .argv = argv, .deadline_ms = LISTING_MS, .line = on_listing_line, .ended = on_listed, .user = listing};
     listing->has_begun = true;
     listing->again_at = 0;
     if (!file_exists(STR_FORMAT("%s/pgbackrest.conf", daemon->config->data_directory)))
         return;
-    if (companion_find_ttorch(program, sizeof program, &error) != OK ||
-        child_spawn(&listing->child, daemon->loop, &child, &error) != OK)
+    if (child_spawn(&listing->child, daemon->loop, &child, &error) != OK)
         log_error("could not list the timelines of the archive: %s", error.text);
 }
 
 /* A repository that is down for the whole site is one incident, which the primary reports. It must hinder no change of
  * primary there. */
-static void add_trial_problem(const struct core *core, const struct repository_watch *watch,
-                              struct problems *problems) {
+static void add_test_problem(const struct core *core, const struct repository_watch *watch, struct problems *problems) {
     uint32_t primary = core->topology.primary.member;
     bool is_primary = core_is_primary(core);
     bool fails_on_primary = is_primary || (primary != 0 && has_reported(core, primary, "repository"));
@@ -162,7 +157,7 @@ static void add_problems(const struct daemon *daemon, struct problems *problems)
                     "the archive has other WAL under this cluster's names, as after a revert to snapshots, so "
                     "archiving and restores can fail");
     if (is_wanted(&daemon->core))
-        add_trial_problem(&daemon->core, &daemon->backup.watch, problems);
+        add_test_problem(&daemon->core, &daemon->backup.watch, problems);
 }
 
 void repository_watch_add_facts(struct daemon *daemon, struct facts *facts) {

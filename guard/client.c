@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "base/panic.h"
+#include "base/path.h"
 
 #define ANSWER_MS    200 /* the guard answers at once; if it takes longer, it is frozen */
 #define RETRY_MIN_MS 10
@@ -17,6 +18,11 @@
 #define ARM_SERIAL   (1ull << 63) /* marks the answers to guard_arm */
 
 _Static_assert(sizeof(((struct sockaddr_un *)0)->sun_path) == GUARD_SOCKET_PATH_MAX + 1, "sun_path");
+
+/* A guard before 0.5.0 sends no cause, and can outlive an upgrade of the package. */
+static enum guard_cause convert_former_refusal(const char *refusal) {
+    return strstr(refusal, GUARD_NO_WATCHDOG) != NULL ? GUARD_CAUSE_WATCHDOG : GUARD_CAUSE_OTHER;
+}
 
 /* One connection. When its close callback comes, there may be another one already. */
 struct link {
@@ -99,6 +105,8 @@ static void arm_answered(struct guard *guard, const struct guard_report *report,
     state->arming = !newest;
     memcpy(state->refusal, report->refusal, sizeof state->refusal);
     state->refusal[GUARD_TEXT_MAX] = '\0';
+    uint32_t cause = report->cause != GUARD_CAUSE_UNKNOWN ? report->cause : convert_former_refusal(state->refusal);
+    state->lacks_watchdog = cause == GUARD_CAUSE_WATCHDOG;
 }
 
 static void report_take(struct guard *guard, const struct guard_report *report) {
@@ -115,6 +123,7 @@ static void report_take(struct guard *guard, const struct guard_report *report) 
     state.epoch = told->epoch;
     state.deadline = told->deadline;
     state.arming = guard->state.arming;
+    state.lacks_watchdog = guard->state.lacks_watchdog;
     memcpy(state.refusal, guard->state.refusal, sizeof state.refusal);
     bool of_arm = (report->serial & ARM_SERIAL) != 0;
     if (guard->link != NULL && report->serial == guard->link->signal_serial)
@@ -271,7 +280,7 @@ static void starter_exited(uv_process_t *starter, int64_t exit_status, int signa
 static int log_open(const char *path) {
     char aside[PATH_MAX];
     int log = open(path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600);
-    snprintf(aside, sizeof aside, "%s.old", path);
+    path_format(aside, sizeof aside, "%s.old", path);
     if (log < 0 && errno == EACCES && rename(path, aside) == 0)
         log = open(path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600);
     return log;

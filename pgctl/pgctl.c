@@ -36,7 +36,7 @@ static const struct op_steps *const steps_of[] = {
 
 void pgctl_operate(struct pgctl *pgctl, const struct operation *operation) {
     if (operation->kind == OP_CLONE) /* an operator may just have moved a directory of the former version away */
-        editions_follow(pgctl);
+        editions_update(pgctl);
     space_prepare(pgctl, operation->kind);
     op_begin(pgctl, operation, steps_of[operation->kind]);
 }
@@ -113,15 +113,15 @@ static status make_paths(struct pgctl *pgctl, struct error *error) {
     if (pgctl_guard_socket(pgctl->guard_socket, sizeof pgctl->guard_socket, pgctl->config, error) == FAILED)
         return FAILED;
     pgconf_spare_sockets(pgctl->spare_sockets, sizeof pgctl->spare_sockets, pgctl->config);
-    snprintf(pgctl->pledge_path, PATH_MAX, "%s/pledge", directory);
-    snprintf(pgctl->pgconf_path, PATH_MAX, "%s/ttorch.conf", directory);
-    snprintf(pgctl->pgpass_path, PATH_MAX, "%s/pgpass", directory);
-    snprintf(pgctl->log_path, PATH_MAX, "%s/postgresql.log", directory);
-    snprintf(pgctl->diverged_directory, PATH_MAX, "%s/diverged", directory);
-    snprintf(pgctl->fresh_directory, PATH_MAX, "%s.new", pgctl->config->postgresql.data_directory);
-    snprintf(pgctl->fresh_mark, PATH_MAX, "%s.ttorch-made-new", pgctl->config->postgresql.data_directory);
+    path_format(pgctl->pledge_path, PATH_MAX, "%s/pledge", directory);
+    path_format(pgctl->pgconf_path, PATH_MAX, "%s/ttorch.conf", directory);
+    path_format(pgctl->pgpass_path, PATH_MAX, "%s/pgpass", directory);
+    path_format(pgctl->log_path, PATH_MAX, "%s/postgresql.log", directory);
+    path_format(pgctl->diverged_directory, PATH_MAX, "%s/diverged", directory);
+    path_format(pgctl->fresh_directory, PATH_MAX, "%s.new", pgctl->config->postgresql.data_directory);
+    path_format(pgctl->fresh_mark, PATH_MAX, "%s.ttorch-made-new", pgctl->config->postgresql.data_directory);
     leftovers_load_places(pgctl);
-    snprintf(pgctl->old_directory, PATH_MAX, "%s.ttorch-old", pgctl->config->postgresql.data_directory);
+    path_format(pgctl->old_directory, PATH_MAX, "%s.ttorch-old", pgctl->config->postgresql.data_directory);
     return OK;
 }
 
@@ -203,7 +203,11 @@ static void look_at_boot(uv_timer_t *timer) {
                                 place.socket_directory,
                                 STR_FORMAT("%u", place.port),
                                 NULL};
-    const struct child_config child = {.argv = argv, .drops_errors = true, .ended = on_boot_seen, .user = pgctl};
+    const struct child_config child = {.argv = argv,
+                                       .drops_errors = true,
+                                       .ended = on_boot_seen,
+                                       .user = pgctl,
+                                       .deadline_ms = NO_DEADLINE_WAITS_FOR_DISK};
     char text[ERROR_TEXT_MAX];
     if (service_of_settings(config->file).text[0] != '\0' &&
         child_spawn(&pgctl->boot_looker, pgctl->loop, &child, NULL) == OK)

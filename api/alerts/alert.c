@@ -13,10 +13,10 @@ const char *severity_name(enum severity severity) {
     return names[severity];
 }
 
+bool alert_runs_ttorch(const struct alert *alert) { return str_starts_with(alert->remedy, "ttorch "); }
+
 const char *condition_host(const struct alert *alert) {
-    char program[16] = "";
-    (void)sscanf(alert->remedy, "%15s", program);
-    if (strcmp(program, "ttorch") == 0 || strcmp(program, "on") == 0)
+    if (alert->names_host || alert_runs_ttorch(alert))
         return "";
     return alert->cause[0] != '\0' ? alert->cause : alert->member;
 }

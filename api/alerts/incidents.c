@@ -5,13 +5,16 @@
 #include <string.h>
 
 #include "base/file.h"
+#include "base/path.h"
+#include "base/process/background.h"
 #include "base/str.h"
 #include "publish/json.h"
 
 struct incidents {
     uv_loop_t *loop;
     json_t *written; /* what the file has, without the texts; NULL before the first step */
-    uv_work_t work;
+    struct background writer;
+    uv_async_t done; /* open during a write, so that the loop does not end before the write does */
     bool is_writing, is_closed;
     /* While `is_writing`, only the other thread uses these: */
     char path[PATH_MAX_LENGTH + sizeof "/" INCIDENTS_FILE];
@@ -60,6 +63,9 @@ static void read_row(struct alerts *alerts, json_t *row, uint64_t now_ms) {
     snprintf(alert.member, sizeof alert.member, "%s", member);
     snprintf(alert.text, sizeof alert.text, "%s", text);
     snprintf(alert.remedy, sizeof alert.remedy, "%s", remedy);
+    const json_t *names_host = json_object_get(row, "names_host");
+    alert.names_host =
+        names_host != NULL ? json_is_true(names_host) : convert_former_remedy(remedy) == REMEDY_AT_NAMED_HOST;
     for (unsigned way = 0; way < ALERT_WAYS; way++)
         read_told(json_array_get(json_object_get(row, "told"), way), &told[way]);
     alerts_inherit(alerts, &alert, told, now_ms);
@@ -94,30 +100,37 @@ static json_t *describe_open(const struct alerts *alerts, bool with_texts) {
         if (!is_open(&told[ALERT_BY_COMMAND]) && !is_open(&told[ALERT_BY_WEBHOOK]))
             continue;
         json_array_append_new(
-            rows,
-            json_pack("{s:o, s:o, s:I, s:i, s:i, s:I, s:o, s:o, s:[o, o]}", "kind", json_text(alert->kind), "member",
-                      json_text(alert->member), "epoch", (json_int_t)alert->epoch, "severity", (int)alert->severity,
-                      "role", (int)alert->role, "hold_ms", (json_int_t)alert->hold_ms, "text",
-                      json_text(with_texts ? alert->text : ""), "remedy", json_text(with_texts ? alert->remedy : ""),
-                      "told", describe_told(&told[ALERT_BY_COMMAND]), describe_told(&told[ALERT_BY_WEBHOOK])));
+            rows, json_pack("{s:o, s:o, s:I, s:i, s:i, s:I, s:o, s:o, s:b, s:[o, o]}", "kind", json_text(alert->kind),
+                            "member", json_text(alert->member), "epoch", (json_int_t)alert->epoch, "severity",
+                            (int)alert->severity, "role", (int)alert->role, "hold_ms", (json_int_t)alert->hold_ms,
+                            "text", json_text(with_texts ? alert->text : ""), "remedy",
+                            json_text(with_texts ? alert->remedy : ""), "names_host", with_texts && alert->names_host,
+                            "told", describe_told(&told[ALERT_BY_COMMAND]), describe_told(&told[ALERT_BY_WEBHOOK])));
     }
     return rows;
 }
 
 /* A full disk is reported elsewhere. The next step tries again. */
-static void write_file(uv_work_t *work) {
-    struct incidents *incidents = work->data;
+static void write_file(void *user, void *content) {
+    struct incidents *incidents = user;
     struct error unused;
+    (void)content;
     incidents->has_failed =
         incidents->text == NULL || file_write(incidents->path, 0600, incidents->text, &unused) != OK;
+    uv_async_send(&incidents->done);
 }
 
-static void on_written(uv_work_t *work, int result) {
-    struct incidents *incidents = work->data;
-    (void)result;
+static void on_done_closed(uv_handle_t *done) {
+    struct incidents *incidents = done->data;
     incidents->is_writing = false;
     if (incidents->is_closed)
         incidents_close(incidents);
+}
+
+static void on_written(uv_async_t *done) {
+    struct incidents *incidents = done->data;
+    background_finish(&incidents->writer); /* the thread no longer needs the disk */
+    uv_close((uv_handle_t *)done, on_done_closed);
 }
 
 /* A text can change every second, so that alone causes no write. */
@@ -129,7 +142,10 @@ static void store(struct incidents *incidents, const struct alerts *alerts) {
     incidents->written = json_incref(open);
     free(incidents->text);
     incidents->text = json_print(describe_open(alerts, true));
-    incidents->is_writing = uv_queue_work(incidents->loop, &incidents->work, write_file, on_written) == 0;
+    incidents->has_failed = true; /* until the write has succeeded */
+    incidents->is_writing = uv_async_init(incidents->loop, &incidents->done, on_written) == 0;
+    if (incidents->is_writing && !background_submit(&incidents->writer, NULL))
+        uv_close((uv_handle_t *)&incidents->done, on_done_closed);
 }
 
 struct incidents *incidents_open(uv_loop_t *loop, const char *directory) {
@@ -137,8 +153,9 @@ struct incidents *incidents_open(uv_loop_t *loop, const char *directory) {
     if (incidents == NULL)
         return NULL;
     incidents->loop = loop;
-    incidents->work.data = incidents;
-    snprintf(incidents->path, sizeof incidents->path, "%s/" INCIDENTS_FILE, directory);
+    path_format(incidents->path, sizeof incidents->path, "%s/" INCIDENTS_FILE, directory);
+    incidents->writer = (struct background)BACKGROUND(write_file, incidents);
+    incidents->done.data = incidents;
     incidents->text = file_read(incidents->path);
     return incidents;
 }

@@ -2,6 +2,7 @@
 
 #include "api/upgrade/progress.h"
 #include "model/jobs.h"
+#include "model/operations/progress.h"
 #include "model/upgrade/upgrade.h"
 #include "publish/json.h"
 
@@ -9,7 +10,6 @@
 
 static const char *const state_names[] = {"runs", "ready", "closed", "done", "failed", "broken"};
 static const char *const way_names[] = {"copy", "resume", "refill"};
-static const char *const end_names[] = {"none", "checked", "refused", "done", "cancelled", "failed"};
 
 static json_t *number_or_null(uint64_t number) { return number != 0 ? json_integer((json_int_t)number) : json_null(); }
 
@@ -61,14 +61,14 @@ static json_t *recorded_object(const struct view *view) {
     const Member *keeper = topology_member(view->topology, upgrade->keeper.member);
     return json_pack(
         "{s:I, s:s, s:o, s:o, s:o, s:o, s:b, s:b, s:b, s:b, s:o, s:o, s:s, s:I, s:o, s:o, s:s, s:o, s:o, s:o, s:o}",
-        "number", (json_int_t)upgrade->number, "phase", upgrade_phase_name(upgrade->phase), "from_major",
+        "number", (json_int_t)upgrade->number, "phase", progress_of_upgrade(upgrade).phase, "from_major",
         number_or_null(upgrade->from_major), "to_major", number_or_null(upgrade->to_major), "live_major",
         number_or_null(upgrade_live_major(upgrade)), "side_major", number_or_null(upgrade_side_major(upgrade)),
         "in_place", upgrade->in_place, "checks_only", upgrade->checks_only, "is_switched", upgrade->is_switched,
         "was_lossy", upgrade->was_lossy, "port", number_or_null(upgrade->port), "keeper",
         keeper != NULL ? json_text(keeper->name) : json_null(), "way", NAME_IN(way_names, upgrade->way), "failures",
         (json_int_t)upgrade->failures, "request", request_object(&upgrade->request), "last_request",
-        answer_object(upgrade), "end", NAME_IN(end_names, upgrade->end), "reason", json_text(upgrade->reason),
+        answer_object(upgrade), "end", progress_of_upgrade(upgrade).result, "reason", json_text(upgrade->reason),
         "began_ms", number_or_null(upgrade->began_ms), "phase_began_ms", number_or_null(upgrade->turned_ms),
         "switched_ms", number_or_null(upgrade->switched_ms));
 }

@@ -5,16 +5,17 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "backup/whole/restore_settings.h"
 #include "base/file.h"
 #include "base/panic.h"
 #include "base/str.h"
 #include "cli/adopt/running.h"
-#include "cli/config/config_lines.h"
-#include "cli/restore/restore_settings.h"
+#include "client/config_lines.h"
 #include "config/hba.h"
 #include "config/marks.h"
 #include "config/programs.h"
 #include "model/saved_settings.h"
+#include "postgres/files/conf_line.h"
 
 #define RELEASED_FILE "ttorch.released"
 
@@ -31,7 +32,7 @@ status carry_read(struct carry *ret_carry, const struct config *config, bool is_
     return OK;
 }
 
-void carry_free(struct carry *carry) { saved_free(&carry->cluster); }
+void carry_release(struct carry *carry) { saved_free(&carry->cluster); }
 
 /* ---- parameters ---- */
 
@@ -50,7 +51,7 @@ static void print_parameter(FILE *out, const struct carry *carry, const char *na
     if (is_left_out(carry->config, name))
         fprintf(out, "# This version of PostgreSQL does not accept the setting of %s.\n", name);
     else if (!mark_is_set(carry->config, MARK_COPY) || strncasecmp(name, "archive_", strlen("archive_")) != 0)
-        running_print_setting(out, name, value);
+        conf_print(out, name, value);
 }
 
 void carry_print_parameters(FILE *out, const struct carry *carry) {

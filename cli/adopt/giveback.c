@@ -15,13 +15,16 @@
 #include "base/silence.h"
 #include "base/str.h"
 #include "cli/adopt/carry.h"
+#include "cli/adopt/giveback.sql.h"
 #include "cli/adopt/patroni.h"
-#include "cli/common/conf_append.h"
-#include "cli/common/conf_files.h"
-#include "cli/common/run.h"
 #include "config/needs.h"
 #include "config/programs.h"
+#include "config/server/conf_files.h"
 #include "model/backup_access.h"
+#include "postgres/files/conf_append.h"
+#include "postgres/files/conf_line.h"
+#include "postgres/files/names.h"
+#include "postgres/programs/run.h"
 
 #define PATH_SIZE (PATH_MAX_LENGTH + 256)
 
@@ -98,8 +101,7 @@ static char *plain(const char *text) {
 /* With all that it names, unless it stays where it is. */
 static char *read_for(const char *from, const char *to, struct error *error) {
     if (strcmp(from, to) != 0)
-        return strstr(from, "/postgresql.conf") != NULL ? conf_gather(from, NULL, error)
-                                                        : hba_gather(from, NULL, error);
+        return strstr(from, "/" PG_CONF) != NULL ? conf_gather(from, NULL, error) : hba_gather(from, NULL, error);
     char *text = file_read(from);
     if (text == NULL)
         (void)error_set(error, "%s: %s", from, strerror(errno));
@@ -142,19 +144,6 @@ static status keep_certificate(const struct running *running, const struct confi
     return result;
 }
 
-/* A standby does not start with less of the first ones than its primary has. Without an archive_command PostgreSQL
- * would keep all WAL, as long as archive_mode is on. */
-static const char limits_question[] =
-    "SELECT coalesce(string_agg(format('%s = %L%s', name, setting, chr(10)), ''), '') FROM (SELECT DISTINCT ON (name) "
-    "name, "
-    "setting FROM pg_file_settings WHERE name IN ('max_connections', 'max_worker_processes', 'max_wal_senders', "
-    "'max_prepared_transactions', 'max_locks_per_transaction', 'max_replication_slots', 'max_slot_wal_keep_size', "
-    "'max_active_replication_origins', 'wal_level', "
-    "'archive_mode', 'archive_command', 'archive_library', 'archive_timeout', 'recovery_min_apply_delay') "
-    "AND (name, setting) <> ('recovery_min_apply_delay', '0') "
-    "AND NOT starts_with(setting, '" ARCHIVE_GUARD "') "
-    "ORDER BY name, seqno DESC) last";
-
 static char *settings_in_force(const struct running *running, const struct carry *carry, const struct home *home,
                                const char *certificate, const char *limits) {
     const struct config *config = carry->config;
@@ -165,24 +154,24 @@ static char *settings_in_force(const struct running *running, const struct carry
         return NULL;
     fputs("\n# As they were when ttorch released this PostgreSQL.\n", out);
     if (strcmp(home->directory, running->data_directory) != 0) { /* otherwise they would mislead a copy of the data */
-        running_print_setting(out, "data_directory", running->data_directory);
-        running_print_setting(out, "hba_file", STR_FORMAT("%s/pg_hba.conf", home->directory));
-        running_print_setting(out, "ident_file", STR_FORMAT("%s/pg_ident.conf", home->directory));
+        conf_print(out, "data_directory", running->data_directory);
+        conf_print(out, "hba_file", STR_FORMAT("%s/" PG_HBA_CONF, home->directory));
+        conf_print(out, "ident_file", STR_FORMAT("%s/" PG_IDENT_CONF, home->directory));
     }
     if (home->heir.pid_file[0] != '\0')
-        running_print_setting(out, "external_pid_file", home->heir.pid_file);
-    running_print_setting(out, "port", STR_FORMAT("%u", running->port));
+        conf_print(out, "external_pid_file", home->heir.pid_file);
+    conf_print(out, "port", STR_FORMAT("%u", running->port));
     const char *more = config->postgresql.more_socket_directories;
-    running_print_setting(out, "unix_socket_directories",
-                          STR_FORMAT("%s%s%s", running->socket_directory, more[0] != '\0' ? ", " : "", more));
-    running_print_setting(out, "listen_addresses", config->postgresql.listen_addresses);
+    conf_print(out, "unix_socket_directories",
+               STR_FORMAT("%s%s%s", running->socket_directory, more[0] != '\0' ? ", " : "", more));
+    conf_print(out, "listen_addresses", config->postgresql.listen_addresses);
     carry_print_parameters(out, carry);
     fputs(limits, out);
     if (running->tls)
-        running_print_setting(out, "ssl", "on");
+        conf_print(out, "ssl", "on");
     if (certificate[0] != '\0') {
-        running_print_setting(out, "ssl_cert_file", certificate);
-        running_print_setting(out, "ssl_key_file", certificate);
+        conf_print(out, "ssl_cert_file", certificate);
+        conf_print(out, "ssl_key_file", certificate);
     }
     fclose(out);
     return text;
@@ -230,7 +219,7 @@ static status keep_streaming(const struct running *running, const struct config 
 static status start_as_it_is(const struct running *running, const struct config *config, struct error *error) {
     if (running->standby)
         return keep_streaming(running, config, error);
-    const char *path = STR_FORMAT("%s/standby.signal", running->data_directory);
+    const char *path = STR_FORMAT("%s/" PG_STANDBY_SIGNAL, running->data_directory);
     return path_remove(path, error) == OK ? file_sync_directory(path, error) : FAILED;
 }
 
@@ -244,7 +233,7 @@ static bool reads_data_directory(const struct running *running, const struct hom
 /* The running server was started with the files in its data directory: it reads the new ones through them. */
 static status lead_there(const struct running *running, const struct home *home, const struct file_options *owner,
                          struct error *error) {
-    static const char *const names[] = {"pg_hba.conf", "pg_ident.conf"};
+    static const char *const names[] = {PG_HBA_CONF, PG_IDENT_CONF};
     bool reads_there = reads_data_directory(running, home);
     for (unsigned i = 0; i < sizeof names / sizeof *names; i++) {
         const char *path = STR_FORMAT("%s/%s", running->data_directory, names[i]);
@@ -253,7 +242,7 @@ static status lead_there(const struct running *running, const struct home *home,
         if (reads_there && symlink(STR_FORMAT("%s/%s", home->directory, names[i]), path) != 0)
             return error_set(error, "%s: %s", path, strerror(errno));
     }
-    const char *conf = STR_FORMAT("%s/postgresql.conf", running->data_directory);
+    const char *conf = STR_FORMAT("%s/" PG_CONF, running->data_directory);
     const char *line = STR_FORMAT("include '%s/postgresql.conf'\n", home->directory);
     return reads_there ? file_replace(conf, owner, line, error) : path_remove(conf, error);
 }
@@ -267,9 +256,9 @@ static status leave_main(const char *data_directory, const struct file_options *
 /* pg_ident.conf comes first, because pg_hba.conf decides what stays in it. */
 static status write_rules(const struct running *running, const struct home *home, const struct carry *carry,
                           const struct file_options *owner, struct error *error) {
-    static const char *const names[] = {"pg_ident.conf", "pg_hba.conf"};
+    static const char *const names[] = {PG_IDENT_CONF, PG_HBA_CONF};
     struct file_options options = *owner;
-    char *hba = file_read(STR_FORMAT("%s/pg_hba.conf", running->data_directory));
+    char *hba = file_read(STR_FORMAT("%s/" PG_HBA_CONF, running->data_directory));
     status result = OK;
     options.mode = 0640;
     for (unsigned i = 0; i < 2 && result == OK; i++) {
@@ -297,13 +286,16 @@ static status write_settings(const struct running *running, const struct carry *
     owner.mode = 0600;
     if (keep_certificate(running, config, &certificate, error) == FAILED)
         return FAILED;
+    /* A standby does not start with less of the first ones than its primary has. Without an archive_command PostgreSQL
+     * would keep all WAL, as long as archive_mode is on. */
+    sql_owned char *limits_question = GIVEBACK_LIMITS_SQL(ARCHIVE_GUARD);
     if (running_ask(running, config->postgresql.superuser, limits_question, limits, sizeof limits, error) == FAILED)
         return FAILED;
     char *more = settings_in_force(running, carry, home, certificate, limits);
     if (more == NULL)
         return error_set(error, "out of memory");
-    const char *to = STR_FORMAT("%s/postgresql.conf", home->directory);
-    const char *from = STR_FORMAT("%s/postgresql.conf", running->data_directory);
+    const char *to = STR_FORMAT("%s/" PG_CONF, home->directory);
+    const char *from = STR_FORMAT("%s/" PG_CONF, running->data_directory);
     if (file_exists(to) && (!reads_data_directory(running, home) || !file_exists(from)))
         from = to;
     else if (moves) /* it is as old as the adoption */
@@ -335,7 +327,7 @@ status giveback_settings(const struct running *running, const struct config *con
         result = carry_keep_waiting(config, home->directory, error);
     if (result == OK)
         carry_tell_rest(config, !running->standby, home->directory);
-    carry_free(&carry);
+    carry_release(&carry);
     run_as_root();
     return result;
 }

@@ -27,6 +27,7 @@
 #include "cli/adopt/unused.h"
 #include "cli/common/cli.h"
 #include "cli/common/host_findings.h"
+#include "client/waiter.h"
 #include "net/keys.h"
 
 /* ---- who this host is ---- */
@@ -236,23 +237,11 @@ bool host_daemon_answers(const char *settings_file) {
 
 #define PASSING msec(2000) /* what lasts for less than that is no news */
 
-struct progress {
-    char line[ERROR_TEXT_MAX];
-    nsec since;
-    bool shown;
-};
-
-static void show(struct progress *progress, const char *line) {
-    if (strcmp(line, progress->line) != 0) {
-        snprintf(progress->line, sizeof progress->line, "%s", line);
-        progress->since = time_now();
-        progress->shown = *line == '\0';
-    }
-    if (progress->shown || time_now() < progress->since + PASSING)
+static void show(struct waiter_phase *progress, const char *line) {
+    if (!waiter_phase_is_due(progress, line, PASSING))
         return;
     printf("%s\n", line);
     fflush(stdout);
-    progress->shown = true;
 }
 
 /* A standby or an observer that has only just come has told no port yet, either. A delayed replica is cloned only when
@@ -264,7 +253,7 @@ static bool has_no_server(const struct cluster_status *cluster, const struct mem
 }
 
 /* What this member is doing, in the words of its status. True: its PostgreSQL serves or streams, or it has none. */
-static bool look(const struct client *client, struct progress *progress) {
+static bool look(const struct client *client, struct waiter_phase *progress) {
     auto_status *own = NULL;
     if (status_get(client, &own, NULL) != OK)
         return false;
@@ -352,9 +341,9 @@ static void say_how_to_start(const char *settings_file) {
 int host_start(const char *settings_file, double timeout) {
     const struct words service = service_of_settings(settings_file);
     const char *unit = service.text;
-    struct progress progress = {.line = ""};
+    struct waiter_phase progress = {0};
     struct client client = {0};
-    nsec deadline = time_now() + (nsec)(timeout * (double)NSEC_PER_SEC);
+    struct waiter waiter = waiter_begin(&client, timeout);
     give_directories(settings_file, unit[0] != '\0');
     host_findings_warn(settings_file);
     if (unit[0] == '\0' || SERVICE_RUN(NULL, "enable", unit) == FAILED ||
@@ -365,12 +354,11 @@ int host_start(const char *settings_file, double timeout) {
     }
     if (cli_connect_by(settings_file, &client) != OK)
         return EXIT_FAILED;
-    for (unsigned looks = 1; time_now() < deadline; looks++) {
+    for (unsigned looks = 1; waiter_next(&waiter); looks++) {
         if (look(&client, &progress))
             return EXIT_DONE;
         if (looks % 10 == 0 && has_given_up(unit))
             return EXIT_FAILED;
-        cli_wait();
     }
     fprintf(stderr,
             "ttorch: not ready within %g s; it continues in the background\nhint: To see the progress, run \"ttorch "

@@ -16,13 +16,17 @@
 #include "base/time.h"
 #include "cli/adopt/giveback.h"
 #include "cli/adopt/patroni.h"
+#include "cli/adopt/release.sql.h"
 #include "cli/common/cli.h"
-#include "cli/common/run.h"
-#include "cli/common/text.h"
+#include "client/text.h"
+#include "client/waiter.h"
 #include "config/marks.h"
 #include "model/backup_access.h"
 #include "model/follow/source.h"
 #include "model/jobs.h"
+#include "model/operations/conflicts.h"
+#include "postgres/files/names.h"
+#include "postgres/programs/run.h"
 
 static struct {
     bool yes, without_daemon;
@@ -57,7 +61,7 @@ static int release_cluster(const struct client *client, const struct cluster_sta
     if (own->released)
         return EXIT_DONE;
     if (own->following != NULL)
-        return cli_fail("", SOURCE_FOLLOWED_WORDS);
+        return cli_fail("", "%s", conflict_between(LONG_RELEASE, LONG_MOVE_IN));
     if (refuse_during_restart(own) != EXIT_DONE)
         return EXIT_FAILED;
     for (const struct member_status *member = own->members; member < own->members_end; member++)
@@ -106,17 +110,16 @@ static int disable_unit(void) {
 }
 
 static int stop_daemon(const struct client *client) {
-    nsec deadline = time_now() + (nsec)(given.timeout * (double)NSEC_PER_SEC);
+    struct waiter waiter = waiter_begin(client, given.timeout);
     if (service_of_settings(cli_settings_file()).text[0] == '\0') {
         printf("Stop ttorchd now; its PostgreSQL keeps running.\n");
         fflush(stdout);
     } else if (disable_unit() != EXIT_DONE)
         return EXIT_FAILED;
-    while (daemon_answers(client) && time_now() < deadline)
-        cli_wait();
-    if (!daemon_answers(client))
-        return EXIT_DONE;
-    return cli_fail("Stop it, and repeat this command.", "ttorchd is still running");
+    while (daemon_answers(client))
+        if (!waiter_again(&waiter))
+            return cli_fail("Stop it, and repeat this command.", "ttorchd is still running");
+    return EXIT_DONE;
 }
 
 /* ---- this host ---- */
@@ -180,7 +183,7 @@ static void remove_own_files(bool keeps_log) {
     (void)rmdir("pgbackrest-fill");
     (void)rmdir("ttorchd.spares");
     struct stat info;
-    if (lstat("postgresql", &info) != 0 || !S_ISDIR(info.st_mode) || file_exists("postgresql/PG_VERSION"))
+    if (lstat("postgresql", &info) != 0 || !S_ISDIR(info.st_mode) || file_exists("postgresql/" PG_VERSION_FILE))
         return;
     remove_matches("postgresql/*", keeps_log ? "postgresql/postgresql.log" : "");
     (void)rmdir("postgresql/diverged");
@@ -241,10 +244,8 @@ static void tell_of_backups(const struct config *config) {
 /* Only ttorchd advanced a standby's slots for the other members, so they would keep all WAL from now on. */
 static status drop_slots(const struct running *running, const struct config *config, char *ret_idle, size_t size,
                          struct error *error) {
-    static const char drop[] = "SELECT count(pg_drop_replication_slot(slot_name)) FROM pg_replication_slots "
-                               "WHERE NOT active AND starts_with(slot_name, 'ttorch_') AND pg_is_in_recovery()";
-    static const char idle[] =
-        "SELECT coalesce(string_agg(slot_name, ', '), '') FROM pg_replication_slots WHERE NOT active";
+    static const char drop[] = RELEASE_DROP_SLOTS_SQL;
+    static const char idle[] = RELEASE_IDLE_SLOTS_SQL;
     const char *user = config->postgresql.superuser;
     return running_ask(running, user, drop, ret_idle, size, error) == OK
                ? running_ask(running, user, idle, ret_idle, size, error)

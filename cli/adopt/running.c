@@ -15,11 +15,16 @@
 #include "base/platform/servers.h"
 #include "base/proc.h"
 #include "base/str.h"
-#include "cli/common/conf_files.h"
+#include "cli/adopt/running.sql.h"
 #include "config/config.h"
+#include "config/server/conf_files.h"
 #include "guard/process.h"
 #include "net/row.h"
 #include "net/sql.h"
+#include "postgres/db.h"
+#include "postgres/files/conf_line.h"
+#include "postgres/files/names.h"
+#include "postgres/files/pid_file.h"
 
 /* ---- which one ---- */
 
@@ -33,21 +38,15 @@ static void resolve_socket(const struct running *running, const char *directory,
         ret_path[0] = '\0';
 }
 
-/* Its lines: process id, data directory, start, port, socket directory, ... Some may be empty. */
 static status lock_file_read(struct running *running, struct error *error) {
-    const char *path = STR_FORMAT("%s/postmaster.pid", running->data_directory);
-    char *text = file_read(path), *rest = text, *line;
-    if (text == NULL && errno != ENOENT)
-        return error_set(error, "%s: %s", path, strerror(errno));
-    for (unsigned number = 1; (line = strsep(&rest, "\n")) != NULL; number++) {
-        if (number == 1)
-            running->pid = (pid_t)strtol(line, NULL, 10);
-        else if (number == 4)
-            running->port = (uint16_t)strtoul(line, NULL, 10);
-        else if (number == 5)
-            resolve_socket(running, line, running->socket_directory, sizeof running->socket_directory);
+    struct pid_file file = pid_file_read(running->data_directory);
+    if (file.read_errno != 0 && file.read_errno != ENOENT)
+        return error_set(error, "%s/" PG_PID_FILE ": %s", running->data_directory, strerror(file.read_errno));
+    if (file.read_errno == 0) {
+        running->pid = file.is_single_user ? 0 : file.pid;
+        running->port = file.port;
+        resolve_socket(running, file.socket_directory, running->socket_directory, sizeof running->socket_directory);
     }
-    free(text);
     if (running->pid <= 1 || !process_is_postgres(running->pid))
         return error_set_hint(error, "Start it, or create a new one with \"ttorch init --new\".",
                               "no PostgreSQL is running in %s", running->data_directory);
@@ -105,7 +104,7 @@ static status ask(const struct running *running, const char *user, const char *s
         PQfinish(connection);
         return FAILED;
     }
-    PGresult *result = PQexec(connection, sql);
+    PGresult *result = db_try(connection, sql);
     bool done = PQresultStatus(result) == PGRES_TUPLES_OK && PQntuples(result) > 0;
     if (done) {
         *ret_result = result;
@@ -127,18 +126,11 @@ status running_ask(const struct running *running, const char *user, const char *
     return OK;
 }
 
-void running_print_setting(FILE *out, const char *name, const char *value) {
-    fprintf(out, "%s = '", name);
-    for (; *value != '\0'; value++)
-        fprintf(out, "%s%c", *value == '\'' ? "'" : *value == '\\' ? "\\" : "", *value);
-    fputs("'\n", out);
-}
-
 /* With allow_alter_system = off PostgreSQL refuses the statement, but still reads the file. Then nobody else writes it.
  */
 static status add_to_auto_conf(const struct running *running, const char *name, const char *value,
                                struct error *error) {
-    const char *path = STR_FORMAT("%s/postgresql.auto.conf", running->data_directory);
+    const char *path = STR_FORMAT("%s/" PG_AUTO_CONF, running->data_directory);
     char *whole = NULL;
     size_t size;
     const struct file_options options = file_options_of(path);
@@ -151,7 +143,7 @@ static status add_to_auto_conf(const struct running *running, const char *name, 
         return error_set(error, "out of memory");
     }
     fputs(text != NULL ? text : "", out);
-    running_print_setting(out, name, value);
+    conf_print(out, name, value);
     fclose(out);
     status result = file_replace(path, &options, whole, error);
     explicit_bzero(whole, size);
@@ -162,14 +154,12 @@ static status add_to_auto_conf(const struct running *running, const char *name, 
 
 status running_set(const struct running *running, const char *user, const char *name, const char *value,
                    struct error *error) {
-    char sql[sizeof running->primary_conninfo + 256];
     PGconn *connection = connect_as_owner(running, user);
     char *literal = PQescapeLiteral(connection, value, strlen(value));
-    snprintf(sql, sizeof sql, "ALTER SYSTEM SET %s = %s", name, literal != NULL ? literal : "''");
-    PGresult *result = PQexec(connection, sql);
-    const char *refusal = PQresultErrorField(result, PG_DIAG_SQLSTATE);
+    sql_owned char *sql = sql_format("ALTER SYSTEM SET %s = %s", name, literal != NULL ? literal : "''");
+    PGresult *result = db_try(connection, sql);
     bool done = PQresultStatus(result) == PGRES_COMMAND_OK;
-    bool is_disallowed = refusal != NULL && strcmp(refusal, "0A000") == 0;
+    bool is_disallowed = strcmp(db_state(result), "0A000") == 0;
     if (!done)
         (void)error_set(error, "%s: %.400s", name, PQerrorMessage(connection));
     PQclear(result);
@@ -179,30 +169,7 @@ status running_set(const struct running *running, const char *user, const char *
 }
 
 /* The parameters are those that ttorch sets unless its file says otherwise. */
-static const char question[] =
-    "SELECT current_setting('server_version_num') AS server_version, pg_is_in_recovery() AS in_recovery, "
-    "current_setting('config_file') AS config_file, "
-    "current_setting('hba_file') AS hba_file, current_setting('ident_file') AS ident_file, "
-    "current_setting('listen_addresses') AS listen, "
-    "(SELECT pg_size_pretty(sum(pg_database_size(oid))) FROM pg_database) AS size, "
-    "to_char(pg_postmaster_start_time(), 'FMDD FMMonth') AS since, "
-    "(SELECT string_agg(coalesce(host(client_addr), 'a process here'), ', ') FROM pg_stat_replication "
-    "WHERE state = 'streaming') AS standbys, "
-    "current_setting('synchronous_standby_names') AS names, current_setting('ssl') AS tls, "
-    "current_setting('shared_preload_libraries') AS libraries, "
-    "(SELECT sender_host FROM pg_stat_wal_receiver) AS upstream, "
-    "EXISTS (SELECT FROM pg_stat_wal_receiver WHERE status = 'streaming') AS streams, "
-    "current_setting('primary_slot_name') AS slot, current_setting('primary_conninfo') AS conninfo, "
-    "(SELECT system_identifier FROM pg_control_system()) AS system, "
-    "(SELECT string_agg(name || ': ' || to_json(current_setting(name))::text, ', ') FROM pg_settings "
-    "WHERE source IN ('configuration file', 'command line') AND (name IN ('wal_receiver_timeout', "
-    "'wal_sender_timeout', 'superuser_reserved_connections', 'hot_standby_feedback', 'recovery_init_sync_method', "
-    "'logging_collector', 'log_destination') OR (name = 'wal_level' AND setting = 'logical') OR "
-    "(source = 'command line' AND name NOT IN ('config_file', 'data_directory', 'hba_file', 'ident_file', "
-    "'external_pid_file', 'listen_addresses', 'port', 'unix_socket_directories', 'cluster_name', 'wal_level', "
-    "'hot_standby', 'wal_log_hints', 'max_wal_senders', 'max_replication_slots')) OR (name IN "
-    "('max_wal_senders', 'max_replication_slots') AND setting::int > 48))) AS parameters, "
-    "current_setting('unix_socket_directories') AS sockets";
+static const char question[] = RUNNING_DESCRIBE_SQL;
 
 #define COPY(field, column) snprintf(running->field, sizeof running->field, "%s", row_text(result, 0, column))
 

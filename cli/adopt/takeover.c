@@ -15,13 +15,17 @@
 #include "base/time.h"
 #include "cli/adopt/host.h"
 #include "cli/adopt/patroni.h"
+#include "cli/adopt/takeover.sql.h"
 #include "cli/common/cli.h"
-#include "cli/common/conf_files.h"
+#include "client/waiter.h"
 #include "config/config.h"
 #include "config/edit.h"
 #include "config/marks.h"
+#include "config/server/conf_files.h"
 #include "guard/permit.h"
 #include "net/sql.h"
+#include "postgres/db.h"
+#include "postgres/files/names.h"
 
 /* ---- settings ---- */
 
@@ -43,7 +47,7 @@ static bool is_link_of_release(const char *link, char ret_target[static PATH_MAX
         return false;
     const char *name = strrchr(ret_target, '/');
     return strcmp(name, strrchr(link, '/')) == 0 &&
-           file_exists(STR_FORMAT("%.*s/postgresql.conf", (int)(name - ret_target), ret_target));
+           file_exists(STR_FORMAT("%.*s/" PG_CONF, (int)(name - ret_target), ret_target));
 }
 
 /* From now on `path` leads to `target`: ttorchd writes there, as it may not write below /etc. */
@@ -107,9 +111,9 @@ static status include_ours(const struct running *running, const char *state_dire
 /* Its settings files come into the data directory, as clones take them along, and the running server is led to what
  * ttorch writes. Each of them may have been there before, or elsewhere. */
 static status move_settings(const struct running *running, const char *state_directory, struct error *error) {
-    const char *conf = STR_FORMAT("%s/postgresql.conf", running->data_directory);
-    const char *hba = STR_FORMAT("%s/pg_hba.conf", running->data_directory);
-    const char *ident = STR_FORMAT("%s/pg_ident.conf", running->data_directory);
+    const char *conf = STR_FORMAT("%s/" PG_CONF, running->data_directory);
+    const char *hba = STR_FORMAT("%s/" PG_HBA_CONF, running->data_directory);
+    const char *ident = STR_FORMAT("%s/" PG_IDENT_CONF, running->data_directory);
     /* What an earlier cluster of this host has left would be taken for that of the new one. */
     if (path_remove(STR_FORMAT("%s/postgresql/ttorch.conf", state_directory), error) == FAILED ||
         path_remove(STR_FORMAT("%s/ttorch.label", running->data_directory), error) == FAILED)
@@ -180,9 +184,9 @@ static status permit(const struct running *running, const char *state_directory,
 
 /* ---- the slot of a standby ---- */
 
-#define SLOT_FILE  "%s/postgresql/former_slot"
-#define FOLLOW_MS  60000
-#define SLOT_TRIES 100 /* about ten seconds: the WAL sender that used it may not have ended yet */
+#define SLOT_FILE "%s/postgresql/former_slot"
+#define FOLLOW_MS 60000
+#define SLOT_WAIT msec(10000) /* about ten seconds: the WAL sender that used it may not have ended yet */
 
 /* A standby that ttorch has had before may still have its slot, and goes on with it. */
 static status keep_slot(const struct running *running, const struct config *config, struct error *error) {
@@ -195,12 +199,10 @@ static status keep_slot(const struct running *running, const struct config *conf
 static bool drop(PGconn *primary, const char *slot) {
     const char *command = STR_FORMAT("DROP_REPLICATION_SLOT \"%s\"", slot);
     bool done = false;
-    for (unsigned tries = 0; !done && PQstatus(primary) == CONNECTION_OK && tries < SLOT_TRIES; tries++) {
-        if (tries > 0)
-            cli_wait();
-        PGresult *result = PQexec(primary, command);
-        const char *state = PQresultErrorField(result, PG_DIAG_SQLSTATE);
-        done = PQresultStatus(result) == PGRES_COMMAND_OK || (state != NULL && strcmp(state, "42704") == 0);
+    struct waiter waiter = waiter_within(SLOT_WAIT);
+    while (!done && PQstatus(primary) == CONNECTION_OK && waiter_next(&waiter)) {
+        PGresult *result = db_try(primary, command);
+        done = PQresultStatus(result) == PGRES_COMMAND_OK || strcmp(db_state(result), "42704") == 0;
         PQclear(result);
     }
     return done;
@@ -209,7 +211,7 @@ static bool drop(PGconn *primary, const char *slot) {
 /* It streams all the time: at first as before, and then, after a moment without a primary, by a slot of ttorch. */
 static status wait_followed(struct running *ret_running, const struct config *config, const char *former,
                             struct error *error) {
-    for (nsec deadline = time_now() + msec(FOLLOW_MS); time_now() < deadline; cli_wait())
+    for (struct waiter waiter = waiter_within(msec(FOLLOW_MS)); waiter_next(&waiter);)
         if (running_find(ret_running, config->postgresql.data_directory, RUNNING_USER, error) == OK &&
             ret_running->streams && ret_running->slot[0] != '\0' && strcmp(ret_running->slot, former) != 0)
             return OK;
@@ -287,8 +289,7 @@ static status run_for_unit(const char *verb, const char *unit, struct error *err
 
 status takeover_pause_patroni(const struct running *running, const struct patroni *patroni, bool has_led,
                               struct error *error) {
-    static const char question[] =
-        "SELECT CASE WHEN pg_is_in_recovery() THEN '0' ELSE left(pg_walfile_name(pg_current_wal_lsn()), 8) END";
+    static const char question[] = TAKEOVER_TIMELINE_SQL;
     char timeline[16]; /* hexadecimal; 0 for a standby */
     bool is_replaced;
     if (patroni == NULL) /* a standby's cluster was paused when its primary was adopted */

@@ -3,26 +3,30 @@
 #include <string.h>
 #include <time.h>
 
+#include "backup/repository/backup_damage.h"
+#include "backup/repository/backup_plan.h"
+#include "backup/repository/pgbackrest.h"
+#include "backup/repository/rival.h"
+#include "backup/repository/versions.h"
+#include "backup/tables/backup_restore.h"
+#include "backup/tasks/backup_members.h"
+#include "backup/tasks/backup_run.h"
 #include "base/names.h"
 #include "base/str.h"
 #include "base/time.h"
 #include "cli/backup/backup_host.h"
-#include "cli/backup/backup_members.h"
-#include "cli/backup/backup_run.h"
+#include "cli/backup/backup_whole.h"
+#include "cli/backup/repaired.h"
+#include "cli/backup/restore_tables.h"
+#include "cli/backup/search.h"
+#include "cli/backup/waiting_settings.h"
 #include "cli/common/cli.h"
-#include "cli/common/moment.h"
+#include "cli/common/host_backups.h"
 #include "cli/common/plan.h"
-#include "cli/common/text.h"
 #include "cli/operate/restart.h"
-#include "cli/repository/backup_damage.h"
-#include "cli/repository/backup_plan.h"
-#include "cli/repository/pgbackrest.h"
-#include "cli/repository/rival.h"
-#include "cli/repository/versions.h"
-#include "cli/restore/backup_restore.h"
-#include "cli/restore/backup_whole.h"
-#include "cli/restore/restore_settings.h"
-#include "cli/search/search.h"
+#include "client/moment.h"
+#include "client/text.h"
+#include "client/waiter.h"
 
 #define NO_TIMELINE UINT32_MAX
 
@@ -140,7 +144,7 @@ static bool is_repeated(const struct cluster_status *own, const json_t *failed) 
 struct awaited {
     bool is_drill;
     int64_t good_ms, failed_ms; /* the ends of the last runs that do not answer the request */
-    nsec clear_at;              /* when nothing was last in its way */
+    struct waiter_phase obstacle;
     bool has_told;
 };
 
@@ -178,9 +182,7 @@ static const json_t *find_obstacle(const struct cluster_status *own) {
 /* Prints that problem once, after it has lasted a while: it also appears briefly when the primary loads settings. */
 static void tell_obstacle(const struct cluster_status *own, struct awaited *awaited) {
     const json_t *problem = find_obstacle(own);
-    if (problem == NULL || awaited->clear_at == 0)
-        awaited->clear_at = time_now();
-    if (awaited->has_told || time_now() < awaited->clear_at + OBSTACLE_LASTS)
+    if (awaited->has_told || !waiter_phase_is_due(&awaited->obstacle, problem != NULL ? "blocked" : "", OBSTACLE_LASTS))
         return;
     awaited->has_told = true;
     fprintf(stderr, "ttorch: still waiting; %s reports: %s\nhint: %s\n", own->primary, text_of(problem, "text"),
@@ -189,13 +191,11 @@ static void tell_obstacle(const struct cluster_status *own, struct awaited *awai
 
 /* `before` is what the status said before it was asked for. */
 static int wait_end(const struct client *client, const struct cluster_status *before, bool drill) {
-    nsec deadline = time_now() + (nsec)(given.timeout * (double)NSEC_PER_SEC);
+    struct waiter waiter = waiter_begin(client, given.timeout);
     const char *what = drill ? "restore test" : "backup";
     struct awaited awaited = {drill, ended_ms(before, drill ? "drill" : "last"), ended_ms(before, "failed")};
-    for (; time_now() < deadline; cli_wait()) {
-        auto_status *own = NULL;
-        if (status_get(client, &own, NULL) != OK)
-            continue;
+    auto_status *own = NULL;
+    while (waiter_status(&waiter, &own)) {
         int code = judge_end(own, &awaited, what);
         tell_obstacle(own, &awaited);
         if (code >= 0)
@@ -297,10 +297,11 @@ static status make_body(const struct cluster_status *own, json_t **ret_body, boo
     if (!name_is_valid(plan.stanza))
         return error_set(error, "--stanza: invalid name \"%s\"", plan.stanza);
     if (backup_host_check(plan.settings.lines, error) != OK ||
-        backup_members_check(own, plan.settings.lines, error) != OK)
+        backup_members_check(cli_settings_file(), own, plan.settings.lines, error) != OK)
         return FAILED;
     struct judging judging = {own, &plan, .author = WAL_AUTHOR_US};
-    status result = backups_try(plan.stanza, plan.settings.lines, other, &info, judge_repository, &judging, error);
+    status result = backups_try(cli_settings_file(), plan.stanza, plan.settings.lines, other, &info, judge_repository,
+                                &judging, error);
     plan.info = info;
     if (result != OK || backup_plan_make(&plan, error) != OK)
         return FAILED;
@@ -392,7 +393,7 @@ static bool has_running_job(const struct cluster_status *own) {
 static int restart_all(const struct client *client) {
     struct cluster_status *own;
     unsigned left = 1;
-    for (nsec deadline = time_now() + PENDING_WITHIN; left > 0 && time_now() < deadline; cli_wait())
+    for (struct waiter waiter = waiter_within(PENDING_WITHIN); waiter_next(&waiter) && left > 0;)
         if (status_get(client, &own, NULL) == OK) {
             left = count_off(own, false);
             status_free(own);
@@ -412,11 +413,11 @@ static int restart_all(const struct client *client) {
 
 /* Just after `ttorch backup disable`, the primary still reports that it archives. */
 static bool has_own_archive(const struct client *client) {
-    for (nsec deadline = time_now() + ARCHIVING_ENDS_WITHIN;; cli_wait()) {
+    for (struct waiter waiter = waiter_within(ARCHIVING_ENDS_WITHIN);;) {
         auto_status *now = NULL;
         if (status_get(client, &now, NULL) != OK)
             return false;
-        if (!now->own_archive || time_now() >= deadline)
+        if (!now->own_archive || !waiter_again(&waiter))
             return now->own_archive;
     }
 }
@@ -434,8 +435,9 @@ static int enable(const struct client *client, struct cluster_status *before) {
         json_object_set_new(body, "own_archive", json_true());
     if (cli_post(client, "/v1/backup", json_incref(body)) != EXIT_DONE)
         return EXIT_FAILED;
-    for (unsigned i = 0; i < 50 && !backups_are_set(text_of(body, "stanza"), text_of(body, "settings")); i++)
-        cli_wait(); /* what one types next reads the settings */
+    for (struct waiter waiter = waiter_within(msec(5000)); waiter_next(&waiter);)
+        if (backups_are_set(cli_settings_file(), text_of(body, "stanza"), text_of(body, "settings")))
+            break; /* what one types next reads the settings */
     if (restarts && restart_all(client) != EXIT_DONE)
         return EXIT_FAILED;
     if (given.claims && has_field(client, "read_only", JSON_TRUE)) {
@@ -470,7 +472,7 @@ static int list(void) {
     char text[TEXT_MAX];
     unsigned count;
     struct backup_set *sets;
-    if (backups_open(&backups, &error) != OK)
+    if (cli_open_backups(&backups, &error) != OK)
         return cli_failed(&error);
     status result = backups_list_for_people(&backups, &sets, &count, &error);
     if (result == OK)
@@ -503,7 +505,7 @@ static int list(void) {
         puts("The repository has no backup. To make one, run: ttorch backup now");
     else
         table_print(table, stdout, text_colours(stdout));
-    versions_print_reach(sets, count, stdout);
+    versions_print_restore_limits(sets, count, stdout);
     table_free(table);
     free(sets);
     return EXIT_DONE;
@@ -538,7 +540,7 @@ static int claim(const struct client *client, const struct cluster_status *own) 
            is_read_only ? "" : " If that still runs, remove their lines from the file first.");
     if (!given.yes && !cli_confirmed())
         return EXIT_FAILED;
-    int restored = restore_settings_resume(client, true); /* first, so that the next backup has them */
+    int restored = backup_resume_settings(client, true); /* first, so that the next backup has them */
     int code = cli_post(client, "/v1/backup", json_pack("{s:b}", "read_only", false));
     if (code == EXIT_DONE && is_read_only) {
         puts("The repository is claimed. Waiting for this cluster's first backup.");
@@ -627,10 +629,17 @@ static int change(const struct client *client, const char *action) {
     if (strcmp(action, "claim") == 0)
         return claim(client, own);
     if (strcmp(action, "settings") == 0)
-        return restore_settings_resume(client, false);
+        return backup_resume_settings(client, false);
     if (strcmp(action, "disable") == 0)
         return disable(client, own);
     return ask(client, own, strcmp(action, "drill") == 0 ? "drill" : given.full ? "full" : "incremental");
+}
+
+/* A ttorchd of release 0.3 or 0.4 starts this command instead of a worker. */
+static int run_task(const struct client *client) {
+    struct error error;
+    return cli_check_same_cluster(&error) == OK ? backup_run(client, cli_settings_file(), given.kind)
+                                                : cli_failed(&error);
 }
 
 static int run(void) {
@@ -648,12 +657,12 @@ static int run(void) {
     if (strcmp(action, "restore") == 0)
         return restore();
     if (strcmp(action, "repaired") == 0)
-        return backup_damage_mark_repaired(given.yes);
+        return repaired_run(given.yes);
     if (strcmp(action, "run") == 0 && given.kind == NULL)
         return complain("only ttorchd uses \"run\"; to make a backup, run \"ttorch backup now\"");
     if (cli_connect(&client) != OK)
         return EXIT_FAILED;
-    return strcmp(action, "run") == 0 ? backup_run(&client, given.kind) : change(&client, action);
+    return strcmp(action, "run") == 0 ? run_task(&client) : change(&client, action);
 }
 
 const struct program verb_backup = {

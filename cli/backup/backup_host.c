@@ -5,11 +5,11 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "backup/repository/pgbackrest.h"
+#include "backup/repository/repository_url.h"
 #include "base/platform/service.h"
 #include "base/str.h"
 #include "cli/common/cli.h"
-#include "cli/repository/pgbackrest.h"
-#include "cli/repository/repository_url.h"
 #include "model/backup_options.h"
 
 /* A clone or a restore replaces the data directory, with all that is in it. */

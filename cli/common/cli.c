@@ -258,8 +258,6 @@ bool cli_confirmed_or(const char *otherwise) {
     return false;
 }
 
-void cli_wait(void) { nanosleep(&(struct timespec){.tv_nsec = 100 * 1000000l}, NULL); }
-
 void cli_print_json(const json_t *json) {
     json_dumpf(json, stdout, JSON_INDENT(2));
     putchar('\n');

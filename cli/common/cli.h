@@ -2,8 +2,8 @@
  * to stderr. */
 #pragma once
 #include "base/program.h"
-#include "cli/common/client.h"
-#include "cli/common/cluster_status.h"
+#include "client/client.h"
+#include "client/cluster_status.h"
 
 enum exit_code {
     EXIT_DONE = 0,
@@ -94,9 +94,6 @@ status cli_find_member(const struct cluster_status *cluster, const char *name, c
 bool cli_confirmed(void) must_check;
 /* The same after something was changed already: a no is answered with `otherwise`. */
 bool cli_confirmed_or(const char *otherwise) must_check;
-
-/* Sleeps for a tenth of a second, until it is worth asking the daemon again. */
-void cli_wait(void);
 
 /* JSON for programs, on stdout. */
 void cli_print_json(const json_t *json);

@@ -4,8 +4,9 @@
 #include <string.h>
 
 #include "cli/common/ask.h"
-#include "cli/common/moment.h"
-#include "cli/common/text.h"
+#include "client/jobs.h"
+#include "client/moment.h"
+#include "client/text.h"
 #include "model/jobs.h"
 
 #define WAIT_TOLD_AFTER (3 * NSEC_PER_SEC)
@@ -15,12 +16,6 @@ status job_read_time(const char *text, uint64_t *ret_ms, struct error *error) {
     return moment_read_future(text, time_wall_ms(), ret_ms, error);
 }
 
-status job_check_not_paused(const struct cluster_status *cluster, struct error *error) {
-    if (cluster->paused == NULL)
-        return OK;
-    return error_set(error, PAUSED_WORDS);
-}
-
 /* ---- how it ended ---- */
 
 static const json_t *find_job(const struct cluster_status *cluster, int64_t number) {
@@ -28,19 +23,6 @@ static const json_t *find_job(const struct cluster_status *cluster, int64_t numb
     const json_t *job;
     json_array_foreach(cluster->jobs, i, job) if (number_of(job, "number") == number) return job;
     return NULL;
-}
-
-json_t *job_find_end(const struct client *client, int64_t number, struct error *error) {
-    json_auto_t *jobs = NULL;
-    json_t *end, *found = NULL;
-    size_t i;
-    if (client_get(client, "/v1/jobs/results", &jobs, error) != OK)
-        return NULL;
-    json_array_foreach(json_object_get(jobs, "ended"), i, end) {
-        if (number_of(end, "number") == number)
-            found = end;
-    }
-    return json_incref(found);
 }
 
 /* Only the result "done" is a success. A ttorchd of 0.3.0 reports no results; `is_shown_done` says that its status
@@ -73,54 +55,43 @@ static void print_progress(const json_t *job, json_t *told) {
     fflush(stdout);
 }
 
-struct wait {
-    char text[256];
-    nsec since;
-    bool told;
-};
-
 /* Prints what the coordinator waits for, unless that is soon over: otherwise nobody would know why nothing happens. */
-static void print_wait(const struct cluster_status *cluster, struct wait *wait) {
+static void print_wait(const struct cluster_status *cluster, struct waiter_phase *phase) {
     const char *activity = status_member(cluster, cluster->leader)->activity;
-    if (strcmp(activity, wait->text) != 0) {
-        *wait = (struct wait){.since = time_now()};
-        snprintf(wait->text, sizeof wait->text, "%s", activity);
-    }
-    if (wait->told || *activity == '\0' || time_now() < wait->since + WAIT_TOLD_AFTER)
+    if (!waiter_phase_is_due(phase, activity, WAIT_TOLD_AFTER))
         return;
     printf("%s\n", activity);
     fflush(stdout);
-    wait->told = true;
 }
 
 /* A job that restarts or replaces the primary can end a moment before that server admits clients. */
 static void wait_while_hidden(const struct client *client, struct cluster_status **cluster) {
-    struct follower follower = {client, time_now(), ADMITS_WITHIN_S};
+    struct waiter waiter = waiter_begin(client, ADMITS_WITHIN_S);
     while ((*cluster)->open && !status_admits_clients(*cluster))
-        if (!follow_next(&follower, cluster))
+        if (!waiter_status(&waiter, cluster))
             return;
 }
 
-static int follow_to_end(const struct client *client, int64_t number, double timeout, bool is_pause) {
-    struct follower follower = {client, time_now(), timeout};
-    struct wait wait = {.told = false};
+static int await_end(const struct client *client, int64_t number, double timeout, bool is_pause) {
+    struct waiter waiter = waiter_begin(client, timeout);
+    struct waiter_phase phase = {0};
     json_auto_t *told = json_object();
     auto_status *cluster = NULL;
-    while (follow_next(&follower, &cluster)) {
+    while (waiter_status(&waiter, &cluster)) {
         const json_t *job = find_job(cluster, number);
         print_progress(job, told);
         if (job == NULL && cluster->index >= number) {
             wait_while_hidden(client, &cluster);
             return print_outcome(client, number, is_pause && cluster->paused != NULL);
         }
-        print_wait(cluster, &wait);
+        print_wait(cluster, &phase);
     }
     return cli_fail("\"ttorch status\" shows the progress, and \"ttorch cancel\" stops it.",
                     "not finished after %g s; it continues in the background", timeout);
 }
 
-int job_follow(const struct client *client, int64_t number, double timeout) {
-    return follow_to_end(client, number, timeout, false);
+int job_await(const struct client *client, int64_t number, double timeout) {
+    return await_end(client, number, timeout, false);
 }
 
 int job_run(const struct client *client, json_t *body, double timeout) {
@@ -134,7 +105,7 @@ int job_run(const struct client *client, json_t *body, double timeout) {
         return cli_failed(&error);
     int64_t number = number_of(answer, "number");
     if (at_ms <= 0)
-        return follow_to_end(client, number, timeout, is_pause);
+        return await_end(client, number, timeout, is_pause);
     char when[TEXT_MAX];
     printf("Recorded for %s. To cancel it: ttorch cancel --number %lld\n",
            text_time(at_ms, (int64_t)time_wall_ms(), when), (long long)number);

@@ -5,15 +5,18 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "backup/repository/backup_primary.h"
 #include "base/file.h"
 #include "base/str.h"
 #include "cli/common/cli.h"
-#include "cli/common/run.h"
-#include "cli/config/config_lines.h"
 #include "cli/config/config_request.h"
 #include "cli/config/machine.h"
-#include "cli/repository/backup_primary.h"
+#include "cli/config/tune.sql.h"
+#include "client/config_lines.h"
 #include "net/row.h"
+#include "postgres/db.h"
+#include "postgres/files/pid_file.h"
+#include "postgres/programs/run.h"
 
 #define MB            UINT64_C(1048576)
 #define WORK_MEM_USES 3 /* a query can sort and hash in several places at once */
@@ -26,20 +29,6 @@ static const struct option options[] = {
     {0}};
 
 /* ---- what PostgreSQL has ---- */
-
-/* Each value is that of the files, which can still wait for a restart. The cluster's value counts if it is higher,
- * because it applies on the other hosts. `amount` and `standard` are bytes, or plain numbers. initdb chooses 128MB for
- * shared_buffers, which is more than the default of PostgreSQL 14. */
-static const char present_sql[] =
-    "SELECT DISTINCT ON (name) name, written, amount, CASE name WHEN 'shared_buffers' THEN 134217728 ELSE "
-    "boot_val::numeric * factor END AS standard FROM pg_settings s, "
-    "LATERAL (SELECT coalesce(pg_size_bytes(CASE unit WHEN 'kB' THEN '1kB' ELSE unit END), 1) AS factor) u, "
-    "LATERAL (VALUES ($1::json ->> name), (coalesce((SELECT f.setting FROM pg_file_settings f WHERE lower(f.name) = "
-    "s.name ORDER BY seqno DESC LIMIT 1), s.setting))) v (written), "
-    "LATERAL (SELECT CASE WHEN written ~ '^[0-9.]+$' THEN written::numeric * factor WHEN written ~ '^[0-9.]+ "
-    "*[kMGT]B$' "
-    "THEN pg_size_bytes(written) ELSE s.setting::numeric * factor END AS amount) a "
-    "WHERE $1::jsonb ? name AND written IS NOT NULL ORDER BY name, amount DESC";
 
 static char *print_cluster_values(const json_t *config) {
     static const char *const names[] = {"shared_buffers",
@@ -67,7 +56,7 @@ static status read_present(const struct config *own, const struct stat *data, co
     char *values = print_cluster_values(config);
     PGresult *present = NULL;
     if (PQstatus(connection) == CONNECTION_OK)
-        present = PQexecParams(connection, present_sql, 1, NULL, (const char *const[]){values}, NULL, NULL, 0);
+        present = db_ask(connection, TUNE_PRESENT_SQL, DB_PARAMETERS(values), NULL);
     const char *reason = PQerrorMessage(connection);
     status result =
         PQresultStatus(present) == PGRES_TUPLES_OK ? OK : error_set(error, "%.*s", (int)strcspn(reason, "\n"), reason);
@@ -148,11 +137,10 @@ static void make_proposal(const struct proposal *proposal, const struct machine 
 /* The limits of this command stand for those of a container; PostgreSQL's unit can have lower ones. */
 static struct machine read_machine(const char *data_directory) {
     struct machine machine = machine_read();
-    char *text = file_read(STR_FORMAT("%s/postmaster.pid", data_directory));
+    pid_t postmaster = pid_file_read_postmaster(data_directory);
     machine_limit(&machine, "", getpid());
-    if (text != NULL)
-        machine_limit(&machine, "", (pid_t)strtol(text, NULL, 10));
-    free(text);
+    if (postmaster != 0)
+        machine_limit(&machine, "", postmaster);
     return machine;
 }
 

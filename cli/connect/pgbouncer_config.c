@@ -4,11 +4,11 @@
 #include <unistd.h>
 
 #include "base/platform/layout.h"
+#include "base/process/subprocess.h"
 #include "base/str.h"
-#include "base/subprocess.h"
 #include "cli/common/cli.h"
-#include "cli/common/text.h"
 #include "cli/router_host/local.h"
+#include "client/text.h"
 #include "config/client_tls.h"
 #include "config/client_url.h"
 #include "config/config.h"

@@ -11,8 +11,10 @@
 
 #include "base/panic.h"
 #include "base/str.h"
+#include "cli/demo/ledger.sql.h"
 #include "net/row.h"
 #include "net/sql.h"
+#include "postgres/db.h"
 
 #define WRITE_PERIOD    msec(5)   /* 200 rows a second at most */
 #define HANG            msec(100) /* no answer to a write for so long: look for another primary meanwhile */
@@ -101,8 +103,7 @@ static void line_send(struct ledger *ledger, struct line *line, enum line_state 
     line->yes = false;
     line->warned = false;
     line_enter(line, state);
-    if (!PQsendQueryParams(line->connection, sql, argument ? 1 : 0, NULL, &argument, NULL, NULL, 0) ||
-        PQflush(line->connection) != 0)
+    if (!db_send(line->connection, sql, DB_PARAMETERS(argument)) || PQflush(line->connection) != 0)
         line_close(ledger, line);
 }
 
@@ -345,7 +346,7 @@ static status ask_once(const char *conninfo, const char *sql, ExecStatusType exp
     PGresult *result = NULL;
     PGconn *connection = log_in(conninfo, false);
     if (PQstatus(connection) == CONNECTION_OK)
-        result = PQexec(connection, sql);
+        result = db_try(connection, sql);
     if (result && PQresultStatus(result) == expected) {
         *ret_result = result;
         outcome = OK;
@@ -360,9 +361,7 @@ static status ask_once(const char *conninfo, const char *sql, ExecStatusType exp
 
 status ledger_create(const char *conninfo, const char *password, struct error *error) {
     PGresult *result;
-    const char *sql = STR_FORMAT("ALTER ROLE postgres PASSWORD '%s';"
-                                 "CREATE TABLE public.ledger (n bigint PRIMARY KEY, at timestamptz NOT NULL)",
-                                 password);
+    sql_owned char *sql = LEDGER_CREATE_SQL(password);
     if (ask_once(conninfo, sql, PGRES_COMMAND_OK, &result, error) != OK)
         return FAILED;
     PQclear(result);

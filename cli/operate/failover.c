@@ -6,8 +6,10 @@
 #include "cli/common/ask.h"
 #include "cli/common/job.h"
 #include "cli/common/status_table.h"
-#include "cli/common/text.h"
+#include "client/jobs.h"
+#include "client/text.h"
 #include "model/follow/source.h"
+#include "model/operations/conflicts.h"
 
 static struct {
     const char *to, *accept_loss;
@@ -118,20 +120,20 @@ static int say_what_to_type(const char *to, const json_t *loss) {
 /* ---- doing it ---- */
 
 static int fail_over(const struct client *client, const struct acceptance *accepted, const char *to, int64_t epoch) {
-    struct follower follower = {client, time_now(), given.timeout};
+    struct waiter waiter = waiter_begin(client, given.timeout);
     char duration[TEXT_MAX];
     json_t *body = json_pack("{s:s, s:I, s:b}", "to", to, "accept_loss_bytes", (json_int_t)accepted->bytes,
                              "accept_unknown_loss", accepted->unknown);
     if (cli_post(client, "/v1/failover", body) != EXIT_DONE)
         return EXIT_FAILED;
     auto_status *cluster = NULL;
-    while (follow_next(&follower, &cluster))
+    while (waiter_status(&waiter, &cluster))
         if (status_admits_clients(cluster) && cluster->epoch > epoch) {
             printf("%s is the primary since epoch %" PRId64 ", after %s; \"ttorch history\" shows what was lost\n",
-                   cluster->primary, cluster->epoch, text_duration(msec_between(follower.began, time_now()), duration));
+                   cluster->primary, cluster->epoch, text_duration(msec_between(waiter.began, time_now()), duration));
             return EXIT_DONE;
         }
-    return follow_timed_out(&follower);
+    return ask_timed_out(&waiter);
 }
 
 static int check_and_fail_over(const struct client *client, const struct cluster_status *cluster,
@@ -148,7 +150,7 @@ static int check_and_fail_over(const struct client *client, const struct cluster
     if (*given.to != '\0' && cli_find_member(cluster, given.to, &member, &error) != OK)
         return cli_failed(&error);
     if (cluster->following != NULL)
-        return cli_fail("", SOURCE_FOLLOWED_WORDS);
+        return cli_fail("", "%s", conflict_between(LONG_FAILOVER, LONG_MOVE_IN));
     if (!cluster->fresh && !cluster->lease_ended)
         return cli_failed(&(struct error){"this member has no contact with a majority of the voters; start the members "
                                           "that are down. If they are lost for good, run \"ttorch recover\""});

@@ -19,9 +19,10 @@
 #include "cli/common/cli.h"
 #include "cli/common/router_place.h"
 #include "cli/router_host/local.h"
+#include "cli/router_host/login_test.h"
 #include "cli/router_host/ports.h"
-#include "cli/router_host/trial.h"
 #include "cli/router_host/variables.h"
+#include "client/waiter.h"
 #include "config/config.h"
 #include "net/router_call.h"
 #include "net/routes.h"
@@ -66,8 +67,8 @@ static status set_ports(struct set_up *job, struct error *error) {
     snprintf(read_port, sizeof read_port, "%u", request->read_port != 0 ? request->read_port : request->port + 1);
     if (request->port != 0 && variables_set(&job->variables, "PORT", port, error) == FAILED)
         return FAILED;
-    bool follows_port = request->port != 0 && (job->before.port == 0 || request->port == job->before.read_port);
-    return request->read_port != 0 || follows_port ? variables_set(&job->variables, "READ_PORT", read_port, error) : OK;
+    bool tracks_port = request->port != 0 && (job->before.port == 0 || request->port == job->before.read_port);
+    return request->read_port != 0 || tracks_port ? variables_set(&job->variables, "READ_PORT", read_port, error) : OK;
 }
 
 static status set_site(struct set_up *job, struct error *error) {
@@ -198,7 +199,7 @@ static void read_state(struct set_up *job, const char *directory) {
 
 static status wait_for_routes(struct set_up *job, struct error *error) {
     double timeout = job->request->timeout > 0 ? job->request->timeout : DEFAULT_TIMEOUT_S;
-    for (nsec deadline = time_now() + (nsec)(timeout * (double)NSEC_PER_SEC); time_now() < deadline; cli_wait()) {
+    for (struct waiter waiter = waiter_begin(NULL, timeout); waiter_next(&waiter);) {
         read_state(job, job->settings.directory);
         if (job->runs && has_settings(job) && job->state.has_routes && job->state.heard_count > 0)
             return OK;
@@ -316,7 +317,7 @@ static status carry_out(struct set_up *job, struct error *error) {
     print_result(job);
     warn_of_open_ports(&job->settings);
     warn_of_member(job);
-    return trial_run(&job->state, job->runs, error);
+    return login_test_run(&job->state, job->runs, error);
 }
 
 int router_set_up(const struct router_request *request) {

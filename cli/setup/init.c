@@ -16,10 +16,11 @@
 #include "cli/common/cli.h"
 #include "cli/setup/former.h"
 #include "cli/setup/invite.h"
-#include "cli/setup/survey.h"
+#include "cli/setup/source_setup.h"
 #include "config/edit.h"
 #include "model/sites.h"
 #include "net/keys.h"
+#include "postgres/files/names.h"
 
 #define OTHERS_MAX 2
 
@@ -71,8 +72,8 @@ static const struct option options[] = {
      .letter = 'y'},
     {0}};
 
-static struct patroni patroni; /* given.patroni */
-static struct survey survey;   /* given.follow */
+static struct patroni patroni;      /* given.patroni */
+static struct source_check checked; /* given.follow */
 
 /* A key that is there already is used: `ttorch key` made it, or an earlier try that was broken off.
  * Writes no settings file unless Patroni is paused, because ttorchd could start with it. And it pauses no Patroni for
@@ -91,7 +92,7 @@ static status write_files(const char *settings, const struct running *running, s
     const char *keys = former != NULL ? former : line;
     status result = host_check(given.file, settings, given.key_file, keys, error);
     if (result == OK)
-        result = survey_hand_over(given.follow != NULL ? &survey : NULL, given.file, settings, error);
+        result = source_hand_over(given.follow != NULL ? &checked : NULL, given.file, settings, error);
     if (result == OK && given.patroni != NULL)
         result = takeover_pause_patroni(running, &patroni, false, error);
     if (result == OK && (result = host_write(given.file, settings, given.key_file, keys, error)) != OK &&
@@ -178,7 +179,7 @@ struct place {
 
 /* The programs decide where the data is. A database that is there already needs those of its own version. */
 static status choose_place(struct place *ret_place, struct error *error) {
-    unsigned major = given.follow != NULL           ? survey.address.source.server_version / 10000
+    unsigned major = given.follow != NULL           ? checked.address.source.server_version / 10000
                      : given.data_directory != NULL ? layout_read_major(given.data_directory)
                                                     : 0;
     if (programs_choose(ret_place->programs, given.bin_directory, NULL, major, error) == FAILED)
@@ -207,7 +208,7 @@ static int begin(const struct place *place, const char *member, const char *addr
     struct error error;
     if (former_check(data_directory, given.state_directory, 0, &error) == FAILED)
         return cli_failed(&error);
-    bool is_new = !file_exists(STR_FORMAT("%s/PG_VERSION", data_directory));
+    bool is_new = !file_exists(STR_FORMAT("%s/" PG_VERSION_FILE, data_directory));
     printf("This host becomes %s, the first member of the cluster %s. %s in %s, with the programs in %s. Other hosts "
            "connect to %s, port %u.\n",
            member, given.cluster, is_new ? "ttorch creates a new PostgreSQL" : "ttorch uses the existing database",
@@ -233,7 +234,7 @@ static status check_following(struct place *ret_place, struct error *error) {
     if (choose_place(ret_place, error) == FAILED ||
         former_check(ret_place->data_directory, given.state_directory, 0, error) == FAILED)
         return FAILED;
-    if (file_exists(STR_FORMAT("%s/PG_VERSION", ret_place->data_directory)))
+    if (file_exists(STR_FORMAT("%s/" PG_VERSION_FILE, ret_place->data_directory)))
         return error_set_hint(error, "Choose an empty place for the copy with --data-directory.",
                               "%s has a database already", ret_place->data_directory);
     return given.dry_run ? OK : host_clear_port(given.port, found, error);
@@ -244,8 +245,8 @@ static status write_following(const struct place *place, const char *member, con
     char *settings = write_head(member, address, given.port, error);
     bool done =
         settings != NULL && describe_place(&settings, place, error) == OK &&
-        settings_set(&settings, "postgresql.superuser", survey.superuser, error) == OK &&
-        (!survey.is_logical || settings_set(&settings, "postgresql.parameters.wal_level", "logical", error) == OK) &&
+        settings_set(&settings, "postgresql.superuser", checked.superuser, error) == OK &&
+        (!checked.is_logical || settings_set(&settings, "postgresql.parameters.wal_level", "logical", error) == OK) &&
         write_files(settings, NULL, error) == OK;
     free(settings);
     return done ? host_take_directory(given.file, 0, error) : FAILED;
@@ -254,23 +255,23 @@ static status write_following(const struct place *place, const char *member, con
 static int begin_following(const char *member, const char *address) {
     struct place place;
     struct error error;
-    if (survey_source(&survey, given.follow) == FAILED)
+    if (source_check_begin(&checked, given.follow, &source_terminal) == FAILED)
         return EXIT_FAILED;
     if (check_following(&place, &error) == FAILED)
         return cli_failed(&error);
-    if (survey_host(&survey, place.programs, given.accepts_problems) == FAILED)
+    if (source_check_host(&checked, place.programs, given.accepts_problems) == FAILED)
         return EXIT_FAILED;
     printf("This host becomes %s, the first member of the cluster %s. ttorch copies the source into %s. Other hosts "
            "connect to %s, port %u.\n",
            member, given.cluster, place.data_directory, address, given.port);
-    survey_print_plan(&survey, member);
+    source_check_show_plan(&checked, member);
     if (given.dry_run)
         return EXIT_DONE;
     if (!given.yes && !cli_confirmed())
         return EXIT_FAILED;
     if (write_following(&place, member, address, &error) == FAILED)
         return cli_failed(&error);
-    survey_end(&survey);
+    source_check_end(&checked);
     int code = host_start(given.file, given.timeout);
     return code == EXIT_DONE ? invite_others(member) : code;
 }

@@ -5,13 +5,15 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "base/companion.h"
+#include "backup/repository/pgbackrest.h"
+#include "base/process/subprocess.h"
 #include "base/str.h"
-#include "base/subprocess.h"
-#include "cli/common/text.h"
-#include "cli/repository/pgbackrest.h"
-#include "cli/sites/following.h"
+#include "cli/common/host_backups.h"
+#include "cli/sites/rejoining.h"
+#include "client/text.h"
+#include "client/waiter.h"
 #include "model/backup_access.h"
+#include "worker/worker.h"
 
 #define IN_FLIGHT_MS 1000 /* a majority that is heard so long after the command's start is not lost */
 #define PLAN_WAIT_S  30
@@ -34,16 +36,16 @@ static bool has_backups(const struct cluster_status *own) {
     struct error error;
     if (json_is_object(json_object_get(own->backup, "last")))
         return true;
-    if (access(cli_settings_file(), R_OK) != 0 || backups_open(&backups, &error) != OK)
+    if (access(cli_settings_file(), R_OK) != 0 || cli_open_backups(&backups, &error) != OK)
         return false;
     backups_close(&backups);
     return true;
 }
 
 void recover_try_archive(const struct cluster_status *own) {
-    char program[PATH_MAX], output[2 * ERROR_TEXT_MAX] = "";
+    char output[2 * ERROR_TEXT_MAX] = "";
     struct error error;
-    const char *const argv[] = {program, "--config", cli_settings_file(), "backup", "run", ARCHIVE_NEWEST, NULL};
+    const char *const argv[] = WORKER_ARGV(WORKER_BACKUP, cli_settings_file(), ARCHIVE_NEWEST);
     const struct subprocess listing = {.argv = argv,
                                        .output = STREAM_KEPT,
                                        .errors = STREAM_KEPT,
@@ -53,8 +55,7 @@ void recover_try_archive(const struct cluster_status *own) {
                                        .deadline_ms = ARCHIVE_MS,
                                        .is_bound = true};
     fflush(stdout);
-    if (!has_backups(own) ||
-        (companion_find_ttorch(program, sizeof program, &error) == OK && subprocess_run(&listing, &error) == 0))
+    if (!has_backups(own) || subprocess_run(&listing, &error) == 0)
         return;
     const char *why = *output != '\0' ? output : error.text;
     fprintf(
@@ -93,11 +94,11 @@ static status refuse_with_majority(const struct cluster_status *own, struct erro
 }
 
 static status await_plan(const struct client *client, struct cluster_status **own, struct error *error) {
-    struct follower follower = {client, time_now(), PLAN_WAIT_S};
+    struct waiter waiter = waiter_begin(client, PLAN_WAIT_S);
     bool has_told = false;
-    while (follow_next(&follower, own)) {
+    while (waiter_status(&waiter, own)) {
         const json_t *recovery = recovery_of(*own);
-        int64_t waited_ms = (int64_t)msec_between(follower.began, time_now());
+        int64_t waited_ms = (int64_t)msec_between(waiter.began, time_now());
         if ((*own)->raft_log_lost)
             return error_set(error, "%s", (*own)->waiting);
         if (is_in_state(recovery, "ready"))
@@ -115,7 +116,7 @@ static status await_plan(const struct client *client, struct cluster_status **ow
                           PLAN_WAIT_S);
 }
 
-static json_t *find_followers(const json_t *plan) {
+static json_t *find_rejoiners(const json_t *plan) {
     json_t *names = json_array(), *member;
     size_t i;
     json_array_foreach(json_object_get(plan, "members"), i, member) {
@@ -203,15 +204,15 @@ static void warn_of_strict(FILE *out, const struct cluster_status *own, const js
 static void print_plan(FILE *out, const struct cluster_status *own) {
     const json_t *recovery = recovery_of(own), *plan = json_object_get(recovery, "plan");
     const json_t *members = json_object_get(plan, "members");
-    json_auto_t *followers = find_followers(plan);
+    json_auto_t *rejoiners = find_rejoiners(plan);
     char duration[TEXT_MAX], list[NAMES_LIST_MAX];
     fprintf(out,
             "No majority of the voters has answered for %s.\n%s becomes the primary at site %s, with WAL up to %s.\n",
             text_duration((uint64_t)number_of(recovery, "silent_ms"), duration), text_of(plan, "primary"),
             text_of(recovery, "site"), text_of(plan, "lsn"));
     print_loss(out, plan);
-    if (json_array_size(followers) > 0)
-        fprintf(out, "These members follow it: %s.\n", following_list(followers, list));
+    if (json_array_size(rejoiners) > 0)
+        fprintf(out, "These members follow it: %s.\n", rejoining_list(rejoiners, list));
     for (size_t i = 0; i < json_array_size(members); i++)
         print_left_out(out, recovery, json_array_get(members, i));
     warn_of_priorities(out, own);
@@ -226,7 +227,7 @@ static void print_plan(FILE *out, const struct cluster_status *own) {
 const char *recover_find_delay(const struct cluster_status *own) {
     if (own == NULL)
         return "ttorchd does not answer";
-    return *own->waiting != '\0' ? own->waiting : following_state(own, own->self);
+    return *own->waiting != '\0' ? own->waiting : rejoining_state(own, own->self);
 }
 
 /* A daemon that begins anew first applies its old log, and meanwhile names primaries of the old cluster. */
@@ -235,26 +236,26 @@ static bool is_recovered(const struct cluster_status *own, const char *old_id) {
     return strcmp(id, old_id) != 0 && strcmp(id, own->cluster_id) == 0 && own->fresh;
 }
 
-static status await_primary(struct follower *follower, const json_t *recovery, struct cluster_status **own,
+static status await_primary(struct waiter *waiter, const json_t *recovery, struct cluster_status **own,
                             struct error *error) {
     const char *old_id = text_of(recovery, "cluster_id"),
                *primary = text_of(json_object_get(recovery, "plan"), "primary");
-    while (follow_next(follower, own)) {
+    while (waiter_status(waiter, own)) {
         if (is_recovered(*own, old_id) && status_admits_clients(*own))
             return OK;
-        if (strcmp(text_of(recovery_of(*own), "cluster_id"), old_id) == 0 && time_now() > follower->began + BEGIN_WAIT)
+        if (strcmp(text_of(recovery_of(*own), "cluster_id"), old_id) == 0 && time_now() > waiter->began + BEGIN_WAIT)
             return error_set_hint(error, "Run \"ttorch status\" there. If nothing has changed, run this command again.",
                                   "%s has not reported that it began the recovery", primary);
     }
-    const char *why = *own == NULL || follower->error.text[0] != '\0' ? "ttorchd does not answer"
-                      : *(*own)->waiting != '\0'                      ? (*own)->waiting
-                                                                      : following_state(*own, primary);
+    const char *why = *own == NULL || waiter->error.text[0] != '\0' ? "ttorchd does not answer"
+                      : *(*own)->waiting != '\0'                    ? (*own)->waiting
+                                                                    : rejoining_state(*own, primary);
     return error_set_hint(error, "ttorchd keeps trying. To see the progress, run \"ttorch status\".",
-                          "no primary within %g s: %s", follower->timeout, why);
+                          "no primary within %g s: %s", waiter->timeout, why);
 }
 
-static bool all_follow(const struct cluster_status *own, const json_t *followers) {
-    json_auto_t *missing = following_select(own, followers, false);
+static bool all_have_rejoined(const struct cluster_status *own, const json_t *rejoiners) {
+    json_auto_t *missing = rejoining_select(own, rejoiners, false);
     return json_array_size(missing) == 0;
 }
 
@@ -262,47 +263,47 @@ static void print_outcome(const json_t *result) {
     const json_t *following = json_object_get(result, "following"), *left = json_object_get(result, "left_behind");
     char list[NAMES_LIST_MAX];
     if (json_array_size(following) > 0)
-        printf("These members follow it: %s.\n", following_list(following, list));
+        printf("These members follow it: %s.\n", rejoining_list(following, list));
     if (json_array_size(left) > 0)
         printf("These members are left behind: %s. When they are back, run \"ttorch rejoin\" on one full member of "
                "each of their sites.\n",
-               following_list(left, list));
+               rejoining_list(left, list));
 }
 
-static int await_followers(struct follower *follower, struct cluster_status **own, json_t *result, bool as_json) {
-    json_auto_t *followers = find_followers(json_object_get(result, "plan"));
-    while (!all_follow(*own, followers) && follow_next(follower, own))
+static int await_rejoiners(struct waiter *waiter, struct cluster_status **own, json_t *result, bool as_json) {
+    json_auto_t *rejoiners = find_rejoiners(json_object_get(result, "plan"));
+    while (!all_have_rejoined(*own, rejoiners) && waiter_status(waiter, own))
         continue;
-    json_t *missing = following_select(*own, followers, false), *name;
+    json_t *missing = rejoining_select(*own, rejoiners, false), *name;
     size_t i;
-    json_object_set_new(result, "following", following_select(*own, followers, true));
+    json_object_set_new(result, "following", rejoining_select(*own, rejoiners, true));
     json_object_set_new(result, "not_following", missing);
-    json_object_set_new(result, "left_behind", following_left_behind(*own, NULL, true));
+    json_object_set_new(result, "left_behind", rejoining_left_behind(*own, NULL, true));
     if (as_json)
         cli_print_json(result);
     else
         print_outcome(result);
-    following_tell_holds(*own, followers);
+    rejoining_tell_holds(*own, rejoiners);
     json_array_foreach(missing, i, name) {
         (void)cli_fail("ttorchd keeps trying. To see the progress, run \"ttorch status\".",
                        "%s does not follow yet: %s", json_string_value(name),
-                       following_state(*own, json_string_value(name)));
+                       rejoining_state(*own, json_string_value(name)));
     }
     return json_array_size(missing) == 0 ? EXIT_DONE : EXIT_FAILED;
 }
 
 static int carry_out(const struct client *client, const json_t *recovery, const struct recover_options *options) {
     const json_t *plan = json_object_get(recovery, "plan");
-    struct follower follower = {client, time_now(), options->timeout};
+    struct waiter waiter = waiter_begin(client, options->timeout);
     auto_status *own = NULL;
     struct error error;
     char duration[TEXT_MAX];
     json_t *body = json_pack("{s:I, s:s}", "plan", (json_int_t)number_of(plan, "id"), "lsn", text_of(plan, "lsn"));
     if (cli_post(client, "/v1/recover", body) != EXIT_DONE)
         return EXIT_FAILED;
-    if (await_primary(&follower, recovery, &own, &error) != OK)
+    if (await_primary(&waiter, recovery, &own, &error) != OK)
         return cli_failed(&error);
-    uint64_t after_ms = msec_between(follower.began, time_now());
+    uint64_t after_ms = msec_between(waiter.began, time_now());
     json_auto_t *result = json_pack("{s:O, s:s, s:I, s:I}", "plan", plan, "primary", own->primary, "epoch",
                                     (json_int_t)own->epoch, "after_ms", (json_int_t)after_ms);
     recover_report_replay(own, result, options->json);
@@ -312,7 +313,7 @@ static int carry_out(const struct client *client, const json_t *recovery, const 
     warn_of_priorities(stderr, own);
     warn_of_strict(stderr, own, plan);
     fflush(stdout);
-    return await_followers(&follower, &own, result, options->json);
+    return await_rejoiners(&waiter, &own, result, options->json);
 }
 
 int recover_site(const struct client *client, const struct recover_options *options) {

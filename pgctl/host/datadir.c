@@ -15,32 +15,12 @@
 #include "base/file.h"
 #include "base/path.h"
 #include "base/str.h"
+#include "postgres/files/control.h"
+#include "postgres/files/names.h"
+#include "postgres/files/wal_names.h"
 
 #define LABEL     "ttorch.label"
 #define REWINDING "ttorch.rewinding"
-
-/* ---- control file ---- */
-
-status control_read(struct control *ret_control, const char *data_directory, struct error *error) {
-    struct { /* the beginning of ControlFileData, the same in every version that we know */
-        uint64_t system_identifier;
-        uint32_t version, catalog_version, state;
-        int64_t time;
-        uint64_t checkpoint, redo;
-        uint32_t timeline;
-    } raw;
-    char path[PATH_MAX];
-    snprintf(path, sizeof path, "%s/global/pg_control", data_directory);
-    int fd = open(path, O_RDONLY | O_CLOEXEC);
-    if (fd < 0)
-        return error_set(error, "%s: %s", path, strerror(errno));
-    ssize_t length = read(fd, &raw, sizeof raw);
-    close(fd);
-    if (length != (ssize_t)sizeof raw)
-        return error_set(error, "%s: %s", path, length < 0 ? strerror(errno) : "too short");
-    *ret_control = (struct control){raw.system_identifier, raw.version, raw.state, raw.timeline, raw.checkpoint};
-    return OK;
-}
 
 /* ---- label ---- */
 
@@ -108,20 +88,18 @@ bool datadir_is_gone(const char *path) { return (access(path, F_OK) != 0 && errn
 
 bool datadir_was_removed(const char *path) {
     char version[PATH_MAX], control[PATH_MAX];
-    snprintf(version, sizeof version, "%s/PG_VERSION", path);
-    snprintf(control, sizeof control, "%s/global/pg_control", path);
+    path_format(version, sizeof version, "%s/" PG_VERSION_FILE, path);
+    path_format(control, sizeof control, "%s/" PG_CONTROL_FILE, path);
     return access(version, F_OK) != 0 && errno == ENOENT && access(control, F_OK) != 0 && errno == ENOENT;
 }
 
 bool datadir_has(const char *path, const char *name) {
     char file[PATH_MAX];
-    snprintf(file, sizeof file, "%s/%s", path, name);
+    path_format(file, sizeof file, "%s/%s", path, name);
     return file_exists(file);
 }
 
-bool datadir_has_settings(const char *path) {
-    return datadir_has(path, "postgresql.conf") && datadir_has(path, "pg_hba.conf");
-}
+bool datadir_has_settings(const char *path) { return datadir_has(path, PG_CONF) && datadir_has(path, PG_HBA_CONF); }
 
 static void refuse(struct datadir *datadir, const char *path, const char *why) {
     datadir->state = DATA_REFUSED;
@@ -140,23 +118,21 @@ static bool is_unreadable(struct datadir *datadir, const char *path, const char 
 
 /* Refuses a directory with which the installed PostgreSQL could not run. */
 static void check_version(struct datadir *datadir, const char *path, const struct version *version) {
-    char *text = file_read(STR_FORMAT("%s/PG_VERSION", path));
-    if (text == NULL && is_unreadable(datadir, path, "PG_VERSION"))
+    unsigned major = version_file_read(path);
+    if (major == 0 && is_unreadable(datadir, path, PG_VERSION_FILE))
         return;
-    unsigned long major = text != NULL ? strtoul(text, NULL, 10) : 0;
-    free(text);
     if (major == 0)
         refuse(datadir, path, "is not empty, but not a data directory of PostgreSQL");
     else if (major != version->major)
         refuse(datadir, path,
-               STR_FORMAT("belongs to PostgreSQL %lu, but the programs to PostgreSQL %u", major, version->major));
+               STR_FORMAT("belongs to PostgreSQL %u, but the programs to PostgreSQL %u", major, version->major));
 }
 
 static void check_control(struct datadir *datadir, const char *path, const struct version *version) {
     struct control control = {0};
     errno = 0;
     if (control_read(&control, path, NULL) == FAILED) {
-        if (!is_unreadable(datadir, path, "global/pg_control"))
+        if (!is_unreadable(datadir, path, PG_CONTROL_FILE))
             refuse(datadir, path, "has no readable global/pg_control");
     } else if (control.version != version->control_version)
         refuse(datadir, path, "has a global/pg_control of another version");
@@ -209,15 +185,15 @@ void datadir_look(struct datadir *ret_datadir, const char *path, const char *mem
         check_control(&look, path, version);
     if (look.state != DATA_EMPTY)
         check_label(&look, path, member);
-    if (stat(STR_FORMAT("%s/global/pg_control", path), &at) == 0)
+    if (stat(STR_FORMAT("%s/" PG_CONTROL_FILE, path), &at) == 0)
         look.stamp = (struct control_stamp){at.st_dev, at.st_ino,
                                             (uint64_t)at.st_ctim.tv_sec * 1000000000 + (uint64_t)at.st_ctim.tv_nsec};
-    look.standby_signal = datadir_has(path, "standby.signal");
+    look.standby_signal = datadir_has(path, PG_STANDBY_SIGNAL);
     *ret_datadir = look;
 }
 
 status datadir_make_standby(const char *path, struct error *error) {
-    return file_touch(STR_FORMAT("%s/standby.signal", path), error);
+    return file_touch(STR_FORMAT("%s/" PG_STANDBY_SIGNAL, path), error);
 }
 
 status datadir_swap(const char *path, const char *fresh, struct error *error) {
@@ -258,24 +234,9 @@ status pledge_write(const char *path, uint32_t epoch, struct error *error) {
 
 /* ---- WAL ---- */
 
-#define SEGMENT_NAME_LENGTH 24
-status backup_label_read(uint64_t *ret_lsn, const char *data_directory, struct error *error) {
-    const char *path = STR_FORMAT("%s/backup_label", data_directory);
-    unsigned high, low;
-    char *text = file_read(path);
-    if (text == NULL)
-        return error_set(error, "%s: %s", path, strerror(errno));
-    bool found = sscanf(text, "START WAL LOCATION: %X/%X", &high, &low) == 2;
-    free(text);
-    if (!found)
-        return error_set(error, "%s is malformed", path);
-    *ret_lsn = (uint64_t)high << 32 | low;
-    return OK;
-}
-
-static bool has_segment(const char *wal, const char *name) {
+static bool has_segment(const char *wal, uint64_t segment_size, uint64_t lsn) {
     DIRECTORY_FOREACH(entry, wal) {
-        if (strlen(entry.name) == 24 && strcmp(entry.name + 8, name) == 0)
+        if (wal_is_segment_at(entry.name, segment_size, lsn))
             return true;
     }
     return false;
@@ -284,20 +245,9 @@ static bool has_segment(const char *wal, const char *name) {
 uint64_t wal_ends(const char *data_directory, uint64_t lsn, uint64_t segment_size) {
     const char *wal = STR_FORMAT("%s/pg_wal", data_directory);
     for (uint64_t at = lsn - lsn % segment_size;; at += segment_size) {
-        const char *name = STR_FORMAT("%08X%08X", (unsigned)(at >> 32), (unsigned)((at & UINT32_MAX) / segment_size));
-        if (!has_segment(wal, name))
+        if (!has_segment(wal, segment_size, at))
             return at > lsn ? at : lsn;
     }
-}
-
-bool wal_is_segment(const char *name, uint64_t size, uint32_t *ret_timeline, uint64_t *ret_number) {
-    unsigned timeline, high, low;
-    if (strlen(name) != SEGMENT_NAME_LENGTH || strspn(name, "0123456789ABCDEF") != SEGMENT_NAME_LENGTH ||
-        sscanf(name, "%8X%8X%8X", &timeline, &high, &low) != 3)
-        return false;
-    *ret_timeline = timeline;
-    *ret_number = high * (((uint64_t)1 << 32) / size) + low;
-    return true;
 }
 
 static uint64_t segment_size(DIR *directory) {
@@ -350,9 +300,9 @@ status wal_files_find(struct wal_files *ret_files, const char *data_directory, s
 }
 
 void wal_segment_path(char *ret_path, const char *data_directory, const struct wal_files *files, uint64_t lsn) {
-    uint64_t number = lsn / files->segment_size, in_name = ((uint64_t)1 << 32) / files->segment_size;
-    snprintf(ret_path, PATH_MAX, "%s/pg_wal/%08" PRIX32 "%08" PRIX64 "%08" PRIX64, data_directory, files->timeline,
-             number / in_name, number % in_name);
+    char name[SEGMENT_NAME_MAX];
+    path_format(ret_path, PATH_MAX, "%s/pg_wal/%s", data_directory,
+                wal_name_segment(files->timeline, lsn, files->segment_size, name));
 }
 
 status wal_segment_look(bool *ret_written, const char *path, uint64_t start, struct error *error) {
@@ -375,12 +325,7 @@ status wal_segment_look(bool *ret_written, const char *path, uint64_t start, str
 
 /* ---- timelines ---- */
 
-#define HISTORY_PATH(data_directory, timeline) STR_FORMAT("%s/pg_wal/%08" PRIX32 ".history", data_directory, timeline)
-
-bool wal_is_history(const char *name, uint32_t *timeline) {
-    int length = 0;
-    return sscanf(name, "%8" SCNx32 ".history%n", timeline, &length) == 1 && length == 16 && name[length] == '\0';
-}
+#define HISTORY_PATH(data_directory, timeline) STR_FORMAT("%s/pg_wal/" PG_HISTORY_FORMAT, data_directory, timeline)
 
 /* Calls `each` for the history files with ids above `above`. */
 static status histories(const char *data_directory, uint32_t above,

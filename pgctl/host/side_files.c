@@ -23,6 +23,8 @@
 #include "pgctl/host/datadir.h"
 #include "pgctl/host/stranger.h"
 #include "pgctl/host/waldir.h"
+#include "postgres/files/names.h"
+#include "postgres/server/private_server.h"
 
 const char *side_path(const struct config *config, const char *name, char ret_path[static PATH_MAX]) {
     snprintf(ret_path, PATH_MAX, "%s" SIDE_SUFFIX "%s%s", config->postgresql.data_directory, *name != '\0' ? "/" : "",
@@ -44,7 +46,7 @@ static bool was_promoted_by_hand(const struct config *config, uint64_t copy) {
     char path[PATH_MAX], *text = file_read(side_path(config, "standby", path));
     bool is_standby = text != NULL && strtoull(text, NULL, 10) == copy;
     free(text);
-    return is_standby && access(side_path(config, SIDE_DATA "/standby.signal", path), F_OK) != 0 && errno == ENOENT;
+    return is_standby && access(side_path(config, SIDE_DATA "/" PG_STANDBY_SIGNAL, path), F_OK) != 0 && errno == ENOENT;
 }
 
 status side_ask_mark(const struct config *config, uint64_t *ret_copy, struct error *error) {
@@ -104,7 +106,6 @@ int side_lock(const struct config *config, unsigned wait_ms, struct error *error
 
 /* ---- its servers ---- */
 
-#define LOOK_MS   1
 #define SEARCH_MS 10
 #define PATIENCE  msec(5000) /* then a server that was told to end at once is killed */
 #define KILL_WAIT msec(30000)
@@ -148,14 +149,7 @@ static status kill_remains(const char *directory, struct error *error) {
 }
 
 static status stop_server(const char *directory, bool is_clean, struct error *error) {
-    pid_t postmaster = find_postmaster(directory);
-    uint64_t started = postmaster != 0 ? process_started(postmaster) : 0;
-    nsec end = is_clean ? NSEC_NEVER : time_now() + PATIENCE;
-    if (started != 0)
-        (void)kill(postmaster, is_clean ? SIGINT : SIGQUIT);
-    while (started != 0 && process_parent(postmaster) != 0 && process_started(postmaster) == started &&
-           time_now() < end)
-        usleep(LOOK_MS * 1000);
+    (void)private_server_stop(find_postmaster(directory), is_clean, is_clean ? NSEC_NEVER : time_now() + PATIENCE);
     return kill_remains(directory, error);
 }
 
@@ -170,7 +164,7 @@ status side_stop(const struct config *config, const char *name, bool is_clean, s
 status side_stop_all(const struct config *config, struct error *error) {
     char home[PATH_MAX];
     DIRECTORY_FOREACH(entry, side_path(config, "", home)) {
-        if (datadir_has(entry.path, "PG_VERSION") && side_stop(config, entry.name, false, error) != OK)
+        if (datadir_has(entry.path, PG_VERSION_FILE) && side_stop(config, entry.name, false, error) != OK)
             return FAILED;
     }
     return OK;

@@ -10,6 +10,7 @@
 #include "base/panic.h"
 #include "base/point.h"
 #include "base/str.h"
+#include "net/sql.h"
 #include "pgctl/host/custody.h"
 #include "pgctl/repair/leftovers.h"
 #include "pgctl/repair/running_copy.h"
@@ -19,6 +20,7 @@
 #include "pgctl/settings/main_conf.h"
 #include "pgctl/state/internal.h"
 #include "pgctl/watch/files.h"
+#include "postgres/files/controldata.h"
 
 #define QUESTION_MS      5000
 #define LONG_QUESTION_MS 86400000 /* the operation's own deadline comes first */
@@ -364,6 +366,7 @@ static void child_ended(void *user, const struct child_result *result) {
 
 void op_run_program(struct pgctl *pgctl, struct child_config config) {
     struct error error;
+    config.variable = sql_program_variable(config.argv[0]);
     config.ended = child_ended;
     config.user = pgctl;
     if (child_spawn(&pgctl->op.child, pgctl->loop, &config, &error) == FAILED)
@@ -371,7 +374,7 @@ void op_run_program(struct pgctl *pgctl, struct child_config config) {
 }
 
 void op_spawn(struct pgctl *pgctl, const char *const argv[], void (*line)(void *user, const char *line)) {
-    op_run_program(pgctl, (struct child_config){.argv = argv, .line = line});
+    op_run_program(pgctl, (struct child_config){.argv = argv, .line = line, .deadline_ms = NO_DEADLINE_CALLER_CANCELS});
 }
 
 void op_server_changed(struct pgctl *pgctl) {
@@ -538,7 +541,7 @@ void op_control(struct pgctl *pgctl) {
 
 /* Of a damaged pg_control it prints that the CRC is wrong, and then the numbers all the same. */
 void op_control_read(struct pgctl *pgctl, const struct child_result *result) {
-    bool damaged = strstr(result->output, "CRC") != NULL;
+    bool damaged = controldata_parse(result->output).is_damaged;
     minimums_read(&pgctl->minimums, damaged ? "" : result->output);
 }
 

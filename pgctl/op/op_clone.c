@@ -6,7 +6,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/companion.h"
 #include "base/file.h"
 #include "base/names.h"
 #include "base/platform/helper.h"
@@ -16,10 +15,14 @@
 #include "model/follow/source.h"
 #include "pgctl/host/side_files.h"
 #include "pgctl/host/waldir.h"
+#include "pgctl/op/op_clone.sql.h"
 #include "pgctl/repair/leftovers.h"
 #include "pgctl/repair/running_copy.h"
 #include "pgctl/state/internal.h"
 #include "pgctl/watch/files.h"
+#include "postgres/files/features.h"
+#include "postgres/log/log_text.h"
+#include "worker/worker.h"
 
 /* Both ends wait ten minutes for a network or a disk. A source that has rebooted answers the next keepalive with a
  * reset. */
@@ -28,11 +31,6 @@
     "options='-c wal_sender_timeout=10min -c tcp_keepalives_interval=5 -c tcp_keepalives_count=120 -c " \
     "tcp_user_timeout=0 "                                                                               \
     "-c client_min_messages=warning'"
-
-/* After a reboot of this host, the sender of the earlier copy would keep the slot for that long. */
-#define END_OLD_SENDER_SQL                                                                    \
-    "SELECT 'locations' FROM pg_replication_slots JOIN pg_stat_activity ON pid = active_pid " \
-    "WHERE slot_name = '%s' AND usename = current_user HAVING count(pg_terminate_backend(pid, 2000)) >= 0"
 
 struct clone_state {
     char tablespaces[CHILD_OUTPUT_MAX]; /* as the upstream lists them */
@@ -121,7 +119,7 @@ static void clone_progress(void *user, const char *line) {
         note_skipped(pgctl, line);
         if (pgctl->op.state == CLONE_TRY) /* it ends only when its WAL is archived, and warns while it waits */
             op_progress(pgctl, "clone, checking the source: %.120s", line);
-        if (state(pgctl)->first_error[0] == '\0' && strstr(line, "error: ") != NULL)
+        if (state(pgctl)->first_error[0] == '\0' && log_has_label(line, LABEL_PROGRAM_ERROR))
             (void)str_shorten(state(pgctl)->first_error, sizeof state(pgctl)->first_error, line);
         return;
     }
@@ -132,13 +130,10 @@ static void clone_progress(void *user, const char *line) {
     op_progress_kb(pgctl, pgctl->op.state == CLONE_TRY ? "clone, checking the source" : "clone", done, all);
 }
 
-/* Without an upstream: `ttorch` gets the data from a backup. */
+/* Without an upstream: a worker gets the data from a backup. */
 static void clone_from_backup(struct pgctl *pgctl) {
-    char program[PATH_MAX];
-    struct error error;
-    const char *const argv[] = {program, "--config", pgctl->config->file, "backup", "run", "clone", NULL};
-    if (op_need_ok(pgctl, companion_find_ttorch(program, sizeof program, &error), &error) == OK)
-        op_spawn(pgctl, argv, NULL);
+    const char *const argv[] = WORKER_ARGV(WORKER_BACKUP, pgctl->config->file, "clone");
+    op_spawn(pgctl, argv, NULL);
 }
 
 static void clone_tablespaces(struct pgctl *pgctl) {
@@ -151,10 +146,10 @@ static void clone_tablespaces(struct pgctl *pgctl) {
         op_progress(pgctl, "clone from %s: looking up the name %.100s", upstream->name, upstream->host);
     char slot[SLOT_NAME_MAX];
     pgconf_slot_at(slot, pgctl->config, upstream);
-    const char *const queries[] = {
-        "SHOW server_version_num",
-        pgctl->op.slot_was_busy ? STR_FORMAT(END_OLD_SENDER_SQL, slot) : "SELECT 'locations'",
-        "SELECT pg_tablespace_location(oid) FROM pg_tablespace WHERE pg_tablespace_location(oid) LIKE '/%'"};
+    sql_owned char *end_old_sender = OP_CLONE_END_OLD_SENDER_SQL(slot);
+    const char *const queries[] = {"SHOW server_version_num",
+                                   pgctl->op.slot_was_busy ? end_old_sender : "SELECT 'locations'",
+                                   OP_CLONE_TABLESPACES_SQL};
     pgctl->op.slot_was_busy = false; /* the role may lack the right to end a sender */
     op_ask_upstream_each(pgctl, queries, sizeof queries / sizeof *queries);
 }
@@ -215,7 +210,8 @@ static void clone_try(struct pgctl *pgctl) {
                                 "--no-password",
                                 clone_rate_kb(pgctl) > 0 ? STR_FORMAT("--max-rate=%uk", clone_rate_kb(pgctl)) : NULL,
                                 NULL};
-    if (pgctl->version->major >= 15 && (pgctl->op.operation.has_checksums || pgctl->op.operation.is_asked)) {
+    if (pg_has(pgctl->version->major, PG_BACKUP_TARGETS) &&
+        (pgctl->op.operation.has_checksums || pgctl->op.operation.is_asked)) {
         op_spawn(pgctl, argv, clone_progress);
     } else if (pgctl->op.operation.is_asked) {
         op_enter(pgctl, CLONE_DISCARD);
@@ -340,7 +336,7 @@ static void clone_ended(struct pgctl *pgctl, const struct child_result *result) 
             cause = state(pgctl)->first_error;
             (void)error_set(&error, "%s", cause);
         }
-        bool is_from_source = strstr(cause, "ERROR:") != NULL || strstr(cause, "PANIC:") != NULL;
+        bool is_from_source = log_has_label(cause, LABEL_ERROR) || log_has_label(cause, LABEL_PANIC);
         told->lacked_space = !is_from_source && strstr(cause, strerror(ENOSPC)) != NULL;
         told->lacked_wal_space = told->lacked_space && pgctl->facts.wal_disk_left != 0 &&
                                  (strstr(cause, "WAL") != NULL || strstr(cause, "write-ahead log") != NULL);
@@ -365,15 +361,13 @@ static void clone_ended(struct pgctl *pgctl, const struct child_result *result) 
         op_done(pgctl);
 }
 
-/* See cli/follow/copy_settings.h. */
+/* See move_in/copy_settings.h. */
 static void clone_settings(struct pgctl *pgctl) {
-    char program[PATH_MAX];
-    struct error error;
-    const char *const argv[] = {program, "follow", "run", pgctl->fresh_directory, NULL};
+    const char *const argv[] = WORKER_ARGV(WORKER_SOURCE_SETTINGS, "", pgctl->fresh_directory);
     const char *input = STR_FORMAT("%s\n%s/" SOURCE_PASSWORD_FILE, pgctl->op.operation.upstream.conninfo,
                                    pgctl->config->data_directory);
-    if (op_need_ok(pgctl, companion_find_ttorch(program, sizeof program, &error), &error) == OK)
-        op_run_program(pgctl, (struct child_config){.argv = argv, .input = input});
+    op_run_program(pgctl,
+                   (struct child_config){.argv = argv, .input = input, .deadline_ms = NO_DEADLINE_CALLER_CANCELS});
 }
 
 static void clone_settings_written(struct pgctl *pgctl, const struct child_result *result) {

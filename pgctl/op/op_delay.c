@@ -11,6 +11,8 @@
 #include "pgctl/host/wal_trim.h"
 #include "pgctl/op/op_verify.h"
 #include "pgctl/state/internal.h"
+#include "postgres/files/controldata.h"
+#include "postgres/files/names.h"
 
 static struct wal_trim *state(const struct pgctl *pgctl) { return pgctl->op.own; }
 
@@ -30,21 +32,17 @@ static void trim_control(struct pgctl *pgctl) {
     pgctl_search_data(pgctl);
     if (pgctl->data.state != DATA_COMPLETE)
         op_refuse(pgctl, "the data directory is %s", data_state_name(pgctl->data.state));
-    else if (datadir_has(data_directory(pgctl), "backup_label"))
+    else if (datadir_has(data_directory(pgctl), PG_BACKUP_LABEL))
         op_fail(pgctl, "its clone has not been started yet");
     else
         op_control(pgctl);
 }
 
 static bool read_minimum(const char *control, Position *ret_minimum) {
-    const char *lsn = strstr(control, "Minimum recovery ending location:");
-    const char *timeline = strstr(control, "Min recovery ending loc's timeline:");
-    unsigned high, low, number;
-    if (lsn == NULL || timeline == NULL || strstr(control, "CRC") != NULL ||
-        sscanf(strchr(lsn, ':') + 1, "%X/%X", &high, &low) != 2 ||
-        sscanf(strchr(timeline, ':') + 1, "%u", &number) != 1)
+    struct controldata data = controldata_parse(control);
+    if (!data.has_minimum || data.is_damaged)
         return false;
-    *ret_minimum = (Position){.timeline = number, .lsn = (uint64_t)high << 32 | low};
+    *ret_minimum = (Position){.timeline = data.minimum_timeline, .lsn = data.minimum_lsn};
     return true;
 }
 

@@ -17,13 +17,15 @@
 #include "config/needs.h"
 #include "net/row.h"
 #include "pgctl/host/side_files.h"
-#include "pgctl/host/wal_end.h"
+#include "pgctl/op/op_exchange.sql.h"
 #include "pgctl/repair/leftovers.h"
 #include "pgctl/repair/unlogged.h"
 #include "pgctl/settings/handed_down.h"
 #include "pgctl/settings/hba.h"
 #include "pgctl/state/internal.h"
 #include "pgctl/watch/files.h"
+#include "postgres/files/names.h"
+#include "postgres/files/wal_end.h"
 
 /* ---- HIDE: WRITE -> LOADED -> QUIET ---- */
 
@@ -43,10 +45,7 @@ static void hide(struct pgctl *pgctl) {
 }
 
 /* The postmaster reloads before it accepts the new session. It keeps its former rules if any line is wrong. */
-static void ask_rules(struct pgctl *pgctl) {
-    op_ask_anew(pgctl, "SELECT line_number, " HBA_ERROR_SQL " AS fault FROM pg_hba_file_rules "
-                       "WHERE error IS NOT NULL OR type IS NULL LIMIT 1");
-}
+static void ask_rules(struct pgctl *pgctl) { op_ask_anew(pgctl, OP_EXCHANGE_WRONG_RULE_SQL); }
 
 static void judge_rules(struct pgctl *pgctl, const PGresult *result) {
     if (PQntuples(result) == 0)
@@ -64,7 +63,7 @@ static void await_own_writes(struct pgctl *pgctl) {
 }
 
 static const struct step steps_of_hide[] = {
-    [HIDE_WRITE] = {.name = "pg_hba.conf", .enter = hide},
+    [HIDE_WRITE] = {.name = PG_HBA_CONF, .enter = hide},
     [HIDE_LOADED] = {.name = "reload", .enter = ask_rules, .answered = judge_rules},
     [HIDE_QUIET] = {.name = "wait for ttorch's own commits", .enter = await_own_writes},
 };
@@ -140,7 +139,7 @@ static void finish(struct pgctl *pgctl) {
     diverged_forget(pgctl);
     subscribers_cancel_install(pgctl);
     subscribers_forget(pgctl);
-    editions_follow(pgctl);
+    editions_update(pgctl);
     op_done(pgctl);
 }
 
@@ -152,7 +151,7 @@ static bool may_have_own_commits(const struct pgctl *pgctl) {
     if ((pgctl->data.doubted && !pgctl->data.only_fetched) ||
         layout_read_major(live_path(pgctl)) != operation->exchange.former_major)
         return true;
-    Position end = wal_end_read(live_path(pgctl)).end;
+    struct wal_end end = wal_end_read(live_path(pgctl));
     for (unsigned i = 0; i < operation->lineage_count; i++)
         if (operation->lineage[i].timeline == end.timeline)
             return end.lsn > operation->lineage[i].end;
@@ -174,7 +173,7 @@ static status furnish_side(struct pgctl *pgctl, const char *side, struct error *
     const struct rejected *rejected = &pgctl->editions.of_next;
     if (editions_prepare(pgctl, layout_read_major(side), error) != OK ||
         (pgctl->data.state == DATA_COMPLETE && handed_down_copy(live_path(pgctl), side, rejected, error) != OK) ||
-        path_remove(STR_FORMAT("%s/recovery.signal", side), error) != OK ||
+        path_remove(STR_FORMAT("%s/" PG_RECOVERY_SIGNAL, side), error) != OK ||
         path_remove(STR_FORMAT("%s/" NEEDS_FILE, side), error) != OK) /* the next primary lists them again */
         return FAILED;
     for (const struct rejected_parameter *each = rejected->list; each < rejected->list + rejected->count; each++)

@@ -23,6 +23,8 @@
 #include "pgctl/settings/main_conf.h"
 #include "pgctl/state/internal.h"
 #include "pgctl/watch/files.h"
+#include "postgres/files/pid_file.h"
+#include "postgres/log/log_text.h"
 
 enum { MAKE_CLEAN, MAKE_RUN };
 
@@ -132,7 +134,8 @@ static void initdb(struct pgctl *pgctl) {
 
 /* psql quotes a statement that has failed, and that can have a password. */
 static void log_script_line(void *user, const char *line) {
-    static const char *const before_secrets[] = {"ERROR:  ", "DETAIL:  ", "CONTEXT:  ", "QUERY:  ", "PASSWORD"};
+    const char *const before_secrets[] = {log_label_text(LABEL_ERROR), log_label_text(LABEL_DETAIL),
+                                          log_label_text(LABEL_CONTEXT), log_label_text(LABEL_QUERY), "PASSWORD"};
     char *text = STR_FORMAT("%s", line);
     if (str_starts_with(text, "LINE "))
         text[strcspn(text, ":")] = '\0';
@@ -175,7 +178,10 @@ static void initdb_run(struct pgctl *pgctl) {
     (void)path_read_link("/proc/self/exe", own, sizeof own);
     uv_timer_stop(&pgctl->op.deadline);
     op_progress(pgctl, "initdb, and the init scripts");
-    op_run_program(pgctl, (struct child_config){.argv = argv, .line = log_script_line, .keeps_variables = true});
+    op_run_program(pgctl, (struct child_config){.argv = argv,
+                                                .line = log_script_line,
+                                                .keeps_variables = true,
+                                                .deadline_ms = NO_DEADLINE_CALLER_CANCELS});
 }
 
 /* The program names the cause in its last line. The errors before it are those of a script. */
@@ -247,8 +253,7 @@ static void adopt_running(struct pgctl *pgctl) {
 
 /* The former container can start again while this one waits for the other members. Its processes are invisible here. */
 static bool other_container_may_run(const char *data_directory) {
-    return variables_in_container() && !main_conf_is_in_use(data_directory) &&
-           file_exists(STR_FORMAT("%s/postmaster.pid", data_directory));
+    return variables_in_container() && !main_conf_is_in_use(data_directory) && pid_file_exists(data_directory);
 }
 
 static void adopt(struct pgctl *pgctl) {
@@ -341,7 +346,7 @@ static void restore(struct pgctl *pgctl) {
     if (pgctl->data.state == DATA_REFUSED)
         op_refuse(pgctl, "%s", pgctl->data.refused);
     else if (op_need_ok(pgctl, put_in_place(pgctl, &error), &error) == OK) {
-        editions_follow(pgctl); /* the backup can be from before an upgrade */
+        editions_update(pgctl); /* the backup can be from before an upgrade */
         op_done(pgctl);
     }
 }

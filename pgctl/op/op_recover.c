@@ -13,7 +13,10 @@
 #include "net/sql.h"
 #include "pgctl/host/custody.h"
 #include "pgctl/op/op_programs.h"
+#include "pgctl/op/op_recover.sql.h"
 #include "pgctl/watch/files.h"
+#include "postgres/files/controldata.h"
+#include "postgres/files/names.h"
 
 struct recover_state {
     struct minimums former_minimums;
@@ -35,26 +38,10 @@ bool recover_wrote_newest_timeline(const struct pgctl *pgctl) {
 
 /* ---- what pg_controldata prints ---- */
 
-/* "name:   value" */
-static const char *control_value(const char *output, const char *name) {
-    const char *at = strstr(output, name);
-    return at != NULL ? at + strlen(name) + strspn(at + strlen(name), " ") : "";
-}
-
-static uint64_t control_lsn(const char *output, const char *name) {
-    unsigned high = 0, low = 0;
-    (void)sscanf(control_value(output, name), "%X/%X", &high, &low);
-    return (uint64_t)high << 32 | low;
-}
-
-static uint32_t control_number(const char *output, const char *name) {
-    return (uint32_t)strtoul(control_value(output, name), NULL, 10);
-}
-
 /* How far a standby had replayed at least. */
 static Position replayed(const char *output) {
-    return (Position){.lsn = control_lsn(output, "Minimum recovery ending location:"),
-                      .timeline = control_number(output, "Min recovery ending loc's timeline:")};
+    struct controldata data = controldata_parse(output);
+    return (Position){.lsn = data.minimum_lsn, .timeline = data.minimum_timeline};
 }
 
 /* Where its WAL ends at least, after it was stopped cleanly. pg_control has the beginning of the checkpoint's record.
@@ -62,18 +49,17 @@ static Position replayed(const char *output) {
 #define CHECKPOINT_BYTES 120 /* of that record, from PostgreSQL 14 to 18 */
 
 static Position wal_end(const char *output) {
-    Position checkpoint = {.lsn = control_lsn(output, "Latest checkpoint location:") + CHECKPOINT_BYTES,
-                           .timeline = control_number(output, "Latest checkpoint's TimeLineID:")};
+    struct controldata data = controldata_parse(output);
+    Position checkpoint = {.lsn = data.checkpoint_lsn + CHECKPOINT_BYTES, .timeline = data.checkpoint_timeline};
     return position_compare(replayed(output), checkpoint) > 0 ? replayed(output) : checkpoint;
 }
 
 bool recover_read_wal(struct pgctl *pgctl, const char *control) {
     char text[LSN_TEXT_MAX];
     Position end = replayed(control);
-    uint64_t redo = control_lsn(control, "Latest checkpoint's REDO location:");
-    bool is_backup = control_lsn(control, "Backup start location:") != 0 ||
-                     control_value(control, "End-of-backup record required:")[0] == 'y';
-    if (is_backup || redo == 0 || end.lsn < redo)
+    struct controldata data = controldata_parse(control);
+    uint64_t redo = data.redo_lsn;
+    if (data.is_in_backup || redo == 0 || end.lsn < redo)
         return false;
     const char *wal = STR_FORMAT("%s/pg_wal", pgctl->config->postgresql.data_directory);
     const char *to = STR_FORMAT("--end=%s", lsn_text(end.lsn, text));
@@ -144,23 +130,14 @@ static void repair_sql(const struct pgctl *pgctl, char *ret_sql, size_t size) {
         name[length++] = *at;
     }
     name[length] = '\0';
-    snprintf(
-        ret_sql, size,
-        "DO $ttorch$DECLARE r name := '%s'; BEGIN "
-        "IF NOT EXISTS (SELECT FROM pg_roles WHERE rolname = r) THEN EXECUTE format('CREATE ROLE %%I', r); END IF; "
-        "IF NOT EXISTS (SELECT FROM pg_roles WHERE rolname = r AND rolsuper AND rolcanlogin) THEN "
-        "EXECUTE format('ALTER ROLE %%I SUPERUSER LOGIN REPLICATION', r); "
-        "RAISE WARNING '" REPAIRED "the role %% is a superuser again, and may log in', r; END IF; "
-        "IF NOT EXISTS (SELECT FROM pg_database WHERE datname IN ('postgres', 'template1') AND datallowconn) THEN "
-        "ALTER DATABASE template1 ALLOW_CONNECTIONS true; "
-        "RAISE WARNING '" REPAIRED "the database template1 is open again'; END IF; "
-        "END$ttorch$",
-        name);
+    sql_store(ret_sql, size, OP_RECOVER_REPAIR_SQL(name));
+    for (char *at = ret_sql; (at = strchr(at, '\n')) != NULL;)
+        *at = ' '; /* in single-user mode, a line end ends the statement */
 }
 
 void op_recover_alone(struct pgctl *pgctl, bool repairs) {
     const char *data = pgctl->config->postgresql.data_directory;
-    char program[PATH_MAX], files[PATH_MAX], raised[MINIMUMS][64], sql[1024] = "";
+    char program[PATH_MAX], files[PATH_MAX], raised[MINIMUMS][64], sql[2048] = "";
     static const char *const last[] = {
         "-c",
         "synchronous_standby_names=",
@@ -179,11 +156,14 @@ void op_recover_alone(struct pgctl *pgctl, bool repairs) {
     memcpy(argv + op_add_settings(pgctl, argv, 6, raised), last, sizeof last);
     struct error error;
     if (custody_before_writing(pgctl, 0, &error) == FAILED ||
-        path_remove(STR_FORMAT("%s/standby.signal", data), &error) == FAILED ||
-        path_remove(STR_FORMAT("%s/recovery.signal", data), &error) == FAILED) /* a restore may leave it */
+        path_remove(STR_FORMAT("%s/" PG_STANDBY_SIGNAL, data), &error) == FAILED ||
+        path_remove(STR_FORMAT("%s/" PG_RECOVERY_SIGNAL, data), &error) == FAILED) /* a restore may leave it */
         op_failed(pgctl, &error);
     else
-        op_run_program(pgctl, (struct child_config){.argv = argv, .input = sql}); /* in this mode it reads statements */
+        op_run_program(pgctl, (struct child_config){
+                                  .argv = argv,
+                                  .input = sql,
+                                  .deadline_ms = NO_DEADLINE_CALLER_CANCELS}); /* in this mode it reads statements */
 }
 
 status op_recovered(struct pgctl *pgctl) {

@@ -20,7 +20,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/companion.h"
 #include "base/file.h"
 #include "base/mounted.h"
 #include "base/str.h"
@@ -29,10 +28,16 @@
 #include "pgctl/host/waldir.h"
 #include "pgctl/op/hints.h"
 #include "pgctl/op/op_programs.h"
+#include "pgctl/op/op_rewind.sql.h"
 #include "pgctl/op/op_verify.h"
 #include "pgctl/repair/server_log.h"
 #include "pgctl/settings/password.h"
 #include "pgctl/state/internal.h"
+#include "postgres/files/control.h"
+#include "postgres/files/controldata.h"
+#include "postgres/files/features.h"
+#include "postgres/files/wal_names.h"
+#include "worker/worker.h"
 
 struct rewind_state {
     Position diverged;      /* where the histories part */
@@ -115,16 +120,9 @@ static void rewind_recovered(struct pgctl *pgctl, const struct child_result *res
 }
 
 static void rewind_checksums_read(struct pgctl *pgctl, const struct child_result *result) {
-    static const char name[] = "Data page checksum version:";
-    const char *at = strstr(result->output, name);
-    state(pgctl)->has_checksums = at != NULL && strtol(at + strlen(name), NULL, 10) != 0;
+    state(pgctl)->has_checksums = controldata_parse(result->output).has_checksums;
     op_enter(pgctl, REWIND_SOURCE);
 }
-
-/* After that come the tablespaces that a restore has moved beside the source's data directory. */
-#define READY                                                                                                   \
-    "'ready, checksums ' || current_setting('data_checksums') || ' ' || array_to_string(ARRAY(SELECT oid FROM " \
-    "pg_tablespace WHERE pg_tablespace_location(oid) ~ '[.]restored-[0-9]+[.]tablespaces/'), ' ')"
 
 /* The former location is free on the source, so a new tablespace can get it. Here it would then hold two. */
 static bool has_former_location(const struct pgctl *pgctl, const char *oids) {
@@ -140,14 +138,11 @@ static bool has_former_location(const struct pgctl *pgctl, const char *oids) {
 /* Finds the database that lets pg_rewind in. Up to PostgreSQL 15, pg_rewind also takes the source's timeline from its
  * last checkpoint. So it would find nothing to do before the first checkpoint after the promotion. */
 static void rewind_source(struct pgctl *pgctl) {
-    if (!pgctl->version->rewind_needs_checkpoint) {
-        op_ask_upstream(pgctl, "SELECT " READY);
+    if (!pg_has(pgctl->version->major, PG_REWIND_NEEDS_CHECKPOINT)) {
+        op_ask_upstream(pgctl, OP_REWIND_SOURCE_SQL);
         return;
     }
-    op_ask_upstream(pgctl,
-                    "SELECT CASE WHEN pg_is_in_recovery() OR (SELECT timeline_id FROM pg_control_checkpoint()) = "
-                    "('x' || substr(pg_walfile_name(pg_current_wal_lsn()), 1, 8))::bit(32)::int "
-                    "THEN " READY " ELSE 'not yet' END");
+    op_ask_upstream(pgctl, OP_REWIND_SOURCE_AFTER_CHECKPOINT_SQL);
 }
 
 /* pg_rewind copies the source's pg_control, and does not check that the pages here have the checksums that it asks for.
@@ -189,9 +184,11 @@ static void pg_rewind(struct pgctl *pgctl, const char *option, void (*line)(void
 static void divergence_seen(void *user, const char *line) {
     struct pgctl *pgctl = user;
     const char *at = strstr(line, "diverged at WAL location ");
-    unsigned high, low, timeline;
-    if (at != NULL && sscanf(at, "diverged at WAL location %X/%X on timeline %u", &high, &low, &timeline) == 3)
-        state(pgctl)->diverged = (Position){.timeline = timeline, .lsn = (uint64_t)high << 32 | low};
+    uint64_t lsn = 0;
+    unsigned timeline;
+    const char *rest = at != NULL ? scan_lsn(at + strlen("diverged at WAL location "), &lsn) : NULL;
+    if (rest != NULL && sscanf(rest, " on timeline %u", &timeline) == 1)
+        state(pgctl)->diverged = (Position){.timeline = timeline, .lsn = lsn};
 }
 
 static void rewind_compare(struct pgctl *pgctl) { pg_rewind(pgctl, "--dry-run", divergence_seen); }
@@ -329,19 +326,17 @@ static void rewind_synced(struct pgctl *pgctl, const struct child_result *result
 }
 
 /* Where the source's WAL begins: "0000000A000000FF|16777216". By a function that pg_rewind may call, too. */
-static void rewind_oldest(struct pgctl *pgctl) {
-    op_ask_upstream(pgctl, "SELECT min(substr(name, 9)), pg_size_bytes(current_setting('wal_segment_size')) "
-                           "FROM pg_ls_dir('pg_wal', false, false) name WHERE name ~ '^[0-9A-F]{24}$'");
-}
+static void rewind_oldest(struct pgctl *pgctl) { op_ask_upstream(pgctl, OP_REWIND_OLDEST_WAL_SQL); }
 
 /* If the source does not answer, it is asked again until the server is up. */
 static void rewind_oldest_seen(struct pgctl *pgctl, const struct child_result *result) {
-    unsigned high, low;
+    struct wal_name oldest;
     unsigned long long segment;
     bool runs = pgctl_server_running(pgctl);
-    if (result->exit_status == 0 && sscanf(result->output, "%8X%8X|%llu", &high, &low, &segment) == 3 &&
+    if (result->exit_status == 0 && wal_name_parse_position(result->output, &oldest) &&
+        sscanf(oldest.suffix, "|%llu", &segment) == 1 &&
         wal_ends(pgctl->config->postgresql.data_directory, state(pgctl)->recovers_from, segment) <
-            ((uint64_t)high << 32) + low * segment) {
+            wal_name_start(oldest, segment)) {
         if (runs)
             op_enter(pgctl, REWIND_END);
         else
@@ -384,16 +379,13 @@ static void rewind_started(struct pgctl *pgctl, const PGresult *result) {
 
 /* pg_rewind removes the segments that the new primary lacks, also those that this member has never archived. */
 static void rewind_archive(struct pgctl *pgctl) {
-    char program[PATH_MAX], lsn[LSN_TEXT_MAX];
-    struct error error;
+    char lsn[LSN_TEXT_MAX];
     uint64_t fork = pgctl->op.operation.base.lsn, archived = pgctl->slots.wanted.archived.lsn;
     uint64_t limit = archived != 0 && archived < fork ? archived : fork;
-    const char *const argv[] = {program,  "--config", pgctl->config->file,
-                                "backup", "run",      STR_FORMAT(ARCHIVE_FILL "%s", lsn_text(limit, lsn)),
-                                NULL};
+    const char *const argv[] =
+        WORKER_ARGV(WORKER_BACKUP, pgctl->config->file, STR_FORMAT(ARCHIVE_FILL "%s", lsn_text(limit, lsn)));
     if (file_exists(STR_FORMAT("%s/pgbackrest.conf", pgctl->config->data_directory)) &&
-        archive_waits_before(pgctl->config->postgresql.data_directory, limit) &&
-        companion_find_ttorch(program, sizeof program, &error) == OK)
+        archive_waits_before(pgctl->config->postgresql.data_directory, limit))
         op_run_program(pgctl, (struct child_config){.argv = argv, .deadline_ms = ARCHIVE_MS});
     else
         op_next(pgctl);

@@ -10,9 +10,10 @@
 #include "base/directory.h"
 #include "base/str.h"
 #include "pgctl/state/internal.h"
+#include "postgres/files/names.h"
 
 bool is_settings_file(const char *name) {
-    return STR_IS_ONE_OF(name, "postgresql.conf", "postgresql.auto.conf", "pg_hba.conf", "pg_ident.conf");
+    return STR_IS_ONE_OF(name, PG_CONF, PG_AUTO_CONF, PG_HBA_CONF, PG_IDENT_CONF);
 }
 
 /* The owner can change the mode himself; any other file only root can give to PostgreSQL's user. */
@@ -26,7 +27,7 @@ static void tell(struct pgctl *pgctl, const char *name, const struct stat *at) {
                 is_settings_file(name) ? "it will not start again" : "no member can be cloned from here");
 }
 
-/* One of them is told: whoever mends it sees the others in the same place. */
+/* Reports only one unreadable file. The operator who repairs it will see the others in the same place. */
 void readable_check(struct pgctl *pgctl) {
     struct stat at, worst = {0};
     char name[NAME_MAX + 1] = "";

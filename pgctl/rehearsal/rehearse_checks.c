@@ -22,6 +22,7 @@
 #include "pgctl/rehearsal/layout.h"
 #include "pgctl/rehearsal/published.h"
 #include "pgctl/rehearsal/readable.h"
+#include "pgctl/rehearsal/rehearse_checks.sql.h"
 #include "pgctl/rehearsal/replaced.h"
 #include "pgctl/repair/server_log.h"
 #include "pgctl/settings/hba.h"
@@ -31,6 +32,9 @@
 #include "pgctl/watch/login.h"
 #include "pgctl/watch/oldest_wal.h"
 #include "pgctl/watch/rehearse_reach.h"
+#include "postgres/files/features.h"
+#include "postgres/files/names.h"
+#include "postgres/log/log_text.h"
 
 #define LOGIN_MS    3000 /* for an answer to a new session */
 #define AGAIN_MS    1000 /* a login that fails is tried once more before anybody is told */
@@ -99,7 +103,7 @@ static void check_layout(struct pgctl *pgctl) {
 
 /* PostgreSQL starts without the file, and then ttorch writes one with only its own lines. */
 static void check_user_settings(struct pgctl *pgctl) {
-    const char *path = STR_FORMAT("%s/postgresql.conf", pgctl->config->postgresql.data_directory);
+    const char *path = STR_FORMAT("%s/" PG_CONF, pgctl->config->postgresql.data_directory);
     char *text = text_read(path), *theirs = text != NULL ? text_without(text, NULL, NULL, MANAGED_LINE) : NULL;
     if (theirs != NULL && theirs[strspn(theirs, " \t\r\n")] == '\0') {
         problem_add(found(pgctl), "empty_settings", PROBLEM_WARNING,
@@ -113,30 +117,6 @@ static void check_user_settings(struct pgctl *pgctl) {
 
 /* ---- a new session of ttorch, and whether a reload would take ttorch's settings ---- */
 
-/* PostgreSQL parses the files for pg_file_settings. One line with an unknown name or a syntax error makes it ignore all
- * others, too; a wrong value only that setting, until the next start fails by it. While it parses them, it notes which
- * settings wait for a restart: these are no errors. Nor are names of objects, which a start does not look up. */
-static const char settings_sql[] =
-    "WITH f AS MATERIALIZED (SELECT * FROM pg_file_settings WHERE error IS NOT NULL) "
-    "SELECT (SELECT concat_ws(E'\\t', sourcefile, sourceline, concat_ws(' ', error, name)) FROM f "
-    "WHERE error <> 'setting could not be applied' ORDER BY seqno LIMIT 1) AS syntax_mistake, "
-    "(SELECT concat_ws(E'\\t', sourcefile, sourceline, format('%s cannot be ''%s''', name, setting)) "
-    "FROM f WHERE error = 'setting could not be applied' AND NOT (setting <> '' AND "
-    "lower(name) IN ('default_text_search_config', 'default_table_access_method', 'default_tablespace')) AND NOT "
-    "EXISTS "
-    "(SELECT FROM pg_settings s WHERE lower(s.name) = lower(f.name) AND pending_restart) ORDER BY seqno LIMIT 1) AS "
-    "value_mistake, "
-    "(SELECT concat_ws(E'\\t', current_setting('hba_file'), line_number, " HBA_ERROR_SQL ") FROM pg_hba_file_rules "
-    "WHERE error IS NOT NULL OR type IS NULL ORDER BY line_number LIMIT 1) AS hba_mistake, "
-    "(SELECT datconnlimit = -2 FROM pg_database WHERE datname = 'postgres') AS is_half_dropped, "
-    "CASE WHEN current_setting('hba_file') NOT LIKE current_setting('data_directory') || '/%' THEN "
-    "current_setting('hba_file') END AS foreign_hba, "
-    "(SELECT concat(E'\\n', string_agg(name, E'\\n'), E'\\n') FROM pg_hba_file_rules, unnest(user_name) name) AS "
-    "hba_users, "
-    "(SELECT rolsuper FROM pg_roles WHERE rolname = session_user) AS is_superuser, "
-    "(SELECT datname FROM pg_database WHERE datallowconn AND datconnlimit <> -2 AND datname NOT IN "
-    "('postgres', 'template1') ORDER BY oid LIMIT 1) AS more_database";
-
 /* A column has file, line and mistake, or is null. */
 static void take_mistake(struct pgctl *pgctl, const PGresult *result, const char *column, enum problem_weight weight,
                          const char *consequence) {
@@ -148,7 +128,7 @@ static void take_mistake(struct pgctl *pgctl, const PGresult *result, const char
     if (strcmp(column, "hba_mistake") == 0)
         redact_hba_error(rest);
     const char *name = strrchr(file, '/') != NULL ? strrchr(file, '/') + 1 : file;
-    if (weight == PROBLEM_NO_TAKEOVER && unblock_is_possible(file)) /* a takeover makes that line a comment */
+    if (weight == PROBLEM_NO_TAKEOVER && unblock_is_possible(file)) /* a promotion makes that line a comment */
         weight = PROBLEM_CRITICAL;
     problem_add(found(pgctl), "settings_file", weight,
                 STR_FORMAT("%s +%.10s %.120s", packages_name_editor(), line, file), "%.40s, line %.10s: %.70s: %s",
@@ -237,7 +217,7 @@ static void on_settings(void *user, const PGresult *result, const struct error *
 static void check_login(struct pgctl *pgctl) {
     struct session *session = new_session(pgctl, false);
     if (session != NULL)
-        session_ask(session, settings_sql, LOGIN_MS, on_settings, pgctl);
+        session_ask(session, REHEARSE_CHECKS_SETTINGS_SQL, LOGIN_MS, on_settings, pgctl);
 }
 
 /* ---- what an operation will ask: so that the session that is kept knows all functions of it, should a catalog be
@@ -254,16 +234,7 @@ static void check_questions(struct pgctl *pgctl) {
         return;
     }
     probe_prepare(pgctl);
-    reserve_ask(pgctl, RESERVE_SQL, false,
-                "SELECT pg_is_in_recovery(), pg_conf_load_time() >= to_timestamp(1.5), "
-                "current_setting('primary_conninfo') = '', " SQL_OLDEST_WAL ", "
-                "(SELECT coalesce(max(pid) FILTER (WHERE backend_type = 'walreceiver'), 0) + "
-                "coalesce(bool_or(wait_event = 'x') FILTER (WHERE wait_event_type IN ('Lock')), false)::int "
-                "FROM pg_stat_get_activity(NULL) WHERE backend_type IN ('startup')), "
-                "CASE WHEN pg_is_in_recovery() THEN pg_get_wal_replay_pause_state() END, "
-                "CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() - '0/0' END, "
-                "CASE WHEN pg_is_in_recovery() THEN pg_last_wal_receive_lsn() - '0/0' END",
-                LOGIN_MS, on_prepared, pgctl);
+    reserve_ask(pgctl, RESERVE_SQL, false, REHEARSE_CHECKS_WARM_UP_SQL, LOGIN_MS, on_prepared, pgctl);
 }
 
 /* ---- certificates, revocation lists and ciphers ---- */
@@ -301,17 +272,11 @@ static void on_summarizer(void *user, const PGresult *result, const struct error
 }
 
 static void check_summarizer(struct pgctl *pgctl) {
-    if (pgctl->server_version < 170000 || !reserve_has(pgctl, RESERVE_SQL)) {
+    if (!pg_has(pgctl->server_version / 10000, PG_WAL_SUMMARIZER) || !reserve_has(pgctl, RESERVE_SQL)) {
         next(pgctl);
         return;
     }
-    reserve_ask(
-        pgctl, RESERVE_SQL, false,
-        "SELECT pg_size_pretty(behind) FROM (SELECT CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() "
-        "ELSE pg_current_wal_lsn() END - pending_lsn AS behind FROM pg_get_wal_summarizer_state() "
-        "WHERE pending_lsn <> '0/0') s WHERE current_setting('summarize_wal')::bool "
-        "AND behind > pg_size_bytes(current_setting('max_wal_size'))",
-        LOGIN_MS, on_summarizer, pgctl);
+    reserve_ask(pgctl, RESERVE_SQL, false, REHEARSE_CHECKS_SUMMARIZER_LAG_SQL, LOGIN_MS, on_summarizer, pgctl);
 }
 
 /* ---- a WAL sender ---- */
@@ -467,13 +432,12 @@ static void check_disks(struct pgctl *pgctl) {
 /* ---- the standbys' login, at the server of another member ---- */
 
 static void refuse_peer(struct pgctl *pgctl, const struct slot *peer, const char *why, bool refused) {
-    const char *words = strstr(why, "FATAL:  ");
     const char *remedy = refused
                              ? STR_FORMAT("on %s: %s", peer->member, service_advise("reload", pgctl->config->file).text)
                              : STR_FORMAT("let this host reach TCP port %u of %.80s", peer->port, peer->host);
-    problem_add(found(pgctl), "standby_login", PROBLEM_CRITICAL, remedy,
-                "it cannot log in to %s as %.30s, so it could not follow it as primary: %.90s", peer->member,
-                pgctl->config->replication.user, words != NULL ? words + 8 : why);
+    problem_add_at(found(pgctl), "standby_login", PROBLEM_CRITICAL, refused ? REMEDY_AT_NAMED_HOST : REMEDY_AT_PROBLEM,
+                   remedy, "it cannot log in to %s as %.30s, so it could not follow it as primary: %.90s", peer->member,
+                   pgctl->config->replication.user, log_skip_to_fatal(why));
 }
 
 static unsigned count_running_peers(const struct slots *slots) {
@@ -501,7 +465,7 @@ static void on_peer(void *user, const PGresult *result, const struct error *erro
     else
         rehearsal->peer++; /* one that refuses is tried again, until it does not */
     end_session(pgctl);
-    if (rehearsal->thorough > 0 && !rehearsal->peer_refused && ++rehearsal->peers_tried < count_running_peers(slots))
+    if (rehearsal->full_round > 0 && !rehearsal->peer_refused && ++rehearsal->peers_tried < count_running_peers(slots))
         again_in(pgctl, 0);
     else
         next(pgctl);

@@ -14,7 +14,10 @@
 #include "model/sql_remedy.h"
 #include "net/row.h"
 #include "pgctl/host/listens.h"
+#include "pgctl/repair/fallback.sql.h"
 #include "pgctl/state/internal.h"
+#include "postgres/files/names.h"
+#include "postgres/log/log_text.h"
 
 #define LISTENS "listen_addresses"
 #define ASK_MS  3000
@@ -23,22 +26,12 @@
 #define KEPT_PATH(pgctl, name) STR_FORMAT("%s/postgresql/" name, (pgctl)->config->data_directory)
 #define SETTINGS               "started.conf"
 #define HBA                    "pg_hba.started"
-#define HBA_REFUSED            "pg_hba.conf.refused"
+#define HBA_REFUSED            PG_HBA_CONF ".refused"
 #define REASON                 "refused"
 
-#define HBA_PATH(pgctl) STR_FORMAT("%s/pg_hba.conf", (pgctl)->config->postgresql.data_directory)
+#define HBA_PATH(pgctl) STR_FORMAT("%s/" PG_HBA_CONF, (pgctl)->config->postgresql.data_directory)
 
 /* ---- keeping what has worked ---- */
-
-/* Some settings count at each reload, and a start fails by them all the same. They are known to be good only just after
- * the start. `ttorch` reads the lines back, so none has a line end. */
-static const char settings_sql[] =
-    "SELECT string_agg(name || ' ' || setting, E'\\n' ORDER BY name) AS settings, "
-    "now() < pg_postmaster_start_time() + interval '1 min' AS is_fresh FROM pg_settings WHERE source <> 'override' AND "
-    "NOT (source = 'default' AND setting <> boot_val) AND " /* PostgreSQL has chosen it */
-    "setting !~ '[\\n\\r]' AND name <> 'config_file' AND (context = 'postmaster' OR "
-    "(now() < pg_postmaster_start_time() + interval '1 min' AND (name LIKE 'ssl%' OR "
-    "name IN ('min_wal_size', 'max_wal_size', 'log_directory', 'log_filename'))))";
 
 static void write_if_changed(struct pgctl *pgctl, const char *path, const char *text) {
     struct error error;
@@ -129,14 +122,9 @@ bool fallback_kept_setting(const struct pgctl *pgctl, unsigned index, struct kep
     return found;
 }
 
-static const char *fatal_message(const struct error *reason) {
-    const char *fatal = strstr(reason->text, "FATAL:  ");
-    return fatal != NULL ? fatal + strlen("FATAL:  ") : reason->text;
-}
-
 static void keep_reason(struct fallback *fallback, const struct error *reason) {
     snprintf(fallback->reason, sizeof fallback->reason, "%.*s", (int)sizeof fallback->reason - 1,
-             fatal_message(reason));
+             log_skip_to_fatal(reason->text));
 }
 
 static void use_setting(struct fallback *fallback, const char *setting) {
@@ -164,7 +152,7 @@ static const struct {
 
 /* PostgreSQL sets up TLS before it starts its log collector, so the complaint is never CSV or JSON. */
 static bool is_complained_of(const char *setting, const struct error *reason) {
-    const char *words = fatal_message(reason);
+    const char *words = log_skip_to_fatal(reason->text);
     for (size_t i = 0; i < sizeof tls_complaints / sizeof *tls_complaints; i++) {
         const char *found = strstr(words, tls_complaints[i].words), *names = tls_complaints[i].names;
         if (found != NULL && found < words + strcspn(words, "\"") &&
@@ -320,7 +308,7 @@ bool fallback_hba(struct pgctl *pgctl, const char *log) {
     struct error error;
     const char *line = strstr(log, "could not load "); /* from PostgreSQL 16 on with the whole path */
     if (pgctl->fallback.hba_is_back || line == NULL ||
-        memmem(line, strcspn(line, "\n"), "pg_hba.conf", strlen("pg_hba.conf")) == NULL)
+        memmem(line, strcspn(line, "\n"), PG_HBA_CONF, strlen(PG_HBA_CONF)) == NULL)
         return false;
     char *text = file_read(own), *former = file_read(KEPT_PATH(pgctl, HBA));
     const struct file_options options = file_options_of(own);
@@ -364,7 +352,7 @@ static void read_reason(struct pgctl *pgctl) {
 }
 
 static bool is_in_auto_conf(const struct pgctl *pgctl, const char *name) {
-    char *text = file_read(STR_FORMAT("%s/postgresql.auto.conf", pgctl->config->postgresql.data_directory));
+    char *text = file_read(STR_FORMAT("%s/" PG_AUTO_CONF, pgctl->config->postgresql.data_directory));
     bool found = text != NULL && strstr(text, STR_FORMAT("\n%.60s = ", name)) != NULL;
     free(text);
     return found;
@@ -382,11 +370,11 @@ static void settings_problem(struct pgctl *pgctl, struct problems *problems) {
                     is_one ? "another value" : "other values", fallback->reason);
         return;
     }
-    if (is_one && is_in_auto_conf(pgctl, first))
-        STR_SET(remedy, "%s && ttorch restart %s",
-                sql_remedy(pgctl->config->member, NULL, STR_FORMAT("ALTER SYSTEM RESET %s", first)).text,
+    if (is_one && is_in_auto_conf(pgctl, first)) {
+        sql_owned char *reset = sql_format("ALTER SYSTEM RESET %s", first);
+        STR_SET(remedy, "%s && ttorch restart %s", sql_remedy(pgctl->config->member, NULL, reset).text,
                 pgctl->config->member);
-    else
+    } else
         snprintf(remedy, sizeof remedy, "correct %s, then ttorch restart %s", is_one ? "it" : "them",
                  pgctl->config->member);
     problem_add(problems, "refused_settings", PROBLEM_WARNING, remedy,
@@ -414,5 +402,5 @@ void fallback_check(struct pgctl *pgctl) {
     if (pgctl->rehearsal.settings_kept || !reserve_has(pgctl, RESERVE_SQL))
         pgctl->rehearsal.next(pgctl);
     else
-        reserve_ask(pgctl, RESERVE_SQL, false, settings_sql, ASK_MS, on_settings, pgctl);
+        reserve_ask(pgctl, RESERVE_SQL, false, FALLBACK_SETTINGS_SQL, ASK_MS, on_settings, pgctl);
 }

@@ -9,11 +9,14 @@
 
 #include "base/file.h"
 #include "base/panic.h"
+#include "base/process/subprocess.h"
 #include "base/str.h"
-#include "base/subprocess.h"
 #include "pgctl/host/tablespaces.h"
 #include "pgctl/settings/cluster_settings.h"
 #include "pgctl/settings/text.h"
+#include "postgres/files/conf_line.h"
+#include "postgres/files/names.h"
+#include "postgres/log/log_text.h"
 
 #define INCLUDES_MAX 10 /* levels, as in PostgreSQL */
 #define OUTPUT_MAX   32768
@@ -22,13 +25,6 @@
 
 static const char *skip_mark(const char *line) {
     return str_starts_with(line, REJECTED_MARK) ? line + strlen(REJECTED_MARK) : line;
-}
-
-/* Returns what follows the name; NULL if the line sets nothing. */
-static const char *read_name(const char *line, char ret_name[static 64]) {
-    int length = 0;
-    line += strspn(line, " \t");
-    return sscanf(line, "%63[A-Za-z_0-9.]%n", ret_name, &length) == 1 ? line + length : NULL;
 }
 
 static int line_length(const char *line) { return (int)strcspn(line, "\n"); }
@@ -40,11 +36,7 @@ static void collect_file(FILE *out, const char *path, const char *data_directory
 static void collect_included(FILE *out, const char *directive, const char *rest, const char *parent,
                              const char *data_directory, unsigned depth) {
     char name[PATH_MAX];
-    rest += strspn(rest, " \t=");
-    if (*rest == '\'')
-        text_read_quoted(name, sizeof name, rest + 1);
-    else
-        snprintf(name, sizeof name, "%.*s", (int)strcspn(rest, " \t\r\n#"), rest);
+    conf_read_value(rest, name, sizeof name);
     const char *path =
         STR_FORMAT("%.*s%s", name[0] == '/' ? 0 : (int)(strrchr(parent, '/') + 1 - parent), parent, name);
     glob_t found;
@@ -64,7 +56,7 @@ static void collect_file(FILE *out, const char *path, const char *data_directory
     fprintf(out, ORIGIN "%s\n", origin);
     for (const char *line = text; line != NULL && *line != '\0'; line = str_next_line(line)) {
         line = skip_mark(line);
-        const char *rest = read_name(line, name);
+        const char *rest = conf_read_name(line, name, sizeof name);
         if (rest == NULL || memmem(line, (size_t)line_length(line), MANAGED_LINE, strlen(MANAGED_LINE)) != NULL)
             continue;
         if (strncasecmp(name, "include", strlen("include")) == 0 && strchr(name, '.') == NULL) {
@@ -79,11 +71,8 @@ static void collect_file(FILE *out, const char *path, const char *data_directory
 }
 
 static void collect_list(FILE *out, const struct config_parameters *parameters) {
-    for (const struct config_parameter *each = parameters->list; each < parameters->list + parameters->count; each++) {
-        fprintf(out, "%s = ", each->name);
-        text_print_quoted(out, each->value, strlen(each->value));
-        fputc('\n', out);
-    }
+    for (const struct config_parameter *each = parameters->list; each < parameters->list + parameters->count; each++)
+        conf_print(out, each->name, each->value);
 }
 
 char *rejected_collect(const struct config *config, unsigned sources) {
@@ -93,7 +82,7 @@ char *rejected_collect(const struct config *config, unsigned sources) {
     FILE *out = open_memstream(&text, &length);
     require(out != NULL);
     if (sources & SOURCE_FILES)
-        collect_file(out, STR_FORMAT("%s/postgresql.conf", data), data, 0);
+        collect_file(out, STR_FORMAT("%s/" PG_CONF, data), data, 0);
     if (sources & SOURCE_DOCUMENT) {
         cluster_settings_parameters(out, config, false);
         cluster_settings_parameters(out, config, true);
@@ -105,7 +94,7 @@ char *rejected_collect(const struct config *config, unsigned sources) {
     }
     if (sources & SOURCE_ALTERED) {
         collect_file(out, STR_FORMAT("%s/" REJECTED_AUTO, data), data, 0);
-        collect_file(out, STR_FORMAT("%s/postgresql.auto.conf", data), data, 0);
+        collect_file(out, STR_FORMAT("%s/" PG_AUTO_CONF, data), data, 0);
     }
     fclose(out);
     return text;
@@ -124,7 +113,7 @@ void rejected_print(FILE *out, const char *text, const struct rejected *rejected
     char name[64];
     for (const char *line = text; *line != '\0'; line = str_next_line(line)) {
         line = skip_mark(line);
-        bool is_rejected = read_name(line, name) != NULL && rejected_has(rejected, name);
+        bool is_rejected = conf_read_name(line, name, sizeof name) != NULL && rejected_has(rejected, name);
         fprintf(out, "%s%.*s", is_rejected ? REJECTED_MARK : "", (int)(str_next_line(line) - line), line);
     }
 }
@@ -137,7 +126,8 @@ static void find_origin(struct rejected_parameter *parameter, const char *text) 
     for (const char *line = text; *line != '\0'; line = str_next_line(line))
         if (str_starts_with(line, ORIGIN))
             origin = line + strlen(ORIGIN);
-        else if (line_length(origin) > 0 && read_name(line, name) != NULL && strcasecmp(name, parameter->name) == 0)
+        else if (line_length(origin) > 0 && conf_read_name(line, name, sizeof name) != NULL &&
+                 strcasecmp(name, parameter->name) == 0)
             snprintf(parameter->outside, sizeof parameter->outside, "%.*s", line_length(origin), origin);
 }
 
@@ -146,14 +136,14 @@ static void read_complaints(struct rejected *rejected, char *output, const char 
     static const char mark[] = "parameter \"";
     for (char *line; (line = strsep(&output, "\n")) != NULL && rejected->count < REJECTED_MAX;) {
         struct rejected_parameter found = {.name = ""};
-        char *words = strstr(line, "LOG:  "), *name = words != NULL ? strstr(words, mark) : NULL;
+        const char *words = log_find_message(line, LABEL_LOG), *name = words != NULL ? strstr(words, mark) : NULL;
         if (name == NULL || sscanf(name + strlen(mark), "%63[^\"]", found.name) != 1 ||
             rejected_has(rejected, found.name))
             continue;
-        char *file = strstr(words, " in file \"");
+        char *file = strstr(line + (words - line), " in file \"");
         if (file != NULL)
             *file = '\0';
-        snprintf(found.what, sizeof found.what, "%s", words + strlen("LOG:  "));
+        snprintf(found.what, sizeof found.what, "%s", words);
         find_origin(&found, text);
         rejected->list[rejected->count++] = found;
     }

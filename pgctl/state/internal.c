@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/file.h"
+#include "base/path.h"
 #include "base/str.h"
 #include "config/restore_lock.h"
 #include "pgctl/host/custody.h"
@@ -27,7 +28,7 @@ void pgctl_notice(struct pgctl *pgctl, const char *format, ...) {
 }
 
 const char *pgctl_program(const struct pgctl *pgctl, const char *name, char *buffer) {
-    snprintf(buffer, PATH_MAX, "%s/%s", pgctl->config->postgresql.bin_directory, name);
+    path_format(buffer, PATH_MAX, "%s/%s", pgctl->config->postgresql.bin_directory, name);
     return buffer;
 }
 
@@ -84,13 +85,13 @@ bool pgctl_is_in_a_hurry(const struct pgctl *pgctl) {
 /* ---- the data directory ---- */
 
 /* A PostgreSQL that the guard did not start is left alone, and so is the data directory. */
-static void look_for_stranger(struct pgctl *pgctl, bool thorough) {
+static void look_for_stranger(struct pgctl *pgctl, bool full_round) {
     struct stranger *stranger = &pgctl->stranger;
     const char *directory = pgctl->config->postgresql.data_directory;
     pid_t before = stranger->pid;
     *stranger = (struct stranger){.pid = 0};
     if (pgctl->guard_state.connected && pgctl->guard_state.server == GUARD_DOWN)
-        stranger_in_directory(stranger, directory, pgctl->config->postgresql.bin_directory, thorough || before != 0);
+        stranger_in_directory(stranger, directory, pgctl->config->postgresql.bin_directory, full_round || before != 0);
     bool is_tool = str_starts_with(stranger->name, "pg_");
     if (stranger->pid != 0)
         pgctl->data.state = DATA_REFUSED;
@@ -125,7 +126,7 @@ static status clear_unfinished(struct pgctl *pgctl, struct error *error) {
 static void look_at_directory(struct pgctl *pgctl) {
     const char *directory = pgctl->config->postgresql.data_directory;
     char note[PATH_MAX], mount[PATH_MAX];
-    snprintf(note, sizeof note, "%.*s/postgresql/mount", PATH_MAX - 20, pgctl->config->data_directory);
+    path_format(note, sizeof note, "%s/postgresql/mount", pgctl->config->data_directory);
     const struct mount_files files = {"/proc/self/mounts", "/etc/fstab", note};
     struct error error;
     if (clear_unfinished(pgctl, &error) != OK) {

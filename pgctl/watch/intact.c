@@ -10,15 +10,14 @@
 #include "pgctl/settings/main_conf.h"
 #include "pgctl/state/internal.h"
 #include "pgctl/watch/files.h"
+#include "pgctl/watch/intact.sql.h"
+#include "postgres/files/names.h"
 
 #define LOST "ttorch.lost" /* the name of a row that no parameter has */
 
 const char *intact_sql(struct pgctl *pgctl) {
     static char sql[PATH_MAX + 200]; /* pgctl has one thread */
-    snprintf(sql, sizeof sql,
-             "SELECT '" LOST "', '', current_setting('config_file'), 0 WHERE NOT EXISTS (SELECT FROM pg_file_settings "
-             "WHERE sourcefile = '%s')",
-             pgctl->pgconf_path);
+    sql_store(sql, sizeof sql, INTACT_LOST_INCLUDE_SQL(pgctl->pgconf_path));
     return sql;
 }
 
@@ -31,7 +30,7 @@ static status include_again(struct pgctl *pgctl, const char *path, struct error 
     status result = FAILED;
     if (has_line)
         error->text[0] = '\0'; /* a rehearsal tells the mistake */
-    else if (strcmp(path, STR_FORMAT("%s/postgresql.conf", pgctl->config->postgresql.data_directory)) == 0)
+    else if (strcmp(path, STR_FORMAT("%s/" PG_CONF, pgctl->config->postgresql.data_directory)) == 0)
         result = pgconf_include(pgctl->config, pgctl->pgconf_path, true, error);
     else if (asprintf(&whole, "%s\ninclude_if_exists '%s' " MANAGED_LINE "\n", text != NULL ? text : "",
                       pgctl->pgconf_path) >= 0)

@@ -3,11 +3,11 @@
 #include "pgctl/host/side_files.h"
 #include "pgctl/settings/hba_versions.h"
 #include "upgrade/archive/archive.h"
+#include "upgrade/check/empty_cluster.h"
 #include "upgrade/check/installed.h"
 #include "upgrade/check/room.h"
 #include "upgrade/check/side_port.h"
 #include "upgrade/check/survey.h"
-#include "upgrade/check/trial.h"
 #include "upgrade/subscribers/subscribers.h"
 
 /* Moves the failures into the report. */
@@ -56,7 +56,7 @@ status check_run(struct task *task, struct error *error) {
         return FAILED;
     *error = (struct error){""};
     /* pg_upgrade would repeat some of the findings, in words that help less. */
-    return task->report.findings_count == 0 ? trial_run(task, error) : FAILED;
+    return task->report.findings_count == 0 ? empty_cluster_check(task, error) : FAILED;
 }
 
 status check_access_rules(const struct task *task, struct error *error) {

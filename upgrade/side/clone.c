@@ -11,6 +11,7 @@
 #include "pgctl/host/side_files.h"
 #include "pgctl/host/waldir.h"
 #include "pgctl/settings/text.h"
+#include "upgrade/side/clone.sql.h"
 #include "upgrade/side/tool.h"
 
 /* Lists the places outside of the home, one on each line, before anything is written to them. */
@@ -105,7 +106,7 @@ struct copying {
 };
 
 /* "  31245/7823423 kB (0%), 0/1 tablespace", or 'skipping special file "./base/16385"' in the server's language. */
-static void follow_progress(void *user, const char *line) {
+static void read_progress(void *user, const char *line) {
     static const char *const with_data[] = {"./base",         "./global",      "./pg_xact",    "./pg_multixact",
                                             "./pg_commit_ts", "./pg_twophase", "./pg_logical", "/PG_"};
     struct copying *copying = user;
@@ -126,10 +127,7 @@ static void follow_progress(void *user, const char *line) {
 /* pg_basebackup refuses a tablespace that is created later, because its location is not empty. */
 static status map_tablespaces(const struct task *task, PGconn *source, struct paths *ret_options, struct error *error) {
     struct paths places = {0};
-    PGresult *listing = db_ask(source,
-                               "SELECT E'locations\\n' || coalesce(string_agg(pg_tablespace_location(oid) || E'\\n', "
-                               "''), '') FROM pg_tablespace WHERE pg_tablespace_location(oid) LIKE '/%'",
-                               NULL, error);
+    PGresult *listing = db_ask(source, CLONE_TABLESPACES_SQL, NULL, error);
     if (listing == NULL)
         return FAILED;
     status result =
@@ -158,7 +156,7 @@ static status run_backup(struct task *task, const struct pg_server *into, const 
         "--no-password",
         "--no-manifest"};
     struct copying copying = {.task = task, .percent = ULLONG_MAX};
-    struct tool backup = {.of = into, .argv = argv, .line = follow_progress, .user = &copying};
+    struct tool backup = {.of = into, .argv = argv, .line = read_progress, .user = &copying};
     for (unsigned i = 0; i < options->count; i++)
         argv[FIXED_WORDS + i] = options->list[i];
     status result = tool_run(&backup, error);

@@ -14,7 +14,11 @@
 #include "base/str.h"
 #include "pgctl/host/side_files.h"
 #include "pgctl/host/tablespaces.h"
+#include "postgres/files/features.h"
+#include "postgres/log/log_cause.h"
+#include "postgres/log/log_text.h"
 #include "upgrade/side/clone.h"
+#include "upgrade/side/convert.sql.h"
 #include "upgrade/side/refresh.h"
 #include "upgrade/side/server.h"
 #include "upgrade/side/settings.h"
@@ -47,7 +51,7 @@ static status run_initdb(struct task *task, const PGresult *old, struct error *e
     unsigned count = 0;
     while (argv[count] != NULL)
         count++;
-    if (row_bool(old, 0, "has_checksums") || task->side.major >= 18)
+    if (row_bool(old, 0, "has_checksums") || pg_has(task->side.major, PG_DEFAULT_CHECKSUMS))
         argv[count++] = row_bool(old, 0, "has_checksums") ? "--data-checksums" : "--no-data-checksums";
     if (stat(task->live.data_directory, &live) == 0 && (live.st_mode & S_IRGRP) != 0)
         argv[count++] = "--allow-group-access";
@@ -68,13 +72,7 @@ status convert_create(struct task *task, struct error *error) {
     PGconn *live = db_connect(&task->live, "postgres", error);
     if (live == NULL)
         return FAILED;
-    PGresult *old =
-        db_ask(live,
-               "SELECT pg_encoding_to_char(encoding) AS encoding, datcollate, datctype, "
-               "pg_get_userbyid(10) AS superuser, current_setting('data_checksums')::bool AS has_checksums, "
-               "pg_size_bytes(current_setting('wal_segment_size')) >> 20 AS segment_mb, " REFRESH_ICU
-               " AS icu FROM pg_database ORDER BY datname <> 'template0' LIMIT 1",
-               NULL, error);
+    PGresult *old = db_ask(live, CONVERT_OLD_CLUSTER_SQL, NULL, error);
     PQfinish(live);
     status result = old != NULL ? run_initdb(task, old, error) : FAILED;
     PQclear(old);
@@ -84,7 +82,7 @@ status convert_create(struct task *task, struct error *error) {
 /* ---- pg_upgrade ---- */
 
 /* It prints the name of a step at once, but ends the line only when that is done. */
-static void follow_steps(void *user, const char *line) {
+static void read_steps(void *user, const char *line) {
     const char *gap = strstr(line, "  ");
     if (gap != NULL && gap > line && strcmp(strrchr(line, ' '), " ok") == 0)
         task_step(user, "pg_upgrade, after \"%.*s\"", (int)(gap - line), line);
@@ -143,7 +141,7 @@ static const char *find_failed_entry(const char *log) {
     const char *first = strstr(log, FAILED_ENTRY);
     for (const char *entry = first; entry != NULL; entry = strstr(entry + 1, FAILED_ENTRY)) {
         const char *cause = str_next_line(entry);
-        if (memmem(cause, strcspn(cause, "\n"), "ERROR:  ", strlen("ERROR:  ")) != NULL)
+        if (log_line_has_label(cause, LABEL_ERROR))
             return entry;
     }
     return first;
@@ -153,7 +151,7 @@ static const char *find_failed_entry(const char *log) {
 static void quote_entry(const char *entry, struct error *error) {
     const char *object = entry + strspn(entry, "0123456789; "), *cause = str_next_line(entry);
     const char *owner = memrchr(object, ' ', strcspn(object, "\n"));
-    (void)tool_explain(STR_FORMAT("%.*s", (int)strcspn(cause, "\n"), cause), error);
+    (void)log_explain(STR_FORMAT("%.*s", (int)strcspn(cause, "\n"), cause), error);
     (void)error_prefix(error, "pg_upgrade could not create %.*s", owner != NULL ? (int)(owner - object) : 0, object);
 }
 
@@ -183,7 +181,7 @@ status convert_explain_failure(const struct task *task, const char *output, stru
         quote_entry(entry + strlen(FAILED_ENTRY), error);
     } else if (strstr(output, "*failure*") != NULL) {
         const char *dump = strstr(log, "pg_dump: error: query failed: ERROR"); /* its other jobs are then ended */
-        (void)tool_explain(dump != NULL ? STR_FORMAT("%.*s", (int)strcspn(dump, "\n"), dump) : log, error);
+        (void)log_explain(dump != NULL ? STR_FORMAT("%.*s", (int)strcspn(dump, "\n"), dump) : log, error);
         (void)error_prefix(error, "pg_upgrade");
     } else if (strstr(output, "\nFailure, exiting") != NULL) {
         quote_cause(output, error);
@@ -210,7 +208,7 @@ static status run_upgrade(struct task *task, const struct pg_server *copy, const
                                                                    : cores < PROCESSES_MAX ? cores
                                                                                            : PROCESSES_MAX)),
                            .directory = side_path(task->config, "", home),
-                           .line = follow_steps,
+                           .line = read_steps,
                            .user = task};
     task_step(task, "running pg_upgrade");
     status result = tool_run(&upgrade, error);

@@ -10,7 +10,10 @@
 #include "base/str.h"
 #include "pgctl/host/datadir.h"
 #include "pgctl/host/side_files.h"
+#include "postgres/files/names.h"
+#include "postgres/files/wal_names.h"
 #include "upgrade/side/clone.h"
+#include "upgrade/side/replay.sql.h"
 #include "upgrade/side/server.h"
 #include "upgrade/side/wal_scan.h"
 
@@ -89,7 +92,7 @@ static status copy_primary(struct task *task, PGconn *live, struct error *error)
     if (db_run(live, "SELECT pg_create_physical_replication_slot('" REPLAY_SLOT "', true)", error) != OK ||
         clone_make(task, &copy, live, conninfo, REPLAY_SLOT, error) != OK)
         return FAILED;
-    return file_write(STR_FORMAT("%s/postgresql.auto.conf", copy.data_directory), 0600, "", error);
+    return file_write(STR_FORMAT("%s/" PG_AUTO_CONF, copy.data_directory), 0600, "", error);
 }
 
 status replay_make_copy(struct task *task, struct error *error) {
@@ -165,12 +168,7 @@ status replay_deliver(struct replay *replay, uint64_t end, struct error *error) 
 }
 
 static status look_at_primary(struct replay *replay, uint64_t *ret_kept, struct error *error) {
-    PGresult *row = db_ask(replay->live,
-                           "SELECT pg_current_wal_flush_lsn() - '0/0' AS flushed, "
-                           "('x' || left(pg_walfile_name(pg_current_wal_flush_lsn()), 8))::bit(32)::int AS timeline, "
-                           "(SELECT restart_lsn - '0/0' FROM pg_replication_slots WHERE slot_name = '" REPLAY_SLOT
-                           "' AND wal_status <> 'lost') AS kept",
-                           NULL, error);
+    PGresult *row = db_ask(replay->live, REPLAY_POSITIONS_SQL, NULL, error);
     if (row == NULL)
         return FAILED;
     bool is_same = row_number(row, 0, "timeline") == replay->timeline;
@@ -196,11 +194,8 @@ status replay_fetch(struct replay *replay, bool takes_all, struct error *error) 
     uint64_t complete = replay->delivered / size * size;
     if (complete <= kept)
         return OK;
-    return db_run(replay->live,
-                  STR_FORMAT("SELECT pg_replication_slot_advance(slot_name, '%s') FROM pg_replication_slots "
-                             "WHERE slot_name = '" REPLAY_SLOT "' AND NOT active",
-                             lsn_text(complete, (char[LSN_TEXT_MAX]){""})),
-                  error);
+    sql_owned char *sql = REPLAY_ADVANCE_SLOT_SQL(lsn_text(complete, (char[LSN_TEXT_MAX]){""}));
+    return db_run(replay->live, sql, error);
 }
 
 status replay_ask_position(const struct replay *replay, uint64_t *ret_lsn, struct error *error) {

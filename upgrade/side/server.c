@@ -19,6 +19,13 @@
 #include "pgctl/host/tablespaces.h"
 #include "pgctl/settings/pgconf.h"
 #include "pgctl/settings/text.h"
+#include "postgres/files/conf_line.h"
+#include "postgres/files/features.h"
+#include "postgres/files/names.h"
+#include "postgres/files/pid_file.h"
+#include "postgres/log/log_cause.h"
+#include "postgres/log/log_file.h"
+#include "postgres/server/private_server.h"
 #include "upgrade/side/settings.h"
 #include "upgrade/side/tool.h"
 
@@ -29,24 +36,17 @@
 #define LOG_MAX_BYTES  (1 << 20) /* a start begins a new log after so much */
 #define LOG_TAIL_BYTES 8192
 #define FIRST_LINE_MAX 1200
-#define STATUS_LINE    8 /* of postmaster.pid */
 #define SPARE_WORKERS  3 /* the launcher, and two that copy tables */
 
 /* ---- settings ---- */
 
 /* Whatever the live settings say. */
-static const char *const of_all_roles[] = {"unix_socket_permissions=0700",
-                                           "unix_socket_group=",
-                                           "external_pid_file=",
-                                           "archive_mode=off",
+static const char *const of_all_roles[] = {"external_pid_file=",
                                            "wal_level=logical",
                                            "wal_log_hints=on",
-                                           "synchronous_commit=local",
                                            "restart_after_crash=off",
                                            "shared_buffers=128MB",
                                            "huge_pages=off",
-                                           "logging_collector=off",
-                                           "log_destination=stderr",
                                            "lc_messages=C",
                                            "log_min_messages=warning",
                                            "log_statement=none",
@@ -66,9 +66,6 @@ static const char *const of_all_roles[] = {"unix_socket_permissions=0700",
                                            "hot_standby_feedback=off",
                                            "max_parallel_workers=0",
                                            NULL};
-/* No worker can be registered. PostgreSQL allows that for a standby only if it has no sessions. */
-static const char *const of_alone[] = {"max_worker_processes=0", "max_logical_replication_workers=0", "autovacuum=off",
-                                       "hot_standby=off", NULL};
 /* These roles need workers, so they load no library that could register one. */
 static const char *const of_primary[] = {
     "shared_preload_libraries=", "hot_standby=off",
@@ -122,12 +119,7 @@ static status list_settings(struct paths *settings, const struct task *task, con
     unsigned long long keep_mb = config->postgresql.slot_keep_bytes >> 20;
     bool listens = role == SERVER_ROLE_PRIMARY;
     add_settings(settings, of_all_roles);
-    paths_add(settings, STR_FORMAT("hba_file=%s", BESIDE(server, "hba")));
     paths_add(settings, "ident_file=/dev/null");
-    paths_add(settings, STR_FORMAT("port=%u", server->port));
-    paths_add(settings, STR_FORMAT("unix_socket_directories=\"%s\"", server->socket_directory));
-    paths_add(settings, STR_FORMAT("listen_addresses=%s", listens ? config->postgresql.listen_addresses : ""));
-    paths_add(settings, listens && config->replication.tls ? "ssl=on" : "ssl=off");
     paths_add(settings, STR_FORMAT("cluster_name=%s upgrade", config->member));
     if (role == SERVER_ROLE_ALONE) /* under pg_upgrade, 17.0 to 17.5 reject any other value */
         paths_add(settings, "max_slot_wal_keep_size=-1");
@@ -136,32 +128,57 @@ static status list_settings(struct paths *settings, const struct task *task, con
     /* A recycled segment could replace one that is handed over. The standbys of a former live server have no slots at
      * first. */
     paths_add(settings, role == SERVER_ROLE_REPLAYER ? "wal_recycle=off" : "wal_keep_size=128MB");
-    if (server->major == 14) /* Debian names a directory outside, which the live server uses */
+    if (pg_has(server->major,
+               PG_STATS_TEMP_DIRECTORY)) /* Debian names a directory outside, which the live server uses */
         paths_add(settings, "stats_temp_directory=pg_stat_tmp");
-    if (server->major >= 17)
+    if (pg_has(server->major, PG_SLOT_SYNC))
         add_settings(settings,
                      TOOL_WORDS("synchronized_standby_slots=", "sync_replication_slots=off", "transaction_timeout=0"));
-    if (server->major >= 18)
+    if (pg_has(server->major, PG_ORIGINS_SETTING))
         raise_setting(settings, live, "max_active_replication_origins", 10, UPGRADED_ORIGINS);
-    if (server->major >= 17 && role == SERVER_ROLE_ALONE) /* a login trigger would write when pg_upgrade logs in */
+    if (pg_has(server->major, PG_LOGIN_TRIGGERS) &&
+        role == SERVER_ROLE_ALONE) /* a login trigger would write when pg_upgrade logs in */
         paths_add(settings, "event_triggers=off");
-    add_settings(settings, role == SERVER_ROLE_ALONE ? of_alone : listens ? of_primary : of_standby);
+    if (role != SERVER_ROLE_ALONE)
+        add_settings(settings, listens ? of_primary : of_standby);
     if (listens)
         add_workers(settings, server, live);
     return role == SERVER_ROLE_ALONE || listens ? OK : add_minimums(settings, server, error);
 }
 
-static status write_settings(const char *path, const char *first_line, const char *live, const struct paths *settings,
-                             struct error *error) {
+/* The result borrows `hba_file` and `settings`. */
+static struct private_server describe_server(const struct task *task, const struct pg_server *server,
+                                             enum server_role role, const char *hba_file,
+                                             const struct paths *settings) {
+    bool listens = role == SERVER_ROLE_PRIMARY;
+    return (struct private_server){.programs = server->programs,
+                                   .data_directory = server->data_directory,
+                                   .socket_directory = server->socket_directory,
+                                   .hba_file = hba_file,
+                                   .port = server->port,
+                                   .settings = settings->list,
+                                   .settings_count = settings->count,
+                                   .listen_addresses = listens ? task->config->postgresql.listen_addresses : NULL,
+                                   .has_tls = listens && task->config->replication.tls,
+                                   .has_no_workers = role == SERVER_ROLE_ALONE,
+                                   .is_detached = true};
+}
+
+static void print_setting(void *out, const char *setting) {
+    const char *equals = strchr(setting, '=');
+    conf_print(out, STR_FORMAT("%.*s", (int)(equals - setting), setting), equals + 1);
+}
+
+/* `isolated` is for a server that another program starts, without the launcher's command line; else NULL. */
+static status write_settings(const char *path, const char *first_line, const char *live,
+                             const struct private_server *isolated, struct error *error) {
     char *text = NULL;
     size_t size;
     FILE *out = open_memstream(&text, &size);
     require(out != NULL);
     fprintf(out, "%s%s", first_line, live);
-    for (unsigned i = 0; i < settings->count; i++) {
-        const char *equals = strchr(settings->list[i], '=');
-        pgconf_print(out, STR_FORMAT("%.*s", (int)(equals - settings->list[i]), settings->list[i]), equals + 1);
-    }
+    if (isolated != NULL)
+        private_server_list_settings(isolated, print_setting, out);
     fclose(out);
     status result = file_write(path, 0600, text, error);
     free(text);
@@ -171,7 +188,7 @@ static status write_settings(const char *path, const char *first_line, const cha
 /* Only the owner of the data directory can open the socket. The other members get their lines of the live file. */
 static status write_hba(const struct task *task, const struct pg_server *server, bool *changed, struct error *error) {
     const char *path = BESIDE(server, "hba"), *user = STR_FORMAT("\"%s\" ", task->config->replication.user);
-    char *live = text_read(INSIDE(&task->live, "pg_hba.conf")), *before = text_read(path), *text = NULL;
+    char *live = text_read(INSIDE(&task->live, PG_HBA_CONF)), *before = text_read(path), *text = NULL;
     size_t size;
     FILE *out = open_memstream(&text, &size);
     require(out != NULL);
@@ -182,7 +199,7 @@ static status write_hba(const struct task *task, const struct pg_server *server,
             fprintf(out, "%s\n", one);
     }
     fclose(out);
-    const char *const parts[3] = {"local all,replication all trust\n", text, ""};
+    const char *const parts[3] = {PRIVATE_SERVER_HBA, text, ""};
     status result = text_rewrite(path, before != NULL ? before : "", parts, changed, error);
     free(live);
     free(before);
@@ -193,10 +210,12 @@ static status write_hba(const struct task *task, const struct pg_server *server,
 status server_prepare_for_upgrade(const struct task *task, const struct pg_server *server, struct error *error) {
     struct paths settings = {0};
     char *live = settings_flatten(task, server, error);
-    bool is_done = live != NULL && list_settings(&settings, task, server, SERVER_ROLE_ALONE, live, error) == OK &&
-                   write_hba(task, server, NULL, error) == OK &&
-                   write_settings(INSIDE(server, "postgresql.conf"), "", live, &settings, error) == OK &&
-                   file_write(INSIDE(server, "postgresql.auto.conf"), 0600, "", error) == OK;
+    bool is_done = live != NULL && list_settings(&settings, task, server, SERVER_ROLE_ALONE, live, error) == OK;
+    const struct private_server alone =
+        describe_server(task, server, SERVER_ROLE_ALONE, BESIDE(server, "hba"), &settings);
+    is_done = is_done && write_hba(task, server, NULL, error) == OK &&
+              write_settings(INSIDE(server, PG_CONF), "", live, &alone, error) == OK &&
+              file_write(INSIDE(server, PG_AUTO_CONF), 0600, "", error) == OK;
     paths_free(&settings);
     free(live);
     return is_done ? OK : FAILED;
@@ -210,34 +229,17 @@ pid_t server_find_postmaster(const struct pg_server *server) {
     return found.hand == HAND_SERVER ? found.pid : 0;
 }
 
-static bool has_status(const struct pg_server *server, const char *word) {
-    char *text = file_read(INSIDE(server, "postmaster.pid"));
-    const char *line = text;
-    for (unsigned number = 1; line != NULL && number < STATUS_LINE; number++)
-        line = str_next_line(line);
-    bool has = line != NULL && str_starts_with(line, word);
-    free(text);
-    return has;
-}
-
 enum server_state server_look(const struct pg_server *server) {
     if (server_find_postmaster(server) == 0)
         return SERVER_STATE_DOWN;
-    return has_status(server, "ready") ? SERVER_STATE_ACCEPTS : SERVER_STATE_STARTS;
+    return pid_file_read(server->data_directory).state == PID_FILE_READY ? SERVER_STATE_ACCEPTS : SERVER_STATE_STARTS;
 }
 
 #define START_LINE "ttorch starts the server\n"
 
 /* Reads the end of the log, and returns the part since the last start. */
 static const char *read_log(const struct pg_server *server, char ret_text[static LOG_TAIL_BYTES + 1]) {
-    FILE *in = fopen(BESIDE(server, "log"), "re");
-    size_t length = 0;
-    if (in != NULL) {
-        (void)fseek(in, -LOG_TAIL_BYTES, SEEK_END); /* a shorter file is read from its start */
-        length = fread(ret_text, 1, LOG_TAIL_BYTES, in);
-        fclose(in);
-    }
-    ret_text[length] = '\0';
+    (void)log_file_read_end(BESIDE(server, "log"), 0, ret_text, LOG_TAIL_BYTES + 1);
     const char *last = ret_text;
     for (const char *at = last; (at = strstr(at, START_LINE)) != NULL; last = at)
         at += strlen(START_LINE);
@@ -251,13 +253,7 @@ bool server_has_logged(const struct pg_server *server, const char *words) {
 
 status server_explain_end(const struct pg_server *server, struct error *error) {
     char text[LOG_TAIL_BYTES + 1];
-    const char *log = read_log(server, text), *killed = strstr(log, "was terminated by signal");
-    if (strstr(log, "FATAL:  ") != NULL || strstr(log, "PANIC:  ") != NULL)
-        (void)tool_explain(log, error);
-    else if (killed != NULL)
-        (void)error_set(error, "a process %.*s", (int)strcspn(killed, "\n"), killed);
-    else
-        (void)error_set(error, "it has logged no error");
+    (void)log_explain_end(read_log(server, text), error);
     (void)error_prefix(error, "the copy's PostgreSQL %u has stopped", server->major);
     return error_hint(error, "See %s.", BESIDE(server, "log"));
 }
@@ -273,23 +269,19 @@ static void begin_log(const char *log) {
     }
 }
 
-/* The command line outranks postgresql.auto.conf. */
-static status spawn(const struct pg_server *server, const struct paths *settings, struct error *error) {
-    const char *argv[8 + 2 * sizeof settings->list / sizeof *settings->list] = {
-        "postgres", "-D", server->data_directory, "-c", STR_FORMAT("config_file=%s", BESIDE(server, "conf"))};
+static status spawn(const struct task *task, const struct pg_server *server, enum server_role role,
+                    const struct paths *settings, struct error *error) {
+    struct private_server launch = describe_server(task, server, role, BESIDE(server, "hba"), settings);
     struct error removed;
-    char line[64];
     pid_t pid;
-    for (unsigned i = 0; i < settings->count; i++) {
-        argv[5 + 2 * i] = "-c";
-        argv[6 + 2 * i] = settings->list[i];
-    }
+    launch.config_file = BESIDE(server, "conf");
+    launch.log = BESIDE(server, "log");
     lock_files_clear(server->data_directory, server->socket_directory, (uint16_t)server->port, &removed);
-    begin_log(BESIDE(server, "log"));
-    if (tool_detach(&(struct tool){.of = server, .argv = argv}, BESIDE(server, "log"), &pid, error) != OK)
+    begin_log(launch.log);
+    if (tool_check(server, error) != OK || private_server_start(&launch, &pid, error) != OK)
         return FAILED;
     while (server_find_postmaster(server) == 0) {
-        if (proc_read(pid, "stat", line, sizeof line) == 0 || strstr(line, ") Z") != NULL)
+        if (!private_server_is_alive(pid))
             return server_explain_end(server, error);
         usleep(LOOK_US);
     }
@@ -301,7 +293,7 @@ static bool runs_as(const struct pg_server *server, const char *first_line) {
     bool is_same = text != NULL && str_starts_with(text, first_line) &&
                    proc_has_word(server_find_postmaster(server), "cmdline",
                                  STR_FORMAT("config_file=%s", BESIDE(server, "conf"))) &&
-                   !has_status(server, "stopping");
+                   pid_file_read(server->data_directory).state != PID_FILE_STOPPING;
     free(text);
     return is_same;
 }
@@ -314,7 +306,7 @@ static void make_first_line(char line[static FIRST_LINE_MAX], const struct task 
     if (role == SERVER_ROLE_PRIMARY)
         str_append(line, FIRST_LINE_MAX, ", TLS %d, slots keep %llu, on %.1000s", config->replication.tls,
                    (unsigned long long)config->postgresql.slot_keep_bytes, config->postgresql.listen_addresses);
-    if (role == SERVER_ROLE_FOLLOWER && more != NULL)
+    if (role == SERVER_ROLE_STANDBY_SIDE && more != NULL)
         str_append(line, FIRST_LINE_MAX, ", %.1000s", more[0]);
     for (char *end; (end = strchr(line, '\n')) != NULL;)
         *end = ' ';
@@ -342,9 +334,9 @@ status server_launch(struct task *task, const struct pg_server *server, enum ser
     status result = live != NULL ? list_settings(&settings, task, server, role, live, error) : FAILED;
     add_settings(&settings, more);
     if (result == OK)
-        result = write_settings(BESIDE(server, "conf"), first_line, live, &(struct paths){0}, error);
+        result = write_settings(BESIDE(server, "conf"), first_line, live, NULL, error);
     if (result == OK)
-        result = spawn(server, &settings, error);
+        result = spawn(task, server, role, &settings, error);
     paths_free(&settings);
     free(live);
     return result;
@@ -360,21 +352,29 @@ static status promote(const struct pg_server *server, struct error *error) {
     return OK;
 }
 
+struct start {
+    const struct pg_server *server;
+    bool must_promote;
+};
+
+static status attend_start(void *user, struct error *error) {
+    struct start *start = user;
+    const struct pg_server *server = start->server;
+    if (server_find_postmaster(server) == 0)
+        return server_explain_end(server, error);
+    if (!start->must_promote || pid_file_read(server->data_directory).state != PID_FILE_STANDBY ||
+        !datadir_has(server->data_directory, PG_STANDBY_SIGNAL))
+        return OK;
+    start->must_promote = false;
+    return promote(server, error);
+}
+
 status server_start(struct task *task, const struct pg_server *server, enum server_role role, const char *const more[],
                     struct error *error) {
-    bool must_promote = role == SERVER_ROLE_ALONE || role == SERVER_ROLE_PRIMARY;
-    if (server_launch(task, server, role, more, error) != OK)
-        return FAILED;
-    for (enum server_state state; (state = server_look(server)) != SERVER_STATE_ACCEPTS; usleep(LOOK_US)) {
-        if (state == SERVER_STATE_DOWN)
-            return server_explain_end(server, error);
-        if (!must_promote || !has_status(server, "standby") || !datadir_has(server->data_directory, "standby.signal"))
-            continue;
-        must_promote = false;
-        if (promote(server, error) != OK)
-            return FAILED;
-    }
-    return OK;
+    struct start start = {.server = server, .must_promote = role == SERVER_ROLE_ALONE || role == SERVER_ROLE_PRIMARY};
+    const struct private_server_wait wait = {
+        .data_directory = server->data_directory, .attend = attend_start, .user = &start, .deadline = NSEC_NEVER};
+    return server_launch(task, server, role, more, error) == OK ? private_server_wait(&wait, error) : FAILED;
 }
 
 status server_stop(const struct task *task, const struct pg_server *server, bool is_clean, struct error *error) {

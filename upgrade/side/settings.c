@@ -13,25 +13,18 @@
 #include "pgctl/settings/handed_down.h"
 #include "pgctl/settings/main_conf.h"
 #include "pgctl/settings/text.h"
+#include "postgres/files/conf_line.h"
+#include "postgres/files/features.h"
+#include "postgres/files/names.h"
 #include "upgrade/side/tool.h"
-
-#define FIRST_MEMORY_SIZE 15 /* "postgres -C shared_memory_size" loads the libraries */
-
-/* Returns what follows the name and the equals sign; NULL for a comment. */
-static const char *read_name(const char *line, char ret_name[static 128]) {
-    int length = 0;
-    line += strspn(line, " \t");
-    if (sscanf(line, "%127[A-Za-z0-9_.]%n", ret_name, &length) != 1)
-        return NULL;
-    return line + length + strspn(line + length, " \t=");
-}
 
 /* Prints the lines of `text`, which can be NULL, that contain `part`, and frees it. */
 static void print_lines(FILE *out, char *text, const char *part) {
     char name[128];
     for (const char *line = text; line != NULL && *line != '\0'; line = str_next_line(line)) {
         size_t length = strcspn(line, "\n");
-        bool is_ours = read_name(line, name) != NULL && (pgconf_is_forced(name) || strcmp(name, "include") == 0);
+        bool is_ours =
+            conf_read_name(line, name, sizeof name) != NULL && (pgconf_is_forced(name) || strcmp(name, "include") == 0);
         if (!is_ours && memmem(line, length, part, strlen(part)) != NULL)
             fprintf(out, "%.*s\n", (int)length, line);
     }
@@ -44,7 +37,7 @@ static char *read_own_file(const char *data_directory) {
     char path[PATH_MAX] = "", *text = file_read(STR_FORMAT("%s/" PGCONF_MAIN, data_directory));
     const char *line = text != NULL ? strstr(text, start) : NULL;
     if (line != NULL)
-        text_read_quoted(path, sizeof path, line + strlen(start));
+        conf_read_value(strchr(line, '\''), path, sizeof path);
     free(text);
     return file_read(path);
 }
@@ -59,7 +52,7 @@ static char *collect(const struct task *task) {
     require(out != NULL);
     snprintf(config->postgresql.data_directory, sizeof config->postgresql.data_directory, "%.*s", PATH_MAX_LENGTH,
              live);
-    print_lines(out, file_read(STR_FORMAT("%s/postgresql.conf", live)), MANAGED_LINE);
+    print_lines(out, file_read(STR_FORMAT("%s/" PG_CONF, live)), MANAGED_LINE);
     print_lines(out, rejected_collect(config, SOURCE_FILES), "");
     print_lines(out, read_own_file(live), "");
     print_lines(out, rejected_collect(config, SOURCE_ALTERED), "");
@@ -98,7 +91,7 @@ char *settings_flatten(const struct task *task, const struct pg_server *server, 
 unsigned settings_number(const char *text, const char *name, unsigned otherwise) {
     char found[128];
     for (const char *line = text; *line != '\0'; line = str_next_line(line)) {
-        const char *value = read_name(line, found);
+        const char *value = conf_read_name(line, found, sizeof found);
         if (value != NULL && strcasecmp(found, name) == 0)
             otherwise = (unsigned)strtoul(value + (*value == '\''), NULL, 0);
     }
@@ -119,7 +112,7 @@ status settings_carry(const struct task *task, struct error *error) {
 /* PostgreSQL locks the data directory before it loads the libraries, so it gets one with only a control file. That
  * lacks the certificates, so the trial uses no TLS. */
 static status fill_trial(const struct task *task, const char *trial, struct error *error) {
-    static const char *const names[] = {"PG_VERSION", "global/pg_control"};
+    static const char *const names[] = {PG_VERSION_FILE, PG_CONTROL_FILE};
     if (!path_create_directory(trial, 0700) || !path_create_directory(STR_FORMAT("%s/global", trial), 0700))
         return error_set(error, "could not create %s: %s", trial, strerror(errno));
     for (size_t i = 0; i < sizeof names / sizeof *names; i++)
@@ -127,14 +120,14 @@ static status fill_trial(const struct task *task, const char *trial, struct erro
                          error) != OK)
             return FAILED;
     char *text = settings_flatten(task, &task->side, error);
-    status result = text != NULL ? file_write(STR_FORMAT("%s/postgresql.conf", trial), 0600, text, error) : FAILED;
+    status result = text != NULL ? file_write(STR_FORMAT("%s/" PG_CONF, trial), 0600, text, error) : FAILED;
     free(text);
     return result;
 }
 
 status settings_try(const struct task *task, struct error *error) {
     char trial[PATH_MAX];
-    const char *asked = task->side.major >= FIRST_MEMORY_SIZE ? "shared_memory_size" : "port";
+    const char *asked = pg_has(task->side.major, PG_SHARED_MEMORY_SIZE) ? "shared_memory_size" : "port";
     side_path(task->config, "trial", trial);
     if (subtree_remove(trial, error) != OK || fill_trial(task, trial, error) != OK)
         return FAILED;

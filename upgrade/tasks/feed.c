@@ -6,10 +6,11 @@
 #include "base/str.h"
 #include "base/time.h"
 #include "pgctl/host/side_files.h"
-#include "pgctl/host/wal_end.h"
+#include "postgres/files/wal_end.h"
 #include "upgrade/link/subscription.h"
 #include "upgrade/side/side.h"
 #include "upgrade/subscribers/subscribers.h"
+#include "upgrade/tasks/feed.sql.h"
 #include "upgrade/tasks/logical.h"
 
 #define LEVEL_LOOK_MS  1000
@@ -22,8 +23,8 @@
 struct feed {
     struct task *task;
     PGconn *live, *side;
-    struct databases followed; /* without sessions */
-    uint64_t goal;             /* an earlier end of the live WAL */
+    struct databases subscribed; /* without sessions */
+    uint64_t goal;               /* an earlier end of the live WAL */
     nsec goal_at, tended_at;
     unsigned reloads;
     uint64_t applied, recorded; /* in the side's WAL */
@@ -39,7 +40,7 @@ static status check_applied(struct task *task, struct error *error) {
     free(text);
     if (side_read_mark(task->config) != task->order.copy)
         error_set(error, "the copy for PostgreSQL %u is missing on this host", task->side.major);
-    else if (is_known && copy == task->order.copy && wal_end_read(task->side.data_directory).end.lsn < applied)
+    else if (is_known && copy == task->order.copy && wal_end_read(task->side.data_directory).lsn < applied)
         error_set(error, "the copy for PostgreSQL %u has lost commits that it had confirmed", task->side.major);
     else
         return OK;
@@ -48,11 +49,7 @@ static status check_applied(struct task *task, struct error *error) {
 
 static status record_applied(struct feed *feed, struct error *error) {
     char path[PATH_MAX];
-    PGresult *row = db_ask(feed->side,
-                           "SELECT max(local_lsn) - '0/0' AS applied, pg_current_wal_flush_lsn() - '0/0' AS flushed "
-                           "FROM pg_replication_origin_status JOIN pg_subscription s ON external_id = 'pg_' || s.oid "
-                           "WHERE subname = '" UPGRADE_NAME "'",
-                           NULL, error);
+    PGresult *row = db_ask(feed->side, FEED_SIDE_POSITIONS_SQL, NULL, error);
     if (row == NULL)
         return FAILED;
     uint64_t on_disk = feed->applied <= row_number(row, 0, "flushed") ? feed->applied : 0;
@@ -69,16 +66,14 @@ static status record_applied(struct feed *feed, struct error *error) {
 /* ---- the start ---- */
 
 /* A database that was created later has no slot. The comparison before a switch reports it. */
-static status keep_followed(struct feed *feed, struct error *error) {
-    struct databases *databases = &feed->followed;
+static status keep_subscribed(struct feed *feed, struct error *error) {
+    struct databases *databases = &feed->subscribed;
     status result = OK;
     unsigned count = 0;
     EACH_DATABASE(database, databases) {
         uint64_t exists = 0;
         if (result == OK)
-            result = db_ask_number(feed->side,
-                                   "SELECT count(*) FROM pg_subscription WHERE subname = '" UPGRADE_NAME "' AND "
-                                   "subslotname LIKE '%\\_' || $1",
+            result = db_ask_number(feed->side, FEED_IS_SUBSCRIBED_SQL,
                                    DB_PARAMETERS(STR_FORMAT("%" PRIu32, database->oid)), &exists, error);
         if (exists != 0)
             databases->list[count++] = *database;
@@ -92,21 +87,21 @@ static status keep_followed(struct feed *feed, struct error *error) {
 /* A switch that was called off leaves slots on the side, and can leave the subscriptions disabled. */
 static status undo_switch(struct feed *feed, struct error *error) {
     struct task *task = feed->task;
-    if (databases_open(&feed->followed, &task->live, NULL, error) != OK || keep_followed(feed, error) != OK ||
+    if (databases_open(&feed->subscribed, &task->live, NULL, error) != OK || keep_subscribed(feed, error) != OK ||
         link_slots_drop(feed->side, error) != OK)
         return FAILED;
-    EACH_DATABASE(database, &feed->followed) {
+    EACH_DATABASE(database, &feed->subscribed) {
         database->side = db_connect(&task->side, database->name, error);
         if (database->side == NULL || link_enable(task, database, error) != OK)
             return FAILED;
     }
-    if (feed->followed.count == 0) {
+    if (feed->subscribed.count == 0) {
         error_set(error, "the copy for PostgreSQL %u has no subscriptions", task->side.major);
         return task_break(task);
     }
-    if (users_take_back(&feed->followed, error) != OK)
+    if (users_take_back(&feed->subscribed, error) != OK)
         return FAILED;
-    EACH_DATABASE(database, &feed->followed) {
+    EACH_DATABASE(database, &feed->subscribed) {
         PQfinish(database->live);
         PQfinish(database->side);
         database->live = database->side = NULL;
@@ -127,11 +122,7 @@ static status look_at_database(struct feed *feed, const struct database *databas
     struct database watched = *database;
     watched.live = feed->live;
     link_slot_name(feed->task->live.major, database, slot);
-    PGresult *row = db_ask(feed->live,
-                           "SELECT greatest(write_lsn, confirmed_flush_lsn) - '0/0' AS applied, pid IS NOT NULL AS "
-                           "sends, backend_start < now() - interval '2 s' AS stays FROM pg_replication_slots "
-                           "LEFT JOIN pg_stat_replication ON pid = active_pid WHERE slot_name = $1",
-                           DB_PARAMETERS(slot), error);
+    PGresult *row = db_ask(feed->live, FEED_SENDER_SQL, DB_PARAMETERS(slot), error);
     if (row == NULL)
         return FAILED;
     bool exists = PQntuples(row) > 0, sends = exists && row_bool(row, 0, "sends");
@@ -153,7 +144,7 @@ static status look(struct feed *feed, struct error *error) {
     if (feed->goal == 0)
         feed->goal = progress.end, feed->goal_at = time_now();
     progress.applied = progress.end;
-    EACH_DATABASE(database, &feed->followed) {
+    EACH_DATABASE(database, &feed->subscribed) {
         if (look_at_database(feed, database, &progress, error) != OK)
             return FAILED;
     }
@@ -201,7 +192,7 @@ status link_feed(struct task *task, struct error *error) {
             bool is_close = task->report.state != TASK_READY && msec_between(feed.goal_at, time_now()) < LEVEL_MS;
             task_wait(task, is_close ? BEHIND_LOOK_MS : LEVEL_LOOK_MS);
         }
-    databases_close(&feed.followed);
+    databases_close(&feed.subscribed);
     PQfinish(feed.live);
     PQfinish(feed.side);
     return FAILED;

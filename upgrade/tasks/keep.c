@@ -1,7 +1,8 @@
 /* The tasks for a side that follows nothing. */
 #include "pgctl/host/datadir.h"
 #include "pgctl/host/side_files.h"
-#include "pgctl/host/wal_end.h"
+#include "postgres/files/names.h"
+#include "postgres/files/wal_end.h"
 #include "upgrade/check/check.h"
 #include "upgrade/link/objects.h"
 #include "upgrade/side/clone.h"
@@ -10,6 +11,7 @@
 #include "upgrade/side/settings.h"
 #include "upgrade/side/side.h"
 #include "upgrade/subscribers/subscribers.h"
+#include "upgrade/tasks/keep.sql.h"
 #include "upgrade/tasks/physical.h"
 
 static status resume_users(struct task *task, struct error *error) {
@@ -32,7 +34,7 @@ static status stop_servers(struct task *task, struct error *error) {
 }
 
 /* A side that became live as it was still subscribes to the live port, which is now its own. */
-static status stop_following(struct task *task, struct error *error) {
+static status stop_subscribing(struct task *task, struct error *error) {
     struct databases databases;
     status result = OK;
     if (!task->order.is_primary || !task->order.was_exchanged || task->order.in_place)
@@ -41,18 +43,14 @@ static status stop_following(struct task *task, struct error *error) {
         return FAILED;
     EACH_DATABASE(database, &databases) {
         if (result == OK)
-            result = db_run_each(database->live,
-                                 "SELECT format('ALTER SUBSCRIPTION %I DISABLE', subname) FROM pg_subscription "
-                                 "WHERE subname = '" UPGRADE_NAME "' AND subenabled AND subdbid = "
-                                 "(SELECT oid FROM pg_database WHERE datname = current_database())",
-                                 NULL, error);
+            result = db_run_each(database->live, KEEP_DISABLE_SUBSCRIPTION_SQL, NULL, error);
     }
     databases_close(&databases);
     return result;
 }
 
 status side_keep(struct task *task, struct error *error) {
-    if (stop_following(task, error) != OK || stop_servers(task, error) != OK ||
+    if (stop_subscribing(task, error) != OK || stop_servers(task, error) != OK ||
         side_drop_live_slots(task, error) != OK || side_drop_copying_slots(task, error) != OK ||
         resume_users(task, error) != OK)
         return FAILED;
@@ -67,14 +65,15 @@ status side_switch_with_loss(struct task *task, struct error *error) {
     if (server_stop(task, &task->side, true, error) != OK || control_read(&control, directory, error) != OK)
         return FAILED;
     /* A member that waits for its clone has no newer settings than those of its side. */
-    if (datadir_has(task->live.data_directory, "global/pg_control") &&
+    if (datadir_has(task->live.data_directory, PG_CONTROL_FILE) &&
         (check_access_rules(task, error) != OK || settings_try(task, error) != OK || settings_carry(task, error) != OK))
         return FAILED;
     /* Their readers have a position in the other version's WAL, and would skip all commits up to it. */
     if (server_remove_slots(&task->side, "", error) != OK)
         return FAILED;
     task->report.system_identifier = control.system_identifier;
-    task->report.end = wal_end_read(directory).end;
+    struct wal_end end = wal_end_read(directory);
+    task->report.end = (Position){.timeline = end.timeline, .lsn = end.lsn};
     return task->report.end.lsn != 0 ? OK : error_set(error, "%s has no WAL", directory);
 }
 

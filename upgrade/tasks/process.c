@@ -1,12 +1,8 @@
 #include "upgrade/tasks/process.h"
 
-#include <fcntl.h>
-#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/socket.h>
 #include <sys/stat.h>
-#include <unistd.h>
 
 #include "net/sql.h"
 #include "pgctl/host/side_files.h"
@@ -18,6 +14,8 @@
 #include "upgrade/task.h"
 #include "upgrade/tasks/logical.h"
 #include "upgrade/tasks/physical.h"
+#include "worker/channel.h"
+#include "worker/worker.h"
 
 #define LOCK_WAIT_MS          30000 /* the last task was killed, but may still wait for a disk */
 #define ARCHIVE_WAIT_MS       5000  /* a switch has 15 s for all of its preparation */
@@ -54,7 +52,7 @@ static status run_task(struct task *task, struct error *error) {
     case TASK_SWITCH:
         return link_switch(task, error);
     case TASK_FOLLOW:
-        return side_follow(task, error);
+        return standby_side_run(task, error);
     case TASK_KEEP:
         return side_keep(task, error);
     case TASK_REMOVE:
@@ -72,8 +70,8 @@ static status run_task(struct task *task, struct error *error) {
 static status run_with_neighbours(struct task *task, struct error *error) {
     const struct task_order *order = &task->order;
     bool is_switch = order->task == TASK_SWITCH && !order->accepts_loss;
-    bool follows_exchange = order->task == TASK_BUILD || order->task == TASK_KEEP || order->task == TASK_REMOVE;
-    if (follows_exchange && order->is_primary && order->was_exchanged && users_resume(task, error) != OK)
+    bool is_after_exchange = order->task == TASK_BUILD || order->task == TASK_KEEP || order->task == TASK_REMOVE;
+    if (is_after_exchange && order->is_primary && order->was_exchanged && users_resume(task, error) != OK)
         return FAILED;
     if ((is_switch || order->task == TASK_COMPARE) &&
         (check_again(task, error) != OK ||
@@ -84,21 +82,16 @@ static status run_with_neighbours(struct task *task, struct error *error) {
     return is_switch ? archive_await_last(task, error) : OK;
 }
 
-static bool receive(int channel, void *ret_bytes, size_t length) {
-    return recv(channel, ret_bytes, length, MSG_WAITALL) == (ssize_t)length;
-}
-
-int tasks_run(void) {
+int upgrade_run_task(void) {
     static struct config config;
     static struct task task = {.config = &config, .renewed = &config};
     struct error error = {""};
-    task.channel = fcntl(STDIN_FILENO, F_DUPFD_CLOEXEC, 3);
-    if (freopen("/dev/null", "r", stdin) == NULL || !receive(task.channel, &config, sizeof config) ||
-        !receive(task.channel, &task.order, sizeof task.order)) {
-        fprintf(stderr, "ttorchd: only ttorchd itself can use " TASK_OPTION "\n");
+    task.channel = worker_channel_accept();
+    if (task.channel < 0 || !worker_channel_receive(task.channel, &config, sizeof config) ||
+        !worker_channel_receive(task.channel, &task.order, sizeof task.order)) {
+        fprintf(stderr, "ttorchd: only ttorchd itself can use " WORKER_OPTION "\n");
         return EXIT_FAILURE;
     }
-    signal(SIGPIPE, SIG_IGN);
     umask(0077);
     sql_set_major(task.order.live_major);
     task_find_servers(&task);

@@ -13,7 +13,7 @@
 #include "api/redundancy.h"
 #include "api/sites.h"
 #include "base/str.h"
-#include "model/takeover.h"
+#include "model/forecast.h"
 #include "publish/render.h"
 
 #define END (64 << 20) /* of the primary's WAL */
@@ -85,9 +85,9 @@ static const struct alert *first_condition(void) { return conditions_find(&view,
 
 static void test_forecast_of_sites(void **state) {
     (void)state;
-    struct takeover takeover;
-    assert_true(takeover_forecast(&view, &takeover));
-    assert_string_equal(takeover.by->name, "m2");
+    struct forecast forecast;
+    assert_true(forecast_failover(&view, &forecast));
+    assert_string_equal(forecast.by->name, "m2");
     assert_int_equal(redundancy_bearable_failures(&view), 1);
     assert_outage(0,
                   "If site east fails: run \"ttorch recover\" on w1; it has caught up, but the latest commits can be "
@@ -117,6 +117,31 @@ static void test_forecast_of_zones(void **state) {
     topology.pause.number = 1;
     assert_outage(0, "If zone a fails: run \"ttorch resume --primary-is-off\"; then m2 takes over, nothing is lost "
                      "that waited for a standby");
+}
+
+static void test_the_host_of_a_remedy_comes_from_its_field(void **state) {
+    (void)state;
+    static const struct {
+        RemedyPlace place;
+        const char *remedy, *host;
+    } rows[] = {
+        {REMEDY_AT_NAMED_HOST, "open the port of m3", ""},
+        {REMEDY_AT_PROBLEM, "on a full disk, delete files", "m2"},
+        {REMEDY_AT_PROBLEM, "ttorch why", ""},
+        {REMEDY_PLACE_UNKNOWN, "on m3: open the port", ""},
+        {REMEDY_PLACE_UNKNOWN, "df", "m2"},
+    };
+    seen[M2].server = SERVER_DOWN;
+    seen[M2].problems_count = 1;
+    seen[M1].commits_wait_ms = 60000;
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+        seen[M2].problems[0] = (Problem){.kind = "login", .critical = true, .remedy_place = rows[i].place};
+        strcpy(seen[M2].problems[0].remedy, rows[i].remedy);
+        const struct conditions *found = conditions_find(&view, &config);
+        assert_true(found->count >= 3);
+        for (unsigned j = 0; j < found->count; j++)
+            assert_string_equal(condition_host(&found->list[j]), rows[i].host);
+    }
 }
 
 static void test_a_silent_site_is_one_alert(void **state) {
@@ -167,9 +192,9 @@ static void test_a_primary_that_is_alone_at_its_site_is_not_degraded(void **stat
     assert_non_null(strstr(first_condition()->text, "no other member of its site has its data"));
     strcpy(topology.members[M2].site, "east");
     seen[M2].attached_epoch = 2;
-    struct takeover takeover;
-    assert_true(takeover_forecast(&view, &takeover));
-    assert_string_equal(takeover.why, "only the primary votes, and m2 cannot take over at present");
+    struct forecast forecast;
+    assert_true(forecast_failover(&view, &forecast));
+    assert_string_equal(forecast.why, "only the primary votes, and m2 cannot take over at present");
 }
 
 static void test_members_that_were_left_behind_are_told_to_rejoin(void **state) {
@@ -226,6 +251,7 @@ int main(void) {
         cmocka_unit_test_setup(test_members_that_were_left_behind_are_told_to_rejoin, begin),
         cmocka_unit_test_setup(test_forecast_of_zones, begin),
         cmocka_unit_test_setup(test_a_silent_site_is_one_alert, begin),
+        cmocka_unit_test_setup(test_the_host_of_a_remedy_comes_from_its_field, begin),
         cmocka_unit_test_setup(test_a_site_that_is_cut_off_claims_no_missing_primary, begin),
         cmocka_unit_test_setup(test_remote_members_neither_hide_nor_cure_local_trouble, begin),
         cmocka_unit_test_setup(test_a_primary_that_is_alone_at_its_site_is_not_degraded, begin),

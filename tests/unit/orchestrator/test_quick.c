@@ -1,8 +1,8 @@
 /* `failover: quick`: the knocks of a voter, the early seal and assignment, and the count of false alarms. */
 #include <string.h>
 
+#include "model/forecast.h"
 #include "model/quick.h"
-#include "model/takeover.h"
 #include "orchestrator/show.h"
 #include "tests/unit/core_world.h"
 
@@ -84,12 +84,12 @@ static void primary_returns(void) {
     member_is_heard(1);
 }
 
-static struct takeover forecast(void) {
+static struct forecast forecast(void) {
     static struct view view;
-    struct takeover takeover;
+    struct forecast takeover;
     core_show(&core, core.now, &view);
     view.fresh = true;
-    assert_true(takeover_forecast(&view, &takeover));
+    assert_true(forecast_failover(&view, &takeover));
     return takeover;
 }
 

@@ -1,0 +1,13 @@
+/* Restores beside the cluster, which goes on: into a file, or for somebody who looks at it. */
+#pragma once
+#include "backup/restore/restored.h"
+#include "backup/tables/dump_file.h"
+#include "backup/tables/restore_words.h"
+#include <stdbool.h>
+
+/* Changes nothing. FAILED: the dump could not be written, or this host cannot serve a copy. */
+status restore_check_output(struct dump_file *ret_file, const struct restore_words *words,
+                            struct error *error) must_check;
+/* Dumps what the words name, or serves the copy. */
+status restore_hand_out(const struct restored *restored, const struct restore_words *words, struct dump_file *file,
+                        struct error *error) must_check;

@@ -1,0 +1,32 @@
+/* Other programs, such as pgbackrest. Clients of PostgreSQL get the settings of net/sql.h. */
+#pragma once
+#include <pwd.h>
+#include <stddef.h>
+#include <sys/types.h>
+
+#include "base/error.h"
+#include "base/process/subprocess.h"
+
+/* Until run_as_root, this process and the programs that it runs have the rights of this user. Without that, a link that
+ * he has put where he may write would lead root to any file. Does nothing if this process is not root's. */
+status run_as(uid_t user, gid_t group, struct error *error) must_check;
+/* The same with that user's primary group. Both functions also give the user's other groups. */
+status run_as_user(const struct passwd *user, struct error *error) must_check;
+void run_as_root(void);
+
+/* Waits until it has ended. FAILED if its exit status is not 0. */
+status run_program(const char *const argv[], struct error *error) must_check;
+/* For a question: keeps what it prints, and kills it after a minute. */
+status run_and_read(const char *const argv[], char *ret_output, size_t size, struct error *error) must_check;
+/* From now on, run_and_read_all, run_and_read_end and run_into start their programs in `group`, so that another process
+ * can end them. After a call with NULL, they use no group. */
+void run_work_in(struct subprocess_group *group);
+/* Whether that group was ended, so that another try would fail, too. */
+bool run_work_has_ended(void);
+/* For work of any duration: keeps what it prints, also on stderr. It dies with this process, however that ends. */
+status run_and_read_all(const char *const argv[], char *ret_output, size_t size, struct error *error) must_check;
+/* The same for a program whose output is only messages. Of more than `size` bytes, it keeps the last ones. */
+status run_and_read_end(const char *const argv[], char *ret_output, size_t size, struct error *error) must_check;
+/* The program writes to the descriptor `output`, and its stderr is kept. It dies with this process. Returns its exit
+ * status, or -1 if it did not exit. */
+int run_into(const char *const argv[], int output, char *ret_errors, size_t size) must_check;
