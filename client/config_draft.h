@@ -5,7 +5,7 @@
 
 #define DRAFT_PART_BYTES 3500 /* of one request */
 
-/* The caller frees `ret_config`. Has every member try the lines. Fails with nothing left of the draft. */
+/* Asks every member to test the settings in `text`. The caller frees `ret_config`. A failure drops the draft. */
 status draft_try(const struct client *client, int64_t *ret_draft, const char *text, json_t **ret_config,
                  bool *ret_raced, struct error *error) must_check;
 /* Accepts 0. */

@@ -104,7 +104,7 @@ struct config *backup_config(const struct config *config) {
     bool is_copy = is_independent || mark_is_set(config, MARK_COPY);
     if (is_independent) /* subscriptions would take rows from the slots of the original cluster */
         force_parameter(copy, "max_logical_replication_workers", "0");
-    bool may_write = text != NULL && strstr(text, BACKUP_READ_ONLY_LINE) == NULL;
+    bool may_write = text != NULL && !backup_file_is_read_only(text);
     if (is_copy) {
         drop_users_archive(&copy->postgresql.all);
         drop_users_archive(&copy->postgresql.primary);

@@ -33,3 +33,5 @@ bool backup_is_asked(const Backup *backup) { return backup->asked != 0 && backup
 bool backup_drill_is_asked(const Backup *backup) {
     return backup->drill_asked != 0 || (backup->asked != 0 && backup->asked_kind == BACKUP_DRILL);
 }
+
+bool backup_file_is_read_only(const char *text) { return strstr(text, BACKUP_READ_ONLY_LINE) != NULL; }

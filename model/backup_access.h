@@ -6,6 +6,8 @@
 
 /* ttorchd writes this line into pgBackRest's settings file while the repository is read-only. */
 #define BACKUP_READ_ONLY_LINE "# The repository belongs to another cluster: nothing is written to it\n"
+/* Tells whether the text of that file has this line. Released versions store the line, so never reword it. */
+bool backup_file_is_read_only(const char *text);
 
 /* `ttorch release` adds this one: the file is the operator's from then on. */
 #define BACKUP_RELEASED_LINE "# ttorch release has left this file for PostgreSQL's archive_command\n"

@@ -23,7 +23,7 @@ struct worker_order order_begin(void);
 /* Returns only with FAILED. The real and the effective user must be the same. */
 status order_start(struct worker_order *order, const char *task, const char *settings_file,
                    struct error *error) must_check;
-/* In the worker. `argument` is the order of struct worker_call. order_end must come after the parts. */
+/* Opens the order in the worker. `argument` is worker_call.order. Read all parts, and then call order_end. */
 struct worker_order order_accept(const char *argument);
 /* FAILED: the order is incomplete, and must not be used. */
 status order_end(struct worker_order *order, struct error *error) must_check;

@@ -87,7 +87,7 @@ status backups_open(struct backups *ret_backups, const char *settings_file, stru
         result = error_set(error, "backups are not enabled");
         error_hint(error, "Run \"ttorch backup enable --repository DIR\" first.");
     }
-    ret_backups->is_read_only = text != NULL && strstr(text, BACKUP_READ_ONLY_LINE) != NULL;
+    ret_backups->is_read_only = text != NULL && backup_file_is_read_only(text);
     free(text);
     if (result != OK)
         backups_close(ret_backups);

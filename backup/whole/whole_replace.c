@@ -92,7 +92,7 @@ static status stop_writing(const struct client *client, const struct backups *ba
         return FAILED;
     for (struct waiter waiter = waiter_within(SETTINGS_WITHIN); waiter_next(&waiter);) {
         char *text = file_read(backups->settings);
-        bool is_written = text != NULL && strstr(text, BACKUP_READ_ONLY_LINE) != NULL;
+        bool is_written = text != NULL && backup_file_is_read_only(text);
         free(text);
         if (is_written)
             return OK;

@@ -229,7 +229,7 @@ static void tell_of_backups(const struct config *config) {
     char *text = file_read(path);
     if (text == NULL && errno != ENOENT)
         fprintf(stderr, "ttorch: %s: %s\n", path, strerror(errno));
-    if (text != NULL && strstr(text, BACKUP_READ_ONLY_LINE) != NULL)
+    if (text != NULL && backup_file_is_read_only(text))
         printf("PostgreSQL archives no WAL, and no backups are made: the repository belongs to another cluster.\n");
     else if (text != NULL && sscanf(text, "# Written by ttorchd for the backups of %31s", stanza) == 1)
         printf("PostgreSQL continues to archive its WAL with pgBackRest, which needs %s. Schedule the backups "

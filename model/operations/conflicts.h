@@ -6,8 +6,8 @@
 #define NO_PRIMARY_WORDS \
     "there is no primary that accepts writes, or a switchover is in progress; see \"ttorch status\""
 
-/* When the table is asked. The moments of topology_apply are part of the protocol, because old logs replay and releases
- * mix: add a new conflict only AT_REQUEST. */
+/* The steps at which ttorch checks for conflicts. Add a new conflict only AT_REQUEST: topology_apply must give the
+ * same result for an old log, and on members of every release. */
 enum conflict_moment {
     AT_PLAN,       /* a job is planned while there is no primary */
     AT_REQUEST,    /* before a member proposes the command */

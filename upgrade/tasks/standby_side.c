@@ -172,7 +172,8 @@ static void report(struct standby_side *standby_side) {
 
 /* ---- a switch ---- */
 
-/* Its start as the live server replays from the last restartpoint, which follows a checkpoint of the keeper's side. */
+/* When the side starts as the live server, it replays the WAL since its last restartpoint. It can make a
+ * restartpoint only after the keeper's side has made a checkpoint. */
 static status prepare_switch(struct standby_side *standby_side, struct error *error) {
     if (!standby_side->is_prepared &&
         (check_again(standby_side->task, error) != OK || settings_try(standby_side->task, error) != OK ||
