@@ -87,6 +87,21 @@ setup_peers() {
     mv "$new" "$TTORCH_PEERS"
 }
 
+# The benchmarks compare ttorch with the Patroni of Debian unstable, which runs on this system's Python.
+setup_newest_patroni() {
+    local root=$TTORCH_ROOTS/newest-patroni apt
+    setup_peers
+    [ ! -d "$root" ] || return 0
+    say "unpacking into $root: patroni of Debian unstable"
+    rm -rf "$root.new"
+    mkdir "$root.new"
+    use_suite sid "$root.new"
+    (cd "$root.new" && quietly "${apt[@]}" download patroni/sid && dpkg-deb --extract patroni_*.deb unpacked)
+    "$python" -m compileall -q "$root.new/unpacked/usr/lib"
+    mv "$root.new/unpacked" "$root"
+    rm -r "$root.new"
+}
+
 setup_applications() {
     setup_clients
     need "${application_packages[@]}"
@@ -95,9 +110,9 @@ setup_applications() {
 bench() {
     build_programs
     setup_clusters
-    case ${1:-} in apps | proxy | publish | read | rolling | upgrade | all) setup_servers; need bind9-dnsutils ;; esac
+    case ${1:-} in apps | busy | proxy | publish | read | rolling | upgrade | all) setup_servers; need bind9-dnsutils ;; esac
     if can_isolate; then
-        case ${1:-} in apps | peers | all) setup_peers ;; esac
+        case ${1:-} in apps | busy | peers | all) setup_newest_patroni ;; esac
         case ${1:-} in apps | all) setup_applications ;; esac
         exec tests/run/isolate.sh "$python" tests/bench/bench.py "$@"
     fi

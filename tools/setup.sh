@@ -77,36 +77,43 @@ debian_mirror() { # debian_mirror RELEASE: where this machine gets it from; noth
         sed -n "s|^$1 Debian main \(.*[^/]\)/*$|\1|p" | head -1
 }
 
-# Debian 12 has libraft 0.15, which can lose committed entries; its backports have a good one. We take it from there
-# with apt sources in a temporary directory, made of the machine's own entry for Debian (mirror, keys, options): the
-# machine's sources and package lists stay as they are.
-install_raft_from_backports() {
-    local release dir mirror apt
+# use_suite SUITE DIRECTORY: sets the caller's array `apt` to an apt-get that knows only this suite of Debian. Its sources are in
+# the directory, made of the machine's own entry for Debian (mirror, keys, options): the machine's sources and package lists
+# stay as they are.
+use_suite() {
+    local suite=$1 dir=$2 release mirror
     release=$(sed -n 's/^VERSION_CODENAME=//p' /etc/os-release)
-    dir=$(mktemp -d)
-    trap "rm -rf $dir" EXIT
     chmod 755 "$dir"
     mkdir -p "$dir/sources" "$dir/lists/partial"
     mirror=$(debian_mirror "$release")
     [ -n "$mirror" ] || { quietly apt_get update; mirror=$(debian_mirror "$release"); }
-    [ -n "$mirror" ] || fail "libraft-dev: no entry for Debian $release in this machine's apt sources"
+    [ -n "$mirror" ] || fail "no entry for Debian $release in this machine's apt sources"
     # An entry is one line in a .list, a paragraph in a .sources file.
-    sed -n "\|^deb .*$mirror/* $release |{s|\($mirror/* $release\) .*|\1-backports main|p;q}" \
-        <(cat /etc/apt/sources.list /etc/apt/sources.list.d/*.list 2>/dev/null) >"$dir/sources/backports.list"
-    [ -s "$dir/sources/backports.list" ] ||
+    sed -n "\|^deb .*$mirror/* $release |{s|\($mirror/*\) $release .*|\1 $suite main|p;q}" \
+        <(cat /etc/apt/sources.list /etc/apt/sources.list.d/*.list 2>/dev/null) >"$dir/sources/suite.list"
+    [ -s "$dir/sources/suite.list" ] ||
         for file in /etc/apt/sources.list.d/*.sources; do awk -v RS= -v ORS='\n\n' 1 "$file"; done |
-        awk -v RS= -v mirror="$mirror" -v release="$release" '
+        awk -v RS= -v mirror="$mirror" -v release="$release" -v suite="$suite" '
             index($0, mirror) && $0 ~ "(^|\n)Suites:[^\n]* " release "( |\n|$)" {
-                sub("Suites:[^\n]*", "Suites: " release "-backports")
+                sub("Suites:[^\n]*", "Suites: " suite)
                 sub("Components:[^\n]*", "Components: main")
                 print
                 exit
-            }' >"$dir/sources/backports.sources"
+            }' >"$dir/sources/suite.sources"
     apt=(apt_get -o Dir::Etc::sourcelist=/dev/null -o "Dir::Etc::sourceparts=$dir/sources"
         -o "Dir::State::lists=$dir/lists" -o Dir::Cache::pkgcache= -o Dir::Cache::srcpkgcache=)
-    say "installing from $release-backports (this machine's apt sources stay as they are): libraft-dev"
     quietly "${apt[@]}" update
-    quietly "${apt[@]}" install --no-install-recommends -t "$release-backports" libraft-dev
+}
+
+# Debian 12 has libraft 0.15, which can lose committed entries; its backports have a good one.
+install_raft_from_backports() {
+    local suite dir apt
+    suite=$(sed -n 's/^VERSION_CODENAME=//p' /etc/os-release)-backports
+    dir=$(mktemp -d)
+    trap "rm -rf $dir" EXIT
+    say "installing from $suite (this machine's apt sources stay as they are): libraft-dev"
+    use_suite "$suite" "$dir"
+    quietly "${apt[@]}" install --no-install-recommends -t "$suite" libraft-dev
     echo libraft-dev >>$installed_list
     rm -rf "$dir"
 }

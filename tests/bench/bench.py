@@ -15,6 +15,7 @@ sys.path[:0] = [str(HERE.parent), str(HERE.parents[1] / "faults"), str(HERE.pare
 
 import apps  # noqa: E402
 import backup  # noqa: E402
+import busy  # noqa: E402
 import commit  # noqa: E402
 import cost  # noqa: E402
 import failover  # noqa: E402
@@ -56,6 +57,17 @@ def seconds_of(default, what):
 
 
 VERBS = [
+    Verb("busy", "how soon a busy database on a disk is back, with ttorch, its last release and Patroni", busy.run_busy,
+         ("--system", {"nargs": "+", "choices": list(busy.SYSTEMS), "default": list(busy.SYSTEMS), "help": "which to measure (all)"}),
+         ("--load", {"type": busy.parse_load, "nargs": "+", "default": busy.LOADS, "metavar": "GIGABYTES:CONNECTIONS",
+                     "help": "or idle (idle 1:100 1:500 10:100)"}),
+         only(busy.EVENTS, "EVENT"),
+         ("--rounds", {"type": int, "default": 5, "metavar": "N", "help": "of each event (5)"}),
+         ("--turns", {"type": int, "default": 2, "choices": range(1, 11), "metavar": "N",
+                      "help": "the systems take turns so often, each time with a new cluster (2)"}),
+         ("--continue", {"action": "store_true", "dest": "continues", "help": "measure only the rounds that the record lacks"}),
+         ("--record", {"type": pathlib.Path, "default": busy.RECORD, "metavar": "FILE",
+                       "help": "gets each round at once (build/bench-busy.json)"})),
     Verb("apps", "how long ordinary applications are not served, for each way into the cluster", apps.run_apps,
          ("--way", {"type": apps.parse_way, "nargs": "+", "metavar": "WAY[=ROUNDS]",
                     "help": f"of {', '.join(apps.WAYS)} ({' '.join(f'{way}={count}' for way, count in apps.ROUNDS.items())})"}),

@@ -15,7 +15,9 @@ from cluster import give, merge, postgres_programs
 from swift import SwiftHost, SwiftHosts
 
 PROGRAMS = pathlib.Path(os.environ.get("TTORCH_PEERS", "/")) / "usr/bin"  # where ./dev has unpacked them
-MODULES = ["env", f"PYTHONPATH={PROGRAMS.parent / 'lib/python3/dist-packages'}"]
+NEWEST = PROGRAMS.parents[2] / "newest-patroni/usr" if "TTORCH_PEERS" in os.environ else PROGRAMS.parent
+PATHS = {"patroni": NEWEST / "bin/patroni", "etcd": PROGRAMS / "etcd"}
+MODULES = ["env", f"PYTHONPATH={NEWEST / 'lib/python3/dist-packages'}:{PROGRAMS.parent / 'lib/python3/dist-packages'}"]
 API, ETCD, ETCD_PEERS = 8008, 2379, 2380  # ports; each host has an address of its own
 API_TIMEOUT = 2  # seconds
 POLL = 0.1  # seconds between two questions to Patroni: it answers in Python, on the processors that are measured
@@ -32,15 +34,15 @@ class Setting:
         return str(self.value).lower() if isinstance(self.value, bool) else str(self.value)
 
 
-TTL = 5
+TTL = 20
 DYNAMIC = {
-    "ttl": Setting(TTL, "the minimum by Patroni's rule loop_wait + 2 x retry_timeout. Since 3.2 the minimum is 20"),
+    "ttl": Setting(TTL, "the minimum"),
     "loop_wait": Setting(1, "the minimum"),
-    "retry_timeout": Setting(2, "the minimum with which this version gets its lock"),
+    "retry_timeout": Setting(3, "the minimum"),
     "primary_start_timeout": Setting(0, "a standby takes over from a killed PostgreSQL at once, which is faster than a restart"),
 }
 STRICT = {
-    "synchronous_mode": Setting(True, "commits wait for a standby"),
+    "synchronous_mode": Setting("quorum", "commits wait for any standby, as with ttorch"),
     "synchronous_mode_strict": Setting(True, "even if there is none"),
 }
 POSTGRESQL = {
@@ -50,9 +52,9 @@ POSTGRESQL = {
     "remove_data_directory_on_diverged_timelines": Setting(True, "the same"),
 }
 PARAMETERS = {  # of PostgreSQL; the rest is as with ttorch in both
-    "wal_keep_size": Setting("128MB", "instead of slots"),
+    "wal_keep_size": Setting("1GB", "instead of slots"),
     "wal_retrieve_retry_interval": Setting("20ms", "as ttorch sets it; otherwise a standby follows a new primary up to 5 s later"),
-    "wal_sender_timeout": Setting("1s", "a lost synchronous standby delays commits for this time"),
+    "wal_sender_timeout": Setting("5s", "as ttorch sets it"),
     "wal_receiver_timeout": Setting("5s", "as ttorch sets it"),
     "wal_receiver_status_interval": Setting("1s", "as ttorch sets it"),
     "recovery_init_sync_method": Setting("syncfs", "as ttorch sets it"),
@@ -68,7 +70,7 @@ OF_ETCD = {
 
 
 def versions():
-    return [subprocess.check_output([*MODULES, PROGRAMS / name, "--version"], text=True).splitlines()[0]
+    return [subprocess.check_output([*MODULES, PATHS[name], "--version"], text=True).splitlines()[0]
             for name in ("patroni", "etcd")]
 
 
@@ -218,7 +220,7 @@ class PatroniHosts(SwiftHosts):
         self.watched = False  # that is ttorch's own API
 
     def program(self, name):
-        return PROGRAMS / name if name in ("patroni", "etcd") else super().program(name)
+        return PATHS.get(name) or super().program(name)
 
     def rows(self):
         """What Patroni says of its members: {name: row}."""
@@ -236,7 +238,7 @@ class PatroniHosts(SwiftHosts):
     def synchronous_standby(self):
         """The one that commits wait for; any, if they wait for none."""
         rows = self.rows()
-        names = [name for name, row in rows.items() if row["role"] == "sync_standby"]
+        names = [name for name, row in rows.items() if row["role"] == "quorum_standby"]
         return self[names[0]] if names else self.standbys()[0]
 
     def is_redundant(self):
@@ -245,7 +247,7 @@ class PatroniHosts(SwiftHosts):
         rows = self.rows()
         if len(rows) != len(self.members) or any(row["state"] not in ("running", "streaming") for row in rows.values()):
             return False
-        if self.options["strict"] and not any(row["role"] == "sync_standby" for row in rows.values()):
+        if self.options["strict"] and not any(row["role"] == "quorum_standby" for row in rows.values()):
             return False
         leader = next((self[name] for name, row in rows.items() if row["role"] == "leader"), None)
         return leader is not None and leader.streaming() == (len(self.members) - 1, self.options["strict"])

@@ -38,6 +38,7 @@ class TtorchHost(SwiftHost):
 
 class TtorchHosts(Ttorch):
     member_type = TtorchHost
+    build = BUILD  # has the router
 
     def __init__(self, **options):
         super().__init__(**options)
@@ -45,6 +46,11 @@ class TtorchHosts(Ttorch):
 
     def restart_all(self):
         self.primary().ttorch("restart", "--yes", timeout=120)
+
+    def forecast(self):
+        """Returns the seconds that `ttorch status` expects a failover to take, if it names a time."""
+        milliseconds = (self.status().get("takeover") or {}).get("time_ms")
+        return milliseconds and milliseconds / 1000
 
     def wait_ready(self):
         """Waits for the state in which a cluster spends nearly all of its life."""
@@ -66,14 +72,16 @@ class PooledHosts(TtorchHosts):
 
 
 class PatroniTlsHost(PatroniHost):
+    def settings(self):
+        return merge(super().settings(), {"postgresql": {"parameters": PARAMETERS}})
+
     def write_config(self, **_):
         """Adds a certificate, and the lines for the applications."""
         super().write_config()
         key, certificate = make_certificate(self.cluster.directory, self.name)
         settings = yaml.safe_load(self.config.read_text(encoding="utf-8"))
         tls = {"ssl": "on", "ssl_key_file": key, "ssl_cert_file": certificate, "password_encryption": "scram-sha-256"}
-        merge(settings, {"postgresql": {"parameters": tls, "pg_hba": [*HBA, *settings["postgresql"]["pg_hba"]]},
-                         "bootstrap": {"dcs": {"postgresql": {"parameters": PARAMETERS}}}})
+        merge(settings, {"postgresql": {"parameters": tls, "pg_hba": [*HBA, *settings["postgresql"]["pg_hba"]]}})
         self.config.write_text(yaml.safe_dump(settings, sort_keys=False), encoding="utf-8")
 
 
@@ -83,12 +91,18 @@ class PatroniTlsHosts(PatroniHosts):
     def __init__(self, **options):
         super().__init__(strict=True, **options)
 
+    def forecast(self):
+        return None
+
+    def restart_standby(self, standby):
+        started = standby.query("SELECT pg_postmaster_start_time()")
+        standby.ask("POST", "/restart")
+        self.wait(lambda: standby.query("SELECT pg_postmaster_start_time()") != started, 60, f"{standby} restarts", despite=psycopg2.Error)
+
     def restart_all(self):
         """Does what an operator does with patronictl. The switchover restarts the primary's PostgreSQL."""
         for standby in self.standbys():
-            started = standby.query("SELECT pg_postmaster_start_time()")
-            standby.ask("POST", "/restart")
-            self.wait(lambda: standby.query("SELECT pg_postmaster_start_time()") != started, 30, f"{standby} restarts")
+            self.restart_standby(standby)
             self.wait_ready()
         self.switchover()
 
@@ -136,7 +150,7 @@ class Router(Way):
 
     def __init__(self, hosts, host, **variables):
         super().__init__(hosts, host)
-        program = shutil.copy2(BUILD / "router/ttorch-router", hosts.directory / "bin")
+        program = shutil.copy2(hosts.build / "router/ttorch-router", hosts.directory / "bin")
         token = re.search(r"ttorch join \S+ (\S+)", hosts.primary().ttorch("router", "add", host.name))[1]
         members = ",".join(f"{member.address}:{member.peer_port}" for member in hosts.members)
         self.process = host.start("router", as_user([program]), TTORCH_ROUTER_MEMBERS=members, TTORCH_ROUTER_TOKEN=token, **variables)
@@ -160,17 +174,16 @@ class HAProxy(Way):
 
 class PatroniHAProxy(HAProxy):
     hosts_type = PatroniTlsHosts
-    period = 3
+    period = 1  # Patroni's loop_wait
 
     def configure(self):
-        """Has the values of extras/confd/templates/haproxy.tmpl in Patroni's source."""
-        timeouts = {"client": "30m", "server": "30m", "connect": "4s", "check": "5s"}
-        lines = ["global", "maxconn 100", "defaults", "mode tcp", "retries 2",
-                 *(f"timeout {name} {value}" for name, value in timeouts.items())]
-        for role, path in (("writer", "/primary"), ("reader", "/replica")):
-            lines += [f"listen {role}", f"bind 127.0.0.1:{self.ports[role]}", f"option httpchk HEAD {path}",
-                      "http-check expect status 200", "default-server inter 3s fall 3 rise 2 on-marked-down shutdown-sessions",
-                      *(f"server {each} {each.address}:{each.port} maxconn 100 check port {API}" for each in self.hosts.members)]
+        """Has the checks of `ttorch haproxy-config`, and holds new connections while there is no server."""
+        lines = ["global", "maxconn 2000", "defaults", "mode tcp", "timeout client 30m", "timeout server 30m", "timeout check 500ms",
+                 "timeout connect 250ms", "retries 60", "option redispatch 1",
+                 "default-server inter 200ms fastinter 100ms downinter 200ms rise 1 on-marked-down shutdown-sessions"]
+        for role, path, checks in (("writer", "/primary", "fall 4"), ("reader", "/replica", "inter 500ms fall 2")):
+            lines += [f"listen {role}", f"bind 127.0.0.1:{self.ports[role]}", f"option httpchk HEAD {path}", "server hold 127.0.0.1:1 backup",
+                      *(f"server {each} {each.address}:{each.port} check port {API} {checks}" for each in self.hosts.members)]
         return "\n".join(lines) + "\n"
 
 
