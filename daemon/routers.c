@@ -107,6 +107,8 @@ static void tell_routes(struct daemon *daemon) {
     if (memcmp(&routes, &routers->routes, sizeof routes) == 0)
         return;
     memcpy(&routers->routes, &routes, sizeof routes);
+    for (unsigned i = 0; i < routers->census.count; i++) /* a new count alone is not worth a message to all routers */
+        routes.routers += routers->census.list[i].report.writers + routers->census.list[i].report.held > 0;
     router_service_tell(routers->service, &routes);
 }
 

@@ -1,6 +1,8 @@
 #include "router/admit.h"
 
 #include <errno.h>
+#include <netinet/tcp.h>
+#include <sys/random.h>
 #include <unistd.h>
 
 #include "base/log.h"
@@ -8,13 +10,14 @@
 #include "router/cancel.h"
 #include "router/relay.h"
 
-#define TICK_MS     20
-#define CALM_MS     1000  /* the tick while only silent clients are pending */
-#define GREETING_MS 60000 /* as PostgreSQL's authentication_timeout */
-#define REFUSING_MS 500   /* a client that will be refused gets so long for a packet */
-#define CANCEL_MS   3000
-#define SLOW_MS     2000 /* without the server's first byte */
-#define ATTEMPT_MS  5000 /* the end of the hold time leaves an attempt so long */
+#define TICK_MS      20
+#define CALM_MS      1000  /* the tick while only silent clients are pending */
+#define GREETING_MS  60000 /* as PostgreSQL's authentication_timeout */
+#define REFUSING_MS  500   /* a client that will be refused gets so long for a packet */
+#define CANCEL_MS    3000
+#define SLOW_MS      2000 /* without the server's first byte */
+#define ATTEMPT_MS   5000 /* the end of the hold time leaves an attempt so long */
+#define LAST_TURN_MS 1000
 
 static void on_tick(uv_timer_t *timer);
 static void on_server(void *owner, int events);
@@ -119,14 +122,34 @@ static bool has_waited_enough(const struct session *session) {
     return uv_now(session->all->loop) - session->accepted_at_ms >= session->all->hold_ms;
 }
 
+static void on_free_place(struct sessions *all) { tick_within(all, 1); }
+
+/* No session is refused because of the pace: shortly before the end of its hold time, it connects in any case. */
+static bool take_turn(struct session *session, struct server *server) {
+    struct sessions *all = session->all;
+    uint64_t now_ms = uv_now(all->loop);
+    if (session->had_no_server || server->is_new_primary) {
+        uint32_t random = 0;
+        (void)!getrandom(&random, sizeof random, GRND_NONBLOCK);
+        all->has_free_place = on_free_place;
+        pace_begin(&server->pace, all->servers->routers, random, now_ms);
+        session->had_no_server = server->is_new_primary = false;
+    }
+    return now_ms + LAST_TURN_MS >= session->accepted_at_ms + all->hold_ms ||
+           pace_admit(&server->pace, &session->login, now_ms);
+}
+
 /* Connects a held session if there is a server for it. A server that fails is not chosen again at once. */
 static void dispatch(struct session *session) {
     struct sessions *all = session->all;
     bool may_cancel = classify_first(session) != PACKET_STARTUP;
-    struct server *server;
-    while (session->state == SESSION_HELD &&
-           (server = servers_choose(all->servers, session->reads, may_cancel, uv_now(all->loop))) != NULL)
+    while (session->state == SESSION_HELD) {
+        struct server *server = servers_choose(all->servers, session->reads, may_cancel, uv_now(all->loop));
+        session->had_no_server |= server == NULL;
+        if (server == NULL || !take_turn(session, server))
+            return;
         connect_to(session, server);
+    }
 }
 
 static void dispatch_or_refuse(struct session *session) {
@@ -151,6 +174,13 @@ static void commit(struct session *session, size_t sent) {
     relay_begin(session);
 }
 
+static void note_round_trip(const struct session *session) {
+    struct tcp_info info;
+    if (session->login.pace != NULL &&
+        getsockopt(session->upstream->fd, IPPROTO_TCP, TCP_INFO, &info, &(socklen_t){sizeof info}) == 0)
+        session->login.pace->round_trip_ms = info.tcpi_rtt / 1000;
+}
+
 static void send_first_packet(struct session *session) {
     ssize_t sent = send(session->upstream->fd, session->to_server.kept, session->to_server.kept_length, MSG_NOSIGNAL);
     if (sent < 0) {
@@ -158,6 +188,7 @@ static void send_first_packet(struct session *session) {
         return;
     }
     session->server->sign_at_ms = uv_now(session->all->loop);
+    note_round_trip(session);
     if ((size_t)sent < session->to_server.kept_length) {
         commit(session, (size_t)sent);
         return;
@@ -192,7 +223,8 @@ static void read_first_answer(struct session *session) {
         session_close(session);
     } else {
         server_note_answer(session->server);
-        session_note_answer(session);
+        session->login.awaits_certificate = answer[0] == 'S' || classify_first(session) == PACKET_TLS;
+        session_note_answer(session, (size_t)got);
         commit(session, session->to_server.kept_length);
     }
 }

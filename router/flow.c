@@ -63,6 +63,7 @@ static enum flow_result write_kept(struct flow *flow, int sink) {
 }
 
 enum flow_result flow_pump(struct flow *flow, int source, int sink) {
+    flow->last_read = 0;
     if (flow->kept_length > 0)
         return write_kept(flow, sink);
     bool peeks = flow->is_bulk;
@@ -70,6 +71,7 @@ enum flow_result flow_pump(struct flow *flow, int source, int sink) {
     flow->is_blocked = false;
     if (got <= 0)
         return got == 0 ? FLOW_ENDED : errno == EAGAIN || errno == EINTR ? FLOW_IDLE : FLOW_BROKEN;
+    flow->last_read = (uint32_t)got;
     flow->is_bulk = got >= SMALL_BYTES;
     if (!peeks)
         return flow_send(flow, sink, portion, (size_t)got);

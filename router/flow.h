@@ -11,7 +11,8 @@
 struct flow {
     uint8_t *kept; /* bytes that were read and not yet written, at most FLOW_KEPT_MAX */
     uint32_t kept_length;
-    bool is_blocked; /* wait until the sink can be written to, and do not wait for the source */
+    uint32_t last_read; /* bytes that the last pump has taken from the source */
+    bool is_blocked;    /* wait until the sink can be written to, and do not wait for the source */
     bool is_bulk;
 };
 

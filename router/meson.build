@@ -6,7 +6,7 @@ handover_pb = custom_target('handover.pb',
             '-D', meson.current_build_dir(), 'handover.proto'])
 handover_pb_lib = static_library('handover_pb', handover_pb, dependencies: nanopb_dep, c_args: ['-w'])
 router_packet_sources = files('packet.c')
-router_lib = static_library('router', 'admit.c', 'cancel.c', 'flow.c', 'handover.c', 'listeners.c', 'merge.c', 'parcel.c', 'relay.c',
+router_lib = static_library('router', 'admit.c', 'cancel.c', 'flow.c', 'handover.c', 'listeners.c', 'merge.c', 'pace.c', 'parcel.c', 'relay.c',
                             'servers.c', 'session.c', 'silence.c', 'store.c', 'watch.c', router_packet_sources, handover_pb[1],
                             link_with: handover_pb_lib, dependencies: router_config_dep, include_directories: root)
 router_dep = declare_dependency(link_with: router_lib, dependencies: router_config_dep)

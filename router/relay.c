@@ -20,7 +20,7 @@ static void watch_both(struct session *session) {
 static bool pump_to_client(struct session *session) {
     enum flow_result result = flow_pump(&session->to_client, session->upstream->fd, session->client->fd);
     if (result == FLOW_MOVED)
-        session_note_answer(session);
+        session_note_answer(session, session->to_client.last_read);
     return result == FLOW_MOVED || result == FLOW_IDLE;
 }
 

@@ -83,8 +83,11 @@ void servers_apply(struct servers *servers, const Routes *routes) {
     }
     for (unsigned i = 0; i < routes->sources_count; i++)
         list_witness(servers, routes, &routes->sources[i]);
-    if (servers->primary != NULL && (servers->primary != before || servers->epoch != routes->epoch))
+    if (servers->primary != NULL && (servers->primary != before || servers->epoch != routes->epoch)) {
         server_note_answer(servers->primary);
+        servers->primary->is_new_primary = servers->has_routes;
+    }
+    servers->routers = routes->routers;
     servers->has_routes = true;
     servers->cluster_id = routes->cluster_id;
     servers->epoch = routes->epoch;
@@ -128,22 +131,26 @@ static bool has_less_load(const struct server *a, const struct server *b) {
     return a->readers != b->readers ? a->readers < b->readers : a->chosen_turn < b->chosen_turn;
 }
 
-/* The router cannot tell an encrypted cancel request from a new session. Such a request is most likely meant for the
- * query that has waited longest. */
-static struct server *prefer_longest_wait(const struct servers *servers, struct server *least, uint64_t now_ms) {
-    struct server *server, *chosen = least;
+/* Since when its oldest request has waited without a new connection to this server. */
+static uint64_t find_untried_since(const struct server *server) {
+    uint64_t since_ms = TAILQ_FIRST(&server->requests)->since_ms;
+    return since_ms > server->chosen_at_ms ? since_ms : server->chosen_at_ms;
+}
+
+/* The router cannot tell an encrypted cancel request from a new session. Such a request is meant for a query that has
+ * waited for a while. Replicas with such queries take turns, so a request that has missed can be repeated. */
+static struct server *prefer_long_queries(const struct servers *servers, struct server *least, uint64_t now_ms) {
+    struct server *server, *chosen = NULL;
     enum rank rank = rank_for_new(servers, least, true, now_ms);
-    uint64_t longest_ms = CANCELLABLE_MS;
     TAILQ_FOREACH(server, &servers->list, link) {
         const struct request *oldest = TAILQ_FIRST(&server->requests);
-        if (oldest != NULL && now_ms - oldest->since_ms > longest_ms &&
+        if (oldest != NULL && now_ms - oldest->since_ms > CANCELLABLE_MS &&
             rank_for_new(servers, server, true, now_ms) == rank &&
-            server->readers <= least->readers + least->readers / 8 + CANCEL_IMBALANCE) {
-            longest_ms = now_ms - oldest->since_ms;
+            server->readers <= least->readers + least->readers / 8 + CANCEL_IMBALANCE &&
+            (chosen == NULL || find_untried_since(server) < find_untried_since(chosen)))
             chosen = server;
-        }
     }
-    return chosen;
+    return chosen != NULL ? chosen : least;
 }
 
 struct server *servers_choose(const struct servers *servers, bool reads, bool may_cancel, uint64_t now_ms) {
@@ -156,7 +163,7 @@ struct server *servers_choose(const struct servers *servers, bool reads, bool ma
             best_rank = rank;
         }
     }
-    return best != NULL && reads && may_cancel ? prefer_longest_wait(servers, best, now_ms) : best;
+    return best != NULL && reads && may_cancel ? prefer_long_queries(servers, best, now_ms) : best;
 }
 
 bool servers_should_leave(const struct servers *servers, const struct server *server, bool reads, bool may_improve,
@@ -199,6 +206,7 @@ static void delay_retry(struct server *server, uint64_t now_ms) {
 
 void server_note_attempt(struct servers *servers, struct server *server, uint64_t now_ms) {
     server->chosen_turn = ++servers->turn;
+    server->chosen_at_ms = now_ms;
     if (server->refusing_since_ms != 0)
         delay_retry(server, now_ms);
 }

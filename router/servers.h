@@ -5,6 +5,7 @@
 
 #include "net/resolve.h"
 #include "net/router.pb.h"
+#include "router/pace.h"
 #include "router/watch.h"
 
 #define KNOCK_ROUNDS 5 /* a host that answers none of so many knocks can be lost */
@@ -22,7 +23,9 @@ struct server {
     bool is_witness;                /* a member without PostgreSQL, which only gets knocks */
     unsigned writers, readers;      /* sessions, also those that connect */
     TAILQ_HEAD(, request) requests; /* the oldest is first */
-    uint64_t chosen_turn;
+    uint64_t chosen_turn, chosen_at_ms;
+    struct pace pace;
+    bool is_new_primary; /* no session has come since it became the primary */
 
     struct resolver resolver;
     unsigned address_turn;
@@ -55,6 +58,7 @@ struct servers {
     bool is_sealed, read_primary;
     bool requires_tls;      /* the published options make clients insist on TLS */
     struct server *primary; /* NULL = none is open */
+    unsigned routers;       /* of the cluster that have writers; 0 = unknown */
     uint64_t turn;
     uint64_t read_at_ms; /* when the last reader came */
 };

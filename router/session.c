@@ -56,12 +56,16 @@ void session_detach(struct session *session) {
     if (session->server == NULL)
         return;
     end_request(session);
+    if (session->login.pace != NULL)
+        session->all->has_free_place(session->all);
+    pace_leave(&session->login);
     --*(session->reads ? &session->server->readers : &session->server->writers);
     session->server = NULL;
     session->epoch = 0;
 }
 
 void session_note_request(struct session *session) {
+    pace_note_request(&session->login, uv_now(session->all->loop));
     if (!session->reads || session->server == NULL || session->request.since_ms != 0)
         return;
     session->request.since_ms = uv_now(session->all->loop);
@@ -69,7 +73,7 @@ void session_note_request(struct session *session) {
     silence_alert(session->all->silence);
 }
 
-void session_note_answer(struct session *session) {
+void session_note_answer(struct session *session, size_t bytes) {
     if (session->server == NULL)
         return;
     if (session->server->route.drains) /* the delay of 10 ms must not begin in the past */
@@ -77,6 +81,8 @@ void session_note_answer(struct session *session) {
     session->answered_at_ms = session->server->answered_at_ms = session->server->sign_at_ms =
         uv_now(session->all->loop);
     end_request(session);
+    if (pace_note_answer(&session->login, bytes, session->answered_at_ms))
+        session->all->has_free_place(session->all);
 }
 
 void session_close(struct session *session) {

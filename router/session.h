@@ -12,7 +12,7 @@
 
 enum session_state {
     SESSION_GREETING,   /* its first packet is incomplete */
-    SESSION_HELD,       /* there is no server for it */
+    SESSION_HELD,       /* there is no server for it, or it waits for its turn to log in (pace.h) */
     SESSION_CONNECTING, /* to a server */
     SESSION_ASKING,     /* the server has the first packet, and has not answered; another one can still get it */
     SESSION_RELAYING,
@@ -30,6 +30,7 @@ struct session {
     struct flow to_server, to_client; /* until it relays, `to_server` keeps the first packet */
     struct server *server;            /* NULL = it has none, or has been cut off from it */
     struct request request;
+    struct login login;
     uint64_t answered_at_ms; /* when the server last sent bytes */
     uint64_t resume_at_ms;   /* 0 = its client's bytes are not delayed */
     uint64_t debt_until_ms;  /* limits how often they are delayed */
@@ -40,9 +41,10 @@ struct session {
     uint64_t cluster_id; /* it ends with this epoch; 0 = its server was no primary when it connected */
     uint32_t epoch;
 
-    bool is_surplus;  /* it came when the limit was reached */
-    bool is_slow;     /* its server was marked as slow for this attempt */
-    bool was_dropped; /* a server has closed it without a word */
+    bool is_surplus;    /* it came when the limit was reached */
+    bool had_no_server; /* so others have probably waited too */
+    bool is_slow;       /* its server was marked as slow for this attempt */
+    bool was_dropped;   /* a server has closed it without a word */
     enum refusal refusal;
     unsigned address_turn; /* of its server, when it connected */
     uint64_t accepted_at_ms, state_at_ms;
@@ -60,6 +62,7 @@ struct sessions {
     struct session_list pending, relaying; /* each session is in one of them */
     struct session_list delayed;
     uv_timer_t pending_timer, delay_timer;
+    void (*has_free_place)(struct sessions *all); /* a paced login has ended */
     unsigned admitted, surplus;
     uint64_t refused_at_limit, refused_without_server;
 };
@@ -71,7 +74,7 @@ void session_set_state(struct session *session, enum session_state state);
 void session_attach(struct session *session, struct server *server);
 /* The session no longer counts for its server. Its socket stays open. */
 void session_detach(struct session *session);
-/* Tells silence.c that the client has spoken last, or that the server has. */
+/* Tells silence.c and pace.c that the client has spoken last, or that the server has. */
 void session_note_request(struct session *session);
-void session_note_answer(struct session *session);
+void session_note_answer(struct session *session, size_t bytes);
 void session_close(struct session *session);

@@ -302,6 +302,16 @@ static void test_an_encrypted_connection_prefers_the_longest_wait(void **state) 
     assert_int_equal(choose(true, true), 2);
 }
 
+static void test_a_repeated_cancel_reaches_the_other_replica(void **state) {
+    (void)state;
+    struct request older = {.since_ms = now_ms - 500}, newer = {.since_ms = now_ms - 300};
+    APPLY(.primary = "m1", .reads = "23");
+    TAILQ_INSERT_TAIL(&find(3)->requests, &older, link);
+    TAILQ_INSERT_TAIL(&find(2)->requests, &newer, link);
+    assert_int_equal(choose(true, true), 3);
+    assert_int_equal(choose(true, true), 2);
+}
+
 /* ---- sites: m1 is at east, m2 and m3 are at west ---- */
 
 static void test_isolated_members_decide_on_the_readers_of_their_site(void **state) {
@@ -355,6 +365,7 @@ int main(void) {
         TEST(test_readers_avoid_servers_in_trouble),
         TEST(test_one_connection_at_a_time_tries_a_server_that_refuses),
         TEST(test_an_encrypted_connection_prefers_the_longest_wait),
+        TEST(test_a_repeated_cancel_reaches_the_other_replica),
         TEST(test_isolated_members_decide_on_the_readers_of_their_site),
         TEST(test_readers_prefer_the_site_of_the_router),
     };

@@ -210,6 +210,25 @@ static void test_first_packets(void **state) {
     expect_error(call(settings.port, BYTES("GET / HTTP/1.0")), "08P01");
 }
 
+static unsigned count_held(void) {
+    unsigned count = 0;
+    const struct session *session;
+    TAILQ_FOREACH(session, &sessions.pending, link) { count += session->state == SESSION_HELD; }
+    return count;
+}
+
+static void test_held_clients_take_turns_and_pass_stalled_ones(void **state) {
+    (void)state;
+    tell(1, "");
+    for (unsigned i = 0; i < 6; i++)
+        call(settings.port, BYTES(STARTUP));
+    AWAIT(count_held() == 6);
+    tell(2, "b");
+    assert_int_equal(count_held(), 4);
+    AWAIT(count_held() == 0);
+    assert_int_equal(servers.primary->writers, 6);
+}
+
 static void test_half_close_is_passed_on(void **state) {
     (void)state;
     int client = call(settings.port, BYTES(STARTUP)), backend = answer(0, client);
@@ -483,6 +502,7 @@ int main(void) {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, begin, end)
     const struct CMUnitTest tests[] = {
         TEST(test_first_packets),
+        TEST(test_held_clients_take_turns_and_pass_stalled_ones),
         TEST(test_half_close_is_passed_on),
         TEST(test_a_connection_without_an_answer_is_redirected),
         TEST(test_a_server_without_direct_tls_is_not_avoided),
