@@ -129,6 +129,7 @@ struct facts {
     bool closed;        /* a primary that is being stopped has ended its last session: it acknowledges nothing any more,
                          * but its last checkpoint may take minutes */
     bool finished;      /* and it has written its last record, which its standbys have: only its archiver still works */
+    bool is_killed;     /* stopping: a signal has ended the postmaster, and its children have got SIGKILL */
     bool shut_down;     /* down: it ended cleanly */
     bool lease_ran_out; /* down: the guard killed it at the end of its lease */
     uint32_t guard_epoch;
@@ -165,6 +166,8 @@ struct facts {
     bool refused_settings;        /* it did not start with its settings, and runs with the former ones */
     bool replay_paused;           /* standby: an operator paused it, or it has less of a parameter than its primary: */
     char lacks[REASON_MAX_LENGTH + 1]; /* "max_connections is 100 here, and 200 on the primary"; or empty */
+    bool replay_waits;                 /* for a query, at this look */
+    ReplayHold replay_hold;            /* it has done so for a while */
     struct delay_facts delay;
     bool receiver;  /* a WAL receiver process exists */
     bool streaming; /* and it streams */

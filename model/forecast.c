@@ -289,8 +289,12 @@ bool forecast_failover(const struct view *view, struct forecast *ret_forecast) {
     uint32_t lease_ms = topology->settings.lease_ms;
     if (topology->restart_grant != 0 && lease_ms < RESTART_GRANT_MS)
         lease_ms = RESTART_GRANT_MS;
-    ret_forecast->time_ms +=
-        ret_forecast->may_be_quick && quick_is_enabled(topology) ? QUICK_MS : lease_ms + FAILOVER_MS;
+    bool is_quick = ret_forecast->may_be_quick && quick_is_enabled(topology);
+    uint64_t silence_ms = is_quick ? QUICK_MS - FAILOVER_MS : lease_ms;
+    /* A replay that nothing holds back goes on while the voters wait for the primary. */
+    if (view_observation(view, ret_forecast->by->id)->replay_hold == REPLAY_HOLD_NONE)
+        ret_forecast->time_ms -= ret_forecast->time_ms < silence_ms ? ret_forecast->time_ms : silence_ms;
+    ret_forecast->time_ms += silence_ms + FAILOVER_MS;
     return async ? forecast_async(view, ret_forecast) : true;
 }
 

@@ -206,7 +206,7 @@ static status check_follows(const struct view *view, const Member *member, struc
     if (lag > SWITCHOVER_LAG_MAX)
         return error_set_hint(error, "Wait until it has caught up.", "%s is %s behind", member->name,
                               size_text((uint64_t)lag, size));
-    if (successor_has_backlog(view_last_observation(view, member), size))
+    if (successor_is_far_behind(view_last_observation(view, member), size))
         return error_set_hint(error, "To switch as soon as it has caught up, add \"--at +10s\".",
                               "%s still has to replay %s of WAL", member->name, size);
     return OK;

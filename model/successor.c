@@ -8,7 +8,7 @@
 #include "model/slots.h"
 
 #define REPLAY_NOTHING    (1u << 20) /* bytes: so little is replayed at once */
-#define REPLAY_PER_SECOND (4 << 20)  /* bytes: any server replays at least that */
+#define REPLAY_PER_SECOND (64 << 20) /* bytes; assumed for a short replay until a speed is measured */
 #define REPLAY_AWAITED_MS 1000       /* so long the target of a switchover is the only candidate */
 
 const char *member_exclusion(const Topology *topology, const Member *member) {
@@ -90,8 +90,12 @@ bool successor_is_unreached(const Observation *seen, uint32_t member) {
     return false;
 }
 
+uint64_t successor_unreplayed(const Observation *seen) {
+    return seen->receive_lsn > seen->position.lsn ? seen->receive_lsn - seen->position.lsn : 0;
+}
+
 struct successor successor_of(const Member *member, const Observation *seen) {
-    uint64_t left = seen->receive_lsn > seen->position.lsn ? seen->receive_lsn - seen->position.lsn : 0;
+    uint64_t left = successor_unreplayed(seen);
     return (struct successor){.member = member->id,
                               .hindered = successor_hindrance(seen) != NULL,
                               .lacks = count_lacks(seen),
@@ -103,10 +107,10 @@ struct successor successor_of(const Member *member, const Observation *seen) {
 }
 
 bool successor_time_to_replay(const Observation *seen, uint64_t *ret_ms, uint64_t *ret_left) {
-    uint64_t left = seen->receive_lsn > seen->position.lsn ? seen->receive_lsn - seen->position.lsn : 0;
+    uint64_t left = successor_unreplayed(seen);
     *ret_left = left > REPLAY_NOTHING ? left : 0;
     uint64_t speed = seen->replay_bytes_per_s;
-    if (speed == 0 && left > 4 * REPLAY_PER_SECOND)
+    if (speed == 0 && left > REPLAY_PER_SECOND)
         return false;
     *ret_ms = left <= REPLAY_NOTHING ? 0 : left * 1000 / (speed != 0 ? speed : REPLAY_PER_SECOND);
     return true;
@@ -116,7 +120,13 @@ bool successor_has_backlog(const Observation *seen, char ret_size[static SIZE_TE
     uint64_t ms, left;
     bool is_known = successor_time_to_replay(seen, &ms, &left);
     (void)size_text(left, ret_size);
-    return !is_known || (ms > REPLAY_AWAITED_MS && left > REPLAY_PER_SECOND / 2);
+    return !is_known || (ms > REPLAY_AWAITED_MS && left > 2 * REPLAY_NOTHING);
+}
+
+bool successor_is_far_behind(const Observation *seen, char ret_size[static SIZE_TEXT_MAX]) {
+    uint64_t speed = seen->replay_bytes_per_s != 0 ? seen->replay_bytes_per_s : REPLAY_PER_SECOND;
+    return successor_has_backlog(seen, ret_size) &&
+           (seen->replay_hold == REPLAY_HOLD_ALLOWED || successor_unreplayed(seen) > speed * REPLAY_CATCH_UP_S);
 }
 
 struct verdict {

@@ -43,11 +43,16 @@ const Problem *successor_drawback(const Observation *seen, const Observation *pr
 bool successor_is_unreached(const Observation *seen, uint32_t member);
 /* By what the member said last; `position`, `cut_off_from`, `asked_for` and `failed_last` are left out. */
 struct successor successor_of(const Member *member, const Observation *seen);
+/* Bytes of WAL that a streaming standby has received, and not replayed. */
+uint64_t successor_unreplayed(const Observation *seen);
 /* How long it needs at least for the WAL that it has received: a lost primary that comes back, and whoever shares the
  * disk, can slow the replay down. False: it has much to replay, at an unknown speed. */
 bool successor_time_to_replay(const Observation *seen, uint64_t *ret_ms, uint64_t *ret_left);
 /* It has so much WAL to replay that a switchover to it would fail, after all sessions have ended. */
 bool successor_has_backlog(const Observation *seen, char ret_size[static SIZE_TEXT_MAX]);
+/* It has such a backlog, and would not replay it while the primary prepares the switchover. */
+#define REPLAY_CATCH_UP_S 6
+bool successor_is_far_behind(const Observation *seen, char ret_size[static SIZE_TEXT_MAX]);
 /* Negative when `a` is the better primary. Two members are never equal. */
 int successor_compare(const struct successor *a, const struct successor *b);
 /* The rule by which the better one of the two comes first, said of it: "has more WAL". */

@@ -16,6 +16,7 @@
 #include "orchestrator/pause.h"
 #include "orchestrator/proof.h"
 #include "orchestrator/reach.h"
+#include "orchestrator/replay/readiness.h"
 #include "orchestrator/state/rule.h"
 #include "orchestrator/state/votes.h"
 
@@ -226,6 +227,17 @@ static bool is_fittest(const struct core *core, uint32_t skipped, const Member *
     return is_eligible(core, skipped, member);
 }
 
+/* No eligible standby could fetch this member's WAL, and open much sooner. */
+static bool is_soonest(const struct core *core, uint32_t skipped, const Member *member) {
+    for (unsigned i = 0; i < core->topology.members_count; i++) {
+        const Member *other = &core->topology.members[i];
+        if (readiness_is_sooner(core, other->id, member->id) && core_has_heard(core, other->id, HEARD_AGE) &&
+            member_may_succeed(other) && is_fittest(core, skipped, other))
+            return false;
+    }
+    return true;
+}
+
 /* It is at the site of the next primary. */
 static bool is_near(const struct core *core, uint32_t skipped, const Member *member) {
     const Member *target = topology_member(&core->topology, find_target(core, skipped));
@@ -265,7 +277,11 @@ uint32_t candidate_source(const struct core *core) {
         return 0;
     uint32_t source = find_source(core, 0, is_eligible);
     bool is_early = core->now < core->coordinator.sealed_at + FITTER_WAIT; /* each member notes that time */
-    return source == 0 && is_early && is_fittest(core, 0, self) ? find_source(core, 0, is_fittest) : source;
+    if (source != 0 || !is_early || !is_fittest(core, 0, self))
+        return source;
+    source = find_source(core, 0, is_fittest);
+    uint32_t slow = find_source(core, 0, is_soonest);
+    return source == 0 && slow != 0 && readiness_is_sooner(core, core->self, slow) ? slow : source;
 }
 
 /* ---- the choice ---- */
@@ -401,7 +417,8 @@ static bool has_replayed(const struct core *core, const char *which, struct choi
 /* As it counts in the comparison. */
 static uint64_t replay_left(struct core *core, uint32_t member) {
     uint64_t left = core_observation(core, member)->replay_left;
-    return left != 0 && core_due(core, core->coordinator.sealed_at + REPLAY_FAVOUR) ? left : 0;
+    bool is_much = left > 2 * CATCH_UP_BYTES; /* it would not be replayed within REPLAY_FAVOUR */
+    return is_much || (left != 0 && core_due(core, core->coordinator.sealed_at + REPLAY_FAVOUR)) ? left : 0;
 }
 
 /* The last epoch waited for a data directory that was lost, so it could not open with any primary. */
@@ -667,6 +684,9 @@ static void name_the_fetch(const struct core *core, struct choice *choice) {
             (void)not_yet(choice, FETCHES, member->name, core_member_name(core, barred));
         else if (unfit != 0)
             (void)not_yet(choice, FITTER_FETCHES, core_member_name(core, unfit));
+        else if (find_source(core, choice->bid.skipped, is_soonest) != 0)
+            (void)not_yet(choice, "%s is fetching missing WAL, because it has less to replay than the others",
+                          member->name);
     }
 }
 

@@ -92,7 +92,7 @@ static bool hand_over(struct core *core, struct actions *actions, Job *job, uint
                                            : NULL;
     if (drawback != NULL)
         return core_wait_for(core, "waiting for %s to be fit to take over: %.120s", next->name, drawback->text);
-    if (next != NULL && successor_has_backlog(core_observation(core, next->id), why))
+    if (next != NULL && successor_is_far_behind(core_observation(core, next->id), why))
         return core_wait_for(core, "waiting for %s, which still has to replay %.16s of WAL", next->name, why);
     if (next != NULL && core_observation(core, next->id)->sort_unchecked)
         return core_wait_for(core, "waiting for %s to check its sort order", next->name);

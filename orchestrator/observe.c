@@ -159,6 +159,7 @@ static void observe_server(struct core *core, Observation *own) {
     own->receive_lsn = facts->receive_lsn;
     own->data_age_ms = (uint64_t)(isolation_age_ms(core) + 1); /* rounded up; LAG_UNKNOWN becomes 0 */
     own->replay_bytes_per_s = core->standby.replay.bytes_per_s;
+    own->replay_hold = facts->replay_paused ? REPLAY_HOLD_ALLOWED : facts->replay_hold;
     own->must_restart = facts->lacks[0] != '\0' || facts->slot_waits[0] != '\0';
     own->slots_ready = facts->slots_ready;
     own->slots_absent = facts->slots_absent;
@@ -368,6 +369,7 @@ static void copy_unurgent(Observation *to, const Observation *from) {
     to->data_age_ms = from->data_age_ms;
     to->receive_lsn = from->receive_lsn;
     to->replay_bytes_per_s = from->replay_bytes_per_s;
+    to->replay_hold = from->replay_hold;
     to->replay.commit_ms = from->replay.commit_ms;
     to->replay.past_ms = from->replay.past_ms;
     to->lease_left_ms = from->lease_left_ms;

@@ -10,6 +10,7 @@
 #include "orchestrator/data/room.h"
 #include "orchestrator/handover.h"
 #include "orchestrator/patience.h"
+#include "orchestrator/replay/readiness.h"
 #include "orchestrator/setback.h"
 #include "orchestrator/sites/relay.h"
 #include "orchestrator/standby.h"
@@ -18,9 +19,9 @@
 #include "orchestrator/state/rule.h"
 #include "orchestrator/upgrade/switching.h"
 
-#define LEASE_FOR_PROMOTION msec(200)    /* so much of the lease must be left when a promotion begins */
-#define TIME_FOR_STOP       msec(12000)  /* of the time that a switchover has */
-#define CHECKPOINT_AGE      msec(300)    /* a longer wait for transactions is followed by another checkpoint */
+#define LEASE_FOR_PROMOTION msec(200)   /* so much of the lease must be left when a promotion begins */
+#define TIME_FOR_STOP       msec(12000) /* of the time that a switchover has */
+#define CHECKPOINT_AGE      msec(300) /* a longer wait for standbys or transactions is followed by another checkpoint */
 #define MOVE_BACKLOG        (256u << 10) /* bytes of WAL that the target of a move may lack when the primary stops */
 #define MOVE_BACKLOG_WAIT   msec(8000)
 #define REPLAY_WAIT         msec(8000) /* for a target that has fallen behind since the switchover was recorded */
@@ -86,6 +87,13 @@ static const char *why_down(const struct core *core) {
                                                          : "PostgreSQL crashed or was killed";
 }
 
+/* None of its processes can run again. The kernel may need seconds to free their memory, and clients need not wait for
+ * that. If ttorch has killed the postmaster, the guard can have missed a new child, so ttorch waits until all are gone.
+ */
+static bool has_crashed(const struct core *core) {
+    return core->facts.is_killed && !core->facts.lease_ran_out && core->primary.killed.epoch != core->topology.epoch;
+}
+
 /* A PostgreSQL is primary at most once in an epoch. If it ended, or cannot begin, that epoch is never taken up again.
  */
 static void judge_primacy(struct core *core, struct actions *actions) {
@@ -93,7 +101,7 @@ static void judge_primacy(struct core *core, struct actions *actions) {
     bool is_down = facts->server == SERVER_DOWN, is_standby = facts->server == SERVER_STANDBY;
     if (!core_is_primary(core) || core->primary.relinquished_epoch == core->topology.epoch)
         return;
-    if (facts->finished || (is_down && facts->standby_signal))
+    if (facts->finished || ((is_down || has_crashed(core)) && facts->standby_signal))
         relinquish(core, actions, why_down(core));
     else if (facts->server == SERVER_STARTING && facts->standby_signal && core->op.running &&
              core->op.operation.kind == OP_START)
@@ -282,7 +290,7 @@ static enum drain_phase find_drain_phase(struct core *core) {
 /* Clients would wait while the last checkpoint writes what has changed during the wait for transactions. */
 static bool checkpoint_is_outdated(const struct core *core) {
     return core->drain.order.phase == DRAIN_WAITS && core->primary.checkpointed_at <= core->drain.since &&
-           core->now > core->drain.since + CHECKPOINT_AGE;
+           core->now > core->primary.checkpointed_at + CHECKPOINT_AGE;
 }
 
 /* The primary does not stop for a move while the link seems to be cut. And clients shall not wait for WAL that can
@@ -306,6 +314,9 @@ static bool replay_delays_switchover(struct core *core) {
         core->primary.paused_intent == intent->number)
         return false;
     if (is_called_off(core))
+        return true;
+    if (readiness_is_awaited(core) && room_told(core) != ROOM_NONE &&
+        !core_due(core, core->primary.prepared_since + REPLAY_WAIT))
         return true;
     if (intent->to == 0 || intent->to == core->self ||
         !successor_has_backlog(core_observation(core, intent->to), (char[SIZE_TEXT_MAX]){0}))

@@ -70,6 +70,7 @@ static const uint32_t operation_deadline_ms[] = {
     [OP_RESTORE] = 60000,  [OP_TAKE_BACK] = 60000,  [OP_VERIFY] = 60000,
     [OP_TRIM] = 3600000,   [OP_DELAY] = 5000,       [OP_REPLACE] = 24u * 3600 * 1000,
     [OP_HIDE] = 5000,      [OP_EXCHANGE] = 3600000, [OP_UNARCHIVE] = 60000,
+    [OP_EVICT] = 1000,
 };
 
 /* ---- which operation is next ---- */

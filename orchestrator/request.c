@@ -89,7 +89,7 @@ static void request_switchover(struct core *core, struct actions *actions, const
     else if (!member_is_caught_up(core, target))
         answer(actions, serial, 409, "%s is too far behind %s", target->name,
                core_member_name(core, topology->primary.member));
-    else if (successor_has_backlog(core_observation(core, target->id), why))
+    else if (successor_is_far_behind(core_observation(core, target->id), why))
         answer(actions, serial, 409, "%s still has to replay %.16s of WAL", target->name, why);
     else if (hindrance != NULL)
         answer(actions, serial, 409, "%s cannot become primary: %s", target->name, hindrance);

@@ -14,6 +14,7 @@
 #include "orchestrator/delay/replica.h"
 #include "orchestrator/jobs.h"
 #include "orchestrator/proof.h"
+#include "orchestrator/replay/readiness.h"
 #include "orchestrator/setback.h"
 #include "orchestrator/sites/isolation.h"
 #include "orchestrator/sites/relay.h"
@@ -29,7 +30,6 @@
 #define FAR_FETCH_PATIENCE msec(4000)   /* the same from another site: it takes up to nine round trips */
 #define FETCH_AGAIN        msec(3000)   /* between two fetches: meanwhile our answer to the seal stands */
 #define REPLAY_LOOK_AGAIN  msec(5000)   /* during a long replay: readers may be in its way again */
-#define REPLAY_MUCH        (1u << 20)   /* bytes: with so much to replay a standby shows how fast it replays */
 #define LACKS_TOLD         msec(1000)
 #define REWIND_PATIENCE    msec(10000)
 #define STREAMS_BY_NOW     msec(1000) /* a standby that can stream does so by then */
@@ -183,7 +183,7 @@ static struct next_op op_while_attached(struct core *core) {
     if (core->topology.open && primary_writes(core) && !keeps_delay(core) && !core->standby.is_new_clone &&
         has_not_streamed_for(core, NOT_STREAMING))
         core->standby.must_clone = true;
-    return no_op();
+    return readiness_next_op(core);
 }
 
 /* ---- while it follows the primary of the standing epoch, or is about to ---- */
@@ -307,6 +307,7 @@ struct next_op standby_op_when_sealed(struct core *core) {
     if (proof_is_due(core))
         return next_op(OP_VERIFY, "its WAL may come from outside of ttorch");
     if (source != 0 && !proof_is_needed(core, detached->position.timeline) &&
+        position_compare(detached->position, core_observation(core, source)->position) < 0 &&
         position_is_prefix(topology, detached->position, core_observation(core, source)->position) &&
         detached->position.lsn >= core_observation(core, source)->oldest_lsn &&
         core_due(core, core->standby.fetched_at + FETCH_AGAIN))
@@ -532,25 +533,6 @@ struct next_op standby_op_without_contact(struct core *core) {
 
 /* ---- what has happened ---- */
 
-/* Measures how fast a standby replays that has much to replay. While a reader or a pause holds the replay up, the last
- * speed is kept: a detach ends that. */
-static void measure_replay(struct core *core) {
-    const struct facts *facts = &core->facts;
-    struct replay *replay = &core->standby.replay;
-    uint64_t replayed = facts->position.lsn;
-    if (facts->server != SERVER_STANDBY || facts->receive_lsn < replayed + REPLAY_MUCH) {
-        replay->since = 0;
-    } else if (replay->since == 0 || replayed < replay->lsn) {
-        replay->since = facts->seen_at;
-        replay->lsn = replayed;
-    } else if (facts->seen_at >= replay->since + NSEC_PER_SEC) {
-        uint64_t speed = (replayed - replay->lsn) * 1000 / msec_between(replay->since, facts->seen_at);
-        replay->bytes_per_s = speed > 0 ? speed : replay->bytes_per_s;
-        replay->since = facts->seen_at;
-        replay->lsn = replayed;
-    }
-}
-
 /* The epoch that its receiver's name tells: a restarted daemon finds its standby attached. */
 static void find_attached_epoch(struct core *core) {
     const struct facts *facts = &core->facts;
@@ -565,7 +547,7 @@ static void find_attached_epoch(struct core *core) {
 void standby_facts(struct core *core) {
     const struct facts *facts = &core->facts;
     struct standby *standby = &core->standby;
-    measure_replay(core);
+    readiness_measure(core);
     find_attached_epoch(core);
     core_since(core, &standby->lacks_since, facts->lacks[0] != '\0' || facts->slot_waits[0] != '\0');
     standby->is_new_clone &= !facts->streaming;

@@ -31,7 +31,7 @@ static const struct op_steps *const steps_of[] = {
     [OP_LABEL] = &label_steps,         [OP_RECOVER] = &recover_steps,     [OP_RESTORE] = &restore_steps,
     [OP_TAKE_BACK] = &take_back_steps, [OP_VERIFY] = &verify_steps,       [OP_REPLACE] = &replace_steps,
     [OP_TRIM] = &trim_steps,           [OP_DELAY] = &delay_steps,         [OP_HIDE] = &hide_steps,
-    [OP_EXCHANGE] = &exchange_steps,   [OP_UNARCHIVE] = &unarchive_steps,
+    [OP_EXCHANGE] = &exchange_steps,   [OP_UNARCHIVE] = &unarchive_steps, [OP_EVICT] = &evict_steps,
 };
 
 void pgctl_operate(struct pgctl *pgctl, const struct operation *operation) {

@@ -241,10 +241,13 @@ struct standby {
         char remark[REASON_MAX_LENGTH + 1];
     } unarchived;
     uint32_t given_data_id; /* number that was recorded for the data directory that we are about to make */
-    struct replay {
-        nsec since; /* it has much to replay; 0 = it has not */
+    struct replay {         /* orchestrator/replay/readiness.c */
+        nsec since;         /* when it was last seen at work, at `lsn`; 0 = it was not at the last look */
         uint64_t lsn;
-        uint64_t bytes_per_s; /* in the last second in which it had */
+        uint64_t bytes, ms; /* of its latest work */
+        uint64_t bytes_per_s;
+        nsec held_since; /* it has been behind since a query held it back */
+        bool catches_up; /* it ends such queries until it is current */
     } replay;
 };
 

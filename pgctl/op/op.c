@@ -26,9 +26,18 @@
 #define LONG_QUESTION_MS 86400000 /* the operation's own deadline comes first */
 #define LOGIN_MS         1500     /* for a new session, if there is one that is kept */
 #define LOCKED_OUT_MS    5000     /* then a new session is tried again */
-#define HURRY_MS         300      /* from one step of a change of primary until the next one, or its end */
+#define SLOW_STEP_MS     500
+#define HURRY_MS         300 /* from one step of a change of primary until the next one, or its end */
 
 static const struct step *current(const struct pgctl *pgctl) { return &pgctl->op.steps->steps[pgctl->op.state]; }
+
+/* The log tells where the time of a slow rewind has gone. */
+static void log_slow_step(struct pgctl *pgctl) {
+    uint64_t step_ms = msec_between(pgctl->op.step_since, time_now());
+    if (step_ms >= SLOW_STEP_MS && pgctl->op.operation.kind == OP_REWIND && !pgctl->closing)
+        pgctl_notice(pgctl, "rewind: the step \"%s\" took %.1f s", current(pgctl)->name, (double)step_ms / 1000);
+    pgctl->op.step_since = time_now();
+}
 
 /* ---- ends ---- */
 
@@ -81,6 +90,7 @@ static bool changes_primary(enum operation_kind kind) {
 static void end(struct pgctl *pgctl, enum operation_outcome outcome, const struct error *error) {
     struct operation_result result = pgctl->op.result;
     result.outcome = outcome;
+    log_slow_step(pgctl);
     if (error != NULL)
         result.error = *error;
     if (outcome == OUTCOME_DONE && (result.kind == OP_DETACH || result.kind == OP_CHECKPOINT))
@@ -214,6 +224,7 @@ void op_enter(struct pgctl *pgctl, int state) {
     if (pgctl->op.session != NULL && session_asking(pgctl->op.session))
         session_drop(pgctl->op.session);
     cancel_reserve(pgctl);
+    log_slow_step(pgctl);
     pgctl->op.state = state;
     pgctl->op.looks = 0;
     pgctl->op.copying_since = 0;
@@ -418,6 +429,7 @@ void op_begin(struct pgctl *pgctl, const struct operation *operation, const stru
     op->operation = *operation;
     find_address(pgctl, &op->operation.upstream);
     op->steps = steps;
+    op->step_since = time_now();
     op->state = op->steps->first;
     op->result = (struct operation_result){.serial = operation->serial, .kind = operation->kind};
     op->reserve_first = operation->kind == OP_DETACH || operation->kind == OP_PROMOTE;

@@ -35,7 +35,7 @@ struct op_steps {
 extern const struct op_steps initdb_steps, adopt_steps, clone_steps, rewind_steps, start_steps, stop_steps, kill_steps,
     detach_steps, follow_steps, fetch_steps, promote_steps, rule_steps, checkpoint_steps, compare_steps, admit_steps,
     label_steps, take_back_steps, recover_steps, restore_steps, verify_steps, replace_steps, trim_steps, delay_steps,
-    hide_steps, exchange_steps, unarchive_steps;
+    hide_steps, exchange_steps, unarchive_steps, evict_steps;
 
 struct op {
     struct operation operation; /* kind is OP_NONE when idle */
@@ -63,20 +63,21 @@ struct op {
     struct operation_result cancelled; /* its end is yet to be reported; OP_NONE = none */
     void *own; /* what only this kind of operation remembers: op_steps.own_size bytes, which begin as zeros */
     /* ---- of the steps that several operations share, and of the last operation ---- */
-    nsec reloaded_at;                    /* when it was last told to load its settings */
-    uint64_t pgconf_written_us;          /* wall clock, compared with pg_conf_load_time() only */
-    unsigned looks;                      /* how often this step has looked */
-    long log_offset;                     /* START: where this server's log begins */
-    struct timespec logs_at;             /* START: when the list of its collector's files had changed before */
-    pid_t guard_pid;                     /* START: of the guard that was asked */
-    uint64_t exits;                      /* and its exits before */
-    uint64_t sought_ms;                  /* START: the recovery target of this server; 0 = it has none */
-    nsec stopped_at;                     /* STOP: when PostgreSQL was told to */
-    struct datadir granted;              /* CLONE, REPLACE, REWIND: the data directory as the core knew it */
-    bool slot_was_busy;                  /* the last clone has failed for that reason */
-    bool has_cloned_stamp;               /* a clone has begun since ttorch last started or replaced the directory, */
-    struct control_stamp cloned_stamp;   /* which had this stamp at the first attempt */
-    bool has_running_copy;               /* there may be a record of repair/running_copy.h */
+    nsec reloaded_at;                  /* when it was last told to load its settings */
+    uint64_t pgconf_written_us;        /* wall clock, compared with pg_conf_load_time() only */
+    unsigned looks;                    /* how often this step has looked */
+    long log_offset;                   /* START: where this server's log begins */
+    struct timespec logs_at;           /* START: when the list of its collector's files had changed before */
+    pid_t guard_pid;                   /* START: of the guard that was asked */
+    uint64_t exits;                    /* and its exits before */
+    uint64_t sought_ms;                /* START: the recovery target of this server; 0 = it has none */
+    nsec stopped_at;                   /* STOP: when PostgreSQL was told to */
+    struct datadir granted;            /* CLONE, REPLACE, REWIND: the data directory as the core knew it */
+    bool slot_was_busy;                /* the last clone has failed for that reason */
+    bool has_cloned_stamp;             /* a clone has begun since ttorch last started or replaced the directory, */
+    struct control_stamp cloned_stamp; /* which had this stamp at the first attempt */
+    bool has_running_copy;             /* there may be a record of repair/running_copy.h */
+    nsec step_since;
     nsec copying_since;                  /* CLONE, REWIND: 0 = not yet */
     unsigned long long copied_before_kb; /* by that time */
 };

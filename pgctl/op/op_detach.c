@@ -1,4 +1,4 @@
-/* DETACH, FOLLOW and FETCH: from which server a standby takes WAL. */
+/* DETACH, FOLLOW and FETCH: from which server a standby takes WAL. EVICT ends readers with the steps of DETACH. */
 #include <inttypes.h>
 #include <signal.h>
 #include <stdio.h>
@@ -51,7 +51,8 @@ enum {
     DETACH_NEWEST,
     DETACH_WAL_END,
     DETACH_RESUME,
-    DETACH_POSITION
+    DETACH_POSITION,
+    EVICT_LOOK
 };
 
 #define REPLAY_LONG    (16u << 20) /* bytes; less than that is replayed sooner than its end could be found otherwise */
@@ -134,6 +135,11 @@ static void spawn_waldump(struct pgctl *pgctl, uint32_t timeline, uint64_t from,
  * RecoveryConflictSnapshot and the like. */
 static void detach_receiver(struct pgctl *pgctl) { op_ask(pgctl, OP_DETACH_RECEIVER_SQL); }
 
+static void resolve_conflict(struct pgctl *pgctl, const char *kind) {
+    state(pgctl)->buffer_pinned = str_starts_with(kind, "Buffer"); /* 19 has no "Pin" */
+    op_enter(pgctl, strcmp(kind, "Lock") == 0 ? DETACH_LOCKERS : DETACH_RECORD);
+}
+
 /* The startup process waits in RecoveryRetrieveRetryInterval only when all WAL is replayed and there is no receiver.
  * When it wakes, it loads the new settings before it would start a receiver. Two looks in a row must agree. */
 static void detach_receiver_seen(struct pgctl *pgctl, const PGresult *result) {
@@ -155,12 +161,9 @@ static void detach_receiver_seen(struct pgctl *pgctl, const PGresult *result) {
         op_enter(pgctl, DETACH_RESUME);
     else if (again)
         op_enter(pgctl, DETACH_POSITION);
-    else if (strcmp(row_text(result, 0, "conflict"), "Lock") == 0)
-        op_enter(pgctl, DETACH_LOCKERS);
-    else if (!row_is_null(result, 0, "conflict")) {
-        state(pgctl)->buffer_pinned = str_starts_with(row_text(result, 0, "conflict"), "Buffer"); /* 19 has no "Pin" */
-        op_enter(pgctl, DETACH_RECORD);
-    } else if (far && state(pgctl)->replay_moves >= CERTAIN_MOVES && !state(pgctl)->wal_end_asked) {
+    else if (!row_is_null(result, 0, "conflict"))
+        resolve_conflict(pgctl, row_text(result, 0, "conflict"));
+    else if (far && state(pgctl)->replay_moves >= CERTAIN_MOVES && !state(pgctl)->wal_end_asked) {
         op_enter(pgctl, DETACH_IDENTIFY);
     } else {
         op_again(pgctl, far && state(pgctl)->wal_end_asked ? REPLAY_LOOK_MS : 1);
@@ -252,7 +255,20 @@ static void detach_readers(struct pgctl *pgctl) {
 static void detach_readers_ended(struct pgctl *pgctl, const PGresult *result) {
     if (PQntuples(result) == 0)
         (void)kill(state(pgctl)->startup_pid, SIGHUP);
-    op_enter(pgctl, DETACH_RECEIVER);
+    op_enter(pgctl, pgctl->op.operation.kind == OP_EVICT ? EVICT_LOOK : DETACH_RECEIVER);
+}
+
+/* EVICT is done when the replay has passed the record at which the probe saw it wait. It ends whole sessions, because
+ * clients repeat their work after that error, and not after a cancelled query. */
+static void evict_seen(struct pgctl *pgctl, const PGresult *result) {
+    struct detach_state *evict = state(pgctl);
+    if (evict->replayed == 0)
+        *evict = (struct detach_state){.replayed = pgctl->probe.lsn, .conflict_looks = CANCEL_LOOKS};
+    evict->startup_pid = (int)row_number(result, 0, "startup");
+    if (row_is_null(result, 0, "conflict") || row_number(result, 0, "replayed") != evict->replayed)
+        op_done(pgctl);
+    else
+        resolve_conflict(pgctl, row_text(result, 0, "conflict"));
 }
 
 static void detach_resume(struct pgctl *pgctl) { op_ask(pgctl, "SELECT pg_wal_replay_resume()"); }
@@ -286,7 +302,9 @@ static const struct step steps_of_detach[] = {
     [DETACH_WAL_END] = {.name = "end of WAL", .enter = detach_wal_end, .ended = detach_wal_end_known, .may_fail = true},
     [DETACH_RESUME] = {.name = "resume replay", .enter = detach_resume, .next = DETACH_RECEIVER},
     [DETACH_POSITION] = {.name = "position", .enter = op_identify, .answered = detach_position_known},
+    [EVICT_LOOK] = {.name = "find the conflict", .enter = detach_receiver, .answered = evict_seen},
 };
+const struct op_steps evict_steps = {steps_of_detach, EVICT_LOOK, 1000, sizeof(struct detach_state)};
 const struct op_steps detach_steps = {steps_of_detach, DETACH_SEEN, 60000, sizeof(struct detach_state)};
 
 /* ---- FOLLOW and FETCH ---- */

@@ -258,15 +258,22 @@ static void kill_all(struct pgctl *pgctl) {
 static const struct step steps_of_kill[] = {{.name = "wait", .enter = kill_all, .guard = stop_ended}};
 const struct op_steps kill_steps = {steps_of_kill, 0, 30000};
 
-/* ---- CHECKPOINT: WRITE -> SEND ---- */
+/* ---- CHECKPOINT: WRITE -> SEND -> REPEAT ---- */
 
-enum { CHECKPOINT_WRITE, CHECKPOINT_SEND };
+enum { CHECKPOINT_WRITE, CHECKPOINT_SEND, CHECKPOINT_REPEAT };
 
-#define SEND_LOOK_MS 5
-#define SEND_LOOKS   200 /* then the switchover goes on: a slow standby may not hold it up */
+struct checkpoint_state {
+    nsec asked_at;
+    uint64_t last_ms; /* that the one before took; 0 = this is the first */
+};
 
-/* The last checkpoint, while clients wait, has to write what has changed since the one before. So a second one follows,
- * which only has what was written during the first.
+#define SHORT_CHECKPOINT_MS 100
+#define REPEAT_FOR_MS       2000
+#define SEND_LOOK_MS        5
+#define SEND_LOOKS          200 /* then the switchover goes on: a slow standby may not hold it up */
+
+/* The last checkpoint, while clients wait, has to write what has changed since the one before. So more follow, each of
+ * which only has what was written during the one before, until they get no shorter.
  *
  * A standby that follows a new primary begins with the first byte of its newest WAL segment, once on the old timeline
  * and once on the new one, and commits wait for that. So the switchover shall come early in a segment. What is left of
@@ -281,13 +288,32 @@ static void checkpoint_send(struct pgctl *pgctl) { op_ask(pgctl, OP_RUN_IS_CHECK
 
 static void checkpoint_sent(struct pgctl *pgctl, const PGresult *result) {
     if (row_bool(result, 0, ONLY_COLUMN) || pgctl->op.looks++ == SEND_LOOKS)
-        op_done(pgctl);
+        op_enter(pgctl, CHECKPOINT_REPEAT);
     else
         op_again(pgctl, SEND_LOOK_MS);
+}
+
+static void checkpoint_repeat(struct pgctl *pgctl) {
+    ((struct checkpoint_state *)pgctl->op.own)->asked_at = time_now();
+    op_ask_long(pgctl, "CHECKPOINT");
+}
+
+static void checkpoint_repeated(struct pgctl *pgctl, const PGresult *result) {
+    struct checkpoint_state *own = pgctl->op.own;
+    uint64_t took_ms = msec_between(own->asked_at, time_now());
+    bool has_shrunk = own->last_ms == 0 || took_ms < own->last_ms;
+    (void)result;
+    own->last_ms = took_ms;
+    if (took_ms > SHORT_CHECKPOINT_MS && has_shrunk && msec_between(pgctl->op.step_since, time_now()) < REPEAT_FOR_MS)
+        checkpoint_repeat(pgctl);
+    else
+        op_done(pgctl);
 }
 
 static const struct step steps_of_checkpoint[] = {
     [CHECKPOINT_WRITE] = {.name = "wait", .enter = checkpoint, .next = CHECKPOINT_SEND},
     [CHECKPOINT_SEND] = {.name = "send", .enter = checkpoint_send, .answered = checkpoint_sent},
+    [CHECKPOINT_REPEAT] = {.name = "repeat", .enter = checkpoint_repeat, .answered = checkpoint_repeated},
 };
-const struct op_steps checkpoint_steps = {steps_of_checkpoint, CHECKPOINT_WRITE, 600000};
+const struct op_steps checkpoint_steps = {steps_of_checkpoint, CHECKPOINT_WRITE, 600000,
+                                          sizeof(struct checkpoint_state)};

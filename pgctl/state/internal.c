@@ -1,8 +1,10 @@
 #include "pgctl/state/internal.h"
 
+#include <signal.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/wait.h>
 
 #include "base/file.h"
 #include "base/path.h"
@@ -317,6 +319,8 @@ void pgctl_tell_facts(struct pgctl *pgctl) {
     facts->guard = pgctl->guard_state.connected;
     facts->shut_down = pgctl->data.shut_down;
     note_shutdown(pgctl);
+    facts->is_killed = facts->server == SERVER_STOPPING && !facts->taken_over &&
+                       WIFSIGNALED(pgctl->guard_state.exit_status) && kill(pgctl->guard_state.postmaster_pid, 0) != 0;
     facts->lease_ran_out = pgctl->guard_state.killed_by_deadline;
     if (!pgctl->closing)
         pgctl->callbacks.facts(pgctl->user, facts);

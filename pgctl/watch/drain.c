@@ -26,6 +26,7 @@
 #define PATIENCE_LOOKS  40   /* on a busy host these take longer, */
 #define PATIENCE_MAX_MS 600  /* up to this time */
 #define FRESH_MS        10   /* a look closes sessions for so long at most */
+#define MANY_SESSIONS   20   /* the stop ends fewer in a moment */
 #define LOGIN_MS        1000 /* a process that is older does not log in any more */
 
 /* ---- looking ---- */
@@ -34,10 +35,12 @@ static void look(uv_timer_t *timer);
 
 static int find_elapsed_ms(const struct drain_watch *drain) { return (int)msec_between(drain->since, drain->asked_at); }
 
-/* Afterwards, a transaction that begins is not waited for. */
+/* Afterwards, a transaction that begins is not waited for. Hundreds of processes need seconds to end. During the drain
+ * the remaining ones still commit, which none would do during the stop. */
 static bool is_patient(const struct drain_watch *drain) {
     int elapsed_ms = find_elapsed_ms(drain);
-    return elapsed_ms < PATIENCE_MS || (drain->looks < PATIENCE_LOOKS && elapsed_ms < PATIENCE_MAX_MS);
+    return elapsed_ms < PATIENCE_MS || drain->closes_many ||
+           (drain->looks < PATIENCE_LOOKS && elapsed_ms < PATIENCE_MAX_MS);
 }
 
 static void tell_drained(struct pgctl *pgctl) {
@@ -82,9 +85,13 @@ static void on_sessions_seen(void *user, const PGresult *result, const struct er
     }
     if (row_bool(result, 0, "has_late") && !drain->has_told_late) {
         drain->has_told_late = true;
-        pgctl_notice(pgctl, "drain: the stop does not wait for transactions that are older than %u ms",
+        pgctl_notice(pgctl,
+                     "drain: the stop does not wait for transactions that are older than %u ms, nor for long writes",
                      drain->order.timeout_ms);
     }
+    uint64_t sessions = row_number(result, 0, "sessions");
+    drain->closes_many = sessions > MANY_SESSIONS && sessions < drain->sessions;
+    drain->sessions = sessions;
     uv_timer_start(&drain->tick, look, END_LOOK_MS, 0);
     if (pgctl->facts.drained != drain->order.serial && is_drained(pgctl, result))
         tell_drained(pgctl);
@@ -122,7 +129,8 @@ void drain_obey(struct pgctl *pgctl, const struct drain_order *order) {
     drain->since_wall_ms = time_wall_ms();
     drain->since = drain->asked_at = time_now();
     drain->looks = 0;
-    drain->has_told_late = false;
+    drain->sessions = UINT64_MAX;
+    drain->has_told_late = drain->closes_many = false;
     if (order->phase == DRAIN_WAITS || order->phase == DRAIN_ENDS)
         uv_timer_start(&drain->tick, look, order->phase == DRAIN_ENDS ? ROUTERS_KNOW_MS : 0, 0);
 }

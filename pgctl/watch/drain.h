@@ -12,6 +12,8 @@ struct drain_watch {
     nsec asked_at;            /* the last look began */
     unsigned looks;           /* in this phase */
     uint64_t patient_wall_ms; /* transactions that began before this are waited for */
+    uint64_t sessions;        /* that the last look has left open */
+    bool closes_many;         /* they are many, and fewer than at the look before */
     bool has_told_late;       /* the log says that some transactions are not waited for */
     struct session *session;
     uv_timer_t tick;

@@ -33,7 +33,8 @@ WHERE backend_type = 'client backend'
 
 -- name: end
 -- A transaction is late if it has had its time. The stop does not wait for it. A commit in two phases is waited for
--- whenever it began, because the stop would leave its prepared transaction behind.
+-- whenever it began, because the stop would leave its prepared transaction behind. A statement that keeps writing is
+-- late too: held clients would wait for it, and then for the checkpoint of its pages.
 --
 -- In the first 2 ms a client still reads its answer. After 10 ms the router passes its check on, which could
 -- succeed before the signal arrives. `idle` is by the clock, because this statement can be interrupted after its
@@ -62,7 +63,7 @@ SELECT count(*) FILTER (
        string_agg(pid::text, ' ') AS pids
 FROM (
     SELECT pid, open_since, in_two_phases, counts, holds,
-           coalesce(open_since < now() - interval :'timeout', false) AS late,
+           coalesce(open_since < now() - interval :'timeout' OR writes_much AND NOT in_two_phases, false) AS late,
            CASE
                WHEN counts
                  AND NOT holds
@@ -85,6 +86,10 @@ FROM (
                AND application_name NOT LIKE 'ttorchd%'
                AND application_name <> 'ttorch_upgrade'
                AND backend_start < to_timestamp(:since_ms / 1000.0) AS counts,
+               state = 'active'
+               AND backend_xid IS NOT NULL
+               AND query_start < now() - interval '500 ms'
+               AND coalesce(wait_event_type, 'IO') IN ('IO', 'LWLock') AS writes_much,
                (pid = ANY (holders)) IS TRUE AS holds,
                coalesce(
                    xact_start,

@@ -31,6 +31,7 @@
 #define ANSWER_MAX_MS  1000     /* then the server counts as hung, unless it is only slow */
 #define DURABLE_MAX_MS 86400000 /* the write waits as long as the disk takes; the facts say how long that is */
 #define STRANGER_MS    200      /* by then whoever has ended a PostgreSQL in our data directory has seen that */
+#define REPLAY_HELD_MS 100      /* a query that delays replay for less is left alone */
 #define PING_EVERY_MS  6000     /* the fork for a ping costs 2.6 ms on a small machine: 0.05 % of a core */
 
 static void look(struct pgctl *pgctl);
@@ -48,6 +49,8 @@ void facts_forget_inside(struct facts *facts) {
     facts->durable_pending = facts->answer_pending = facts->admission_pending = facts->commits_waiting = 0;
     facts->disk_busy_at = facts->strained_at = 0;
     facts->has_stopped_process = false;
+    facts->replay_waits = false;
+    facts->replay_hold = REPLAY_HOLD_NONE;
     facts->senders_count = 0;
     facts->pending_restart = facts->restart_lowers = facts->archive_off = facts->refused_settings = false;
     facts->checksums = CHECKSUMS_UNKNOWN;
@@ -249,6 +252,17 @@ static void look_at_disk(struct pgctl *pgctl, const char *wal_writers) {
         pgctl->facts.disk_busy_at = time_now();
 }
 
+static void take_replay_hold(struct pgctl *pgctl, const PGresult *result) {
+    struct facts *facts = &pgctl->facts;
+    if (!facts->replay_waits || row_number(result, 0, "lsn") != pgctl->probe.lsn)
+        pgctl->probe.replay_waits_since = time_now();
+    facts->replay_waits = row_bool(result, 0, "replay_waits");
+    if (!facts->replay_waits || msec_between(pgctl->probe.replay_waits_since, time_now()) < REPLAY_HELD_MS)
+        facts->replay_hold = REPLAY_HOLD_NONE;
+    else
+        facts->replay_hold = row_bool(result, 0, "has_own_delay") ? REPLAY_HOLD_ALLOWED : REPLAY_HOLD_QUERY;
+}
+
 static void take_standby(struct pgctl *pgctl) {
     pgctl->facts.server = SERVER_STANDBY;
     pgctl->facts.archived = (Position){0};
@@ -265,6 +279,7 @@ static void take_primary(struct pgctl *pgctl, const PGresult *result) {
     if (pgctl->probe.was_primary)
         return;
     pgctl->probe.was_primary = true;
+    pgctl->probe.promoted_at = time_now();
     facts->has_subscriptions = facts->has_no_subscriptions = false;
     pgctl_look_at_data(pgctl); /* standby.signal is back */
     begin_durable_write(pgctl);
@@ -297,6 +312,7 @@ static void take(struct pgctl *pgctl, const PGresult *result) {
     facts->receiver = row_bool(result, 0, "receiver");
     probe->replays_the_rest =
         row_bool(result, 0, "recovery") && !facts->receiver && row_number(result, 0, "lsn") != probe->lsn;
+    take_replay_hold(pgctl, result);
     probe->lsn = row_number(result, 0, "lsn");
     probe->version = (unsigned)PQserverVersion(session_connection(probe->session));
     probe->load_us = row_number(result, 0, "load_time");

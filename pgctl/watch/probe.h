@@ -30,11 +30,13 @@ struct probe {
     struct problems denial; /* a standby rejects the probe, and so cannot take over */
     nsec answered_at;
     nsec asking_since;
-    nsec unanswered_since;         /* of the first question without an answer; 0 = none */
-    nsec inside_asked_at;          /* when the question was asked that the facts about the inside answer */
-    nsec hasty_until;              /* something is about to change: look often until then */
-    uint64_t lsn;                  /* as seen last */
-    uint64_t delay_ms;             /* recovery_min_apply_delay in the last answer */
+    nsec unanswered_since;   /* of the first question without an answer; 0 = none */
+    nsec inside_asked_at;    /* when the question was asked that the facts about the inside answer */
+    nsec hasty_until;        /* something is about to change: look often until then */
+    uint64_t lsn;            /* as seen last */
+    uint64_t delay_ms;       /* recovery_min_apply_delay in the last answer */
+    nsec replay_waits_since; /* for a query, at the present record */
+    nsec promoted_at;
     bool replays_the_rest;         /* without a receiver; somebody may wait for the end of it */
     uint64_t load_us;              /* when PostgreSQL last read its files, by the wall clock */
     uint64_t compared_us;          /* `load_us` when the settings in force were last compared with ttorch's */

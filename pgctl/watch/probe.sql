@@ -15,6 +15,10 @@ SELECT c.*, p.*,
            AND (p.receives_long OR w.last_msg_send_time <> w.last_msg_receipt_time),
            false
        ) AS streaming,
+       CASE
+           WHEN p.replay_waits
+             THEN (SELECT source <> 'default' FROM pg_settings WHERE name = 'max_standby_streaming_delay')
+       END AS has_own_delay,
        w.pid AS receiver_pid,
        w.received_tli AS received_timeline,
        CASE
@@ -75,6 +79,12 @@ FROM (
 CROSS JOIN (
     SELECT coalesce(bool_or(backend_type = 'walreceiver'), false) AS receiver,
            coalesce(bool_or(wait_event = 'RecoveryApplyDelay'), false) AS is_delayed,
+           coalesce(
+               bool_or(
+                   wait_event_type IN ('Lock', 'BufferPin', 'Buffer') OR wait_event LIKE 'RecoveryConflict%'
+               ) FILTER (WHERE backend_type = 'startup'),
+               false
+           ) AS replay_waits,
            string_agg(pid::text, ' ') FILTER (
                WHERE pid <> pg_backend_pid()
                  AND ((wait_event_type = 'IO' AND wait_event ILIKE 'wal%') OR wait_event IS NULL)

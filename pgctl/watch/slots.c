@@ -25,6 +25,7 @@
 #define RETRY_MS      1000 /* after a round in which something failed */
 #define STATEMENT_MS  10000
 #define CHECKPOINT_MS 3600000
+#define OPENING_MS    600 /* the first commits of a new primary would wait behind the writes of its checkpoint */
 
 static void round_begin(struct pgctl *pgctl);
 static void statement_next(struct pgctl *pgctl);
@@ -243,6 +244,13 @@ static void end_with_checkpoint(struct pgctl *pgctl) {
     struct slots_keeper *keeper = &pgctl->slots;
     if (!keeper->frees_wal && (!is_primary(pgctl) || keeper->checkpointed || keeper->failed)) {
         round_end(pgctl, keeper->failed);
+        return;
+    }
+    uint64_t primary_ms = pgctl->probe.was_primary ? msec_between(pgctl->probe.promoted_at, time_now()) : 0;
+    if (!keeper->frees_wal && primary_ms < OPENING_MS) {
+        bool again = keeper->again;
+        round_end(pgctl, false);
+        uv_timer_start(&keeper->tick, tick, again ? 0 : OPENING_MS - primary_ms, 0);
         return;
     }
     keeper->checkpointed = is_primary(pgctl); /* whoever needs a later checkpoint clears this before the answer */

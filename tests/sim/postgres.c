@@ -825,6 +825,7 @@ void pgctl_tell(struct world *world, unsigned member) {
     if (self->barred > 0)
         problem_add(&facts->problems, "sort_order", PROBLEM_BARRED, "upgrade the others", "it sorts differently");
     facts->closed = postgres->closed;
+    facts->is_killed = postgres->dying;
     facts->shut_down = postgres->server == SERVER_DOWN && postgres->shut_down;
     facts->lease_ran_out = postgres->server == SERVER_DOWN && postgres->lease_ran_out;
     facts->guard = postgres->guard_frozen == 0;

@@ -1,12 +1,11 @@
 """A standby has to replay what it received before it can take over: what holds that up, and what it costs."""
 import contextlib
 import signal
-import threading
 
 import psycopg2
 import pytest
 
-import processes
+from slow_replay import SlowReplay
 
 # PostgreSQL itself would let these readers wait for ever.
 PATIENT = {"max_standby_streaming_delay": "-1", "max_standby_archive_delay": "-1"}
@@ -69,33 +68,6 @@ def test_a_report_does_not_hold_up_a_failover(make_cluster, before, reads, write
     cluster.wait_new_primary(old)
     cluster.check_ledger(ledger)
     assert not lives(report) and lives(other)
-
-
-class SlowReplay:
-    """The standby's startup process runs for a hundredth of the time, and until `crawl` not at all."""
-
-    def __init__(self, standby):
-        self.pid = standby.query("SELECT pid FROM pg_stat_activity WHERE backend_type = 'startup'")
-        self.ended = threading.Event()
-        self.thread = threading.Thread(target=self._crawl)
-        processes.send([self.pid], signal.SIGSTOP)
-
-    def _crawl(self):
-        while not self.ended.wait(0.2):
-            processes.send([self.pid], signal.SIGCONT)
-            self.ended.wait(0.002)
-            processes.send([self.pid], signal.SIGSTOP)
-        processes.send([self.pid], signal.SIGCONT)
-
-    def crawl(self):
-        self.thread.start()
-
-    def end(self):
-        self.ended.set()
-        if self.thread.ident is None:
-            processes.send([self.pid], signal.SIGCONT)
-        else:
-            self.thread.join()
 
 
 @pytest.mark.limit(240)

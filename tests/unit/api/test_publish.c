@@ -368,6 +368,10 @@ static void both_replay(struct world *w) {
     m2_replays(w);
     replays(w, 3, 300 * MB, 10 * MB);
 }
+static void both_are_held(struct world *w) {
+    both_replay(w);
+    w->seen[1].replay_hold = w->seen[2].replay_hold = REPLAY_HOLD_ALLOWED;
+}
 static void nobody_knows_how_fast(struct world *w) {
     replays(w, 2, 200 * MB, 0);
     replays(w, 3, 200 * MB, 0);
@@ -426,7 +430,8 @@ static void test_takeover(void **state) {
         {no_change, "m2", 2300, ""},
         {preferred, "m3", 2300, ""},
         {m2_replays, "m3", 2300, ""},
-        {both_replay, "m2", 22300, ""},
+        {both_replay, "m2", 20300, ""},
+        {both_are_held, "m2", 22300, ""},
         {nobody_knows_how_fast, "m2", -1, ""},
         {m1_is_dead, "m2", 2300, ""},
         {m2_is_cut_off, "m3", 2300, ""},

@@ -1,0 +1,81 @@
+"""Reports hold the replay of standbys back, and one standby stays ready to take over."""
+import signal
+
+import psycopg2
+import pytest
+
+import processes
+from slow_replay import SlowReplay
+
+# Writes about 64 MB of WAL, which cost little to replay.
+MUCH_WAL = "SELECT count(pg_logical_emit_message(true, 'test', repeat('x', 65536))) FROM generate_series(1, 1000)"
+
+
+def has_wal(standby, how, lsn):
+    return standby.query(f"SELECT pg_last_wal_{how}_lsn() >= %s", lsn)
+
+
+def is_open(report):
+    try:
+        report.execute("SELECT 1")
+    except psycopg2.Error:
+        return False
+    return True
+
+
+def hold_back(cluster, standbys):
+    """Returns a report for each standby, and the end of the WAL that waits for these reports."""
+    primary = cluster.primary()
+    primary.query("CREATE TABLE report ()")
+    cluster.settle()
+    reports = [standby.connect().cursor() for standby in standbys]
+    for report in reports:
+        report.execute("BEGIN; SELECT FROM report")
+    primary.query("DROP TABLE report")
+    primary.query(MUCH_WAL)
+    end = primary.query("SELECT pg_current_wal_lsn()")
+    cluster.wait(lambda: all(has_wal(standby, "receive", end) for standby in cluster.standbys()), 20, "the standbys have the WAL")
+    return reports, end
+
+
+def test_one_report_ends_and_a_switchover_ends_the_other(make_cluster):
+    cluster = make_cluster(3).bootstrap()
+    first, second = standbys = cluster.standbys()
+    bystander = first.connect().cursor()
+    reports, end = hold_back(cluster, standbys)
+    cluster.wait(lambda: has_wal(first, "replay", end), 15, f"{first} replays")
+    assert [is_open(each) for each in (*reports, bystander)] == [False, True, True]
+    assert "no other standby is ready to take over" in first.log()
+    first.ttorch("switchover", "--to", second.name, "--yes")
+    assert cluster.primary() is second
+    assert "the switchover needs this standby" in second.log()
+
+
+@pytest.mark.parametrize("setting", [{"read": {"longest_query": "10min"}}, {"postgresql": {"parameters": {"max_standby_streaming_delay": "30s"}}}],
+                         ids=["longest_query", "delay"])
+def test_the_users_setting_protects_a_report(make_cluster, setting):
+    cluster = make_cluster(3).bootstrap()
+    first, second = standbys = cluster.standbys()
+    first.write_config(**setting)
+    first.signal(signal.SIGHUP)
+    cluster.wait(lambda: first.query("SELECT source <> 'default' FROM pg_settings WHERE name = 'max_standby_streaming_delay'"), 10,
+                 "the setting is loaded")
+    reports, end = hold_back(cluster, standbys)
+    cluster.wait(lambda: has_wal(second, "replay", end), 15, f"{second} replays")
+    assert [is_open(each) for each in reports] == [True, False]
+
+
+def test_the_ready_standby_takes_over_although_it_lacks_the_last_commit(make_cluster, request):
+    cluster = make_cluster(3).bootstrap()
+    old, (slow, ready) = cluster.primary(), cluster.standbys()
+    replay = SlowReplay(slow)
+    request.addfinalizer(replay.end)
+    old.query("CREATE TABLE bulk AS SELECT generate_series(1, 1000000)")
+    end = old.query("SELECT pg_current_wal_lsn()")
+    cluster.wait(lambda: has_wal(ready, "replay", end) and has_wal(slow, "receive", end), 30, "the standbys have the WAL")
+    processes.send([old.query("SELECT pid FROM pg_stat_replication WHERE application_name LIKE %s", f"{ready}%")], signal.SIGSTOP)
+    old.query("CREATE TABLE last AS SELECT 7")
+    replay.crawl()
+    old.kill_everything()
+    assert cluster.wait_new_primary(old) is ready
+    assert ready.query("TABLE last") == 7

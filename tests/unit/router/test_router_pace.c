@@ -1,0 +1,119 @@
+/* How many clients the router lets log in at once. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <string.h>
+
+#include "router/pace.h"
+
+#include <cmocka.h>
+
+#define CLIENTS 500
+#define WELCOME 450 /* bytes */
+
+static struct pace pace;
+static struct login logins[CLIENTS];
+static unsigned admitted;
+static uint64_t now_ms;
+
+static void begin(unsigned routers, uint32_t random) {
+    pace = (struct pace){0};
+    memset(logins, 0, sizeof logins);
+    admitted = 0;
+    now_ms = 5000;
+    pace_begin(&pace, routers, random, now_ms);
+}
+
+/* Returns how many more clients may log in now. */
+static unsigned admit(void) {
+    unsigned before = admitted;
+    while (admitted < CLIENTS && pace_admit(&pace, &logins[admitted], now_ms))
+        admitted++;
+    return admitted - before;
+}
+
+static void finish_all_after(unsigned ms) {
+    now_ms += ms;
+    for (unsigned i = 0; i < admitted; i++)
+        (void)pace_note_answer(&logins[i], WELCOME, now_ms);
+}
+
+static void test_only_the_welcome_ends_a_login_with_tls_and_scram(void **state) {
+    /* "S", a request for another key, the certificate in two parts, and two requests of SCRAM */
+    static const size_t answers[][2] = {{1}, {99}, {1448, 900}, {65}, {115}};
+    (void)state;
+    begin(1, 0);
+    assert_int_equal(admit(), 2);
+    logins[0].awaits_certificate = true;
+    for (size_t i = 0; i < sizeof answers / sizeof *answers; i++) {
+        assert_false(pace_note_answer(logins, answers[i][0], now_ms) ||
+                     pace_note_answer(logins, answers[i][1], now_ms));
+        pace_note_request(logins, now_ms);
+        assert_int_equal(admit(), 0);
+    }
+    assert_true(pace_note_answer(logins, WELCOME, now_ms));
+    assert_int_equal(admit(), 2);
+}
+
+static void test_quick_logins_add_places_and_slow_ones_take_them_back(void **state) {
+    (void)state;
+    begin(1, 0);
+    for (unsigned round = 0; round < 8; round++) {
+        admit();
+        finish_all_after(10);
+    }
+    assert_true(admit() >= 20);
+    finish_all_after(120);
+    assert_int_equal(admit(), 2);
+}
+
+static void test_a_hundred_stalled_logins_are_passed_within_a_second(void **state) {
+    (void)state;
+    begin(1, 0);
+    for (uint64_t end_ms = now_ms + 1000; now_ms < end_ms; now_ms += 20)
+        admit();
+    assert_true(admitted > 100);
+}
+
+static void test_many_routers_take_turns_with_one_login_each(void **state) {
+    (void)state;
+    begin(40, 300);
+    assert_int_equal(admit(), 0);
+    now_ms += 300;
+    assert_int_equal(admit(), 1);
+    now_ms += 500; /* the server is busy with the logins of the other routers */
+    assert_int_equal(admit(), 0);
+    begin(4000, UINT32_MAX);
+    now_ms += 1000;
+    assert_int_equal(admit(), 1);
+}
+
+static void test_a_far_server_gets_more_at_once(void **state) {
+    (void)state;
+    begin(1, 0);
+    pace.round_trip_ms = 40;
+    assert_int_equal(admit(), 42);
+}
+
+static void test_it_ends_when_no_client_has_waited_for_a_second(void **state) {
+    (void)state;
+    begin(1, 0);
+    for (unsigned round = 0; round < 3; round++) {
+        assert_in_range(admit(), 2, 20);
+        finish_all_after(900);
+    }
+    now_ms += 100;
+    admit();
+    assert_int_equal(admitted, CLIENTS);
+}
+
+int main(void) {
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_only_the_welcome_ends_a_login_with_tls_and_scram),
+        cmocka_unit_test(test_quick_logins_add_places_and_slow_ones_take_them_back),
+        cmocka_unit_test(test_a_hundred_stalled_logins_are_passed_within_a_second),
+        cmocka_unit_test(test_many_routers_take_turns_with_one_login_each),
+        cmocka_unit_test(test_a_far_server_gets_more_at_once),
+        cmocka_unit_test(test_it_ends_when_no_client_has_waited_for_a_second),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
