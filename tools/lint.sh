@@ -8,7 +8,7 @@ lint() {
     local sources scripts
     need "${lint_packages[@]}" git clang ansible-lint
     mapfile -t sources < <(git ls-files '*.c' '*.h')
-    mapfile -t scripts < <(git grep -lE '^#!/bin/(ba)?sh' -- ':!*.md')
+    mapfile -t scripts < <(git grep -lE '^#!/bin/(ba)?sh' -- ':!*.md' ':!*.py')
     say "shellcheck, codespell"
     shellcheck -x --check-sourced -e SC2016,SC2064 "${scripts[@]}"
     git ls-files ':!tests/fuzz/corpus' | xargs codespell
