@@ -515,10 +515,13 @@ static void find_lag(struct conditions *found, const struct view *view, const Me
     relieve(view, member, remedy);
     if (!seen->streaming || view->topology->follows)
         snprintf(remedy, sizeof remedy, "ttorch why");
+    else if (seen->replay_hold != REPLAY_HOLD_NONE)
+        snprintf(remedy, sizeof remedy, "ttorch doctor"); /* its checkup names the session */
     find(found, LAG, member->name, cause != NULL ? cause->remedy : remedy, "%s is %lld s behind the primary: %.130s",
          member->name, (long long)lag_ms / 1000,
          cause != NULL                                                        ? cause->text
          : !seen->streaming                                                   ? "it does not stream"
+         : seen->replay_hold != REPLAY_HOLD_NONE                              ? "replay waits for a query"
          : view_lag_bytes(view, member) >= RECEIVED_LATE || seen->disk_stalls ? "its disk or the network is slow"
                                                                               : "its host replays the WAL too slowly")
         ->severity = behind;

@@ -259,6 +259,32 @@ static bool judge_quick(const struct view *view, struct forecast *forecast) {
 
 /* ---- all together ---- */
 
+/* When a standby would have replayed its WAL. Unless something holds it back, it does that while the voters still wait
+ * for the primary. */
+static uint64_t find_ready_ms(const Observation *seen, uint64_t silence_ms) {
+    uint64_t replay_ms = 0, bytes;
+    (void)successor_time_to_replay(seen, &replay_ms, &bytes);
+    if (seen->replay_hold != REPLAY_HOLD_NONE)
+        return silence_ms + replay_ms;
+    return replay_ms > silence_ms ? replay_ms : silence_ms;
+}
+
+/* With `strict`, commits also wait until one of the other standbys is ready. Returns 0 otherwise. */
+static uint64_t find_standby_ready_ms(const struct view *view, const Member *successor, uint64_t silence_ms) {
+    const Topology *topology = view->topology;
+    uint64_t soonest_ms = 0;
+    for (unsigned i = 0; i < topology->members_count && topology->settings.durability == DURABILITY_STRICT; i++) {
+        const Member *member = &topology->members[i];
+        const Observation *seen = view_observation(view, member->id);
+        if (member == successor || seen == NULL || seen->server != SERVER_STANDBY || !member_is_full(member) ||
+            !members_share_site(member, successor))
+            continue;
+        uint64_t ready_ms = find_ready_ms(seen, silence_ms);
+        soonest_ms = soonest_ms == 0 || ready_ms < soonest_ms ? ready_ms : soonest_ms;
+    }
+    return soonest_ms;
+}
+
 bool forecast_failover(const struct view *view, struct forecast *ret_forecast) {
     const Topology *topology = view->topology;
     const Member *primary = view_open_primary(view);
@@ -291,10 +317,9 @@ bool forecast_failover(const struct view *view, struct forecast *ret_forecast) {
         lease_ms = RESTART_GRANT_MS;
     bool is_quick = ret_forecast->may_be_quick && quick_is_enabled(topology);
     uint64_t silence_ms = is_quick ? QUICK_MS - FAILOVER_MS : lease_ms;
-    /* A replay that nothing holds back goes on while the voters wait for the primary. */
-    if (view_observation(view, ret_forecast->by->id)->replay_hold == REPLAY_HOLD_NONE)
-        ret_forecast->time_ms -= ret_forecast->time_ms < silence_ms ? ret_forecast->time_ms : silence_ms;
-    ret_forecast->time_ms += silence_ms + FAILOVER_MS;
+    uint64_t own_ms = find_ready_ms(view_observation(view, ret_forecast->by->id), silence_ms);
+    uint64_t standby_ms = find_standby_ready_ms(view, ret_forecast->by, silence_ms);
+    ret_forecast->time_ms = (own_ms > standby_ms ? own_ms : standby_ms) + FAILOVER_MS;
     return async ? forecast_async(view, ret_forecast) : true;
 }
 

@@ -45,7 +45,7 @@ enum operation_kind {
                   * labelled `data_id`; any other side is removed, and the place stays empty */
     OP_UNARCHIVE, /* detached standby at `base`: put the archive's continuation of its WAL into pg_wal, up to
                    * `timeline`. It is done also if the archive fails; result.error says what was left out */
-    OP_EVICT,     /* standby: end the sessions for which its replay waits */
+    OP_EVICT,     /* standby: end the sessions for which its replay waits, and let none delay it until a FOLLOW */
     OP_KINDS
 };
 

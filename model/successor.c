@@ -8,7 +8,7 @@
 #include "model/slots.h"
 
 #define REPLAY_NOTHING    (1u << 20) /* bytes: so little is replayed at once */
-#define REPLAY_PER_SECOND (64 << 20) /* bytes; assumed for a short replay until a speed is measured */
+#define REPLAY_PER_SECOND (64 << 20) /* bytes; assumed for a short or a held replay, if no speed is measured */
 #define REPLAY_AWAITED_MS 1000       /* so long the target of a switchover is the only candidate */
 
 const char *member_exclusion(const Topology *topology, const Member *member) {
@@ -110,7 +110,7 @@ bool successor_time_to_replay(const Observation *seen, uint64_t *ret_ms, uint64_
     uint64_t left = successor_unreplayed(seen);
     *ret_left = left > REPLAY_NOTHING ? left : 0;
     uint64_t speed = seen->replay_bytes_per_s;
-    if (speed == 0 && left > REPLAY_PER_SECOND)
+    if (speed == 0 && left > REPLAY_PER_SECOND && seen->replay_hold == REPLAY_HOLD_NONE)
         return false;
     *ret_ms = left <= REPLAY_NOTHING ? 0 : left * 1000 / (speed != 0 ? speed : REPLAY_PER_SECOND);
     return true;

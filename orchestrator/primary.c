@@ -310,18 +310,21 @@ static bool link_delays_move(struct core *core) {
 /* The target can fall behind during the checkpoint. No session has ended yet, so the switchover can still wait. */
 static bool replay_delays_switchover(struct core *core) {
     const Intent *intent = &core->topology.intent;
-    if (core->handover.stopping || core->drain.order.phase != DRAIN_NONE ||
-        core->primary.paused_intent == intent->number)
+    if (core->drain.order.phase != DRAIN_NONE || core->primary.paused_intent == intent->number)
+        return false;
+    nsec since = core->handover.stopping ? core->handover.since : core->primary.prepared_since;
+    if (readiness_is_awaited(core) && room_told(core) != ROOM_NONE && !core_due(core, since + REPLAY_WAIT))
+        return true;
+    if (core->handover.stopping)
         return false;
     if (is_called_off(core))
-        return true;
-    if (readiness_is_awaited(core) && room_told(core) != ROOM_NONE &&
-        !core_due(core, core->primary.prepared_since + REPLAY_WAIT))
         return true;
     if (intent->to == 0 || intent->to == core->self ||
         !successor_has_backlog(core_observation(core, intent->to), (char[SIZE_TEXT_MAX]){0}))
         return false;
-    if (core_due(core, core->primary.checkpointed_at + REPLAY_WAIT))
+    if (is_silent_for_a_lease(core, intent->to))
+        core->primary.called_off = (struct called_off){intent->number, intent->to, STOPPED_ANSWERING};
+    else if (core_due(core, core->primary.checkpointed_at + REPLAY_WAIT))
         core->primary.called_off = (struct called_off){intent->number, intent->to, STILL_REPLAYS};
     return true;
 }

@@ -46,8 +46,8 @@ static void pass_stalled(struct pace *pace, uint64_t now_ms) {
 static uint64_t count_places(const struct pace *pace, uint64_t now_ms) {
     if (now_ms < pace->opens_at_ms)
         return 0;
-    uint64_t shared = 1 + pace->round_trip_ms + (now_ms - pace->opens_at_ms) / PLACE_EVERY_MS;
-    return 1 + shared / pace->routers + pace->earned;
+    uint64_t shared = (1 + pace->round_trip_ms) / pace->routers;
+    return 1 + shared + pace->earned + (now_ms - pace->opens_at_ms) / PLACE_EVERY_MS;
 }
 
 bool pace_admit(struct pace *pace, struct login *login, uint64_t now_ms) {

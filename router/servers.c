@@ -131,10 +131,10 @@ static bool has_less_load(const struct server *a, const struct server *b) {
     return a->readers != b->readers ? a->readers < b->readers : a->chosen_turn < b->chosen_turn;
 }
 
-/* Since when its oldest request has waited without a new connection to this server. */
+/* Since when its oldest request has waited without a cancel request for this server. */
 static uint64_t find_untried_since(const struct server *server) {
     uint64_t since_ms = TAILQ_FIRST(&server->requests)->since_ms;
-    return since_ms > server->chosen_at_ms ? since_ms : server->chosen_at_ms;
+    return since_ms > server->cancelled_at_ms ? since_ms : server->cancelled_at_ms;
 }
 
 /* The router cannot tell an encrypted cancel request from a new session. Such a request is meant for a query that has
@@ -206,7 +206,6 @@ static void delay_retry(struct server *server, uint64_t now_ms) {
 
 void server_note_attempt(struct servers *servers, struct server *server, uint64_t now_ms) {
     server->chosen_turn = ++servers->turn;
-    server->chosen_at_ms = now_ms;
     if (server->refusing_since_ms != 0)
         delay_retry(server, now_ms);
 }

@@ -23,7 +23,8 @@ struct server {
     bool is_witness;                /* a member without PostgreSQL, which only gets knocks */
     unsigned writers, readers;      /* sessions, also those that connect */
     TAILQ_HEAD(, request) requests; /* the oldest is first */
-    uint64_t chosen_turn, chosen_at_ms;
+    uint64_t chosen_turn;
+    uint64_t cancelled_at_ms; /* when a connection last ended as soon as a cancel request does */
     struct pace pace;
     bool is_new_primary; /* no session has come since it became the primary */
 

@@ -5,6 +5,7 @@
 #include "router/cancel.h"
 
 #define UNREAD_BYTES_MAX (1 << 20)
+#define CANCEL_LASTS_MS  500
 
 void sessions_init(struct sessions *all, uv_loop_t *loop, struct servers *servers, struct silence *silence) {
     *all = (struct sessions){.loop = loop, .servers = servers, .silence = silence};
@@ -91,6 +92,8 @@ void session_close(struct session *session) {
     static uint8_t unused[UNREAD_BYTES_MAX];
     if (!session->client_has_ended)
         (void)recv(session->client->fd, unused, sizeof unused, MSG_TRUNC);
+    if (session->server != NULL && uv_now(all->loop) - session->accepted_at_ms < CANCEL_LASTS_MS)
+        session->server->cancelled_at_ms = uv_now(all->loop);
     session_detach(session);
     cancel_free(session->cancel);
     watch_close(&session->client);

@@ -132,6 +132,8 @@ static void make_proposal(const struct proposal *proposal, const struct machine 
     }
     propose_number(proposal, "random_page_cost", disk == DISK_KIND_ROTATING ? 4 : 1.1);
     propose_number(proposal, "effective_io_concurrency", disk == DISK_KIND_ROTATING ? 2 : 200);
+    if (disk != DISK_KIND_ROTATING) /* since PostgreSQL 15, replay reads so many pages ahead */
+        propose_number(proposal, "maintenance_io_concurrency", 200);
 }
 
 /* The limits of this command stand for those of a container; PostgreSQL's unit can have lower ones. */

@@ -247,7 +247,7 @@ struct standby {
         uint64_t bytes, ms; /* of its latest work */
         uint64_t bytes_per_s;
         nsec held_since; /* it has been behind since a query held it back */
-        bool catches_up; /* it ends such queries until it is current */
+        nsec noted_at;   /* the history last said that it ends such queries */
     } replay;
 };
 

@@ -23,7 +23,7 @@ WHERE r.backend_xmin IS NOT NULL
   AND r.pid <> pg_backend_pid()
   AND (:database = 0 OR r.datid = :database)
 ORDER BY EXISTS (SELECT FROM pg_lock_status() l WHERE l.pid = r.pid AND l.relation = :relation) DESC,
-age(r.backend_xmin) DESC
+age(r.backend_xmin) DESC, r.xact_start
 LIMIT 1;
 
 -- name: lockers

@@ -19,6 +19,7 @@ struct detach_state {
     uint64_t replayed;        /* at the last look, without a receiver */
     uint64_t received;        /* end of what the receiver flushed */
     unsigned replay_moves;    /* how often replay was seen to move on, without a receiver */
+    bool met_readers;         /* they can make a short replay long */
     bool wal_end_asked;       /* it is asked once only */
     int startup_pid;          /* of the process that replays */
     struct conflict conflict; /* what it cannot replay yet */
@@ -52,14 +53,17 @@ enum {
     DETACH_WAL_END,
     DETACH_RESUME,
     DETACH_POSITION,
-    EVICT_LOOK
+    EVICT_SETTINGS,
+    EVICT_LOOK,
+    EVICT_WAIT
 };
 
 #define REPLAY_LONG    (16u << 20) /* bytes; less than that is replayed sooner than its end could be found otherwise */
 #define REPLAY_LOOK_MS 10          /* how often to look at a long replay */
 #define WAL_END_BYTES  (1u << 20)  /* the last complete record begins in the last so many bytes */
 #define CERTAIN_MOVES  3           /* after replay has moved on so often, PostgreSQL knows that it has no upstream */
-#define CANCEL_LOOKS   20          /* after so many cancelled queries the session of a reader is ended */
+#define SESSION_END_MS 30
+#define CANCEL_LOOKS   20 /* after so many cancelled queries the session of a reader is ended */
 
 /* The steps that follow write settings of a standby. A primary must not get them. */
 static void need_standby(struct pgctl *pgctl) {
@@ -136,6 +140,7 @@ static void spawn_waldump(struct pgctl *pgctl, uint32_t timeline, uint64_t from,
 static void detach_receiver(struct pgctl *pgctl) { op_ask(pgctl, OP_DETACH_RECEIVER_SQL); }
 
 static void resolve_conflict(struct pgctl *pgctl, const char *kind) {
+    state(pgctl)->met_readers = true;
     state(pgctl)->buffer_pinned = str_starts_with(kind, "Buffer"); /* 19 has no "Pin" */
     op_enter(pgctl, strcmp(kind, "Lock") == 0 ? DETACH_LOCKERS : DETACH_RECORD);
 }
@@ -153,7 +158,7 @@ static void detach_receiver_seen(struct pgctl *pgctl, const PGresult *result) {
         state(pgctl)->conflict_looks = 0;
     state(pgctl)->replay_moves = receiver != 0 ? 0 : state(pgctl)->replay_moves + (replayed != state(pgctl)->replayed);
     state(pgctl)->received = row_number(result, 0, "received");
-    bool far = state(pgctl)->received > replayed + REPLAY_LONG;
+    bool far = state(pgctl)->received > replayed + (state(pgctl)->met_readers ? 2 * WAL_END_BYTES : REPLAY_LONG);
     op->looks = still ? op->looks + 1 : 0;
     state(pgctl)->replayed = replayed;
     state(pgctl)->startup_pid = (int)row_number(result, 0, "startup");
@@ -161,13 +166,12 @@ static void detach_receiver_seen(struct pgctl *pgctl, const PGresult *result) {
         op_enter(pgctl, DETACH_RESUME);
     else if (again)
         op_enter(pgctl, DETACH_POSITION);
+    else if (far && state(pgctl)->replay_moves >= CERTAIN_MOVES && !state(pgctl)->wal_end_asked)
+        op_enter(pgctl, DETACH_IDENTIFY);
     else if (!row_is_null(result, 0, "conflict"))
         resolve_conflict(pgctl, row_text(result, 0, "conflict"));
-    else if (far && state(pgctl)->replay_moves >= CERTAIN_MOVES && !state(pgctl)->wal_end_asked) {
-        op_enter(pgctl, DETACH_IDENTIFY);
-    } else {
+    else
         op_again(pgctl, far && state(pgctl)->wal_end_asked ? REPLAY_LOOK_MS : 1);
-    }
 }
 
 /* ---- the position of a standby that has much left to replay ----
@@ -209,13 +213,20 @@ static void wal_end_line(void *user, const char *line) {
 static void detach_wal_end(struct pgctl *pgctl) {
     struct op *op = &pgctl->op;
     op->result.position.lsn = 0;
-    spawn_waldump(pgctl, op->result.position.timeline, state(pgctl)->received - WAL_END_BYTES, "--stats", wal_end_line);
+    uint64_t received = state(pgctl)->received;
+    /* After a switch of the segment, the first place can be in its empty rest. A segment begins at a whole megabyte. */
+    uint64_t from = op->looks++ == 0 ? received - WAL_END_BYTES : (received - 1) / WAL_END_BYTES * WAL_END_BYTES;
+    spawn_waldump(pgctl, op->result.position.timeline, from, "--stats", wal_end_line);
 }
 
 static void detach_wal_end_known(struct pgctl *pgctl, const struct child_result *ended) {
     struct operation_result *result = &pgctl->op.result;
     uint64_t replayed = state(pgctl)->replayed;
     (void)ended; /* pg_waldump always fails, as no record follows the last one */
+    if (result->position.lsn == 0 && pgctl->op.looks == 1) {
+        op_again(pgctl, 0);
+        return;
+    }
     if (result->position.lsn <= replayed || result->position.lsn > state(pgctl)->received) {
         op_enter(pgctl, DETACH_RECEIVER);
         return;
@@ -255,15 +266,29 @@ static void detach_readers(struct pgctl *pgctl) {
 static void detach_readers_ended(struct pgctl *pgctl, const PGresult *result) {
     if (PQntuples(result) == 0)
         (void)kill(state(pgctl)->startup_pid, SIGHUP);
-    op_enter(pgctl, pgctl->op.operation.kind == OP_EVICT ? EVICT_LOOK : DETACH_RECEIVER);
+    op_enter(pgctl, pgctl->op.operation.kind == OP_EVICT ? EVICT_WAIT : DETACH_RECEIVER);
 }
 
-/* EVICT is done when the replay has passed the record at which the probe saw it wait. It ends whole sessions, because
- * clients repeat their work after that error, and not after a cancelled query. */
+/* EVICT ends whole sessions, because clients repeat their work after that error, and not after a cancelled query. */
+static void evict_write(struct pgctl *pgctl) {
+    bool is_written = pgctl->pgconf.replay_first;
+    *state(pgctl) = (struct detach_state){.replayed = pgctl->probe.lsn, .conflict_looks = CANCEL_LOOKS};
+    pgctl->pgconf.replay_first = true;
+    if (is_written || (op_write_pgconf(pgctl) == OK && op_reload(pgctl) == OK))
+        op_enter(pgctl, EVICT_LOOK);
+}
+
+/* The last session gets time to end, because the next one might not be in the way at all. */
+static void evict_wait(struct pgctl *pgctl) {
+    if (pgctl->op.looks++ == 0)
+        op_again(pgctl, SESSION_END_MS);
+    else
+        op_enter(pgctl, EVICT_LOOK);
+}
+
+/* It is done when the replay has passed the record at which the probe saw it wait. */
 static void evict_seen(struct pgctl *pgctl, const PGresult *result) {
     struct detach_state *evict = state(pgctl);
-    if (evict->replayed == 0)
-        *evict = (struct detach_state){.replayed = pgctl->probe.lsn, .conflict_looks = CANCEL_LOOKS};
     evict->startup_pid = (int)row_number(result, 0, "startup");
     if (row_is_null(result, 0, "conflict") || row_number(result, 0, "replayed") != evict->replayed)
         op_done(pgctl);
@@ -302,9 +327,11 @@ static const struct step steps_of_detach[] = {
     [DETACH_WAL_END] = {.name = "end of WAL", .enter = detach_wal_end, .ended = detach_wal_end_known, .may_fail = true},
     [DETACH_RESUME] = {.name = "resume replay", .enter = detach_resume, .next = DETACH_RECEIVER},
     [DETACH_POSITION] = {.name = "position", .enter = op_identify, .answered = detach_position_known},
+    [EVICT_SETTINGS] = {.name = "write settings", .enter = evict_write},
+    [EVICT_WAIT] = {.name = "wait", .enter = evict_wait},
     [EVICT_LOOK] = {.name = "find the conflict", .enter = detach_receiver, .answered = evict_seen},
 };
-const struct op_steps evict_steps = {steps_of_detach, EVICT_LOOK, 1000, sizeof(struct detach_state)};
+const struct op_steps evict_steps = {steps_of_detach, EVICT_SETTINGS, 1000, sizeof(struct detach_state)};
 const struct op_steps detach_steps = {steps_of_detach, DETACH_SEEN, 60000, sizeof(struct detach_state)};
 
 /* ---- FOLLOW and FETCH ---- */

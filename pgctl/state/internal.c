@@ -295,6 +295,7 @@ void pgctl_tell_facts(struct pgctl *pgctl) {
     facts->rehearsing = time_now() < pgctl->rehearsal.awaited_until;
     facts->sort_unchecked = pgctl->rehearsal.serving.is_awaited;
     facts->sort_changes = pgctl->rehearsal.serving.sort_changes;
+    facts->replay_first = pgctl->pgconf.replay_first;
     facts->delay.delay_s = pgctl->pgconf.replay.order.delay_s;
     facts->delay.holds = pgctl->pgconf.replay.order.holds;
     facts->delay.until_ms = pgctl->pgconf.replay.order.until_ms;

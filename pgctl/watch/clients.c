@@ -25,6 +25,7 @@
 #include "pgctl/watch/clients.sql.h"
 #include "pgctl/watch/refusals.h"
 
+#define DELAYED_MS       4000 /* a replay that waits for less is no problem yet */
 #define EVERY_MS         5000
 #define TOO_OLD_MS       500                     /* a replica whose data is too old looks so often for readers */
 #define LOGINS_UNWANTED  1000000                 /* the highest threshold */
@@ -328,7 +329,9 @@ static void judge_errors(struct pgctl *pgctl) {
 /* A query that lets the replay wait for a moment is nothing to report. */
 static void judge_replay(struct pgctl *pgctl, const PGresult *result) {
     int pid = (int)row_number(result, 0, "delaying_pid");
-    if (pid != 0 && pid == pgctl->clients.delaying_pid && pgctl->facts.server == SERVER_STANDBY) {
+    bool has_lasted =
+        pgctl->facts.replay_waits && msec_between(pgctl->probe.replay_waits_since, time_now()) >= DELAYED_MS;
+    if (pid != 0 && (has_lasted || pid == pgctl->clients.delaying_pid) && pgctl->facts.server == SERVER_STANDBY) {
         sql_owned char *sql = sql_format("SELECT pg_terminate_backend(%d)", pid);
         problem_add(&pgctl->clients.problems, "delayed_replay", PROBLEM_WARNING, advise_here(pgctl, sql).text,
                     "replay waits for a query %.120s", row_text(result, 0, "delaying"));

@@ -19,15 +19,16 @@
 #define QUESTION_MS     20000 /* the core ends each phase before that */
 #define WAIT_LOOK_MS    10
 #define END_LOOK_MS     2
-#define LONG_MS         500  /* a transaction that is so old would keep held clients waiting noticeably */
-#define ROUTERS_KNOW_MS 10   /* near routers have heard the announcement by then */
-#define SESSIONS_MS     100  /* so have all others: a later session has come past the routers */
-#define PATIENCE_MS     150  /* for sessions that were never seen between two requests */
-#define PATIENCE_LOOKS  40   /* on a busy host these take longer, */
-#define PATIENCE_MAX_MS 600  /* up to this time */
-#define FRESH_MS        10   /* a look closes sessions for so long at most */
-#define MANY_SESSIONS   20   /* the stop ends fewer in a moment */
-#define LOGIN_MS        1000 /* a process that is older does not log in any more */
+#define LONG_MS         500        /* a transaction that is so old would keep held clients waiting noticeably */
+#define ROUTERS_KNOW_MS 10         /* near routers have heard the announcement by then */
+#define SESSIONS_MS     100        /* so have all others: a later session has come past the routers */
+#define PATIENCE_MS     150        /* for sessions that were never seen between two requests */
+#define PATIENCE_LOOKS  40         /* on a busy host these take longer, */
+#define PATIENCE_MAX_MS 600        /* up to this time */
+#define FRESH_MS        10         /* a look closes sessions for so long at most */
+#define MANY_SESSIONS   20         /* the stop ends fewer in a moment */
+#define MUCH_WAL        (4u << 20) /* bytes in this phase show that a statement keeps writing */
+#define LOGIN_MS        1000       /* a process that is older does not log in any more */
 
 /* ---- looking ---- */
 
@@ -113,7 +114,8 @@ static void look(uv_timer_t *timer) {
         sql =
             DRAIN_END_SQL(STR_FORMAT("%" PRIu64, drain->patient_wall_ms), STR_FORMAT("%u ms", drain->order.timeout_ms),
                           STR_FORMAT("%d ms", drain->looks <= PATIENCE_LOOKS / 2 ? 1 : FRESH_MS),
-                          STR_FORMAT("%" PRIu64, drain->since_wall_ms + SESSIONS_MS));
+                          STR_FORMAT("%" PRIu64, drain->since_wall_ms + SESSIONS_MS),
+                          pgctl->probe.lsn > drain->since_lsn + MUCH_WAL ? "true" : "false");
     session_ask(drain->session, sql, QUESTION_MS, waits ? on_transactions_seen : on_sessions_seen, pgctl);
 }
 
@@ -128,6 +130,7 @@ void drain_obey(struct pgctl *pgctl, const struct drain_order *order) {
     drain->order = *order;
     drain->since_wall_ms = time_wall_ms();
     drain->since = drain->asked_at = time_now();
+    drain->since_lsn = pgctl->probe.lsn;
     drain->looks = 0;
     drain->sessions = UINT64_MAX;
     drain->has_told_late = drain->closes_many = false;

@@ -9,6 +9,7 @@ struct drain_watch {
     struct drain_order order;
     nsec since;               /* the order came */
     uint64_t since_wall_ms;   /* the same, to compare with the times of pg_stat_activity */
+    uint64_t since_lsn;       /* the end of the WAL at that time */
     nsec asked_at;            /* the last look began */
     unsigned looks;           /* in this phase */
     uint64_t patient_wall_ms; /* transactions that began before this are waited for */

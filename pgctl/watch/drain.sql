@@ -46,7 +46,8 @@ WHERE backend_type = 'client backend'
 -- Advisory locks are the only ones that an idle session can hold. The argument is always NULL. It makes PostgreSQL
 -- read the locks first, so that the look at the sessions is fresh. A session that has been idle since before now()
 -- cannot have taken a lock in between.
--- fill: patient_ms timeout fresh since_ms
+-- fill: patient_ms timeout fresh since_ms wal_grows
+\set wal_grows false
 \set patient_ms 1700000000000
 \set timeout '5000 ms'
 \set fresh '1 ms'
@@ -86,7 +87,8 @@ FROM (
                AND application_name NOT LIKE 'ttorchd%'
                AND application_name <> 'ttorch_upgrade'
                AND backend_start < to_timestamp(:since_ms / 1000.0) AS counts,
-               state = 'active'
+               :wal_grows
+               AND state = 'active'
                AND backend_xid IS NOT NULL
                AND query_start < now() - interval '500 ms'
                AND coalesce(wait_event_type, 'IO') IN ('IO', 'LWLock') AS writes_much,

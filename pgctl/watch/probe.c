@@ -260,7 +260,8 @@ static void take_replay_hold(struct pgctl *pgctl, const PGresult *result) {
     if (!facts->replay_waits || msec_between(pgctl->probe.replay_waits_since, time_now()) < REPLAY_HELD_MS)
         facts->replay_hold = REPLAY_HOLD_NONE;
     else
-        facts->replay_hold = row_bool(result, 0, "has_own_delay") ? REPLAY_HOLD_ALLOWED : REPLAY_HOLD_QUERY;
+        facts->replay_hold = row_bool(result, 0, "is_wait_allowed") && !pgctl->pgconf.replay_first ? REPLAY_HOLD_ALLOWED
+                                                                                                   : REPLAY_HOLD_QUERY;
 }
 
 static void take_standby(struct pgctl *pgctl) {

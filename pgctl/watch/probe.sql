@@ -17,8 +17,9 @@ SELECT c.*, p.*,
        ) AS streaming,
        CASE
            WHEN p.replay_waits
-             THEN (SELECT source <> 'default' FROM pg_settings WHERE name = 'max_standby_streaming_delay')
-       END AS has_own_delay,
+             THEN p.has_dump
+                  OR (SELECT source <> 'default' FROM pg_settings WHERE name = 'max_standby_streaming_delay')
+       END AS is_wait_allowed,
        w.pid AS receiver_pid,
        w.received_tli AS received_timeline,
        CASE
@@ -85,6 +86,7 @@ CROSS JOIN (
                ) FILTER (WHERE backend_type = 'startup'),
                false
            ) AS replay_waits,
+           bool_or(application_name = 'pg_dump') AS has_dump,
            string_agg(pid::text, ' ') FILTER (
                WHERE pid <> pg_backend_pid()
                  AND ((wait_event_type = 'IO' AND wait_event ILIKE 'wal%') OR wait_event IS NULL)

@@ -67,7 +67,8 @@ class Record(Report):
         others = [(system, f"no commit: {system}") for system in SYSTEMS if system != "ttorch"]
         super().__init__("busy", "Medians, in seconds", [
             ("load", "load"), ("event", "event"), ("pause", "no commit"), ("worst", "worst"), ("forecast", "forecast"),
-            ("usual", "then until the usual rate"), ("stream", "until all stream"), ("used", "processor: clients + servers"), *others,
+            ("usual", "then until the usual rate"), ("missed", "missed"), ("stream", "until all stream"),
+            ("used", "processor: clients + servers"), *others,
             ("rounds", "rounds")], peer=patroni_hosts.versions()[0])
         self.path = path
         self.rounds = json.loads(path.read_text(encoding="utf-8"))["rounds"] if continues and path.exists() else []
@@ -81,7 +82,8 @@ class Record(Report):
         return statistics.median(values) if values else None
 
     def make_row(self, load, event):
-        own = {figure: self.median("ttorch", load, event, figure) for figure in ("pause", "forecast", "usual", "stream", "clients", "servers")}
+        own = {figure: self.median("ttorch", load, event, figure)
+               for figure in ("pause", "forecast", "usual", "missed", "stream", "clients", "servers")}
         return {**own, **{system: self.median(system, load, event) for system in SYSTEMS}, "load": str(load), "event": EVENTS[event].title,
                 "worst": own["pause"] and max(each["pause"] for each in self.select("ttorch", load, event)),
                 "used": own["servers"] and f"{own['clients']:.1f} + {own['servers']:.1f}",

@@ -225,7 +225,9 @@ class Stage:
                     heal()
             streamed = streaming.result()
         stopped, resumed = (begun, begun) if event.blow == "logins" else find_pause(self.clients.moments, begun, ended)
-        return {"when": time.strftime("%H:%M:%S", time.gmtime(time.time() - time.monotonic() + stopped)),
+        commits = sum(begun <= moment < ended for moment in self.clients.moments)
+        return {"missed": max(ended - begun - commits / self.clients.load.rate, 0.0),
+                "when": time.strftime("%H:%M:%S", time.gmtime(time.time() - time.monotonic() + stopped)),
                 "pause": resumed - stopped or None,
                 "usual": find_usual_rate(self.clients.moments, resumed, self.clients.load.rate) - resumed,
                 "stream": None if event.blow == "logins" else streamed - (healed if event.blow == "power cut" else stopped),

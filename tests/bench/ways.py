@@ -82,6 +82,7 @@ class PatroniTlsHost(PatroniHost):
         settings = yaml.safe_load(self.config.read_text(encoding="utf-8"))
         tls = {"ssl": "on", "ssl_key_file": key, "ssl_cert_file": certificate, "password_encryption": "scram-sha-256"}
         merge(settings, {"postgresql": {"parameters": tls, "pg_hba": [*HBA, *settings["postgresql"]["pg_hba"]]}})
+        settings["bootstrap"]["dcs"]["synchronous_mode_strict"] = False  # ttorch's `quorum` also goes on without a standby.
         self.config.write_text(yaml.safe_dump(settings, sort_keys=False), encoding="utf-8")
 
 

@@ -125,3 +125,26 @@ def test_a_transaction_that_outlasts_the_timeout_is_aborted(routed):
         ask(reader, "COMMIT")
     cluster.wait_redundant()
     router.wait_routes()
+
+
+@pytest.mark.parametrize("each_turn, is_aborted", [("pg_logical_emit_message(true, 'test', repeat('x', 300))", True), ("1", False)],
+                         ids=["writes", "computes"])
+def test_held_clients_do_not_wait_for_a_statement_that_keeps_writing(routed, each_turn, is_aborted):
+    cluster, router = routed
+    primary = cluster.primary()
+    wait_for_log = watch_log(primary)
+    with contextlib.closing(router.connect()) as awaited, contextlib.closing(router.connect()) as late, ThreadPoolExecutor() as threads:
+        ask(awaited, "BEGIN")
+        switchover = threads.submit(primary.ttorch, "switchover", "--yes")
+        wait_for_log(WAITS)
+        ask(awaited, "SELECT pg_sleep(0.4)")  # After such a wait, the primary makes another checkpoint.
+        with primary.points.hold("checkpoint: repeat") as point:
+            ask(awaited, "COMMIT")
+            point.wait()
+            ask(late, "BEGIN; SELECT pg_current_xact_id()")
+        wait_for_log(ANNOUNCES)
+        with pytest.raises(psycopg2.Error) if is_aborted else contextlib.nullcontext():
+            ask(late, f"""DO $$ BEGIN WHILE clock_timestamp() < now() + '3 s' LOOP
+                              PERFORM md5(repeat(random()::text, 100)), {each_turn};
+                          END LOOP; END $$; COMMIT""")
+        switchover.result()

@@ -1,4 +1,5 @@
 """Reports hold the replay of standbys back, and one standby stays ready to take over."""
+import contextlib
 import signal
 
 import psycopg2
@@ -45,13 +46,15 @@ def test_one_report_ends_and_a_switchover_ends_the_other(make_cluster):
     reports, end = hold_back(cluster, standbys)
     cluster.wait(lambda: has_wal(first, "replay", end), 15, f"{first} replays")
     assert [is_open(each) for each in (*reports, bystander)] == [False, True, True]
-    assert "no other standby is ready to take over" in first.log()
+    cluster.wait(lambda: first.query("SHOW max_standby_streaming_delay") == "30s", 10, "queries get their time again")
+    assert f"{first} ends queries that hold its replay back" in first.ttorch("history")
     first.ttorch("switchover", "--to", second.name, "--yes")
     assert cluster.primary() is second
     assert "the switchover needs this standby" in second.log()
 
 
-@pytest.mark.parametrize("setting", [{"read": {"longest_query": "10min"}}, {"postgresql": {"parameters": {"max_standby_streaming_delay": "30s"}}}],
+@pytest.mark.parametrize("setting", [{"read": {"longest_query": "10min"}},
+                                     {"postgresql": {"parameters": {"max_standby_streaming_delay": "30s"}}}],
                          ids=["longest_query", "delay"])
 def test_the_users_setting_protects_a_report(make_cluster, setting):
     cluster = make_cluster(3).bootstrap()
@@ -63,6 +66,23 @@ def test_the_users_setting_protects_a_report(make_cluster, setting):
     reports, end = hold_back(cluster, standbys)
     cluster.wait(lambda: has_wal(second, "replay", end), 15, f"{second} replays")
     assert [is_open(each) for each in reports] == [True, False]
+
+
+def test_a_dump_is_not_ended(make_cluster):
+    cluster = make_cluster(3).bootstrap()
+    first, second = standbys = cluster.standbys()
+    with contextlib.closing(first.connect(application_name="pg_dump")):
+        reports, end = hold_back(cluster, standbys)
+        cluster.wait(lambda: has_wal(second, "replay", end), 15, f"{second} replays")
+        assert [is_open(each) for each in reports] == [True, False]
+
+
+def test_strict_keeps_two_standbys_ready(make_cluster):
+    cluster = make_cluster(3, durability="strict").bootstrap()
+    held = cluster.standbys()[1]
+    (report,), end = hold_back(cluster, [held])
+    cluster.wait(lambda: has_wal(held, "replay", end), 15, f"{held} replays")
+    assert not is_open(report)
 
 
 def test_the_ready_standby_takes_over_although_it_lacks_the_last_commit(make_cluster, request):

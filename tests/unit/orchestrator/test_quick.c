@@ -237,7 +237,10 @@ static void standbys_have_problem(bool barred) {
 }
 static void standbys_are_barred(void) { standbys_have_problem(true); }
 static void standbys_are_unfit(void) { standbys_have_problem(false); }
-static void standbys_replay(void) { says[2].receive_lsn = says[3].receive_lsn = 12 << 20; }
+static void standbys_replay(void) {
+    says[2].receive_lsn = says[3].receive_lsn = 12 << 20;
+    says[2].replay_bytes_per_s = says[3].replay_bytes_per_s = 4 << 20;
+}
 static void standbys_lack_unarchived_wal(void) { says[2].lacks_unarchived = says[3].lacks_unarchived = true; }
 static void a_slot_is_not_ready(void) {
     replicated.history.slots[replicated.history.slots_count++] = (Slot){.name = "s", .made = true};

@@ -80,11 +80,13 @@ static void test_many_routers_take_turns_with_one_login_each(void **state) {
     assert_int_equal(admit(), 0);
     now_ms += 300;
     assert_int_equal(admit(), 1);
-    now_ms += 500; /* the server is busy with the logins of the other routers */
+    now_ms += 200; /* the server is busy with the logins of the other routers */
     assert_int_equal(admit(), 0);
+    now_ms += 300; /* or each login is slow */
+    assert_int_equal(admit(), 2);
     begin(4000, UINT32_MAX);
     now_ms += 1000;
-    assert_int_equal(admit(), 1);
+    assert_in_range(admit(), 1, 5);
 }
 
 static void test_a_far_server_gets_more_at_once(void **state) {

@@ -309,6 +309,7 @@ static void test_a_repeated_cancel_reaches_the_other_replica(void **state) {
     TAILQ_INSERT_TAIL(&find(3)->requests, &older, link);
     TAILQ_INSERT_TAIL(&find(2)->requests, &newer, link);
     assert_int_equal(choose(true, true), 3);
+    find(3)->cancelled_at_ms = now_ms;
     assert_int_equal(choose(true, true), 2);
 }
 
