@@ -1,12 +1,12 @@
 #include "router/pace.h"
 
 #define LONG_ANSWER_BYTES 300 /* SCRAM's longest request has about 130, and the shortest welcome about 400 */
-#define ROUND_TRIPS       8   /* of a login with TLS and SCRAM, at most */
-#define QUICK_MS          60  /* a login that takes less shows that both hosts have processor time left */
+#define QUEUED_MS         50  /* a login that takes so much longer than the shortest has waited for a processor */
 #define STALLED_MS        150 /* without a byte: the login waits for something other than a processor */
 #define TURN_MS           15  /* for each other router: about what a login costs the server */
 #define TURNS_MAX_MS      1000
-#define PLACE_EVERY_MS    250 /* logins that are always slow get more places with time */
+#define PLACE_EVERY_MS    500 /* for logins with a slow method among quick ones */
+#define SLOW_MAX_MS       1000
 #define CALM_MS           1000
 
 static unsigned find_turns_ms(const struct pace *pace) {
@@ -20,24 +20,31 @@ void pace_begin(struct pace *pace, unsigned routers, uint32_t random, uint64_t n
         TAILQ_INIT(&pace->logins);
     pace->routers = routers > 0 ? routers : 1;
     pace->earned = 0;
+    pace->shortest_ms = pace->last_ms = 0;
     pace->opens_at_ms = now_ms + random % (find_turns_ms(pace) + 1);
     pace->ends_at_ms = pace->opens_at_ms + CALM_MS;
 }
 
-void pace_leave(struct login *login) {
-    if (login->pace == NULL)
-        return;
+static void free_place(struct login *login) {
     TAILQ_REMOVE(&login->pace->logins, login, link);
     login->pace->count--;
+}
+
+void pace_leave(struct login *login) {
+    if (login->pace != NULL && !login->is_stalled)
+        free_place(login);
     login->pace = NULL;
 }
 
 /* Each stalled login also adds a place, so that a hundred of them are passed in a few rounds. The list begins with the
- * login that has been silent longest. */
+ * login that has been silent longest. Logins on busy hosts are silent too, and more places would make that worse. So a
+ * login also gets as long as the last one took. */
 static void pass_stalled(struct pace *pace, uint64_t now_ms) {
-    unsigned stalled_ms = STALLED_MS + find_turns_ms(pace) + 2 * pace->round_trip_ms;
+    uint64_t stalled_ms = STALLED_MS + (pace->last_ms < SLOW_MAX_MS ? pace->last_ms : SLOW_MAX_MS) +
+                          find_turns_ms(pace) + 2 * (uint64_t)pace->round_trip_ms;
     while (pace->count > 0 && now_ms - TAILQ_FIRST(&pace->logins)->moved_at_ms >= stalled_ms) {
-        pace_leave(TAILQ_FIRST(&pace->logins));
+        TAILQ_FIRST(&pace->logins)->is_stalled = true;
+        free_place(TAILQ_FIRST(&pace->logins));
         pace->earned++;
     }
 }
@@ -64,10 +71,19 @@ bool pace_admit(struct pace *pace, struct login *login, uint64_t now_ms) {
     return true;
 }
 
+/* A login that seemed stalled was only slow, so it takes its place back. */
 static void note_bytes(struct login *login, uint64_t now_ms) {
+    struct pace *pace = login->pace;
+    if (login->is_stalled) {
+        pace->earned -= pace->earned > 0;
+        pace->last_ms = now_ms - login->began_at_ms;
+    } else {
+        free_place(login);
+    }
+    login->is_stalled = false;
     login->moved_at_ms = now_ms;
-    TAILQ_REMOVE(&login->pace->logins, login, link);
-    TAILQ_INSERT_TAIL(&login->pace->logins, login, link);
+    TAILQ_INSERT_TAIL(&pace->logins, login, link);
+    pace->count++;
 }
 
 void pace_note_request(struct login *login, uint64_t now_ms) {
@@ -86,7 +102,10 @@ bool pace_note_answer(struct login *login, size_t bytes, uint64_t now_ms) {
     login->answer_bytes += bytes;
     if (login->answer_bytes < LONG_ANSWER_BYTES || login->awaits_certificate)
         return false;
-    if (now_ms - login->began_at_ms < QUICK_MS + (uint64_t)ROUND_TRIPS * pace->round_trip_ms)
+    pace->last_ms = now_ms - login->began_at_ms + 1;
+    if (pace->shortest_ms == 0 || pace->last_ms < pace->shortest_ms)
+        pace->shortest_ms = pace->last_ms;
+    if (pace->last_ms <= pace->shortest_ms + QUEUED_MS)
         pace->earned += pace->earned < 2 * pace->count; /* places that were not used prove nothing */
     else if (pace->earned > 0)
         pace->earned--;

@@ -13,19 +13,21 @@
 
 struct login {
     TAILQ_ENTRY(login) link;
-    struct pace *pace; /* NULL = it takes no place */
+    struct pace *pace; /* NULL = it has ended, or is not paced */
     uint64_t began_at_ms, moved_at_ms;
     size_t answer_bytes;     /* since the client last spoke */
+    bool is_stalled;         /* it has given up its place */
     bool awaits_certificate; /* the next long answer belongs to TLS */
 };
 
 /* Of one server. Zeros mean that logins are not paced. */
 struct pace {
     TAILQ_HEAD(, login) logins;
-    unsigned count;   /* of `logins` */
+    unsigned count;   /* of `logins`, which has no stalled ones */
     unsigned routers; /* that share the server */
     unsigned earned;  /* places that quick and stalled logins have added */
     unsigned round_trip_ms;
+    uint64_t shortest_ms, last_ms; /* of the logins that have ended; 0 = none has */
     uint64_t opens_at_ms, ends_at_ms;
 };
 

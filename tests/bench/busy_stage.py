@@ -230,5 +230,5 @@ class Stage:
                 "when": time.strftime("%H:%M:%S", time.gmtime(time.time() - time.monotonic() + stopped)),
                 "pause": resumed - stopped or None,
                 "usual": find_usual_rate(self.clients.moments, resumed, self.clients.load.rate) - resumed,
-                "stream": None if event.blow == "logins" else streamed - (healed if event.blow == "power cut" else stopped),
+                "stream": None if event.blow == "logins" else streamed - (healed if event.blow == "power cut" else min(stopped, struck)),
                 "forecast": forecast, "clients": clients, "servers": servers, "lost": self.count_lost_rows()}

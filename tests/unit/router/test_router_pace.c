@@ -82,11 +82,46 @@ static void test_many_routers_take_turns_with_one_login_each(void **state) {
     assert_int_equal(admit(), 1);
     now_ms += 200; /* the server is busy with the logins of the other routers */
     assert_int_equal(admit(), 0);
-    now_ms += 300; /* or each login is slow */
-    assert_int_equal(admit(), 2);
     begin(4000, UINT32_MAX);
     now_ms += 1000;
     assert_in_range(admit(), 1, 5);
+}
+
+/* Returns how long all logins take if each needs `own_ms` by itself, and `shared_ms` of one processor. All hosts stand
+ * still for the first 400 ms. `ret_most` were under way at once. */
+static uint64_t log_all_in(unsigned routers, double own_ms, double shared_ms, unsigned *ret_most) {
+    double done[CLIENTS] = {0};
+    begin(routers, 0);
+    uint64_t began_ms = now_ms;
+    *ret_most = 0;
+    for (unsigned ended = 0; ended < CLIENTS; now_ms++) {
+        admit();
+        unsigned open = admitted - ended;
+        *ret_most = open > *ret_most ? open : *ret_most;
+        for (unsigned i = ended; i < admitted && now_ms > began_ms + 400; i++) {
+            int turns = (int)(5 * done[i]);
+            done[i] += 1 / (own_ms + shared_ms * open);
+            if (shared_ms > 0 && (int)(5 * done[i]) > turns)
+                pace_note_request(&logins[i], now_ms);
+        }
+        while (ended < admitted && done[ended] >= 1)
+            (void)pace_note_answer(&logins[ended++], WELCOME, now_ms);
+    }
+    return now_ms - began_ms;
+}
+
+static void test_a_busy_processor_does_not_start_a_stampede(void **state) {
+    unsigned most;
+    (void)state;
+    assert_in_range(log_all_in(1, 0, 20, &most), 10000, 11000);
+    assert_in_range(most, 2, 60);
+}
+
+static void test_logins_that_wait_for_a_directory_server_run_together(void **state) {
+    unsigned most;
+    (void)state;
+    assert_in_range(log_all_in(1, 100, 0, &most), 500, 2000);
+    assert_in_range(log_all_in(30, 300, 0, &most), 700, 4500);
 }
 
 static void test_a_far_server_gets_more_at_once(void **state) {
@@ -114,6 +149,8 @@ int main(void) {
         cmocka_unit_test(test_quick_logins_add_places_and_slow_ones_take_them_back),
         cmocka_unit_test(test_a_hundred_stalled_logins_are_passed_within_a_second),
         cmocka_unit_test(test_many_routers_take_turns_with_one_login_each),
+        cmocka_unit_test(test_a_busy_processor_does_not_start_a_stampede),
+        cmocka_unit_test(test_logins_that_wait_for_a_directory_server_run_together),
         cmocka_unit_test(test_a_far_server_gets_more_at_once),
         cmocka_unit_test(test_it_ends_when_no_client_has_waited_for_a_second),
     };
