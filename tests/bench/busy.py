@@ -90,7 +90,8 @@ class Record(Report):
                 "rounds": "/".join(str(len(self.select(system, load, event))) for system in SYSTEMS)}
 
     def make_summary(self):
-        cells = {f"{system}, {name}": (system, load) for system in ("ttorch", "Patroni") for name, load in (("idle", IDLE), ("busy", USUAL))}
+        cells = {f"{system}, {name}": (system, load) for system in ("ttorch", "Patroni")
+                 for name, load in (("idle", IDLE), ("busy", USUAL))}
         return {"title": "For the README", "columns": [("event", "seconds without a commit"), *((title, title) for title in cells)],
                 "rows": [{"event": EVENTS[event].title, **{title: self.median(*cell, event) for title, cell in cells.items()}}
                          for event in ("switchover", "killed", "host")]}
@@ -104,8 +105,8 @@ class Record(Report):
 
     def add_round(self, system, load, event, figures):
         self.rounds.append({"system": system, "load": load, "event": event, **figures})
-        say(f"{describe(self.rounds[-1])}: " + ", ".join(f"{name} {round(value, 2) if isinstance(value, float) else value}"
-                                                          for name, value in figures.items() if value is not None))
+        texts = [f"{name} {round(value, 2) if isinstance(value, float) else value}" for name, value in figures.items() if value is not None]
+        say(f"{describe(self.rounds[-1])}: {', '.join(texts)}")
         self.path.write_text(json.dumps(self.as_dict()), encoding="utf-8")
 
 

@@ -183,7 +183,8 @@ class PatroniHAProxy(HAProxy):
                  "timeout connect 250ms", "retries 60", "option redispatch 1",
                  "default-server inter 200ms fastinter 100ms downinter 200ms rise 1 on-marked-down shutdown-sessions"]
         for role, path, checks in (("writer", "/primary", "fall 4"), ("reader", "/replica", "inter 500ms fall 2")):
-            lines += [f"listen {role}", f"bind 127.0.0.1:{self.ports[role]}", f"option httpchk HEAD {path}", "server hold 127.0.0.1:1 backup",
+            lines += [f"listen {role}", f"bind 127.0.0.1:{self.ports[role]}", f"option httpchk HEAD {path}",
+                      "server hold 127.0.0.1:1 backup",
                       *(f"server {each} {each.address}:{each.port} check port {API} {checks}" for each in self.hosts.members)]
         return "\n".join(lines) + "\n"
 

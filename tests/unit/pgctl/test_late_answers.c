@@ -5,6 +5,7 @@
 static void round_begins(ServerState server) {
     pgctl->facts.server = server;
     pgctl->probe.answered = pgctl->slots.known = true;
+    pgctl->probe.was_primary = server == SERVER_PRIMARY;
     pgctl->slots.login_made = true;
     slots_look_soon(pgctl);
 }
@@ -59,6 +60,17 @@ static void test_a_reload_does_not_delay_the_first_checkpoint(void **state) {
     assert_true(is_asked("=CHECKPOINT"));
 }
 
+static void test_the_first_commits_come_before_the_first_checkpoint(void **state) {
+    (void)state;
+    pgctl->probe.promoted_at = time_now() + msec(60000); /* however slowly the test runs, that is just now */
+    round_begins(SERVER_PRIMARY);
+    all_is_well();
+    assert_false(is_asked("=CHECKPOINT"));
+    ahead += msec(61000);
+    all_is_well();
+    assert_true(is_asked("=CHECKPOINT"));
+}
+
 /* Only a checkpoint that begins after full_page_writes is on again makes the data safe. */
 static void test_a_setting_is_taken_back_during_a_checkpoint(void **state) {
     (void)state;
@@ -80,6 +92,7 @@ int main(void) {
         scripted_test(test_a_reload_during_the_question_for_a_restart),
         scripted_test(test_a_reload_reaches_the_asking_session_late),
         scripted_test(test_a_reload_does_not_delay_the_first_checkpoint),
+        scripted_test(test_the_first_commits_come_before_the_first_checkpoint),
         scripted_test(test_a_setting_is_taken_back_during_a_checkpoint),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

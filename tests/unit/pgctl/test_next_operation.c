@@ -82,6 +82,11 @@ static void test_a_kept_session_is_replaced_once(void **state) {
         answer("CHECKPOINT", "");
         for (unsigned look = 0; look <= lagging; look++)
             answer("flush_lsn < redo_lsn", look < lagging ? "f" : "t");
+        for (unsigned repeat = 0; repeat < 2; repeat++) { /* the second one takes longer, so it is the last */
+            until(is_asked("=CHECKPOINT"));
+            ahead += msec(repeat == 0 ? 200 : 5000);
+            answer("=CHECKPOINT", "");
+        }
         must_end(OUTCOME_DONE);
         operate((struct operation){.kind = OP_CHECKPOINT});
         answer("CHECKPOINT", NULL);
