@@ -22,7 +22,7 @@ prepare() { # prepare NEED: one line of `tests/run/main.py --needs`
     clusters) setup_clusters ;;
     servers) setup_servers ;;
     clients) setup_clients ;;
-    peers) setup_peers ;;
+    peers) setup_newest_patroni ;;
     released) say "the released versions"; PYTHONPATH=tests/cluster quietly "$python" tests/releases/releases.py ;;
     postgres=*) setup_postgres_versions "${1#*=}" ;;
     neighbours=*) quietly tests/neighbours.sh "${1#*=}"; TTORCH_NEIGHBOURS=$(tests/neighbours.sh "${1#*=}"); export TTORCH_NEIGHBOURS ;;

@@ -15,7 +15,7 @@ sys.path.append(str(SOURCE / "tests/releases"))
 from releases import RELEASES, Programs  # noqa: E402
 
 PARAMETERS = {"shared_buffers": "1GB", "max_connections": "600", "max_wal_size": "2GB"}
-WAL_MEGABYTES = 6000
+WAL_MEGABYTES, IDLE_MEGABYTES = 6000, 2000
 EXT4_IOC_SHUTDOWN, WITHOUT_FLUSH = 0x8004587D, 2
 
 
@@ -79,7 +79,7 @@ class OnDisks:
     place = "/var/tmp"
 
     def __init__(self, gigabytes):
-        self.data_megabytes = int(gigabytes * 1200) + WAL_MEGABYTES
+        self.data_megabytes = int(gigabytes * 1200) + (WAL_MEGABYTES if gigabytes else IDLE_MEGABYTES)
         # A host that is nearly full behaves differently, and so does one whose slots keep little WAL.
         super().__init__(postgresql={"parameters": dict(PARAMETERS), "slot_keep": "2GB", "diverged_keep": "1GB"})
 

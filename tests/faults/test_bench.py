@@ -15,6 +15,8 @@ ISOLATED = [SOURCE / "tests/run/isolate.sh"]  # as ./dev does
 
 # What is asked for, and keys for which a row of the answer must have a value.
 TINY = {
+    "busy": (["--rounds", "1", "--system", "ttorch", "--load", "idle", "--only", "host", "--record", "/dev/null"],
+             ["pause", "forecast", "usual", "stream", "used"]),
     "failover": (["--only", "killed", "--rounds", "1", "--browsers", "2"], ["median", "worst", "budget", "verdict"]),
     "switchover": (["--rounds", "1", "--load", "2"], ["median", "verdict", "load"]),
     "peers": (["--rounds", "1", "--only", "killed", "--system", "ttorch", "--system", "patroni-strict"],
