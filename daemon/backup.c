@@ -390,7 +390,11 @@ bool backup_tick(struct daemon *daemon) {
     BackupKind kind;
     const Backup *backup = &daemon->core.history.backup;
     uint32_t epoch = daemon->core.topology.epoch;
-    if (!daemon->core.synced || daemon->pgctl == NULL || daemon->ending)
+    /* A removed member stops PostgreSQL. A run that hangs then would block all backups once the member is added again.
+     */
+    if (daemon->core.removed)
+        child_cancel(&daemon->backup.child);
+    if (!daemon->core.synced || daemon->pgctl == NULL || daemon->ending || daemon->core.removed)
         return false;
     bool changed = take_settings(daemon);
     /* Cancels a run that uses the old repository, or a primary that is gone and may never answer. A change of the major

@@ -2,6 +2,7 @@
 import concurrent.futures
 import contextlib
 import signal
+import subprocess
 
 import pytest
 
@@ -59,3 +60,20 @@ def test_a_backup_does_not_wait_for_a_lost_primary(cluster):
     old = cluster.primary()
     with concurrent.futures.ThreadPoolExecutor() as pool, stuck_backup(cluster, pool) as backup, old.frozen():
         assert "backup: done on" in backup.result()
+
+
+@pytest.mark.limit(200)
+def test_a_removed_member_ends_its_backup(make_cluster):
+    """Otherwise no member would make a backup after that member is added again."""
+    cluster = make_cluster(3)
+    enable_backups(cluster)
+    primary, maker = cluster.primary(), cluster.standbys()[0]
+
+    def has_worker():
+        return subprocess.run(["pgrep", "-f", f"{maker.config} incremental"], capture_output=True, check=False).returncode == 0
+
+    with concurrent.futures.ThreadPoolExecutor() as pool, stuck_backup(cluster, pool) as backup:
+        assert has_worker()
+        primary.ttorch("member", "remove", maker.name, "--yes")
+        cluster.wait(lambda: not has_worker(), 10, "the worker ends")
+    assert "backup: done on" in backup.result()
