@@ -24,11 +24,10 @@ static uint32_t horizon(const char *text) {
 }
 
 void conflict_read(struct conflict *ret_conflict, const char *text, bool pinned) {
-    uint32_t tablespace;
     *ret_conflict = (struct conflict){.horizon = pinned ? 0 : horizon(text)};
     const char *at = strstr(text, "rel ");
     if (at != NULL)
-        (void)sscanf(at, "rel %" SCNu32 "/%" SCNu32 "/%" SCNu32, &tablespace, &ret_conflict->database,
+        (void)sscanf(at, "rel %" SCNu32 "/%" SCNu32 "/%" SCNu32, &ret_conflict->tablespace, &ret_conflict->database,
                      &ret_conflict->relation);
 }
 
@@ -45,7 +44,8 @@ void conflict_end_readers(char *ret_sql, const struct conflict *conflict, bool f
     } else if (conflict->relation != 0) {
         /* PostgreSQL does not say who has pinned the buffer: so end one reader after the other */
         sql_owned char *pids =
-            CONFLICT_READER_SQL(STR_FORMAT("%u", conflict->database), STR_FORMAT("%u", conflict->relation));
+            CONFLICT_READER_SQL(STR_FORMAT("%u", conflict->database), STR_FORMAT("%u", conflict->relation),
+                                STR_FORMAT("%u", conflict->oid));
         sql_owned char *condition = sql_format("a.pid = (%s)", pids);
         end_those(ret_sql, firmly, condition);
     } else /* a tablespace is dropped, and every reader may have temporary files there */

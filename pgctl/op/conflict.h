@@ -5,12 +5,18 @@
 #include <stdint.h>
 
 #define CONFLICT_SQL_MAX 1200
+/* A condition for a row of pg_stat_activity: replay waits for a reader. */
+#define CONFLICT_WAITS                                                                                     \
+    "backend_type = 'startup' AND (wait_event_type IN ('Lock', 'BufferPin', 'Buffer') OR wait_event LIKE " \
+    "'RecoveryConflict%')"
 
 /* What the WAL record says that cannot be replayed yet. 0 = it does not say. */
 struct conflict {
     uint32_t database; /* 0 = all databases */
     uint32_t relation; /* its file */
     uint32_t horizon;  /* newest transaction whose rows it removes: older snapshots need them */
+    uint32_t tablespace;
+    uint32_t oid; /* of the relation; the caller looks that up, because no record has an OID */
 };
 /* `text` is what pg_waldump prints. `pinned`: the replay waits for a buffer that a reader has pinned, not for a
  * snapshot. */

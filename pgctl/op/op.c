@@ -64,6 +64,7 @@ static void drop_work(struct pgctl *pgctl) {
     drop_session(&op->session);
     drop_session(&op->replication);
     drop_session(&op->trial);
+    drop_session(&op->lookup);
     child_cancel(&op->child);
     op->kept = false;
 }

@@ -50,6 +50,7 @@ struct op {
     bool identify;               /* a step waits for IDENTIFY_SYSTEM */
     bool spare_database;         /* the upstream let nobody into the database postgres */
     struct session *trial;       /* RULE: a commit that must wait */
+    struct session *lookup;      /* readers.c: in the database of a pinned buffer */
     char *question;              /* of this step, while it is asked in a session that may not get in */
     enum reserve_kind question_kind;
     bool reserve_first;    /* this operation asks the sessions that are kept, until that fails */

@@ -1,4 +1,4 @@
-/* DETACH, FOLLOW and FETCH: from which server a standby takes WAL. EVICT ends readers with the steps of DETACH. */
+/* DETACH, FOLLOW and FETCH: from which server a standby takes WAL. */
 #include <inttypes.h>
 #include <signal.h>
 #include <stdio.h>
@@ -7,24 +7,20 @@
 #include "base/str.h"
 #include "net/row.h"
 #include "pgctl/host/custody.h"
-#include "pgctl/op/conflict.h"
 #include "pgctl/op/op_detach.sql.h"
 #include "pgctl/op/op_programs.h"
+#include "pgctl/op/readers.h"
 #include "pgctl/op/unblock.h"
 #include "pgctl/state/internal.h"
 #include "pgctl/watch/oldest_wal.h"
 #include "postgres/files/waldump.h"
 
 struct detach_state {
-    uint64_t replayed;        /* at the last look, without a receiver */
-    uint64_t received;        /* end of what the receiver flushed */
-    unsigned replay_moves;    /* how often replay was seen to move on, without a receiver */
-    bool met_readers;         /* they can make a short replay long */
-    bool wal_end_asked;       /* it is asked once only */
-    int startup_pid;          /* of the process that replays */
-    struct conflict conflict; /* what it cannot replay yet */
-    bool buffer_pinned;       /* a reader holds a buffer that the replay needs */
-    unsigned conflict_looks;  /* how often it has waited at this record */
+    struct readers readers;
+    uint64_t replayed;     /* at the last look, without a receiver */
+    uint64_t received;     /* end of what the receiver flushed */
+    unsigned replay_moves; /* how often replay was seen to move on, without a receiver */
+    bool wal_end_asked;    /* it is asked once only */
 };
 
 static struct detach_state *state(const struct pgctl *pgctl) { return pgctl->op.own; }
@@ -33,7 +29,7 @@ static struct detach_state *state(const struct pgctl *pgctl) { return pgctl->op.
  * An empty primary_conninfo is not enough: PostgreSQL ends its WAL receiver only when it needs more WAL. So ttorch ends
  * the receiver, and looks whether that lasts.
  *
- * While readers hold up the replay, RECEIVER goes to LOCKERS, or through RECORD to READERS, and comes back. ttorch ends
+ * While readers hold up the replay, RECEIVER goes through the steps of readers.h, and comes back. ttorch ends
  * those readers, as PostgreSQL would do after max_standby_streaming_delay: a replay that waits already does not notice
  * that the delay is shorter now. For later conflicts the settings of a detached standby have a delay of 0.
  *
@@ -41,29 +37,21 @@ static struct detach_state *state(const struct pgctl *pgctl) { return pgctl->op.
  * operation ends before the replay does. */
 
 enum {
-    DETACH_SEEN,
+    DETACH_SEEN = READERS_STEP_COUNT,
     DETACH_PLEDGE,
     DETACH_CHECK,
     DETACH_RECEIVER,
-    DETACH_LOCKERS,
-    DETACH_RECORD,
-    DETACH_READERS,
     DETACH_IDENTIFY,
     DETACH_NEWEST,
     DETACH_WAL_END,
     DETACH_RESUME,
-    DETACH_POSITION,
-    EVICT_SETTINGS,
-    EVICT_LOOK,
-    EVICT_WAIT
+    DETACH_POSITION
 };
 
 #define REPLAY_LONG    (16u << 20) /* bytes; less than that is replayed sooner than its end could be found otherwise */
 #define REPLAY_LOOK_MS 10          /* how often to look at a long replay */
 #define WAL_END_BYTES  (1u << 20)  /* the last complete record begins in the last so many bytes */
 #define CERTAIN_MOVES  3           /* after replay has moved on so often, PostgreSQL knows that it has no upstream */
-#define SESSION_END_MS 30
-#define CANCEL_LOOKS   20 /* after so many cancelled queries the session of a reader is ended */
 
 /* The steps that follow write settings of a standby. A primary must not get them. */
 static void need_standby(struct pgctl *pgctl) {
@@ -129,22 +117,6 @@ static void detach_checked(struct pgctl *pgctl, const PGresult *result) {
         op_fail(pgctl, "something overrides primary_conninfo or restore_command");
 }
 
-static void spawn_waldump(struct pgctl *pgctl, uint32_t timeline, uint64_t from, const char *option,
-                          void (*line)(void *user, const char *line)) {
-    const char *wal = STR_FORMAT("%s/pg_wal", pgctl->config->postgresql.data_directory);
-    op_dump_wal(pgctl, wal, (Position){.timeline = timeline, .lsn = from}, option, NULL, line);
-}
-
-/* The column `conflict` says why the replay waits for readers: 'Lock', 'BufferPin', or 'IPC' for
- * RecoveryConflictSnapshot and the like. */
-static void detach_receiver(struct pgctl *pgctl) { op_ask(pgctl, OP_DETACH_RECEIVER_SQL); }
-
-static void resolve_conflict(struct pgctl *pgctl, const char *kind) {
-    state(pgctl)->met_readers = true;
-    state(pgctl)->buffer_pinned = str_starts_with(kind, "Buffer"); /* 19 has no "Pin" */
-    op_enter(pgctl, strcmp(kind, "Lock") == 0 ? DETACH_LOCKERS : DETACH_RECORD);
-}
-
 /* The startup process waits in RecoveryRetrieveRetryInterval only when all WAL is replayed and there is no receiver.
  * When it wakes, it loads the new settings before it would start a receiver. Two looks in a row must agree. */
 static void detach_receiver_seen(struct pgctl *pgctl, const PGresult *result) {
@@ -154,14 +126,12 @@ static void detach_receiver_seen(struct pgctl *pgctl, const PGresult *result) {
     bool again = still && op->looks > 0 && replayed == state(pgctl)->replayed;
     if (receiver > 1)
         (void)kill((pid_t)receiver, SIGTERM); /* pg_terminate_backend does not reach auxiliary processes */
-    if (replayed != state(pgctl)->replayed)
-        state(pgctl)->conflict_looks = 0;
     state(pgctl)->replay_moves = receiver != 0 ? 0 : state(pgctl)->replay_moves + (replayed != state(pgctl)->replayed);
     state(pgctl)->received = row_number(result, 0, "received");
-    bool far = state(pgctl)->received > replayed + (state(pgctl)->met_readers ? 2 * WAL_END_BYTES : REPLAY_LONG);
+    bool met_readers = state(pgctl)->readers.looks > 0; /* readers can make a short replay long */
+    bool far = state(pgctl)->received > replayed + (met_readers ? 2 * WAL_END_BYTES : REPLAY_LONG);
     op->looks = still ? op->looks + 1 : 0;
     state(pgctl)->replayed = replayed;
-    state(pgctl)->startup_pid = (int)row_number(result, 0, "startup");
     if (row_bool(result, 0, "is_paused"))
         op_enter(pgctl, DETACH_RESUME);
     else if (again)
@@ -169,7 +139,7 @@ static void detach_receiver_seen(struct pgctl *pgctl, const PGresult *result) {
     else if (far && state(pgctl)->replay_moves >= CERTAIN_MOVES && !state(pgctl)->wal_end_asked)
         op_enter(pgctl, DETACH_IDENTIFY);
     else if (!row_is_null(result, 0, "conflict"))
-        resolve_conflict(pgctl, row_text(result, 0, "conflict"));
+        readers_resolve(pgctl, result);
     else
         op_again(pgctl, far && state(pgctl)->wal_end_asked ? REPLAY_LOOK_MS : 1);
 }
@@ -214,9 +184,11 @@ static void detach_wal_end(struct pgctl *pgctl) {
     struct op *op = &pgctl->op;
     op->result.position.lsn = 0;
     uint64_t received = state(pgctl)->received;
-    /* After a switch of the segment, the first place can be in its empty rest. A segment begins at a whole megabyte. */
+    /* The first attempt can begin in the padding after a segment switch. A segment begins at a whole megabyte. */
     uint64_t from = op->looks++ == 0 ? received - WAL_END_BYTES : (received - 1) / WAL_END_BYTES * WAL_END_BYTES;
-    spawn_waldump(pgctl, op->result.position.timeline, from, "--stats", wal_end_line);
+    const char *wal = STR_FORMAT("%s/pg_wal", pgctl->config->postgresql.data_directory);
+    op_dump_wal(pgctl, wal, (Position){.timeline = op->result.position.timeline, .lsn = from}, "--stats", NULL,
+                wal_end_line);
 }
 
 static void detach_wal_end_known(struct pgctl *pgctl, const struct child_result *ended) {
@@ -236,66 +208,6 @@ static void detach_wal_end_known(struct pgctl *pgctl, const struct child_result 
     op_done(pgctl);
 }
 
-/* ---- readers in the way of the replay ---- */
-
-static bool cancelling_was_not_enough(struct pgctl *pgctl) { return state(pgctl)->conflict_looks++ >= CANCEL_LOOKS; }
-
-static void detach_lockers(struct pgctl *pgctl) {
-    char sql[CONFLICT_SQL_MAX];
-    conflict_end_lockers(sql, state(pgctl)->startup_pid, cancelling_was_not_enough(pgctl));
-    op_ask(pgctl, sql);
-}
-
-/* No lock shows who has an old snapshot or pins a buffer. But the record that waits says what it needs. */
-static void detach_record(struct pgctl *pgctl) {
-    spawn_waldump(pgctl, pgctl->facts.position.timeline, state(pgctl)->replayed, "--limit=1", NULL);
-}
-
-static void detach_record_read(struct pgctl *pgctl, const struct child_result *result) {
-    conflict_read(&state(pgctl)->conflict, result->output, state(pgctl)->buffer_pinned);
-    op_enter(pgctl, DETACH_READERS);
-}
-
-static void detach_readers(struct pgctl *pgctl) {
-    char sql[CONFLICT_SQL_MAX];
-    conflict_end_readers(sql, &state(pgctl)->conflict, cancelling_was_not_enough(pgctl));
-    op_ask(pgctl, sql);
-}
-
-/* The startup process looks for conflicting readers once a second, or when a signal wakes it. */
-static void detach_readers_ended(struct pgctl *pgctl, const PGresult *result) {
-    if (PQntuples(result) == 0)
-        (void)kill(state(pgctl)->startup_pid, SIGHUP);
-    op_enter(pgctl, pgctl->op.operation.kind == OP_EVICT ? EVICT_WAIT : DETACH_RECEIVER);
-}
-
-/* EVICT ends whole sessions, because clients repeat their work after that error, and not after a cancelled query. */
-static void evict_write(struct pgctl *pgctl) {
-    bool is_written = pgctl->pgconf.replay_first;
-    *state(pgctl) = (struct detach_state){.replayed = pgctl->probe.lsn, .conflict_looks = CANCEL_LOOKS};
-    pgctl->pgconf.replay_first = true;
-    if (is_written || (op_write_pgconf(pgctl) == OK && op_reload(pgctl) == OK))
-        op_enter(pgctl, EVICT_LOOK);
-}
-
-/* The last session gets time to end, because the next one might not be in the way at all. */
-static void evict_wait(struct pgctl *pgctl) {
-    if (pgctl->op.looks++ == 0)
-        op_again(pgctl, SESSION_END_MS);
-    else
-        op_enter(pgctl, EVICT_LOOK);
-}
-
-/* It is done when the replay has passed the record at which the probe saw it wait. */
-static void evict_seen(struct pgctl *pgctl, const PGresult *result) {
-    struct detach_state *evict = state(pgctl);
-    evict->startup_pid = (int)row_number(result, 0, "startup");
-    if (row_is_null(result, 0, "conflict") || row_number(result, 0, "replayed") != evict->replayed)
-        op_done(pgctl);
-    else
-        resolve_conflict(pgctl, row_text(result, 0, "conflict"));
-}
-
 static void detach_resume(struct pgctl *pgctl) { op_ask(pgctl, "SELECT pg_wal_replay_resume()"); }
 
 static void detach_position_known(struct pgctl *pgctl, const PGresult *result) {
@@ -312,10 +224,8 @@ static const struct step steps_of_detach[] = {
                       .enter = detach_check,
                       .answered = detach_checked,
                       .failed = detach_locked_out},
-    [DETACH_RECEIVER] = {.name = "end the receiver", .enter = detach_receiver, .answered = detach_receiver_seen},
-    [DETACH_LOCKERS] = {.name = "end readers", .enter = detach_lockers, .answered = detach_readers_ended},
-    [DETACH_RECORD] = {.name = "find readers", .enter = detach_record, .ended = detach_record_read, .may_fail = true},
-    [DETACH_READERS] = {.name = "end readers", .enter = detach_readers, .answered = detach_readers_ended},
+    [DETACH_RECEIVER] = {.name = "end the receiver", .enter = readers_ask_replay, .answered = detach_receiver_seen},
+    READERS_STEPS(DETACH_RECEIVER),
     [DETACH_IDENTIFY] = {.name = "timeline",
                          .enter = detach_identify,
                          .answered = detach_identified,
@@ -327,11 +237,7 @@ static const struct step steps_of_detach[] = {
     [DETACH_WAL_END] = {.name = "end of WAL", .enter = detach_wal_end, .ended = detach_wal_end_known, .may_fail = true},
     [DETACH_RESUME] = {.name = "resume replay", .enter = detach_resume, .next = DETACH_RECEIVER},
     [DETACH_POSITION] = {.name = "position", .enter = op_identify, .answered = detach_position_known},
-    [EVICT_SETTINGS] = {.name = "write settings", .enter = evict_write},
-    [EVICT_WAIT] = {.name = "wait", .enter = evict_wait},
-    [EVICT_LOOK] = {.name = "find the conflict", .enter = detach_receiver, .answered = evict_seen},
 };
-const struct op_steps evict_steps = {steps_of_detach, EVICT_SETTINGS, 1000, sizeof(struct detach_state)};
 const struct op_steps detach_steps = {steps_of_detach, DETACH_SEEN, 60000, sizeof(struct detach_state)};
 
 /* ---- FOLLOW and FETCH ---- */

@@ -14,29 +14,6 @@ SELECT pg_is_in_recovery() AS in_recovery,
        ) AS oldest_segment,
        pg_size_bytes(current_setting('wal_segment_size')) AS segment_size;
 
--- name: receiver
--- Tells whether a WAL receiver still runs, how far replay is, and what replay waits for.
-SELECT coalesce(max(pid) FILTER (WHERE backend_type = 'walreceiver'), 0) AS receiver,
-       coalesce(
-           bool_or(
-               wait_event = 'RecoveryRetrieveRetryInterval'
-           ) FILTER (WHERE backend_type = 'startup'),
-           false
-       ) AS is_idle,
-       pg_get_wal_replay_pause_state() <> 'not paused' AS is_paused,
-       pg_last_wal_replay_lsn() - '0/0' AS replayed,
-       pg_last_wal_receive_lsn() - '0/0' AS received,
-       max(pid) FILTER (WHERE backend_type = 'startup') AS startup,
-       max(wait_event_type) FILTER (
-           WHERE backend_type = 'startup'
-             AND (
-                 wait_event_type IN ('Lock', 'BufferPin', 'Buffer')
-                 OR wait_event LIKE 'RecoveryConflict%'
-             )
-       ) AS conflict
-FROM pg_stat_get_activity(NULL)
-WHERE backend_type IN ('walreceiver', 'startup');
-
 -- name: is_newest
 -- Tells whether `timeline` is the newest one that has a segment with the last received byte.
 -- fill: timeline last_byte

@@ -10,6 +10,7 @@
 #include "guard/process.h"
 #include "model/backup_options.h"
 #include "net/row.h"
+#include "pgctl/op/conflict.h"
 #include "pgctl/repair/leftovers.h"
 #include "pgctl/settings/archiving.h"
 #include "pgctl/state/internal.h"

@@ -9,6 +9,7 @@
 -- library takes the place of archive_command. `wal_writers` are processes that may wait for the disk of the WAL.
 -- `oldest_commit` is when the oldest statement began whose commit waits for standbys.
 \set ARCHIVE_NOOP /bin/true
+\set CONFLICT_WAITS false
 SELECT c.*, p.*,
        coalesce(
            w.status = 'streaming'
@@ -80,12 +81,7 @@ FROM (
 CROSS JOIN (
     SELECT coalesce(bool_or(backend_type = 'walreceiver'), false) AS receiver,
            coalesce(bool_or(wait_event = 'RecoveryApplyDelay'), false) AS is_delayed,
-           coalesce(
-               bool_or(
-                   wait_event_type IN ('Lock', 'BufferPin', 'Buffer') OR wait_event LIKE 'RecoveryConflict%'
-               ) FILTER (WHERE backend_type = 'startup'),
-               false
-           ) AS replay_waits,
+           coalesce(bool_or(:CONFLICT_WAITS), false) AS replay_waits,
            bool_or(application_name = 'pg_dump') AS has_dump,
            string_agg(pid::text, ' ') FILTER (
                WHERE pid <> pg_backend_pid()

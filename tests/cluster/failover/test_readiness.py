@@ -24,7 +24,7 @@ def is_open(report):
     return True
 
 
-def hold_back(cluster, standbys):
+def hold_back(cluster, standbys, write=MUCH_WAL):
     """Returns a report for each standby, and the end of the WAL that waits for these reports."""
     primary = cluster.primary()
     primary.query("CREATE TABLE report ()")
@@ -33,7 +33,7 @@ def hold_back(cluster, standbys):
     for report in reports:
         report.execute("BEGIN; SELECT FROM report")
     primary.query("DROP TABLE report")
-    primary.query(MUCH_WAL)
+    primary.query(write)
     end = primary.query("SELECT pg_current_wal_lsn()")
     cluster.wait(lambda: all(has_wal(standby, "receive", end) for standby in cluster.standbys()), 20, "the standbys have the WAL")
     return reports, end
@@ -85,12 +85,15 @@ def test_strict_keeps_two_standbys_ready(make_cluster):
     assert not is_open(report)
 
 
-def test_the_ready_standby_takes_over_although_it_lacks_the_last_commit(make_cluster, request):
+@pytest.mark.parametrize("switches", [0, 2], ids=["within a segment", "after an empty segment"])
+def test_the_ready_standby_takes_over_although_it_lacks_the_last_commit(make_cluster, request, switches):
     cluster = make_cluster(3).bootstrap()
     old, (slow, ready) = cluster.primary(), cluster.standbys()
     replay = SlowReplay(slow)
     request.addfinalizer(replay.end)
     old.query("CREATE TABLE bulk AS SELECT generate_series(1, 1000000)")
+    for _ in range(switches):
+        old.query("SELECT pg_switch_wal(); INSERT INTO bulk VALUES (0)")
     end = old.query("SELECT pg_current_wal_lsn()")
     cluster.wait(lambda: has_wal(ready, "replay", end) and has_wal(slow, "receive", end), 30, "the standbys have the WAL")
     processes.send([old.query("SELECT pid FROM pg_stat_replication WHERE application_name LIKE %s", f"{ready}%")], signal.SIGSTOP)
@@ -99,3 +102,47 @@ def test_the_ready_standby_takes_over_although_it_lacks_the_last_commit(make_clu
     old.kill_everything()
     assert cluster.wait_new_primary(old) is ready
     assert ready.query("TABLE last") == 7
+
+
+def test_a_failover_does_not_wait_for_a_small_backlog_behind_a_report(make_cluster, request):
+    cluster = make_cluster(3, probe={"interval": "60s", "timeout": "61s"}).bootstrap()
+    old, (slow, ready) = cluster.primary(), cluster.standbys()
+    (report,), end = hold_back(cluster, [slow], "CREATE TABLE bulk AS SELECT generate_series(1, 220000)")  # 14 MB of WAL
+    cluster.wait(lambda: has_wal(ready, "replay", end), 30, f"{ready} replays")
+    replay = SlowReplay(slow)
+    request.addfinalizer(replay.end)
+    replay.crawl()
+    old.kill_everything()
+    assert cluster.wait_new_primary(old) is ready
+    assert not has_wal(slow, "replay", end) and not is_open(report)
+    assert ready.query("SELECT count(*) FROM bulk") == 220000
+
+
+def test_a_pinned_buffer_ends_no_reader_of_another_table(make_cluster):
+    cluster = make_cluster(2, witness=True).bootstrap()
+    primary, standby = cluster.primary(), cluster.standbys()[0]
+    primary.query("CREATE DATABASE shop")
+    shop = primary.connect(dbname="shop").cursor()
+    shop.execute("CREATE TABLE report AS SELECT generate_series(1, 3) AS number")
+    shop.execute("VACUUM FULL report")  # now the file's number is not the table's OID
+    shop.execute("DELETE FROM report WHERE number = 2")
+    cluster.settle()
+    older, report = (standby.connect(dbname="shop").cursor() for _ in range(2))
+    older.execute("BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT 1")
+    report.execute("BEGIN; DECLARE rows CURSOR FOR TABLE report; FETCH 1 FROM rows")
+
+    def waits_for_pin():
+        shop.execute("VACUUM report")
+        return standby.query("SELECT wait_event_type LIKE 'Buffer%%' FROM pg_stat_activity WHERE backend_type = 'startup'")
+    cluster.wait(waits_for_pin, 15, "replay waits for the buffer")
+    primary.query(MUCH_WAL)
+    end = primary.query("SELECT pg_current_wal_lsn()")
+    cluster.wait(lambda: has_wal(standby, "replay", end), 15, f"{standby} replays")
+    assert [is_open(older), is_open(report)] == [True, False]
+
+
+def test_the_lag_names_the_query_as_its_cause(make_cluster):
+    cluster = make_cluster(3, publish={"health": {"lag_warning": "1s"}}).bootstrap()
+    (report,), _ = hold_back(cluster, cluster.standbys()[:1])
+    cluster.wait(lambda: "replay waits for a query" in cluster.primary().ttorch("status", check=False).stdout, 25, "status says why")
+    assert is_open(report)

@@ -223,14 +223,14 @@ static void test_conflicts(void **state) {
     } rows[] = {
         {"rmgr: Heap2 len (rec/tot): 59/7859, tx: 0, lsn: 0/0C, prev 0/0B, desc: PRUNE latestRemovedXid 744 "
          "nredirected 0 ndead 2, blkref #0: rel 1663/5/16384 blk 0",
-         {5, 16384, 744},
+         {5, 16384, 744, 1663},
          "(5 = 0 OR a.datid = 5) AND age(a.backend_xmin) >= age('744'::xid)"},
         {"desc: PRUNE_ON_ACCESS snapshotConflictHorizon: 745, isCatalogRel: F, blkref #0: rel 1663/5/16384 blk 0",
-         {5, 16384, 745},
+         {5, 16384, 745, 1663},
          "age('745'::xid)"},
-        {"desc: REUSE_PAGE rel 1663/5/16385; latestRemovedXid 3:746", {5, 16385, 746}, "age('746'::xid)"},
+        {"desc: REUSE_PAGE rel 1663/5/16385; latestRemovedXid 3:746", {5, 16385, 746, 1663}, "age('746'::xid)"},
         {"desc: VISIBLE cutoff xid 747 flags 0x03, blkref #0: rel 1663/5/16384 fork vm blk 0",
-         {5, 16384, 747},
+         {5, 16384, 747, 1663},
          "age('747'::xid)"},
         {"desc: DROP 16400", {0, 0, 0}, "a.backend_type = 'client backend' AND a.xact_start IS NOT NULL"},
         {"pg_waldump: error: could not find a valid record after 0/0C", {0, 0, 0}, "a.xact_start IS NOT NULL"},
