@@ -114,6 +114,14 @@ def describe(each):
     return f"{each['system']}, {Load(*each['load'])}, {each['event']}"
 
 
+def describe_rows(stage):
+    try:
+        lost = stage.count_lost_rows()
+    except (AssertionError, AttributeError, ValueError, psycopg2.Error):  # there is no primary, or no commit
+        return "and its rows could not be checked"
+    return f"with {lost} ROWS LOST" if lost else "with all rows"
+
+
 def take_turn(record, system, rounds):
     """Measures each (load, event). Another size gets a new cluster, and so does the round after one that ended early."""
     stage = None
@@ -127,7 +135,8 @@ def take_turn(record, system, rounds):
             try:
                 record.add_round(system, load, event, stage.measure(EVENTS[event]))
             except (AssertionError, psycopg2.Error, subprocess.SubprocessError) as error:
-                record.add_round(system, load, event, {"trouble": f"a round ended early: {' '.join(str(error).split())[:300]}"})
+                trouble = f"a round ended early, {describe_rows(stage)}: {' '.join(str(error).split())[:300]}"
+                record.add_round(system, load, event, {"trouble": trouble})
                 stage.name += f"-{event}"
                 stage = stage.close()
     finally:

@@ -150,6 +150,38 @@ static void test_a_switchover_that_is_given_up_releases_clients(void **state) {
     assert_int_equal(did(ACTION_DRAIN)->drain.phase, DRAIN_NONE);
 }
 
+static void standby_has_backlog(uint32_t id, uint64_t megabytes) {
+    says[id].receive_lsn = says[id].position.lsn + (megabytes << 20);
+    member_is_heard(id);
+}
+
+static void test_a_target_that_is_lost_while_it_replays(void **state) {
+    (void)state;
+    member_with_routers_starts(1);
+    switchover_is_recorded_to(2);
+    standby_has_backlog(2, 400);
+    operation_is_done();
+    member_falls_silent(2);
+    time_passes(2300);
+    assert_state(DRAIN_NONE, false, OP_NONE);
+    assert_non_null(proposed(Command_end_intent_tag));
+    assert_string_equal(proposed(Command_end_intent_tag)->reason,
+                        "the switchover was given up: m2 has stopped answering");
+}
+
+static void test_a_stopping_daemon_waits_for_replay(void **state) {
+    (void)state;
+    member_with_routers_starts(1);
+    switchover_is_recorded();
+    standby_has_backlog(2, 400);
+    daemon_is_told_to_stop();
+    operation_is_done();
+    time_passes(1000);
+    assert_state(DRAIN_NONE, false, OP_NONE);
+    standby_has_backlog(2, 0);
+    assert_int_equal(phase(), DRAIN_WAITS);
+}
+
 static void test_a_lost_target_calls_the_switchover_off(void **state) {
     (void)state;
     member_with_routers_starts(1);
@@ -307,6 +339,8 @@ int main(void) {
         cmocka_unit_test(test_a_stopping_daemon_limits_the_drain),
         cmocka_unit_test(test_poolers_and_routers_hold_clients_together),
         cmocka_unit_test(test_a_switchover_that_is_given_up_releases_clients),
+        cmocka_unit_test(test_a_target_that_is_lost_while_it_replays),
+        cmocka_unit_test(test_a_stopping_daemon_waits_for_replay),
         cmocka_unit_test(test_a_lost_target_calls_the_switchover_off),
         cmocka_unit_test(test_only_the_last_standby_calls_it_off),
         cmocka_unit_test(test_a_restart_of_the_targets_daemon_only_delays_it),
