@@ -516,7 +516,7 @@ static void find_lag(struct conditions *found, const struct view *view, const Me
     if (!seen->streaming || view->topology->follows)
         snprintf(remedy, sizeof remedy, "ttorch why");
     else if (seen->replay_hold != REPLAY_HOLD_NONE)
-        snprintf(remedy, sizeof remedy, "ttorch doctor"); /* its checkup names the session */
+        snprintf(remedy, sizeof remedy, "ttorch doctor"); /* the checkup names the session */
     find(found, LAG, member->name, cause != NULL ? cause->remedy : remedy, "%s is %lld s behind the primary: %.130s",
          member->name, (long long)lag_ms / 1000,
          cause != NULL                                                        ? cause->text

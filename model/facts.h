@@ -167,7 +167,7 @@ struct facts {
     bool replay_paused;           /* standby: an operator paused it, or it has less of a parameter than its primary: */
     char lacks[REASON_MAX_LENGTH + 1]; /* "max_connections is 100 here, and 200 on the primary"; or empty */
     bool replay_waits;                 /* for a query, at this look */
-    ReplayHold replay_hold;            /* it has done so for a while */
+    ReplayHold replay_hold;            /* replay has waited for a while */
     bool replay_first;                 /* by ttorch's settings, replay waits for no query */
     struct delay_facts delay;
     bool receiver;  /* a WAL receiver process exists */

@@ -50,7 +50,7 @@ uint64_t successor_unreplayed(const Observation *seen);
 bool successor_time_to_replay(const Observation *seen, uint64_t *ret_ms, uint64_t *ret_left);
 /* It has so much WAL to replay that a switchover to it would fail, after all sessions have ended. */
 bool successor_has_backlog(const Observation *seen, char ret_size[static SIZE_TEXT_MAX]);
-/* It has such a backlog, and would not replay it while the primary prepares the switchover. */
+/* The standby has such a backlog, and would not catch up while the primary prepares the switchover. */
 #define REPLAY_CATCH_UP_S 6
 bool successor_is_far_behind(const Observation *seen, char ret_size[static SIZE_TEXT_MAX]);
 /* Negative when `a` is the better primary. Two members are never equal. */

@@ -417,7 +417,7 @@ static bool has_replayed(const struct core *core, const char *which, struct choi
 /* As it counts in the comparison. */
 static uint64_t replay_left(struct core *core, uint32_t member) {
     uint64_t left = core_observation(core, member)->replay_left;
-    bool is_much = left > 2 * CATCH_UP_BYTES; /* it would not be replayed within REPLAY_FAVOUR */
+    bool is_much = left > 2 * CATCH_UP_BYTES; /* too much to replay within REPLAY_FAVOUR */
     return is_much || (left != 0 && core_due(core, core->coordinator.sealed_at + REPLAY_FAVOUR)) ? left : 0;
 }
 

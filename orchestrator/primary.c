@@ -87,8 +87,9 @@ static const char *why_down(const struct core *core) {
                                                          : "PostgreSQL crashed or was killed";
 }
 
-/* None of its processes can run again. The kernel may need seconds to free their memory, and clients need not wait for
- * that. If ttorch has killed the postmaster, the guard can have missed a new child, so ttorch waits until all are gone.
+/* No process of the server can run again. The kernel may need seconds to free their memory, and clients need not wait
+ * for that. If ttorch has killed the postmaster, the guard can have missed a new child, so ttorch waits until all are
+ * gone.
  */
 static bool has_crashed(const struct core *core) {
     return core->facts.is_killed && !core->facts.lease_ran_out && core->primary.killed.epoch != core->topology.epoch;

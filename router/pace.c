@@ -71,7 +71,7 @@ bool pace_admit(struct pace *pace, struct login *login, uint64_t now_ms) {
     return true;
 }
 
-/* A login that seemed stalled was only slow, so it takes its place back. */
+/* A login that seemed stalled was only slow, and counts against the limit again. */
 static void note_bytes(struct login *login, uint64_t now_ms) {
     struct pace *pace = login->pace;
     if (login->is_stalled) {

@@ -13,10 +13,10 @@
 
 struct login {
     TAILQ_ENTRY(login) link;
-    struct pace *pace; /* NULL = it has ended, or is not paced */
+    struct pace *pace; /* NULL = the login has ended, or is not paced */
     uint64_t began_at_ms, moved_at_ms;
     size_t answer_bytes;     /* since the client last spoke */
-    bool is_stalled;         /* it has given up its place */
+    bool is_stalled;         /* the login no longer counts against the limit */
     bool awaits_certificate; /* the next long answer belongs to TLS */
 };
 
@@ -39,5 +39,5 @@ bool pace_admit(struct pace *pace, struct login *login, uint64_t now_ms);
 void pace_leave(struct login *login);
 
 void pace_note_request(struct login *login, uint64_t now_ms);
-/* Returns true if the login has ended with these bytes, so that its place is free. */
+/* Returns true if the login has ended with these bytes, so that another login may begin. */
 bool pace_note_answer(struct login *login, size_t bytes, uint64_t now_ms);

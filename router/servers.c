@@ -131,7 +131,7 @@ static bool has_less_load(const struct server *a, const struct server *b) {
     return a->readers != b->readers ? a->readers < b->readers : a->chosen_turn < b->chosen_turn;
 }
 
-/* Since when its oldest request has waited without a cancel request for this server. */
+/* Since when the session's oldest request has waited without a cancel request for this server. */
 static uint64_t find_untried_since(const struct server *server) {
     uint64_t since_ms = TAILQ_FIRST(&server->requests)->since_ms;
     return since_ms > server->cancelled_at_ms ? since_ms : server->cancelled_at_ms;

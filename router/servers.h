@@ -26,7 +26,7 @@ struct server {
     uint64_t chosen_turn;
     uint64_t cancelled_at_ms; /* when a connection last ended as soon as a cancel request does */
     struct pace pace;
-    bool is_new_primary; /* no session has come since it became the primary */
+    bool is_new_primary; /* no session has come since this server became the primary */
 
     struct resolver resolver;
     unsigned address_turn;

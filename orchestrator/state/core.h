@@ -242,12 +242,12 @@ struct standby {
     } unarchived;
     uint32_t given_data_id; /* number that was recorded for the data directory that we are about to make */
     struct replay {         /* orchestrator/replay/readiness.c */
-        nsec since;         /* when it was last seen at work, at `lsn`; 0 = it was not at the last look */
+        nsec since;         /* when replay was last seen at work, at `lsn`; 0 = not at the last look */
         uint64_t lsn;
-        uint64_t bytes, ms; /* of its latest work */
+        uint64_t bytes, ms; /* of the latest replay */
         uint64_t bytes_per_s;
-        nsec held_since; /* it has been behind since a query held it back */
-        nsec noted_at;   /* the history last said that it ends such queries */
+        nsec held_since; /* replay has been behind since a query held it back */
+        nsec noted_at;   /* the history last said that this standby ends such queries */
     } replay;
 };
 
