@@ -32,7 +32,7 @@ void pgctl_check(const struct config *config, pgctl_complaint *complain, pgctl_c
  * `config` is malloc'ed, and belongs to pgctl from now on, also after a failure. The files that config_password_path
  * and config_certificate_path name must exist. `guard_program` is the path of ttorch-guard, and must stay valid. For
  * `daemon` see struct guard_config.
- * FAILED: a program is missing, PostgreSQL is not of version 14 to 18, or a directory cannot be used. */
+ * FAILED: a program is missing, PostgreSQL is not of version 14 to 19, or a directory cannot be used. */
 status pgctl_open(struct pgctl **ret_pgctl, uv_loop_t *loop, struct config *config, const char *guard_program,
                   uint64_t daemon, const struct pgctl_callbacks *callbacks, void *user, struct error *error) must_check;
 

@@ -1,6 +1,7 @@
 #!/bin/bash
 # postgres.sh VERSION: prints the directory of that PostgreSQL's programs. It is fetched once from conda-forge into
 # $TTORCH_ROOTS, and runs from there: nothing is installed, and no server of its own is started.
+# conda-forge does not have 19 yet, so postgres_debian.sh fetches that version.
 #
 # The minor releases are fixed, and Debian's own is not used: pg_upgrade can fail from a newer minor release to an older one.
 set -euo pipefail
@@ -13,7 +14,12 @@ case $version in
 16) minor=14 ;;
 17) minor=10 ;;
 18) minor=6 ;;
-*) echo "postgres.sh: there is 14, 15, 16, 17 and 18" >&2; exit 1 ;;
+19)
+    [ -e "$root/bin" ] || "$(dirname "$0")/postgres_debian.sh" "$version" "$root" >&2
+    echo "$root/bin"
+    exit
+    ;;
+*) echo "postgres.sh: the version must be 14 to 19" >&2; exit 1 ;;
 esac
 # micromamba writes this file last: without it, somebody interrupted the download.
 if ! compgen -G "$root/conda-meta/postgresql-$version.$minor-*.json" >/dev/null; then

@@ -24,7 +24,7 @@ missing() {
 }
 is_recent() { dpkg --compare-versions "${1:-0}" ge "$raft_wanted~"; }
 have_raft() { is_recent "$(installed_version libraft-dev)"; }
-have_postgres() { compgen -G '/usr/lib/postgresql/1[4-8]/bin/postgres' >/dev/null; }
+have_postgres() { compgen -G '/usr/lib/postgresql/1[4-9]/bin/postgres' >/dev/null; }
 
 apt_get() { DEBIAN_FRONTEND=noninteractive apt-get -qy -o Dpkg::Use-Pty=0 -o DPkg::Lock::Timeout=300 "$@"; }
 need_root() { [ "$(id -u)" = 0 ] || fail "not installed: $*; run ./dev setup as root"; }

@@ -14,7 +14,7 @@
 #define LAYOUT_SEARCHED         "/usr/lib/postgresql, /usr/pgsql-* or the PATH"
 #define LAYOUT_PROGRAMS         "postgres", "initdb", "pg_basebackup", "pg_rewind", "pg_waldump", "pg_controldata", "psql"
 #define LAYOUT_OLDEST_MAJOR     14
-#define LAYOUT_NEWEST_MAJOR     18
+#define LAYOUT_NEWEST_MAJOR     19
 
 enum layout {
     LAYOUT_DEBIAN,       /* /usr/lib/postgresql/17/bin, also on Ubuntu */

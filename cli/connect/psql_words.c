@@ -1,4 +1,4 @@
-/* The options are those of psql 14 to 18. ttorch must know which have a value, because a value can look like an option
+/* The options are those of psql 14 to 19. ttorch must know which have a value, because a value can look like an option
  * or like a member's name. */
 #include "cli/connect/psql_words.h"
 

@@ -11,7 +11,8 @@
 
 static const struct version versions[] = {
     /* major, control, logical_minor, dump_minor, greedy_minor */
-    {14, 1300, 13, 0, 18}, {15, 1300, 8, 0, 13}, {16, 1300, 4, 5, 9}, {17, 1700, 0, 0, 5}, {18, 1800, 0, 0, 0},
+    {14, 1300, 13, 0, 18}, {15, 1300, 8, 0, 13}, {16, 1300, 4, 5, 9},
+    {17, 1700, 0, 0, 5},   {18, 1800, 0, 0, 0},  {19, 1905, 0, 0, 0},
 };
 
 const struct version *version_find(unsigned major) {
@@ -27,7 +28,8 @@ status version_parse(unsigned *ret_number, const char *text, struct error *error
     if (sscanf(text, "postgres (PostgreSQL) %u.%u", &major, &minor) < 1)
         return error_set(error, "\"%.*s\" is not a version of PostgreSQL", named, text);
     if (version_find(major) == NULL)
-        return error_set(error, "%.*s is not supported: it must be PostgreSQL 14 to 18", named, text);
+        return error_set(error, "%.*s is not supported: it must be PostgreSQL %d to %d", named, text,
+                         LAYOUT_OLDEST_MAJOR, LAYOUT_NEWEST_MAJOR);
     *ret_number = major * 10000 + minor;
     return OK;
 }

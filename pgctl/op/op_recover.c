@@ -16,6 +16,7 @@
 #include "pgctl/op/op_recover.sql.h"
 #include "pgctl/watch/files.h"
 #include "postgres/files/controldata.h"
+#include "postgres/files/features.h"
 #include "postgres/files/names.h"
 
 struct recover_state {
@@ -46,11 +47,10 @@ static Position replayed(const char *output) {
 
 /* Where its WAL ends at least, after it was stopped cleanly. pg_control has the beginning of the checkpoint's record.
  */
-#define CHECKPOINT_BYTES 120 /* of that record, from PostgreSQL 14 to 18 */
-
-static Position wal_end(const char *output) {
+static Position wal_end(const char *output, unsigned major) {
+    unsigned record_bytes = pg_has(major, PG_LONG_CHECKPOINT) ? 128 : 120;
     struct controldata data = controldata_parse(output);
-    Position checkpoint = {.lsn = data.checkpoint_lsn + CHECKPOINT_BYTES, .timeline = data.checkpoint_timeline};
+    Position checkpoint = {.lsn = data.checkpoint_lsn + record_bytes, .timeline = data.checkpoint_timeline};
     return position_compare(replayed(output), checkpoint) > 0 ? replayed(output) : checkpoint;
 }
 
@@ -103,7 +103,7 @@ static void prepare_run(struct pgctl *pgctl) {
 
 /* Writes ttorch's settings without the minimums: from now on pg_control has what the settings say. */
 static void recover_checked(struct pgctl *pgctl, const struct child_result *result) {
-    Position base = pgctl->op.operation.base, end = wal_end(result->output);
+    Position base = pgctl->op.operation.base, end = wal_end(result->output, pgctl->version->major);
     char end_text[LSN_TEXT_MAX], base_text[LSN_TEXT_MAX];
     if (base.timeline != 0 && (!pgctl->data.shut_down || !recover_wrote_newest_timeline(pgctl) ||
                                end.timeline != base.timeline || end.lsn < base.lsn)) {

@@ -238,7 +238,7 @@ bool copies_keep(struct pgctl *pgctl, const Slot *slot, const PGresult *found) {
         return keep_physical(pgctl, slot, found, row);
     if (!subscribers_are_synchronized(pgctl))
         return keep_installed(pgctl, slot, found, row);
-    if (strcmp(row_text(found, 0, "wal_level"), "logical") != 0) /* it has that from the next start on */
+    if (!row_bool(found, 0, "can_decode")) /* it has wal_level = logical from the next start on */
         want_restart(pgctl, slot);
     /* PostgreSQL keeps a copy temporary until it can decode, and invalidates one that no longer can. */
     return row >= 0 && prepares_alike(pgctl, slot, found, row);

@@ -38,7 +38,7 @@ static bool has_failed_lately(struct pgctl *pgctl, const Slot *slot) {
 static void make_slot(struct pgctl *pgctl, const Slot *slot, const PGresult *found) {
     if (!slot->logical)
         statements_add(&pgctl->slots, "SELECT pg_create_physical_replication_slot('%s', true)", slot->name);
-    else if (strcmp(row_text(found, 0, "wal_level"), "logical") != 0)
+    else if (!row_bool(found, 0, "can_decode"))
         problem_add(&pgctl->subscribers.problems, "slot", PROBLEM_WARNING, "ttorch restart --pending",
                     "the slot %s requires a restart of PostgreSQL with wal_level = logical", slot->name);
     else if (!has_failed_lately(pgctl, slot))

@@ -2,6 +2,7 @@
 
 -- name: list_slots
 -- Older versions lack some columns. Slots of subscriptions that copy their tables just now are not kept.
+-- PostgreSQL 19 manages the slot pg_conflict_detection itself, and enables logical decoding for the first logical slot.
 SELECT slot_name AS name,
        slot_type = 'logical' AS logical,
        plugin, database, active_pid,
@@ -13,7 +14,8 @@ SELECT slot_name AS name,
        CASE WHEN pg_is_in_recovery() THEN 0 ELSE pg_current_wal_lsn() - restart_lsn END AS retained,
        coalesce(to_jsonb(s) ->> 'failover', 'false') AS failover,
        coalesce(to_jsonb(s) ->> 'synced', 'false') AS synced,
-       current_setting('wal_level') AS wal_level,
+       current_setting('wal_level') = 'logical'
+       OR current_setting('effective_wal_level', true) IS NOT NULL AS can_decode,
        pg_last_wal_replay_lsn() - '0/0' AS replayed,
        redo_lsn - '0/0' AS restartpoint,
        pg_size_bytes(current_setting('wal_segment_size')) AS segment_size,
@@ -27,7 +29,7 @@ SELECT slot_name AS name,
        current_setting('dynamic_library_path') = '$libdir' AS usual_libraries
 FROM pg_control_checkpoint()
 LEFT JOIN pg_replication_slots s
-  ON NOT temporary AND NOT starts_with(slot_name, 'ttorch_') AND slot_name !~ '^pg_[0-9]+_sync_[0-9]+';
+  ON NOT temporary AND slot_name !~ '^(ttorch_|pg_[0-9]+_sync_[0-9]+|pg_conflict_detection$)';
 
 -- name: drop_used_slot
 -- Ends the slot's reader until the slot can be dropped.

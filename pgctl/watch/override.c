@@ -32,6 +32,7 @@
 #include "pgctl/watch/intact.h"
 #include "pgctl/watch/override.sql.h"
 #include "postgres/files/conf_line.h"
+#include "postgres/files/features.h"
 #include "postgres/files/names.h"
 
 #define SETTLE_MS 1000 /* by then an editor has written all of postgresql.conf */
@@ -63,8 +64,10 @@ static bool ends_tls(const struct pgctl *pgctl, const struct override *override)
     return is_off && strcasecmp(override->name, "ssl") == 0 && pgctl->config->replication.tls;
 }
 
-/* PostgreSQL does not start with a logical slot and a lower wal_level. */
+/* PostgreSQL does not start with a logical slot and too low a wal_level. */
 static bool ends_logical_slots(const struct pgctl *pgctl, const struct override *override) {
+    if (pg_has(pgctl->version->major, PG_DECODING_ON_DEMAND) && strcasecmp(override->value, "minimal") != 0)
+        return false;
     return strcasecmp(override->name, "wal_level") == 0 && strcasecmp(override->value, "logical") != 0 &&
            subscribers_copies(pgctl) != COPY_NONE;
 }

@@ -7,10 +7,11 @@
 
 #include "base/file.h"
 #include "base/str.h"
+#include "postgres/files/features.h"
 #include "postgres/files/names.h"
 #include "postgres/files/wal_names.h"
 
-#define CHECKPOINT_TIME_AT 104 /* the offset of checkPointCopy.time in pg_control, in PostgreSQL 14 to 18 */
+#define CHECKPOINT_TIME_AT 104 /* the offset of checkPointCopy.time in pg_control, without PG_LONG_CHECKPOINT */
 
 status control_read_bytes(void *ret_bytes, size_t size, const char *data_directory, struct error *error) {
     const char *path = STR_FORMAT("%s/" PG_CONTROL_FILE, data_directory);
@@ -49,10 +50,11 @@ bool control_read_identifier(uint64_t *ret_identifier, const char *data_director
 uint64_t control_read_checkpoint_ms(const char *data_directory) {
     struct {
         char before[CHECKPOINT_TIME_AT];
-        int64_t seconds;
+        int64_t seconds, seconds_of_long;
     } raw = {0};
     bool is_read = control_read_bytes(&raw, sizeof raw, data_directory, NULL) == OK;
-    return is_read && raw.seconds > 0 ? (uint64_t)raw.seconds * 1000 + 1000 : 0;
+    int64_t seconds = pg_has(version_file_read(data_directory), PG_LONG_CHECKPOINT) ? raw.seconds_of_long : raw.seconds;
+    return is_read && seconds > 0 ? (uint64_t)seconds * 1000 + 1000 : 0;
 }
 
 unsigned version_file_read(const char *data_directory) {

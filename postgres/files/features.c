@@ -26,6 +26,10 @@ static const struct {
     [PG_ORIGINS_SETTING] = {.added_in = 18},
     [PG_PROVIDER_CASE_FOLDING] = {.added_in = 18},
     [PG_RELALLFROZEN] = {.added_in = 18},
+    [PG_DECODING_ON_DEMAND] = {.added_in = 19},
+    [PG_LONG_CHECKPOINT] = {.added_in = 19},
+    [PG_DOUBLED_LOCKS] = {.added_in = 19},
+    [PG_RADIUS] = {.removed_in = 19},
 };
 
 bool pg_has(unsigned major, enum pg_feature feature) {

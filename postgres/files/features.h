@@ -26,6 +26,10 @@ enum pg_feature {
     PG_ORIGINS_SETTING,            /* max_active_replication_origins, not max_replication_slots, limits origins */
     PG_PROVIDER_CASE_FOLDING,      /* text search folds case with the default collation provider */
     PG_RELALLFROZEN,               /* pg_class has this column */
+    PG_DECODING_ON_DEMAND,         /* a logical slot enables logical decoding at wal_level = replica */
+    PG_LONG_CHECKPOINT,            /* a checkpoint has 8 more bytes before its time */
+    PG_DOUBLED_LOCKS,              /* max_locks_per_transaction defaults to 128, which holds as many locks as 64 did */
+    PG_RADIUS,                     /* pg_hba.conf has this method */
 };
 
 /* An unknown version, 0, counts as the oldest one. */

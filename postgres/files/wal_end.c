@@ -1,6 +1,6 @@
 /* Reads records from the start of one of the newest segments until one is incomplete or has a wrong checksum, as
  * PostgreSQL's recovery does. The layout of pages, record headers and commit records is the same in PostgreSQL 14
- * to 18.
+ * to 19.
  */
 #include "postgres/files/wal_end.h"
 

@@ -1,4 +1,4 @@
-/* One line of pg_waldump, of PostgreSQL 14 to 18, run in the time zone UTC. */
+/* One line of pg_waldump, of PostgreSQL 14 to 19, run in the time zone UTC. */
 #pragma once
 #include <stdbool.h>
 #include <stdint.h>

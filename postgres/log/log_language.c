@@ -11,7 +11,7 @@
 
 enum { ERROR_PHRASE, FATAL_PHRASE, FIRST_LABEL = 8, FIRST_REFUSAL = 14 };
 
-/* As PostgreSQL 14 to 18 have them in their source. */
+/* As PostgreSQL 14 to 19 have them in their source. */
 static const char *const english[] = {
     [ERROR_PHRASE] = "ERROR",
     [FATAL_PHRASE] = "FATAL",

@@ -36,6 +36,11 @@ NO_TLS = " sslmode=disable"  # for clients that connect again and again: the han
 
 # The pgBackRest of `./dev test --neighbours` comes first, for ttorchd and for all commands of the tests.
 NEIGHBOURS = f"{os.environ['TTORCH_NEIGHBOURS']}:" if "TTORCH_NEIGHBOURS" in os.environ else ""
+# Debian 12's pgBackRest does not support PostgreSQL 19, so tests/postgres_debian.sh unpacks a newer one.
+ROOTS = os.environ.get("TTORCH_ROOTS", "/var/cache/ttorch-test-hosts")
+for root in (os.path.dirname(os.environ.get("TTORCH_POSTGRES", "")), f"{ROOTS}/postgres-{os.environ.get('TTORCH_UPGRADE_TO')}"):
+    if os.path.isdir(f"{root}/companions"):
+        NEIGHBOURS += f"{root}/companions:"
 os.environ["PATH"] = NEIGHBOURS + os.environ["PATH"]
 
 
@@ -44,7 +49,7 @@ def postgres_programs():
     if "TTORCH_POSTGRES" in os.environ:
         return pathlib.Path(os.environ["TTORCH_POSTGRES"])
     versions = [path.parent for path in pathlib.Path("/usr/lib/postgresql").glob("*/bin/postgres")]
-    return max((path for path in versions if 14 <= int(path.parent.name) <= 18), key=lambda path: int(path.parent.name))
+    return max((path for path in versions if 14 <= int(path.parent.name) <= 19), key=lambda path: int(path.parent.name))
 
 
 def neighbour(program):

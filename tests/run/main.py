@@ -24,7 +24,7 @@ def read_options():
     parser.add_argument("--needs", action="store_true")
     parser.add_argument("--prepared-in", type=int, default=0)
     parser.add_argument("--continue", dest="continues", action="store_true")
-    of_kind = [parser.add_argument("--postgres", choices=("14", "15", "16", "17", "18"), default=""),
+    of_kind = [parser.add_argument("--postgres", choices=("14", "15", "16", "17", "18", "19"), default=""),
                *(parser.add_argument(name, default="") for name in ("--debian", "--neighbours", "-k")),
                *(parser.add_argument(name, action="store_true") for name in ("--all", "--production", "--sanitize", "-x", "-s"))]
     options = parser.parse_intermixed_args()

@@ -1,5 +1,5 @@
 /* Finds CREATE TABLESPACE in WAL. A server that replays it uses the directory that the record names. On the primary's
- * host, the primary has its own files there. The layout of pages and records is the same in PostgreSQL 14 to 18. */
+ * host, the primary has its own files there. The layout of pages and records is the same in PostgreSQL 14 to 19. */
 #pragma once
 #include <stdbool.h>
 #include <stddef.h>

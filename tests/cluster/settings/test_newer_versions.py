@@ -1,4 +1,5 @@
-"""What PostgreSQL 17 and 18 have added. Run these with `./dev test cluster --postgres 18`."""
+"""What PostgreSQL 17 to 19 have added. Run these with `./dev test cluster --postgres 19`."""
+import re
 import subprocess
 
 import pytest
@@ -10,8 +11,7 @@ from test_takeover import follows, hand_made_standby, join, release, take_over
 
 pytestmark = pytest.mark.limit(300)
 
-MAJOR = int(subprocess.run([postgres_programs() / "postgres", "--version"], capture_output=True, text=True,
-                           check=True).stdout.split()[2].split(".")[0])
+MAJOR = int(re.search(r"\d+", subprocess.check_output([postgres_programs() / "postgres", "--version"], text=True))[0])
 
 
 def since(major):
@@ -89,3 +89,29 @@ def test_the_slot_of_an_absent_member_does_not_expire(make_cluster):
     assert primary.query(reason, f"ttorch_{away}") == "valid"
     server_log = (primary.directory / "ttorch/postgresql/postgresql.log").read_text(encoding="utf-8")
     assert f'invalidating obsolete replication slot "ttorch_{away}"' not in server_log
+
+
+@since(19)
+def test_the_first_logical_slot_needs_no_restart(make_cluster):
+    cluster = make_cluster(3).bootstrap()
+    old = cluster.primary()
+    starts = [member.query("SELECT pg_postmaster_start_time()") for member in cluster.members]
+    old.ttorch("slot", "add", "orders", "--logical", "test_decoding", "--database", "postgres")
+    changes = "SELECT string_agg(data, ' ') FROM pg_logical_slot_get_changes('orders', NULL, NULL)"
+
+    def is_copied():
+        old.query("SELECT pg_log_standby_snapshot()")
+        old.query(changes)
+        return all(standby.query("SELECT synced AND NOT temporary FROM pg_replication_slots WHERE slot_name = 'orders'")
+                   for standby in cluster.standbys())
+    cluster.wait(is_copied, 60, "both standbys have the slot")
+    assert [member.query("SELECT pg_postmaster_start_time()") for member in cluster.members] == starts
+    assert "No member reports" in old.ttorch("restart", "--pending", "--dry-run")
+    old.query("CREATE TABLE orders AS SELECT 4711 AS number")
+    old.kill_everything()
+    new = cluster.wait_new_primary(old)
+    old.start()
+    cluster.wait_redundant(60)
+    new.query("INSERT INTO orders VALUES (4712)")
+    assert re.findall(r"number\[integer\]:(\d+)", new.query(changes)) == ["4711", "4712"]
+    assert new.query("SHOW wal_level") == "replica"

@@ -334,7 +334,8 @@ def test_a_lower_wal_level_is_reverted(shop):
         file.write("wal_level = 'replica'\n")
     standby.start()
     shop.wait_redundant(30)
-    standby.query("ALTER SYSTEM SET wal_level = replica")
+    too_low = "minimal" if int(standby.query("SHOW server_version_num")) >= 190000 else "replica"
+    standby.query(f"ALTER SYSTEM SET wal_level = {too_low}")
     shop.wait(lambda: "reverted wal_level" in standby.log(), 10, "it is reverted")
 
 

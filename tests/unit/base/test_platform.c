@@ -82,7 +82,7 @@ static void programs_are_found_in_each_layout(void **state) {
     put("/usr/lib/postgresql/14/bin/postgres", "");
     assert_found(0, 14, "/usr/lib/postgresql/14/bin");
     put("/usr/pgsql-17/bin/postgres", "");
-    put("/usr/pgsql-19/bin/postgres", "");
+    put("/usr/pgsql-20/bin/postgres", "");
     assert_found(0, 17, "/usr/pgsql-17/bin");
     assert_found(15, 15, "/usr/bin");
     assert_found(16, 16, "/opt/bin");

@@ -33,7 +33,8 @@ static void test_versions(void **state) {
                 {"postgres (PostgreSQL) 16.10\n", 160010},
                 {"postgres (PostgreSQL) 17beta1\n", 170000},
                 {"postgres (PostgreSQL) 18.1\n", 180001},
-                {"postgres (PostgreSQL) 19.0\n", 0},
+                {"postgres (PostgreSQL) 19rc1 (Debian 19~rc1-1)\n", 190000},
+                {"postgres (PostgreSQL) 20.0\n", 0},
                 {"sh: 1: not found\n", 0}};
     struct error error;
     unsigned number;
