@@ -3,11 +3,27 @@
 #include "postgres/files/features.h"
 #include "upgrade/side/refresh.sql.h"
 
+PGresult *refresh_list_indexes(const struct task *task, PGconn *session, bool has_other_icu, struct error *error) {
+    bool has_other_unicode = pg_has(task->side.major, PG_PROVIDER_CASE_FOLDING);
+    return db_ask(session, REFRESH_INDEXES_SQL,
+                  DB_PARAMETERS(has_other_icu ? "true" : "false", has_other_unicode ? "true" : "false"), error);
+}
+
+static status refresh_database(const struct task *task, PGconn *session, const char *old_icu, struct error *error) {
+    uint64_t has_other_icu;
+    if (db_ask_number(session, REFRESH_HAS_OTHER_ICU_SQL, DB_PARAMETERS(old_icu), &has_other_icu, error) != OK)
+        return FAILED;
+    PGresult *indexes = refresh_list_indexes(task, session, has_other_icu != 0, error);
+    status result = indexes != NULL ? OK : FAILED;
+    for (int i = 0; result == OK && i < PQntuples(indexes); i++)
+        result = db_run(session, row_text(indexes, i, "command"), error);
+    PQclear(indexes);
+    if (result != OK)
+        return error_prefix(error, "could not rebuild an index");
+    return has_other_icu != 0 ? db_run_each(session, REFRESH_COLLATIONS_SQL, NULL, error) : OK;
+}
+
 status refresh_objects(struct task *task, const char *old_icu, struct error *error) {
-    const char *folds_otherwise =
-        !pg_has(task->live.major, PG_PROVIDER_CASE_FOLDING) && pg_has(task->side.major, PG_PROVIDER_CASE_FOLDING)
-            ? "true"
-            : "false";
     struct databases databases;
     status result = OK;
     if (databases_open(&databases, &task->side, NULL, error) != OK)
@@ -16,10 +32,7 @@ status refresh_objects(struct task *task, const char *old_icu, struct error *err
         if (result != OK)
             break;
         task_step(task, "rebuilding indexes in %s", database->name);
-        if (db_run_each(database->live, REFRESH_INDEXES_SQL, DB_PARAMETERS(old_icu, folds_otherwise), error) != OK)
-            result = error_prefix(error, "could not rebuild an index");
-        else
-            result = db_run_each(database->live, REFRESH_COLLATIONS_SQL, DB_PARAMETERS(old_icu), error);
+        result = refresh_database(task, database->live, old_icu, error);
     }
     databases_close(&databases);
     return result;

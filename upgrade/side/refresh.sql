@@ -1,65 +1,108 @@
 -- The indexes and statistics that the new version must compute again. The collation und-x-icu tells the version of
 -- a server's ICU library.
 
--- name: indexes
--- Returns the commands that rebuild indexes. Both versions have this host's libc, but each can bring its own ICU.
--- PostgreSQL 18 has other Unicode tables and stemmers, and folds case by the database's provider. Any function, and
--- any operator class of an extension, can depend on these. The rules of unaccent differ in most versions.
+-- name: has_other_icu
+-- Returns 1 if this server's ICU differs from the old server's.
 \set old_icu 153.120
-\set crosses_18 true
-SELECT format('REINDEX INDEX %s', c.oid::regclass)
-FROM pg_index i
-JOIN pg_class c ON c.oid = indexrelid
-WHERE relkind = 'i'
-  AND indisvalid
-  AND c.oid >= 16384
-  AND (
-      :'old_icu'
-      <> coalesce(
-          (SELECT pg_collation_actual_version(min(oid)) FROM pg_collation WHERE collname = 'und-x-icu'),
-          ''
+SELECT (:'old_icu' <> coalesce(pg_collation_actual_version(min(oid)), ''))::int
+FROM pg_collation
+WHERE collname = 'und-x-icu';
+
+-- name: indexes
+-- Lists the indexes to rebuild, on a server of either version. Both versions have this host's libc, but each can bring
+-- its own ICU. From 18 on, each version has other Unicode tables and stemmers, and 18 folds case by the database's
+-- provider. The rules of unaccent differ in most versions. If one of these differs, an index is kept only if all its
+-- operator classes, kinds of expression and functions are known not to use them.
+\set has_other_icu false
+\set has_other_unicode true
+WITH textless AS (
+    SELECT array_agg(oid) AS types
+    FROM pg_type
+    WHERE typtype = 'e'
+       OR oid < 16384 AND typcategory IN ('B', 'D', 'G', 'I', 'N', 'R', 'T', 'V')
+       OR oid < 16384 AND typname IN ('uuid', 'bytea', 'anyenum')
+       OR typtype = 'b' AND typname IN ('vector', 'halfvec', 'sparsevec', 'geometry', 'geography')
+), indexes AS MATERIALIZED (
+    SELECT indexrelid, indrelid, indclass, tree,
+           ARRAY(
+               SELECT CASE collprovider
+                          WHEN 'd' THEN (
+                              SELECT coalesce(to_jsonb(d) ->> 'datlocprovider', 'c')
+                              FROM pg_database d
+                              WHERE datname = current_database()
+                          )
+                          ELSE collprovider::text
+                      END
+               FROM pg_collation
+               WHERE oid = ANY (
+                   indcollation::oid[] || ARRAY(SELECT m[1]::oid FROM regexp_matches(tree, ':inputcollid ([0-9]+)', 'g') m)
+               )
+           ) AS providers
+    FROM pg_index
+    JOIN pg_class c ON c.oid = indexrelid
+    CROSS JOIN concat(indexprs::text, indpred::text) AS tree
+    WHERE relkind = 'i' AND relpersistence <> 't' AND indisvalid AND c.oid >= 16384
+)
+SELECT indexrelid::regclass AS name,
+       format('REINDEX INDEX %s', indexrelid::regclass) AS command,
+       pg_relation_size(indrelid) AS table_bytes
+FROM indexes, textless
+WHERE :'has_other_icu'::bool AND 'i' = ANY (providers)
+   OR (
+          :'has_other_unicode'::bool
+          OR :'has_other_icu'::bool
+          OR EXISTS (SELECT FROM pg_extension WHERE extname = 'unaccent')
       )
-      AND EXISTS (
-          SELECT
-          FROM pg_collation l
-          WHERE l.oid = ANY (indcollation)
-            AND (
-                collprovider = 'i'
-                OR collprovider = 'd'
-                   AND (
-                       SELECT coalesce(to_jsonb(d) ->> 'datlocprovider', 'c')
-                       FROM pg_database d
-                       WHERE datname = current_database()
-                   ) = 'i'
-            )
+      AND (
+          EXISTS (SELECT FROM pg_opclass WHERE oid = ANY (indclass::oid[]) AND oid >= 16384 AND opcintype <> ALL (types))
+          OR EXISTS (
+              SELECT
+              FROM regexp_matches(tree, '[{]([A-Z_]+)', 'g') m
+              WHERE regexp_replace(m[1], 'EXPR$', '') NOT IN (
+                  'VAR', 'CONST', 'BOOL', 'NULLTEST', 'BOOLEANTEST', 'OP', 'DISTINCT', 'NULLIF', 'SCALARARRAYOP', 'FUNC',
+                  'RELABELTYPE', 'ARRAY', 'ARRAYCOERCE', 'CASE', 'WHEN', 'CASEWHEN', 'CASETEST', 'COALESCE', 'COLLATE',
+                  'COERCEVIAIO'
+              )
+          )
+          OR tree ~ 'COERCEVIAIO' AND EXISTS (
+              SELECT
+              FROM regexp_matches(tree, 'type ([0-9]+)', 'g') m
+              WHERE m[1]::oid <> ALL (types || '{text, varchar, json, jsonb, text[]}'::regtype[]::oid[])
+                AND m[1] <> '0'
+          )
+          OR EXISTS (
+              SELECT
+              FROM regexp_matches(tree, ':(?:op)?funcid ([0-9]+)', 'g') m
+              WHERE NOT EXISTS (
+                  SELECT
+                  FROM pg_proc p
+                  WHERE p.oid = m[1]::oid
+                    AND p.oid < 16384
+                    AND (
+                        proargtypes::oid[] <@ types
+                        OR proname ~ '^(text|bpchar)_?(eq|ne|lt|le|gt|ge|cat|like|nlike)$'
+                        OR proname ~ '^jsonb?_(object_field|array_element|extract_path|exists|contains|typeof)(_text)?$'
+                        OR proname IN (
+                            'length', 'char_length', 'octet_length', 'md5', 'left', 'right', 'substr', 'btrim',
+                            'split_part', 'text', 'varchar', 'date_trunc', 'date_part', 'extract', 'timezone'
+                        )
+                        OR proname IN ('lower', 'upper') AND 'b' <> ALL (providers) AND getdatabaseencoding() = 'UTF8'
+                    )
+              )
+          )
       )
-      OR (:'crosses_18'::bool OR EXISTS (SELECT FROM pg_extension WHERE extname = 'unaccent'))
-         AND (indexprs IS NOT NULL OR indpred IS NOT NULL OR 16384 <= ANY (indclass::oid[]))
-  );
+ORDER BY indexrelid;
 
 -- name: collations
 -- Returns the commands that record the new version of ICU collations. Their indexes have just been rebuilt, so the
 -- warning about another version would be wrong.
-\set old_icu 153.120
 SELECT format('ALTER COLLATION %s REFRESH VERSION', oid::regcollation)
 FROM pg_collation
-WHERE :'old_icu'
-  <> coalesce(
-      (SELECT pg_collation_actual_version(min(oid)) FROM pg_collation WHERE collname = 'und-x-icu'), ''
-  )
-  AND oid >= 16384
-  AND collprovider = 'i'
+WHERE oid >= 16384 AND collprovider = 'i'
 UNION ALL
-SELECT format('ALTER DATABASE %I REFRESH COLLATION VERSION', current_database())
-WHERE :'old_icu'
-  <> coalesce(
-      (SELECT pg_collation_actual_version(min(oid)) FROM pg_collation WHERE collname = 'und-x-icu'), ''
-  )
-  AND (
-      SELECT coalesce(to_jsonb(d) ->> 'datlocprovider', 'c')
-      FROM pg_database d
-      WHERE datname = current_database()
-  ) = 'i';
+SELECT format('ALTER DATABASE %I REFRESH COLLATION VERSION', datname)
+FROM pg_database d
+WHERE datname = current_database() AND to_jsonb(d) ->> 'datlocprovider' = 'i';
 
 -- name: tables
 -- Returns the commands that analyze the tables without statistics. `adds_rough` adds the tables that were analyzed

@@ -1,0 +1,24 @@
+"""An upgrade rebuilds only the indexes that can depend on the version's rules for text."""
+from upgrading import make_upgrading  # noqa: F401
+
+KEPT = ["(n) WHERE gone IS NULL", "((n + 1)) WHERE n > 0 AND NOT flag", "(word) WHERE state IN ('new', 'open')", "(n) WHERE mood = 'good'",
+        "(((doc ->> 'id')::int))", "(coalesce(n, 0), md5(word))", "((CASE WHEN flag THEN n END))", "USING gist (n)"]
+REBUILT = ["USING gin (to_tsvector('english', word))", "USING gin (word gin_trgm_ops)", "(own(n))", "(n) WHERE word ~* 'a'",
+           "(normalize(word))", "(nick)", "(n) WHERE nick = 'a'", "(n) WHERE ARRAY[nick] = '{a}'", "(n) WHERE greatest(nick, 'b') IS NULL"]
+
+
+def test_only_indexes_that_can_depend_on_text_rules_are_rebuilt(make_upgrading):  # noqa: F811
+    cluster = make_upgrading(1, old=15, new=18, logical=False)
+    member, shapes = cluster.primary(), KEPT + REBUILT
+    member.query("""CREATE EXTENSION pg_trgm; CREATE EXTENSION citext; CREATE EXTENSION btree_gist; CREATE TYPE mood AS ENUM ('good');
+        CREATE FUNCTION own(int) RETURNS int IMMUTABLE LANGUAGE plpgsql AS 'BEGIN RETURN ascii(upper(chr($1))); END';
+        CREATE TABLE things (n int, gone date, flag bool, word text, state varchar(9), mood mood, doc jsonb, nick citext)""")
+    member.query(";".join(f"CREATE INDEX index_{i} ON things {shape}" for i, shape in enumerate(shapes)))
+
+    def read_files():
+        return {shape: member.query(f"SELECT pg_relation_filenode('index_{i}')") for i, shape in enumerate(shapes)}
+
+    before = read_files()
+    cluster.upgrade(18, "--in-place")
+    cluster.wait_major(18)
+    assert [shape for shape, file in read_files().items() if file != before[shape]] == REBUILT
