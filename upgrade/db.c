@@ -35,7 +35,7 @@ PGconn *db_connect(const struct pg_server *server, const char *database, struct 
     return connection;
 }
 
-static status list_databases(struct databases *databases, const struct pg_server *live, struct error *error) {
+status databases_list(struct databases *databases, const struct pg_server *live, struct error *error) {
     PGconn *connection = db_connect(live, "postgres", error);
     if (connection == NULL)
         return FAILED;
@@ -59,7 +59,7 @@ static status list_databases(struct databases *databases, const struct pg_server
 static bool was_dropped(const struct database *database, const struct pg_server *live) {
     struct databases now = {0};
     struct error ignored;
-    bool is_gone = list_databases(&now, live, &ignored) == OK;
+    bool is_gone = databases_list(&now, live, &ignored) == OK;
     for (unsigned i = 0; i < now.count; i++)
         is_gone = is_gone && now.list[i].oid != database->oid;
     free(now.list);
@@ -69,7 +69,7 @@ static bool was_dropped(const struct database *database, const struct pg_server 
 status databases_open(struct databases *ret_databases, const struct pg_server *live, const struct pg_server *side,
                       struct error *error) {
     struct databases databases = {0};
-    if (list_databases(&databases, live, error) != OK)
+    if (databases_list(&databases, live, error) != OK)
         return FAILED;
     EACH_DATABASE(database, &databases) {
         database->live = db_connect(live, database->name, error);

@@ -38,6 +38,8 @@ struct databases {
     struct database *list; /* in the order of their OIDs */
 };
 
+/* Lists the databases of `live`, without sessions. */
+status databases_list(struct databases *databases, const struct pg_server *live, struct error *error) must_check;
 /* Lists the databases of `live`, and logs in to each. `side` may be NULL. After a failure there is nothing to close. */
 status databases_open(struct databases *ret_databases, const struct pg_server *live, const struct pg_server *side,
                       struct error *error) must_check;

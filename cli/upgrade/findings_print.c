@@ -1,16 +1,104 @@
 #include "cli/upgrade/findings_print.h"
 
+#include "base/str.h"
 #include "client/text.h"
 
-void findings_print(FILE *out, const char *title, const json_t *findings) {
-    const json_t *finding;
+#define REMEDIES_MAX 4 /* of warnings */
+
+/* Returns an object that has an array of findings for each rule and member, in the order of `findings`. */
+static json_t *group_by_rule(const json_t *findings) {
+    json_t *groups = json_object(), *finding;
     size_t i;
     json_array_foreach(findings, i, finding) {
-        const char *member = text_of(finding, "member"), *remedy = text_of(finding, "remedy");
-        if (i == 0)
-            fprintf(out, "\n%s\n", title);
-        fprintf(out, "  - %s%s%s\n", member, *member != '\0' ? ": " : "", text_of(finding, "text"));
-        if (*remedy != '\0')
-            fprintf(out, "    %s\n", remedy);
+        const char *summary = text_of(finding, "summary");
+        const char *key =
+            STR_FORMAT("%s %s", text_of(finding, "member"), *summary != '\0' ? summary : text_of(finding, "text"));
+        if (json_object_get(groups, key) == NULL)
+            json_object_set_new(groups, key, json_array());
+        json_array_append(json_object_get(groups, key), finding);
     }
+    return groups;
+}
+
+static void print_remedy(FILE *out, const json_t *group) {
+    const char *remedy = text_of(json_array_get(group, 0), "remedy");
+    if (*remedy != '\0')
+        fprintf(out, "    %s\n", remedy);
+}
+
+static void print_statements(FILE *out, const json_t *group, const char *field, const char *when) {
+    const json_t *finding, *statement;
+    size_t i, j;
+    json_array_foreach(group, i, finding) {
+        json_array_foreach(json_object_get(finding, field), j, statement) {
+            if (j == 0)
+                fprintf(out, "      -- %s, in database %s:\n", when, text_of(finding, "database"));
+            fprintf(out, "      %s\n", json_string_value(statement));
+        }
+    }
+}
+
+void findings_print_failures(FILE *out, const char *title, const json_t *findings) {
+    json_auto_t *groups = group_by_rule(findings);
+    const json_t *group;
+    const char *key;
+    if (json_object_size(groups) > 0)
+        fprintf(out, "\n%s\n", title);
+    json_object_foreach(groups, key, group) {
+        const json_t *first = json_array_get(group, 0);
+        const char *member = text_of(first, "member");
+        fprintf(out, "  - %s%s%s", member, *member != '\0' ? ": " : "", text_of(first, "text"));
+        for (size_t i = 1; i < json_array_size(group); i++) {
+            const char *database = text_of(json_array_get(group, i), "database");
+            fprintf(out, "%s %s", i == 1 ? "; also in" : ",", *database != '\0' ? database : "the server");
+        }
+        fputc('\n', out);
+        print_remedy(out, group);
+        print_statements(out, group, "sql_before", "before the upgrade");
+        print_statements(out, group, "sql_after_finish", "after \"ttorch upgrade finish\"");
+    }
+}
+
+static void print_warning(const json_t *group) {
+    const json_t *first = json_array_get(group, 0), *finding;
+    size_t count = 0, i;
+    json_array_foreach(group, i, finding) { count += json_array_size(json_object_get(finding, "objects")); }
+    if (count == 0) {
+        printf("  - %s\n", text_of(first, "text"));
+        return;
+    }
+    printf("  - %s: %s", text_of(first, "summary"),
+           json_string_value(json_array_get(json_object_get(first, "objects"), 0)));
+    if (count > 1)
+        printf(" and %zu more", count - 1);
+    if (json_array_size(group) > 1)
+        printf(", in %zu databases", json_array_size(group));
+    else if (*text_of(first, "database") != '\0')
+        printf(", in database %s", text_of(first, "database"));
+    putchar('\n');
+}
+
+void findings_print_warnings(const json_t *findings) {
+    json_auto_t *groups = group_by_rule(findings);
+    const json_t *group;
+    const char *key;
+    if (json_object_size(groups) > 0)
+        puts("\nWarnings (--check --json lists all objects and remedies):");
+    json_object_foreach(groups, key, group) {
+        print_warning(group);
+        if (json_object_size(groups) <= REMEDIES_MAX)
+            print_remedy(stdout, group);
+    }
+}
+
+void findings_print_left_out(const json_t *findings) {
+    json_auto_t *groups = group_by_rule(findings);
+    const json_t *group;
+    const char *key, *before = "  - The switch also carries these, which can lengthen the pause:";
+    json_object_foreach(groups, key, group) {
+        printf("%s %s", before, text_of(json_array_get(group, 0), "summary"));
+        before = ",";
+    }
+    if (json_object_size(groups) > 0)
+        puts(".");
 }

@@ -21,6 +21,7 @@
 /* ---- this host's look at the databases ---- */
 
 struct look {
+    enum rule_choice choice; /* the refusing rules run here only to name all objects of a failure */
     struct overview overview;
     json_t *of_host, *of_databases;
     char member[NAME_MAX_LENGTH + 1];
@@ -41,7 +42,7 @@ static status look_here(struct look *look, const struct cluster_status *cluster,
         result = error_set(error, "%s is a delayed replica", look->member);
     if (result == OK) {
         overview_make_task(task, host.config, to_major, in_place);
-        result = overview_make(&look->overview, task, look->of_host, look->of_databases, error);
+        result = overview_make(&look->overview, task, look->choice, look->of_host, look->of_databases, error);
     }
     free(task);
     backups_close(&host);
@@ -151,28 +152,27 @@ static void add_notes(json_t *plan, const struct cluster_status *cluster, const 
     } else {
         if (!json_is_false(restarts))
             ADD_NOTE(notes,
-                     "First, PostgreSQL %s on each member, for wal_level = logical and any other pending setting. "
-                     "Writes stop while the primary restarts.",
+                     "First, each PostgreSQL %s for wal_level = logical and pending settings. That interrupts writes.",
                      json_is_true(restarts) ? "restarts" : "may have to restart");
-        ADD_NOTE(notes, "DDL, including new partitions, is rejected until \"ttorch upgrade finish\". Do not "
-                        "create a database until then. Most DDL on temporary tables works, but not GRANT and REVOKE.");
-        ADD_NOTE(
-            notes,
-            "After the switch, PostgreSQL %lld follows the new version, and while it does, \"ttorch upgrade back\" "
-            "keeps all commits.",
-            from);
+        ADD_NOTE(notes, "DDL, including GRANT and new partitions, is rejected until \"ttorch upgrade finish\". Create "
+                        "no database.");
+        ADD_NOTE(notes,
+                 "While PostgreSQL %lld follows the new version after the switch, \"ttorch upgrade back\" keeps all "
+                 "commits.",
+                 from);
     }
     if (has_standbys)
         ADD_NOTE(notes, "If the primary changes before the switch, the copy begins again.");
-    ADD_NOTE(notes, "What pg_upgrade does not keep is lost, unless UPGRADE.md says that ttorch carries it. The checks "
-                    "know only some such cases.");
+    ADD_NOTE(notes, "The checks do not know all that pg_upgrade loses: see \"What is not kept\" in UPGRADE.md.");
     add_notes_of_members(notes, cluster, flag_of(plan, "in_place"));
     json_object_set_new(plan, "notes", notes);
 }
 
 json_t *upgrade_plan_make(const struct cluster_status *cluster, const json_t *upgrade, unsigned to_major,
                           bool in_place) {
-    struct look look = {.of_host = json_array(), .of_databases = json_array()};
+    struct look look = {.choice = strcmp(text_of(upgrade, "end"), "checked") == 0 ? ADVISING_RULES : ALL_RULES,
+                        .of_host = json_array(),
+                        .of_databases = json_array()};
     struct error error;
     bool has_looked = look_here(&look, cluster, to_major, in_place, &error) == OK;
     json_t *warnings = json_array(), *left_out = json_array();
@@ -209,21 +209,34 @@ static const char *word_estimate(int64_t ms, char buffer[static TEXT_MAX]) {
     return buffer;
 }
 
+static int64_t count_spare_bytes(const json_t *host) {
+    return number_of(host, "free_bytes") - number_of(host, "needed_bytes");
+}
+
+static void print_disk(const json_t *hosts) {
+    char needed[TEXT_MAX], left[TEXT_MAX];
+    const json_t *host, *fullest = NULL;
+    size_t i;
+    json_array_foreach(hosts, i, host) {
+        if (number_of(host, "needed_bytes") < 0)
+            printf("  Disk   %s: not known\n", text_of(host, "name"));
+        else if (fullest == NULL || count_spare_bytes(host) < count_spare_bytes(fullest))
+            fullest = host;
+    }
+    if (fullest != NULL)
+        printf("  Disk   %s%s needs about %s, and has %s free\n", text_of(fullest, "name"),
+               json_array_size(hosts) > 1 ? ", which has the least room," : "",
+               text_bytes((uint64_t)number_of(fullest, "needed_bytes"), needed),
+               text_bytes((uint64_t)number_of(fullest, "free_bytes"), left));
+}
+
 static void print_needs(const json_t *plan) {
     char one[TEXT_MAX], other[TEXT_MAX];
-    const json_t *host;
-    size_t i;
-    json_array_foreach(json_object_get(plan, "hosts"), i, host) {
-        printf("  %-7s%s: ", i == 0 ? "Disk" : "", text_of(host, "name"));
-        if (number_of(host, "needed_bytes") < 0)
-            puts("not known");
-        else
-            printf("needs about %s, and has %s free\n", text_bytes((uint64_t)number_of(host, "needed_bytes"), one),
-                   text_bytes((uint64_t)number_of(host, "free_bytes"), other));
-    }
+    print_disk(json_object_get(plan, "hosts"));
     if (!flag_of(plan, "surveyed"))
         return;
-    printf("  Time   an estimated %s to build the copy of %s, while clients are served\n",
+    printf("  Time   an estimated %s to build the copy of %s, while clients are served; --rehearse measures the "
+           "conversion\n",
            word_estimate(number_of(plan, "estimated_build_ms"), one),
            text_bytes((uint64_t)number_of(plan, "data_bytes"), other));
     printf("  Pause  an estimated %s without %s at the switch\n",
@@ -231,8 +244,6 @@ static void print_needs(const json_t *plan) {
            flag_of(plan, "in_place") ? "writes, and in part without reads," : "writes");
     if (flag_of(plan, "in_place"))
         puts("         Routers and PgBouncers hold clients only for TTORCH_ROUTER_HOLD and pgbouncer.hold.");
-    printf("         \"ttorch upgrade %lld --rehearse%s\" measures the conversion.\n",
-           (long long)number_of(plan, "to_major"), flag_of(plan, "in_place") ? " --in-place" : "");
 }
 
 /* The text of a finding has room for only some names. */
@@ -252,19 +263,18 @@ void upgrade_plan_print(const json_t *plan) {
     size_t i;
     if (upgrade_plan_refuses(plan)) {
         fflush(stdout);
-        findings_print(stderr, "Failed checks:", json_object_get(plan, "failures"));
+        findings_print_failures(stderr, "Failed checks:", json_object_get(plan, "failures"));
         (void)cli_fail(is_any_list_long(json_object_get(plan, "failures")) ? "To list all objects, add --check --json."
                                                                            : "",
                        "the checks for PostgreSQL %lld have failed, and the upgrade has not begun", to);
         return;
     }
-    printf("All hosts have passed the checks for PostgreSQL %lld.\n\nPlan: from PostgreSQL %lld to %lld, %s\n", to,
+    printf("All hosts have passed the checks for PostgreSQL %lld.\nPlan: from PostgreSQL %lld to %lld, %s\n", to,
            (long long)number_of(plan, "from_major"), to,
            flag_of(plan, "in_place") ? "in place" : "by logical replication");
     print_needs(plan);
-    putchar('\n');
     json_array_foreach(json_object_get(plan, "notes"), i, note) printf("  - %s\n", json_string_value(note));
-    findings_print(stdout, FINDINGS_LEFT_OUT, json_object_get(plan, "left_out"));
-    findings_print(stdout, "Warnings:", json_object_get(plan, "warnings"));
+    findings_print_left_out(json_object_get(plan, "left_out"));
+    findings_print_warnings(json_object_get(plan, "warnings"));
     putchar('\n');
 }

@@ -156,9 +156,9 @@ static void print_report(const struct rehearsal *rehearsal, const json_t *report
     else if (rehearsal->done == STEPS)
         puts("\nThese steps run while clients are served. The rehearsal does not measure the catching up, or the "
              "switch.");
-    findings_print(stdout, FINDINGS_LEFT_OUT, json_object_get(report, "left_out"));
-    findings_print(stdout, "Warnings:", json_object_get(report, "warnings"));
-    findings_print(stdout, "What would fail:", json_object_get(report, "failures"));
+    findings_print_left_out(json_object_get(report, "left_out"));
+    findings_print_warnings(json_object_get(report, "warnings"));
+    findings_print_failures(stdout, "What would fail:", json_object_get(report, "failures"));
     if (rehearsal->done == 0)
         puts("\nNo copy was made, because this host has not passed the checks.");
     if (strcmp(text_of(report, "result"), "done") == 0)
@@ -174,7 +174,7 @@ static int rehearse(struct rehearsal *rehearsal, const struct backups *host) {
     struct error error;
     if (order->side_major <= order->live_major)
         return cli_fail("Name a later major version.", "%s has PostgreSQL %u", host->config->member, order->live_major);
-    if (overview_make(&overview, &rehearsal->task, findings, of_databases, &error) != OK)
+    if (overview_make(&overview, &rehearsal->task, ALL_RULES, findings, of_databases, &error) != OK)
         return cli_failed(&error);
     /* What this host lacks would end the conversion, after the whole copy was made. */
     if (findings_count(findings, FINDING_FAILURE) == 0 &&

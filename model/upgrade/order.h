@@ -34,6 +34,7 @@ struct task_order {
     /* A task continues when the following fields change. */
     enum task_stage stage;
     bool is_keeper, is_switched, in_place, accepts_loss;
+    bool checks_only;   /* CHECK: no upgrade follows, so the task reuses no earlier result */
     bool keeps_side;    /* KEEP: else it is removed */
     bool was_exchanged; /* the live data directory has been a side of this upgrade */
     UpgradeWay way;

@@ -98,6 +98,7 @@ static void fill_order(const struct core *core, UpgradeTask task, struct task_or
         task == TASK_SWITCH ? !upgrade->request.accepts_loss : upgrade->phase != UPGRADE_NONE && is_open_primary(core);
     order->stage = switching_stage(core);
     order->is_switched = upgrade->is_switched;
+    order->checks_only = upgrade->checks_only;
     order->in_place = upgrade->in_place;
     order->accepts_loss = upgrade->request.accepts_loss;
     /* A member that is added again has a new id, so after the keeper's removal any member may have the old data. */

@@ -5,9 +5,11 @@
 #include "upgrade/archive/archive.h"
 #include "upgrade/check/empty_cluster.h"
 #include "upgrade/check/installed.h"
+#include "upgrade/check/receipt.h"
 #include "upgrade/check/room.h"
 #include "upgrade/check/side_port.h"
 #include "upgrade/check/survey.h"
+#include "upgrade/side/convert.h"
 #include "upgrade/subscribers/subscribers.h"
 
 /* Moves the failures into the report. */
@@ -24,8 +26,24 @@ static void report_failures(struct task *task, json_t *findings) {
     json_array_clear(findings);
 }
 
+/* `ttorch upgrade` orders the checks alone, shows the plan, and then orders the upgrade, which begins with checks, too.
+ */
+struct slow_checks {
+    struct receipt receipt;
+    bool have_passed; /* for the plan, and no schema has changed since */
+};
+
+static status recall_slow_checks(struct slow_checks *slow, const struct task *task, struct databases *databases,
+                                 struct error *error) {
+    if (receipt_make(&slow->receipt, task, databases, error) != OK)
+        return FAILED;
+    slow->have_passed = !task->order.checks_only && receipt_is_recent(task) && receipt_is_stored(task, &slow->receipt);
+    return slow->have_passed ? OK : receipt_remove(task, error);
+}
+
 /* A report has room for few findings. Those of the survey come last, because `ttorch` can find them by itself. */
-static status check_databases(struct task *task, bool has_programs, json_t *findings, struct error *error) {
+static status check_databases(struct task *task, bool has_programs, struct slow_checks *slow, json_t *findings,
+                              struct error *error) {
     struct databases databases;
     task_step(task, "checking the databases");
     if (survey_connect(&databases, &task->live, error) != OK) {
@@ -34,10 +52,13 @@ static status check_databases(struct task *task, bool has_programs, json_t *find
                                  "connection for each database.");
     }
     status result = users_check(task, error);
-    if (result == OK && has_programs)
+    if (result == OK)
+        result = recall_slow_checks(slow, task, &databases, error);
+    if (result == OK && has_programs && !slow->have_passed)
         result = installed_check_needs(task, &databases, findings, error);
     if (result == OK && task->order.is_keeper)
-        result = survey_databases(task, &databases, findings, error);
+        result = survey_databases(task, &databases, slow->have_passed ? REFUSING_RULES_OF_SERVER : REFUSING_RULES,
+                                  findings, error);
     databases_close(&databases);
     report_failures(task, findings);
     return result;
@@ -45,6 +66,7 @@ static status check_databases(struct task *task, bool has_programs, json_t *find
 
 status check_run(struct task *task, struct error *error) {
     json_auto_t *findings = json_array();
+    struct slow_checks slow = {0};
     task_step(task, "checking the host");
     bool has_programs = installed_check_programs(task, findings);
     if (side_check_movable(task->config, error) != OK)
@@ -52,11 +74,37 @@ status check_run(struct task *task, struct error *error) {
     room_check(task, findings);
     side_port_check(task, findings);
     report_failures(task, findings);
-    if (check_databases(task, has_programs, findings, error) != OK)
+    if (check_databases(task, has_programs, &slow, findings, error) != OK)
         return FAILED;
     *error = (struct error){""};
     /* pg_upgrade would repeat some of the findings, in words that help less. */
-    return task->report.findings_count == 0 ? empty_cluster_check(task, error) : FAILED;
+    if (task->report.findings_count > 0)
+        return FAILED;
+    if (slow.have_passed)
+        return OK;
+    return empty_cluster_check(task, error) == OK ? receipt_store(task, &slow.receipt, error) : FAILED;
+}
+
+status check_later_ddl(struct task *task, struct error *error) {
+    struct databases databases;
+    struct receipt receipt;
+    if (survey_connect(&databases, &task->live, error) != OK)
+        return FAILED;
+    status result = receipt_make(&receipt, task, &databases, error);
+    bool has_changed = result == OK && !receipt_is_stored(task, &receipt);
+    if (has_changed) {
+        task_tell(task, TASK_RUNS);
+        result = survey_repeat_with_schemas(task, &databases, error);
+    }
+    databases_close(&databases);
+    if (result != OK || !has_changed)
+        return result;
+    /* The receipt is missing as long as the side is not empty, so the next task repairs an interrupted check. */
+    if (receipt_remove(task, error) != OK || convert_create(task, error) != OK)
+        return FAILED;
+    if (empty_cluster_try_upgrade(task, error) != OK)
+        return task_break(task);
+    return convert_create(task, error) == OK ? receipt_store(task, &receipt, error) : FAILED;
 }
 
 status check_access_rules(const struct task *task, struct error *error) {

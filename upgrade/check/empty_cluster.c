@@ -6,6 +6,7 @@
 #include "base/str.h"
 #include "pgctl/host/side_files.h"
 #include "upgrade/archive/archive.h"
+#include "upgrade/check/schema_restore.h"
 #include "upgrade/side/clone.h"
 #include "upgrade/side/convert.h"
 #include "upgrade/side/settings.h"
@@ -25,7 +26,7 @@ static void explain_failure(const struct task *task, const char *output, const c
         (void)error_hint(error, "pg_upgrade logs in as %s, the first superuser. See \"Prepare\" in UPGRADE.md.", first);
 }
 
-static status run_check(struct task *task, struct error *error) {
+status empty_cluster_try_upgrade(struct task *task, struct error *error) {
     char home[PATH_MAX];
     PGconn *live = db_connect(&task->live, "postgres", error);
     PGresult *first = live != NULL ? db_ask(live, "SELECT pg_get_userbyid(10)", NULL, error) : NULL;
@@ -50,6 +51,8 @@ static status run_check(struct task *task, struct error *error) {
     if (result != OK && check.output != NULL)
         explain_failure(task, check.output, row_text(first, 0, ONLY_COLUMN), error);
     free(check.output);
+    if (result == OK)
+        result = schema_restore_try(task, row_text(first, 0, ONLY_COLUMN), error);
     PQclear(first);
     return result;
 }
@@ -64,6 +67,6 @@ status empty_cluster_check(struct task *task, struct error *error) {
                               "the second data directory of an earlier upgrade still exists");
     bool has_passed = clone_renew_home(task, error) == OK && convert_create(task, error) == OK &&
                       archive_check_program(task, error) == OK && settings_try(task, error) == OK &&
-                      (!is_keeper || run_check(task, error) == OK);
+                      (!is_keeper || empty_cluster_try_upgrade(task, error) == OK);
     return clone_remove_home(task, has_passed ? error : NULL) == OK && has_passed ? OK : FAILED;
 }

@@ -32,13 +32,13 @@ json_t *findings_add(json_t *findings, enum finding_level level, const char *top
     return finding;
 }
 
-void findings_add_objects(json_t *findings, enum finding_level level, const char *topic, const char *what,
-                          const char *database, json_t *objects, const char *remedy) {
+json_t *findings_add_objects(json_t *findings, enum finding_level level, const char *topic, const char *what,
+                             const char *database, json_t *objects, const char *remedy) {
     struct error error;
     size_t count = json_array_size(objects), named = 0;
     if (count == 0) {
         json_decref(objects);
-        return;
+        return NULL;
     }
     error_set_hint(&error, remedy, "%s%s%s:", what, database != NULL ? ", in database " : "",
                    database != NULL ? database : "");
@@ -54,6 +54,8 @@ void findings_add_objects(json_t *findings, enum finding_level level, const char
     if (database != NULL)
         json_object_set_new(finding, "database", finding_string(database));
     json_object_set_new(finding, "objects", objects);
+    json_object_set_new(finding, "summary", json_string(what));
+    return finding;
 }
 
 bool finding_is(const json_t *finding, enum finding_level level) {

@@ -1,5 +1,7 @@
 /* What the checks of an upgrade have found, as a JSON array. Each finding has `level`, `topic`, `text` and `remedy`.
- * One about objects of the databases also has all their names in `objects`, and `database` unless they are shared. */
+ * One about objects of the databases also has all their names in `objects`, and `database` unless they are shared.
+ * Its `summary` is the text without those names. `sql_before` and `sql_after_finish` can list the remedy's statements.
+ */
 #pragma once
 #include <jansson.h>
 
@@ -15,9 +17,10 @@ enum finding_level {
 /* Adds the text and the hint of `error`, unless the list has that text. Returns the finding, which the list owns. */
 json_t *findings_add(json_t *findings, enum finding_level level, const char *topic, const struct error *error);
 /* Adds "WHAT in database NAME: a, b and 3 more", with as many names as fit into a TaskReport. It adds nothing if there
- * are no `objects`. `database` may be NULL. It takes over the caller's reference to `objects`. */
-void findings_add_objects(json_t *findings, enum finding_level level, const char *topic, const char *what,
-                          const char *database, json_t *objects, const char *remedy);
+ * are no `objects`. `database` may be NULL. It takes over the caller's reference to `objects`. Returns the finding, or
+ * NULL. */
+json_t *findings_add_objects(json_t *findings, enum finding_level level, const char *topic, const char *what,
+                             const char *database, json_t *objects, const char *remedy);
 bool finding_is(const json_t *finding, enum finding_level level);
 /* Returns a new array of those that have this level. */
 json_t *findings_select(const json_t *findings, enum finding_level level);

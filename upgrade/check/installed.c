@@ -7,15 +7,12 @@
 #include "base/path.h"
 #include "base/platform/layout.h"
 #include "base/platform/packages.h"
-#include "base/process/subprocess.h"
 #include "config/libraries.h"
 #include "pgctl/host/side_files.h"
 #include "pgctl/host/version.h"
 #include "pgctl/settings/rejected.h"
 #include "upgrade/check/installed.sql.h"
 #include "upgrade/check/survey.h"
-
-#define DESCRIPTIONS_MAX (1u << 18)
 
 static const char *const programs[] = {LAYOUT_PROGRAMS, "pg_upgrade", "pg_ctl",      "pg_dump",
                                        "pg_dumpall",    "pg_restore", "pg_resetwal", "vacuumdb"};
@@ -158,64 +155,6 @@ static status check_libraries(const struct task *task, PGconn *connection, const
 
 /* ---- settings ---- */
 
-/* `described` spares a process for nearly every name, but PostgreSQL leaves some settings out of it. */
-static bool knows_setting(const struct pg_server *server, const char *described, const char *name) {
-    char output[1024];
-    if (strchr(name, '.') != NULL || strcasestr(described, STR_FORMAT("\n%s\t", name)) != NULL)
-        return true;
-    const char *const argv[] = {STR_FORMAT("%s/postgres", server->programs),
-                                "-C",
-                                name,
-                                "--config_file=/dev/null",
-                                "--data_directory=/",
-                                "--hba_file=/dev/null",
-                                "--ident_file=/dev/null",
-                                NULL};
-    return subprocess_ask(argv, STREAM_KEPT, output, sizeof output, NULL) == 0;
-}
-
-/* `sql` gives the name of each setting, and what has it. */
-static json_t *find_unknown_settings(const struct task *task, const char *described, PGconn *connection,
-                                     const char *sql, struct error *error) {
-    sql_owned char *sorted = sql_format("SELECT * FROM (%s) AS s (name, place) ORDER BY 1, 2", sql);
-    PGresult *rows = db_ask(connection, sorted, NULL, error);
-    if (rows == NULL)
-        return NULL;
-    json_t *unknown = json_array();
-    bool is_known = true;
-    for (int i = 0; i < PQntuples(rows); i++) {
-        const char *name = row_text(rows, i, "name");
-        if (i == 0 || strcmp(name, row_text(rows, i - 1, "name")) != 0)
-            is_known = knows_setting(&task->side, described, name);
-        if (!is_known)
-            json_array_append_new(unknown, finding_string(STR_FORMAT("%s%s", name, row_text(rows, i, "place"))));
-    }
-    PQclear(rows);
-    return unknown;
-}
-
-/* pg_upgrade restores the settings of roles, databases and functions, and fails at one that it does not know. Its
- * --check does not notice that. */
-static status check_settings(const struct task *task, const char *described, struct databases *databases,
-                             json_t *findings, struct error *error) {
-    PGconn *shared = survey_shared_session(databases);
-    const char *what = STR_FORMAT("PostgreSQL %u lacks settings", task->order.side_major);
-    json_t *unknown;
-    if ((unknown = find_unknown_settings(task, described, shared, INSTALLED_ROLE_SETTINGS_SQL, error)) == NULL)
-        return FAILED;
-    findings_add_objects(findings, FINDING_FAILURE, "role_settings", STR_FORMAT("%s of roles or databases", what), NULL,
-                         unknown,
-                         "Remove each with ALTER ROLE ... [IN DATABASE ...] RESET or ALTER DATABASE ... RESET.");
-    EACH_DATABASE(database, databases) {
-        if ((unknown = find_unknown_settings(task, described, database->live, INSTALLED_FUNCTION_SETTINGS_SQL,
-                                             error)) == NULL)
-            return FAILED;
-        findings_add_objects(findings, FINDING_FAILURE, "function_settings", STR_FORMAT("%s of functions", what),
-                             database->name, unknown, "Remove each with ALTER ROUTINE ... RESET.");
-    }
-    return OK;
-}
-
 static status check_files(const struct task *task, json_t *findings, struct error *error) {
     struct rejected rejected;
     struct error fault;
@@ -252,14 +191,5 @@ status installed_check_needs(const struct task *task, struct databases *database
     struct error fault;
     if (installed_check_releases(task, &fault) != OK)
         findings_add(findings, FINDING_FAILURE, "release", &fault);
-    char *described = malloc(DESCRIPTIONS_MAX);
-    if (described == NULL)
-        return error_set(error, "out of memory");
-    described[0] = '\n';
-    const char *const argv[] = {STR_FORMAT("%s/postgres", task->side.programs), "--describe-config", NULL};
-    status result = subprocess_ask(argv, STREAM_DROPPED, described + 1, DESCRIPTIONS_MAX - 1, error) == 0
-                        ? check_settings(task, described, databases, findings, error)
-                        : error_prefix(error, "PostgreSQL %u does not run", task->order.side_major);
-    free(described);
-    return result;
+    return OK;
 }

@@ -1,4 +1,4 @@
--- The libraries and settings that the new version must have.
+-- The libraries that the new version must have.
 
 -- name: libraries
 -- Sorts the rows of one of the next two queries, and adds the search path for libraries.
@@ -24,16 +24,3 @@ WHERE s ~ '^[a-z]*_preload_libraries=';
 SELECT probin, NULL::text
 FROM pg_proc
 WHERE oid >= 16384 AND prolang = 13;
-
--- name: role_settings
--- Lists the settings of roles and databases.
-SELECT split_part(s, '=', 1),
-       concat(' of role ' || nullif(setrole, 0)::regrole, ' in database ' || quote_ident(datname))
-FROM pg_db_role_setting
-LEFT JOIN pg_database d ON d.oid = setdatabase, unnest(setconfig) s;
-
--- name: function_settings
--- Lists the settings of functions.
-SELECT split_part(s, '=', 1), ' of ' || oid::regprocedure
-FROM pg_proc, unnest(proconfig) s
-WHERE oid >= 16384;

@@ -83,14 +83,14 @@ static void check_kept_wal(const struct task *task, uint64_t data_bytes, json_t 
         findings_add(findings, FINDING_WARNING, "slot_keep", &warning);
 }
 
-static status look(struct overview *overview, const struct task *task, struct databases *databases, json_t *of_host,
-                   json_t *of_databases, struct error *error) {
+static status look(struct overview *overview, const struct task *task, struct databases *databases,
+                   enum rule_choice choice, json_t *of_host, json_t *of_databases, struct error *error) {
     PGconn *shared = survey_shared_session(databases);
     uint64_t before;
     nsec began = time_now();
     if (count_transactions(shared, &before, error) != OK ||
         (installed_check_programs(task, of_host) && installed_check_needs(task, databases, of_host, error) != OK) ||
-        survey_databases(task, databases, of_databases, error) != OK ||
+        survey_databases(task, databases, choice, of_databases, error) != OK ||
         count_objects(overview, databases, error) != OK || check_archiving(task, shared, of_databases, error) != OK)
         return FAILED;
     overview->data_bytes = room_measure_data(task->live.data_directory);
@@ -98,13 +98,13 @@ static status look(struct overview *overview, const struct task *task, struct da
     return task->order.in_place ? OK : check_load(shared, before, began, of_databases, error);
 }
 
-status overview_make(struct overview *ret_overview, const struct task *task, json_t *of_host, json_t *of_databases,
-                     struct error *error) {
+status overview_make(struct overview *ret_overview, const struct task *task, enum rule_choice choice, json_t *of_host,
+                     json_t *of_databases, struct error *error) {
     struct databases databases;
     struct overview overview = {0};
     if (survey_connect(&databases, &task->live, error) != OK)
         return FAILED;
-    status result = look(&overview, task, &databases, of_host, of_databases, error);
+    status result = look(&overview, task, &databases, choice, of_host, of_databases, error);
     databases_close(&databases);
     if (result == OK)
         *ret_overview = overview;

@@ -1,6 +1,6 @@
 /* What `ttorch` itself finds out about an upgrade, through this host's PostgreSQL. It changes nothing. */
 #pragma once
-#include "upgrade/check/findings.h"
+#include "upgrade/check/survey.h"
 #include "upgrade/task.h"
 
 struct overview {
@@ -12,5 +12,5 @@ struct overview {
 /* Prepares a task that no ttorchd has ordered, for the data that this host has now. */
 void overview_make_task(struct task *ret_task, const struct config *config, unsigned to_major, bool in_place);
 /* Adds what this host lacks of the new version to `of_host`, and the survey's findings to `of_databases`. */
-status overview_make(struct overview *ret_overview, const struct task *task, json_t *of_host, json_t *of_databases,
-                     struct error *error) must_check;
+status overview_make(struct overview *ret_overview, const struct task *task, enum rule_choice choice, json_t *of_host,
+                     json_t *of_databases, struct error *error) must_check;

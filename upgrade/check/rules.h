@@ -17,6 +17,7 @@ struct survey_rule {
     unsigned least_major;                 /* of the new version */
     const char *sql;                      /* for the names */
     const char *what, *remedy;
+    bool takes_major; /* the query's parameter is the new version */
     bool is_repeated; /* before each switch, because users can break it although DDL is rejected */
 };
 

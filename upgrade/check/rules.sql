@@ -1,24 +1,18 @@
 -- The queries of the checks before a major upgrade. Each lists the names of the objects that break the rule of the
 -- same name in rules.c. Users' objects have OIDs from 16384 on, and FOR ALL TABLES publishes their ordinary, logged
--- tables.
+-- tables. The columns sql_before and sql_after_finish can add the statements of the remedy.
+--
+-- Add no rule for a schema at which pg_upgrade fails: schema_restore.c finds those by trying.
 --
 -- The subscriber finds a row by the table's key. Without a key, it compares all columns. A key is a valid,
 -- immediate index that is the primary key, the replica identity, or a plain unique index on NOT NULL columns that
 -- are not generated. upgrade/link/identities.sql makes the last kind the replica identity of a table that has none.
--- Keep the repeated conditions for a key equal.
-
--- name: closed_database
--- pg_upgrade cannot convert databases that allow no connections.
-SELECT quote_ident(datname)
-FROM pg_database
-WHERE NOT datallowconn AND datname <> 'template0' AND datconnlimit <> -2;
-
--- name: invalid_database
--- An interrupted DROP DATABASE has left invalid databases.
-SELECT quote_ident(datname) FROM pg_database WHERE datconnlimit = -2;
+-- Keep the conditions for a key equal in needs_key and no_key.
 
 -- name: database_name
 -- pg_upgrade cannot convert databases that are not in UTF8, and whose names are not in ASCII.
+--
+-- A restore would only report that the database does not exist.
 SELECT 'OID ' || oid
 FROM pg_database
 WHERE pg_encoding_to_char(encoding) NOT IN ('UTF8', 'SQL_ASCII')
@@ -35,12 +29,6 @@ WHERE strpos(datname, chr(10)) + strpos(datname, chr(13)) > 0;
 SELECT quote_ident(rolname)
 FROM pg_roles
 WHERE oid = 10 AND NOT (rolsuper AND rolcanlogin);
-
--- name: open_template
--- pg_upgrade needs this database to allow no connections.
-SELECT datname
-FROM pg_database
-WHERE datallowconn AND datname = 'template0';
 
 -- name: prepared_transaction
 -- Transactions are prepared, and have not ended.
@@ -66,24 +54,6 @@ FROM (
 ) AS named
 -- If this function exists, an upgrade has made the objects.
 WHERE to_regproc('ttorch_upgrade.reject_ddl') IS NULL;
-
--- name: removed_functions
--- pg_upgrade cannot keep rights on functions that PostgreSQL 15 has removed.
-SELECT DISTINCT format(
-    '%s FROM %s', oid::regprocedure, coalesce(nullif(grantee, 0)::regrole::text, 'PUBLIC')
-)
-FROM pg_proc, aclexplode(proacl)
-WHERE oid < 16384 AND grantee <> proowner AND proname IN ('pg_start_backup', 'pg_stop_backup');
-
--- name: partition_identity
--- From PostgreSQL 17 on, a partition cannot have an identity column of its own.
-SELECT format('%s.%I', c.oid::regclass, attname)
-FROM pg_class c
-JOIN pg_attribute ON attrelid = c.oid
-WHERE relispartition
-  AND attidentity <> ''
-  AND NOT attisdropped
-  AND current_setting('server_version_num')::int < 170000;
 
 -- name: unnamed_operator
 -- pg_upgrade can change or reject comparisons of types such as citext.
@@ -258,16 +228,6 @@ WHERE c.relkind = 'r'
         )
   );
 
--- name: partition_triggers
--- pg_upgrade fails if the triggers of a foreign key are disabled in only some partitions.
---
--- pg_dump would disable such a trigger by its name. That name contains an OID, which the restore changes.
-SELECT DISTINCT t.tgrelid::regclass::text
-FROM pg_trigger t
-JOIN pg_trigger u ON u.oid = t.tgparentid
-JOIN pg_constraint k ON k.oid = t.tgconstraint
-WHERE contype = 'f' AND t.tgenabled <> u.tgenabled;
-
 -- name: detaching
 -- pg_upgrade would attach partitions again that are being detached.
 SELECT format('%s DETACH PARTITION %s', inhparent::regclass, inhrelid::regclass)
@@ -289,44 +249,46 @@ WHERE c.relkind = 'r'
       OR EXISTS (SELECT FROM pg_attribute WHERE attrelid = c.oid AND attname = 'system_user')
   );
 
--- name: no_equality
--- Tables without a key have columns that cannot be compared.
---
--- PostgreSQL takes a type's equality from its default operator class.
--- `part` has the types in the columns by which the subscriber finds rows, also inside domains, arrays and rows.
-WITH RECURSIVE part (name, type, coll) AS (
-    SELECT format('%s.%I', a.attrelid::regclass, a.attname), a.atttypid, a.attcollation
-    FROM pg_attribute a, pg_class c
-    WHERE c.relkind = 'r'
-      AND c.relpersistence = 'p'
-      AND c.oid >= 16384
-      AND a.attrelid = c.oid
-      AND a.attnum > 0
-      AND NOT a.attisdropped
-      AND NOT EXISTS (
-          SELECT
-          FROM pg_index i
-          WHERE i.indrelid = c.oid
-            AND i.indisvalid
-            AND i.indimmediate
-            AND (
-                i.indisprimary
-                OR i.indisreplident
-                OR c.relreplident <> 'f'
-                   AND i.indisunique
-                   AND i.indpred IS NULL
-                   AND i.indexprs IS NULL
-                   AND NOT EXISTS (
-                       SELECT
-                       FROM pg_attribute
-                       WHERE attrelid = c.oid
-                         AND attnum = ANY (i.indkey)
-                         AND (NOT attnotnull OR attgenerated <> '')
-                   )
-            )
-      )
+-- name: needs_key
+-- The copy cannot find rows reliably in tables that have no usable key, and these columns or indexes.
+\set new_major 18
+WITH RECURSIVE tables AS (
+    SELECT oid, relreplident FROM pg_class WHERE relkind = 'r' AND relpersistence = 'p' AND oid >= 16384
+),
+keys AS (
+    SELECT indrelid, indkey,
+           rank() OVER (PARTITION BY indrelid ORDER BY indisprimary OR indisreplident DESC) = 1 AS is_preferred,
+           is_plain OR relreplident = 'd' AND indisprimary OR relreplident = 'i' AND indisreplident AS is_identity
+    FROM tables c
+    JOIN pg_index ON indrelid = c.oid,
+      LATERAL (
+          SELECT relreplident <> 'f'
+                 AND indisunique
+                 AND indpred IS NULL
+                 AND indexprs IS NULL
+                 AND NOT EXISTS (
+                     SELECT
+                     FROM pg_attribute
+                     WHERE attrelid = c.oid AND attnum = ANY (indkey) AND (NOT attnotnull OR attgenerated <> '')
+                 )
+      ) AS p (is_plain)
+    WHERE indisvalid AND indimmediate AND (indisprimary OR indisreplident OR is_plain)
+),
+columns AS (
+    SELECT format('%s.%I', attrelid::regclass, attname) AS name,
+           attrelid, attnum, atttypid, attcollation, attnotnull, attgenerated,
+           attrelid IN (SELECT indrelid FROM keys) AS has_key
+    FROM tables c
+    JOIN pg_attribute ON attrelid = c.oid
+    WHERE attnum > 0 AND NOT attisdropped
+),
+-- The types in the columns by which the subscriber finds rows, also inside domains, arrays, ranges and rows.
+part (name, has_key, type, coll) AS (
+    SELECT name, has_key, atttypid, attcollation
+    FROM columns
+    WHERE NOT has_key OR (attrelid, attnum) IN (SELECT indrelid, unnest(indkey) FROM keys WHERE is_preferred)
     UNION
-    SELECT name, i.*
+    SELECT name, has_key, i.*
     FROM part
     JOIN pg_type t ON t.oid = type,
       LATERAL (
@@ -334,31 +296,59 @@ WITH RECURSIVE part (name, type, coll) AS (
           UNION ALL
           SELECT t.typelem, coll WHERE t.typlen = -1 AND t.typelem <> 0
           UNION ALL
+          SELECT rngsubtype, rngcollation FROM pg_range WHERE t.oid IN (rngtypid, rngmultitypid)
+          UNION ALL
           SELECT atttypid, attcollation
           FROM pg_attribute
           WHERE attrelid = t.typrelid AND attnum > 0 AND NOT attisdropped
       ) AS i
+),
+-- A table without a key can have these base types. The subscriber takes a type's equality from its default operator
+-- class, and changes the first row that is equal. That rules out interval, where '1 mon' equals '30 days', and citext.
+allowed AS (
+    SELECT t.oid
+    FROM pg_opclass o
+    JOIN pg_am m ON m.oid = opcmethod
+    LEFT JOIN pg_cast ON casttarget = opcintype AND castmethod = 'b' AND castcontext = 'i'
+    JOIN pg_type t ON t.oid IN (opcintype, castsource)
+    WHERE opcdefault
+      AND amname IN ('btree', 'hash')
+      AND (t.oid < 16384 AND typname <> 'interval' OR typname IN ('cube', 'geometry', 'hstore', 'ltree', 'vector'))
 )
-SELECT DISTINCT name
+-- The text of a tsquery loses parentheses, and that of a seg loses digits, so these types fail in a key, too.
+SELECT name
 FROM part
 JOIN pg_type t ON t.oid = type
-WHERE t.typtype = 'b'
-  AND NOT (t.typlen = -1 AND t.typelem <> 0)
-  AND NOT EXISTS (
-      SELECT
-      FROM pg_opclass o
-      JOIN pg_am m ON m.oid = o.opcmethod
-      WHERE o.opcdefault
-        AND m.amname IN ('btree', 'hash')
-        AND (
-            o.opcintype = t.oid
-            OR o.opcintype IN (
-                SELECT casttarget
-                FROM pg_cast
-                WHERE castsource = t.oid AND castmethod = 'b' AND castcontext = 'i'
-            )
-        )
-  );
+WHERE typtype = 'b'
+  AND NOT (typlen = -1 AND typelem <> 0)
+  AND (
+      typname IN ('tsquery', 'seg')
+      OR NOT has_key
+         AND (type NOT IN (TABLE allowed) OR coll IN (SELECT oid FROM pg_collation WHERE NOT collisdeterministic))
+  )
+UNION
+-- From 16 on, the subscriber searches a table without a key by any index, and skips a row that it does not find. A
+-- hash index has no NULL, and the publisher sends no generated column. An index that begins with such a column is
+-- not used.
+SELECT x.oid::regclass::text
+FROM columns
+JOIN pg_index ON indrelid = attrelid
+JOIN pg_class x ON x.oid = indexrelid
+JOIN pg_am m ON m.oid = relam
+WHERE :'new_major'::int >= 16
+  AND NOT has_key
+  AND indpred IS NULL
+  AND CASE amname
+      WHEN 'hash' THEN attnum = indkey[0] AND NOT attnotnull
+      WHEN 'btree' THEN attnum = ANY (indkey[1:indnkeyatts - 1]) AND attgenerated <> ''
+  END
+UNION
+-- From 18 on, UPDATE fails on a published table that has a generated column and REPLICA IDENTITY FULL.
+SELECT name
+FROM columns
+WHERE :'new_major'::int >= 18
+  AND attgenerated <> ''
+  AND attrelid NOT IN (SELECT indrelid FROM keys WHERE is_identity);
 
 -- name: generated_by_function
 -- The copy would compute generated columns with your own functions, but without your sessions' settings.
@@ -391,232 +381,6 @@ SELECT c.oid::regclass::text
 FROM pg_class c
 JOIN pg_index i ON i.indexrelid = c.oid
 WHERE relkind = 'i' AND relpersistence <> 't' AND NOT (indisvalid AND indisready);
-
--- name: loose_equality
--- The copy could change the wrong row of tables without a key, because different values count as equal.
---
--- The subscriber changes the first row that is equal, and '1 mon' equals '30 days'.
--- `part` has the types in the columns by which the subscriber finds rows, also inside domains, arrays and rows.
-WITH RECURSIVE part (name, type, coll) AS (
-    SELECT format('%s.%I', a.attrelid::regclass, a.attname), a.atttypid, a.attcollation
-    FROM pg_attribute a, pg_class c
-    WHERE c.relkind = 'r'
-      AND c.relpersistence = 'p'
-      AND c.oid >= 16384
-      AND a.attrelid = c.oid
-      AND a.attnum > 0
-      AND NOT a.attisdropped
-      AND NOT EXISTS (
-          SELECT
-          FROM pg_index i
-          WHERE i.indrelid = c.oid
-            AND i.indisvalid
-            AND i.indimmediate
-            AND (
-                i.indisprimary
-                OR i.indisreplident
-                OR c.relreplident <> 'f'
-                   AND i.indisunique
-                   AND i.indpred IS NULL
-                   AND i.indexprs IS NULL
-                   AND NOT EXISTS (
-                       SELECT
-                       FROM pg_attribute
-                       WHERE attrelid = c.oid
-                         AND attnum = ANY (i.indkey)
-                         AND (NOT attnotnull OR attgenerated <> '')
-                   )
-            )
-      )
-    UNION
-    SELECT name, i.*
-    FROM part
-    JOIN pg_type t ON t.oid = type,
-      LATERAL (
-          SELECT t.typbasetype, coll WHERE t.typtype = 'd'
-          UNION ALL
-          SELECT t.typelem, coll WHERE t.typlen = -1 AND t.typelem <> 0
-          UNION ALL
-          SELECT atttypid, attcollation
-          FROM pg_attribute
-          WHERE attrelid = t.typrelid AND attnum > 0 AND NOT attisdropped
-      ) AS i
-)
-SELECT DISTINCT name
-FROM part
-JOIN pg_type t ON t.oid = type
-WHERE t.typtype = 'b'
-  AND (
-      t.typname IN ('interval', 'citext')
-      OR coll IN (SELECT oid FROM pg_collation WHERE NOT collisdeterministic)
-  );
-
--- name: missing_index
--- The copy would search tables without a key by indexes that miss rows.
---
--- From 16 on, the subscriber searches a table without a key by any index, and skips a row that it does not find. A
--- hash index has no NULL, and the publisher sends no generated column. An index that begins with such a column is
--- not used.
-SELECT DISTINCT x.oid::regclass::text
-FROM pg_index k
-JOIN pg_class x ON x.oid = k.indexrelid
-JOIN pg_am m ON m.oid = x.relam
-JOIN pg_attribute a ON a.attrelid = k.indrelid, pg_class c
-WHERE c.relkind = 'r'
-  AND c.relpersistence = 'p'
-  AND c.oid >= 16384
-  AND c.oid = k.indrelid
-  AND k.indpred IS NULL
-  AND CASE m.amname
-      WHEN 'hash' THEN a.attnum = k.indkey[0] AND NOT a.attnotnull
-      WHEN 'btree' THEN a.attnum = ANY (k.indkey[1:k.indnkeyatts - 1]) AND a.attgenerated <> ''
-  END
-  AND NOT EXISTS (
-      SELECT
-      FROM pg_index i
-      WHERE i.indrelid = c.oid
-        AND i.indisvalid
-        AND i.indimmediate
-        AND (
-            i.indisprimary
-            OR i.indisreplident
-            OR c.relreplident <> 'f'
-               AND i.indisunique
-               AND i.indpred IS NULL
-               AND i.indexprs IS NULL
-               AND NOT EXISTS (
-                   SELECT
-                   FROM pg_attribute
-                   WHERE attrelid = c.oid
-                     AND attnum = ANY (i.indkey)
-                     AND (NOT attnotnull OR attgenerated <> '')
-               )
-        )
-  );
-
--- name: inexact_text
--- The copy could miss rows that it must find by a tsquery or a seg.
---
--- The text of a tsquery loses parentheses, and that of a seg loses digits. It is then read as another value.
--- `part` has the types in the columns by which the subscriber finds rows, also inside domains, arrays and rows.
-WITH RECURSIVE part (name, type, coll) AS (
-    SELECT format('%s.%I', a.attrelid::regclass, a.attname), a.atttypid, a.attcollation
-    FROM pg_attribute a, pg_class c
-    WHERE c.relkind = 'r'
-      AND c.relpersistence = 'p'
-      AND c.oid >= 16384
-      AND a.attrelid = c.oid
-      AND a.attnum > 0
-      AND NOT a.attisdropped
-      AND (
-          NOT EXISTS (
-              SELECT
-              FROM pg_index i
-              WHERE i.indrelid = c.oid
-                AND i.indisvalid
-                AND i.indimmediate
-                AND (
-                    i.indisprimary
-                    OR i.indisreplident
-                    OR c.relreplident <> 'f'
-                       AND i.indisunique
-                       AND i.indpred IS NULL
-                       AND i.indexprs IS NULL
-                       AND NOT EXISTS (
-                           SELECT
-                           FROM pg_attribute
-                           WHERE attrelid = c.oid
-                             AND attnum = ANY (i.indkey)
-                             AND (NOT attnotnull OR attgenerated <> '')
-                       )
-                )
-          )
-          OR EXISTS (
-              SELECT
-              FROM pg_index i
-              WHERE i.indrelid = c.oid
-                AND i.indisvalid
-                AND i.indimmediate
-                AND a.attnum = ANY (i.indkey)
-                AND (
-                    i.indisprimary
-                    OR i.indisreplident
-                    OR c.relreplident <> 'f'
-                       AND i.indisunique
-                       AND i.indpred IS NULL
-                       AND i.indexprs IS NULL
-                       AND NOT EXISTS (
-                           SELECT
-                           FROM pg_attribute
-                           WHERE attrelid = c.oid
-                             AND attnum = ANY (i.indkey)
-                             AND (NOT attnotnull OR attgenerated <> '')
-                       )
-                       AND NOT EXISTS (
-                           SELECT
-                           FROM pg_index i
-                           WHERE i.indrelid = c.oid
-                             AND i.indisvalid
-                             AND i.indimmediate
-                             AND (i.indisprimary OR i.indisreplident)
-                       )
-                )
-          )
-      )
-    UNION
-    SELECT name, i.*
-    FROM part
-    JOIN pg_type t ON t.oid = type,
-      LATERAL (
-          SELECT t.typbasetype, coll WHERE t.typtype = 'd'
-          UNION ALL
-          SELECT t.typelem, coll WHERE t.typlen = -1 AND t.typelem <> 0
-          UNION ALL
-          SELECT atttypid, attcollation
-          FROM pg_attribute
-          WHERE attrelid = t.typrelid AND attnum > 0 AND NOT attisdropped
-      ) AS i
-)
-SELECT DISTINCT name
-FROM part
-JOIN pg_type t ON t.oid = type
-WHERE t.typtype = 'b' AND t.typname IN ('tsquery', 'seg');
-
--- name: generated_without_key
--- UPDATE would fail on tables with a generated column and no replica identity index.
---
--- The publisher sends the columns of that index. Without one, the table has REPLICA IDENTITY FULL.
-SELECT c.oid::regclass::text
-FROM pg_class c
-WHERE c.relkind = 'r'
-  AND c.relpersistence = 'p'
-  AND c.oid >= 16384
-  AND EXISTS (
-      SELECT
-      FROM pg_attribute a
-      WHERE a.attrelid = c.oid AND a.attgenerated <> '' AND NOT a.attisdropped
-  )
-  AND NOT EXISTS (
-      SELECT
-      FROM pg_index i
-      WHERE i.indrelid = c.oid
-        AND i.indisvalid
-        AND i.indimmediate
-        AND (
-            (c.relreplident = 'd' AND i.indisprimary OR c.relreplident = 'i' AND i.indisreplident)
-            OR c.relreplident <> 'f'
-               AND i.indisunique
-               AND i.indpred IS NULL
-               AND i.indexprs IS NULL
-               AND NOT EXISTS (
-                   SELECT
-                   FROM pg_attribute
-                   WHERE attrelid = c.oid
-                     AND attnum = ANY (i.indkey)
-                     AND (NOT attnotnull OR attgenerated <> '')
-               )
-        )
-  );
 
 -- name: generated_key
 -- Logical replication cannot find rows by a key with a generated column.
@@ -653,12 +417,19 @@ WHERE c.relkind = 'r'
   );
 
 -- name: not_valid
--- The copy would reject old rows that violate check constraints that are NOT VALID.
-SELECT format('%I on %s', conname, coalesce(c.oid::regclass::text, 'domain ' || contypid::regtype))
-FROM pg_constraint
+-- The copy would reject old rows that violate constraints that are NOT VALID.
+--
+-- From 18 on, NOT NULL can be NOT VALID, too. A constraint that is NOT ENFORCED is never valid, and rejects no row.
+SELECT format('%I on %s', conname, coalesce(c.oid::regclass::text, 'domain ' || contypid::regtype)),
+       format(
+           'ALTER %s VALIDATE CONSTRAINT %I;',
+           coalesce('TABLE ' || c.oid::regclass, 'DOMAIN ' || contypid::regtype), conname
+       ) AS sql_before
+FROM pg_constraint k
 LEFT JOIN pg_class c ON c.oid = conrelid
-WHERE contype = 'c'
+WHERE contype IN ('c', 'n')
   AND NOT convalidated
+  AND to_jsonb(k) ->> 'conenforced' IS DISTINCT FROM 'false'
   AND (contypid <> 0 OR conislocal AND relkind IN ('r', 'p') AND relpersistence <> 't');
 
 -- name: replica_trigger
@@ -743,18 +514,31 @@ used AS (
     SELECT DISTINCT place, author, m[1] = 'opno' AS is_operator, m[2]::oid AS id
     FROM code, regexp_matches(tree, ':(funcid|opfuncid|aggfnoid|winfnoid|opno) ([0-9]+)', 'g') m
 )
-SELECT format('%s in %s', id::regoperator, place)
+SELECT format('%s in %s', id::regoperator, place),
+       format('ALTER OPERATOR %s OWNER TO %I;', id::regoperator, session_user) AS sql_before,
+       format('ALTER OPERATOR %s OWNER TO %s;', id::regoperator, oprowner::regrole) AS sql_after_finish
 FROM used
 JOIN pg_operator o ON o.oid = id
 WHERE is_operator AND oprowner NOT IN (TABLE super)
 UNION
-SELECT format('%s in %s', id::regprocedure, place)
+-- The new owner gets the rights of the former owner, who must still be able to call the function.
+SELECT format('%s in %s', id::regprocedure, place),
+       CASE WHEN NOT is_compiled AND NOT prosecdef THEN format(
+           CASE WHEN has_function_privilege('public', id, 'EXECUTE') THEN 'ALTER FUNCTION %s OWNER TO %I;'
+                ELSE 'BEGIN; ALTER FUNCTION %s OWNER TO %I; GRANT EXECUTE ON FUNCTION %1$s TO %3$s; COMMIT;'
+           END,
+           id::regprocedure, session_user, proowner::regrole
+       ) END,
+       CASE WHEN NOT is_compiled AND NOT prosecdef
+           THEN format('ALTER FUNCTION %s OWNER TO %s;', id::regprocedure, proowner::regrole)
+       END
 FROM used
 JOIN pg_proc p ON p.oid = id
-JOIN pg_language l ON l.oid = prolang
+JOIN pg_language l ON l.oid = prolang,
+  LATERAL (SELECT lanname IN ('c', 'internal') AND prokind = 'f' OR id < 16384) AS k (is_compiled)
 WHERE NOT is_operator
   AND CASE
-      WHEN lanname IN ('c', 'internal') AND prokind = 'f' OR id < 16384
+      WHEN is_compiled
         THEN author NOT IN (TABLE super)
              AND (
                  proname ~ '_to_xml|^(dblink|crosstab|connectby|xpath_table)'

@@ -8,14 +8,21 @@
 #define LOCKED_RETRY_MS 1000
 #define SPARE_SLOTS     2 /* pg_basebackup uses two WAL senders, and can have a slot of its own beside the copy's */
 
-json_t *survey_ask_names(PGconn *connection, const char *sql, struct error *error) {
-    sql_owned char *sorted = sql_format("SELECT * FROM (%s) AS found ORDER BY 1", sql);
-    PGresult *rows = db_ask(connection, sorted, NULL, error);
-    if (rows == NULL)
-        return NULL;
+static PGresult *ask_sorted(PGconn *connection, const char *sql, const char *const *parameters, struct error *error) {
+    sql_owned char *sorted = sql_format("SELECT * FROM (%s) AS found (name) ORDER BY 1", sql);
+    return db_ask(connection, sorted, parameters, error);
+}
+
+static json_t *list_names(const PGresult *rows) {
     json_t *names = json_array();
     for (int i = 0; i < PQntuples(rows); i++)
-        json_array_append_new(names, finding_string(row_text(rows, i, ONLY_COLUMN)));
+        json_array_append_new(names, finding_string(row_text(rows, i, "name")));
+    return names;
+}
+
+json_t *survey_ask_names(PGconn *connection, const char *sql, struct error *error) {
+    PGresult *rows = ask_sorted(connection, sql, NULL, error);
+    json_t *names = rows != NULL ? list_names(rows) : NULL;
     PQclear(rows);
     return names;
 }
@@ -40,17 +47,42 @@ PGconn *survey_shared_session(const struct databases *databases) {
     return databases->list[0].live;
 }
 
+/* Copies the distinct statements of `column` into the finding's field of that name. A statement with unprintable
+ * characters is left out, because its printable form would name another object. */
+static void add_statements(json_t *finding, const PGresult *rows, const char *column) {
+    if (finding == NULL || PQfnumber(rows, column) < 0)
+        return;
+    json_t *statements = json_array();
+    for (int i = 0; i < PQntuples(rows); i++) {
+        const char *sql = row_text(rows, i, column);
+        json_auto_t *printable = finding_string(sql);
+        bool is_new = i == 0 || strcmp(sql, row_text(rows, i - 1, column)) != 0;
+        if (*sql != '\0' && is_new && strcmp(sql, json_string_value(printable)) == 0)
+            json_array_append(statements, printable);
+    }
+    json_object_set_new(finding, column, statements);
+}
+
+static enum finding_level find_level(const struct task *task, const struct survey_rule *rule) {
+    return task->order.in_place ? rule->in_place : rule->logical;
+}
+
 static status apply_rule(const struct task *task, const struct survey_rule *rule, PGconn *connection, json_t *findings,
                          struct error *error) {
-    enum finding_level level = task->order.in_place ? rule->in_place : rule->logical;
+    enum finding_level level = find_level(task, rule);
     if (level == FINDING_NONE || task->order.side_major < rule->least_major)
         return OK;
-    json_t *names = survey_ask_names(connection, rule->sql, error);
-    if (names == NULL)
+    const char *major = STR_FORMAT("%u", task->order.side_major);
+    PGresult *rows = ask_sorted(connection, rule->sql, rule->takes_major ? DB_PARAMETERS(major) : NULL, error);
+    if (rows == NULL)
         return FAILED;
     bool in_place_helps = level == FINDING_FAILURE && rule->in_place != FINDING_FAILURE;
-    findings_add_objects(findings, level, rule->topic, rule->what, rule->scope == EACH ? PQdb(connection) : NULL, names,
-                         STR_FORMAT("%s%s", rule->remedy, in_place_helps ? USE_IN_PLACE : ""));
+    json_t *finding =
+        findings_add_objects(findings, level, rule->topic, rule->what, rule->scope == EACH ? PQdb(connection) : NULL,
+                             list_names(rows), STR_FORMAT("%s%s", rule->remedy, in_place_helps ? USE_IN_PLACE : ""));
+    add_statements(finding, rows, "sql_before");
+    add_statements(finding, rows, "sql_after_finish");
+    PQclear(rows);
     return OK;
 }
 
@@ -123,7 +155,14 @@ static status check_room(PGconn *connection, const char *setting, const char *co
     return OK;
 }
 
-status survey_databases(const struct task *task, struct databases *databases, json_t *findings, struct error *error) {
+static bool is_chosen(const struct task *task, const struct survey_rule *rule, enum rule_choice choice) {
+    if (find_level(task, rule) != FINDING_FAILURE)
+        return choice == ALL_RULES || choice == ADVISING_RULES;
+    return choice == REFUSING_RULES_OF_SERVER ? rule->scope != EACH : choice != ADVISING_RULES;
+}
+
+status survey_databases(const struct task *task, struct databases *databases, enum rule_choice choice, json_t *findings,
+                        struct error *error) {
     PGconn *shared = survey_shared_session(databases);
     uint64_t is_standby;
     if (db_ask_number(shared, "SELECT pg_is_in_recovery()::int", NULL, &is_standby, error) != OK)
@@ -131,11 +170,12 @@ status survey_databases(const struct task *task, struct databases *databases, js
     for (const struct survey_rule *rule = survey_rules; rule < survey_rules + survey_rules_count; rule++) {
         EACH_DATABASE(database, databases) {
             bool is_asked = rule->scope == EACH || (database->live == shared && (rule->scope == SHARED || !is_standby));
-            if (is_asked && apply_rule(task, rule, database->live, findings, error) != OK)
+            if (is_asked && is_chosen(task, rule, choice) &&
+                apply_rule(task, rule, database->live, findings, error) != OK)
                 return FAILED;
         }
     }
-    if (is_standby)
+    if (is_standby || choice == ADVISING_RULES)
         return OK;
     unsigned needed = SPARE_SLOTS + (task->order.in_place ? 0 : databases->count);
     if (check_room(shared, "max_replication_slots", SURVEY_USED_SLOTS_SQL, needed, findings, error) != OK)

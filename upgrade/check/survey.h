@@ -4,8 +4,15 @@
 #include "upgrade/check/findings.h"
 #include "upgrade/task.h"
 
+enum rule_choice {
+    ALL_RULES,
+    REFUSING_RULES,
+    REFUSING_RULES_OF_SERVER, /* without those that read the schema of each database */
+    ADVISING_RULES,           /* the warnings, and what logical replication leaves out */
+};
+
 /* Adds to `findings`. `databases` needs only the live sessions. FAILED: a question has failed. */
-status survey_databases(const struct task *task, struct databases *databases, json_t *findings,
+status survey_databases(const struct task *task, struct databases *databases, enum rule_choice choice, json_t *findings,
                         struct error *error) must_check;
 /* Repeats the checks whose result users may have changed since the upgrade began. A finding breaks the task.
  */

@@ -10,15 +10,16 @@ import subprocess
 from cluster import give
 from upgrading import NEW, OLD, make_upgrading  # noqa: F401
 
-HAS_OLD_SETTING = OLD < 16 <= NEW  # force_parallel_mode, and vacuum_defer_cleanup_age
+HAS_OLD_SETTING = OLD < 16 <= NEW  # vacuum_defer_cleanup_age
 
 # What the default method must refuse: the topic, the statements, the objects, and what the remedy says to do.
 REFUSED = [
-    ("no_equality", "CREATE TYPE pair AS (a int, b xml); CREATE DOMAIN spot AS point;"
-     "CREATE TABLE loose (a json, b pair, c spot[], d varchar, e jsonb, f int[], g int4range, h cidr, i xid)",
-     ["public.loose.a", "public.loose.b", "public.loose.c"], "ALTER TABLE loose ADD id int PRIMARY KEY"),
-    ("loose_equality", "CREATE DOMAIN span AS interval; CREATE TABLE spans (a interval, b span[], c numeric, d text)",
-     ["public.spans.a", "public.spans.b"], "ALTER TABLE spans ADD id int PRIMARY KEY"),
+    ("needs_key", "CREATE TYPE pair AS (a int, b xml); CREATE DOMAIN spot AS point;"
+     "CREATE TABLE loose (a json, b pair, c spot[], d varchar, e jsonb, f int[], g int4range, h cidr, i xid);"
+     "CREATE DOMAIN span AS interval; CREATE TABLE spans (a interval, b span[], c numeric, d text);"
+     "CREATE TABLE summed (a int, b int GENERATED ALWAYS AS (a + 1) STORED)",
+     ["public.loose.a", "public.loose.b", "public.loose.c", "public.spans.a", "public.spans.b"] + ["public.summed.b"] * (NEW >= 18),
+     "ALTER TABLE loose ADD id int PRIMARY KEY; ALTER TABLE spans ADD id int PRIMARY KEY; ALTER TABLE summed ADD PRIMARY KEY (a)"),
     ("generated_key", "CREATE TABLE doubled (a int NOT NULL UNIQUE, b int GENERATED ALWAYS AS (2 * a) STORED PRIMARY KEY)",
      ["public.doubled"], "ALTER TABLE doubled REPLICA IDENTITY USING INDEX doubled_a_key"),
     ("generated_by_function", "CREATE FUNCTION day_of(timestamptz) RETURNS date IMMUTABLE RETURN $1::date;"
@@ -39,13 +40,9 @@ REFUSED = [
 if OLD < 16 <= NEW:
     REFUSED.append(("reserved_word", "CREATE TABLE visits (system_user text PRIMARY KEY)", ["public.visits"],
                     "ALTER TABLE visits RENAME system_user TO who"))
-if NEW >= 18:
-    REFUSED.append(("generated_without_key", "CREATE TABLE summed (a int, b int GENERATED ALWAYS AS (a + 1) STORED)",
-                    ["public.summed"], "ALTER TABLE summed ADD PRIMARY KEY (a)"))
 
 # The same for both methods.
 ALWAYS_REFUSED = [
-    ("closed_database", "CREATE DATABASE closed ALLOW_CONNECTIONS false", ["closed"], "DROP DATABASE closed"),
     ("database_name", "CREATE DATABASE caf\u00e9 TEMPLATE template0 ENCODING 'LATIN1' LOCALE 'C'", None, "DROP DATABASE caf\u00e9"),
     ("reserved_name", "CREATE SCHEMA ttorch_upgrade", ["SCHEMA ttorch_upgrade"], "ALTER SCHEMA ttorch_upgrade RENAME TO mine"),
     ("prepared_transaction", "BEGIN; SELECT txid_current(); PREPARE TRANSACTION 'half'", ["'half' in postgres"],
@@ -55,12 +52,6 @@ ALWAYS_REFUSED = [
 ]
 if OLD < 17 <= NEW:  # a missing extension hides the missing libraries of its database
     ALWAYS_REFUSED[-1] = ("extensions", "CREATE EXTENSION adminpack", ["adminpack"], "DROP EXTENSION adminpack")
-if HAS_OLD_SETTING:
-    ALWAYS_REFUSED += [
-        ("role_settings", "CREATE ROLE app; ALTER ROLE app SET force_parallel_mode = off", ["force_parallel_mode of role app"],
-         "ALTER ROLE app RESET force_parallel_mode"),
-        ("function_settings", "CREATE FUNCTION one() RETURNS int LANGUAGE sql SET force_parallel_mode = off AS 'SELECT 1'",
-         ["force_parallel_mode of public.one()"], "ALTER ROUTINE one RESET force_parallel_mode")]
 
 ACCEPTED = """
     CREATE DOMAIN page AS xml; CREATE TABLE keyed (id serial PRIMARY KEY, body json, page page);
@@ -118,6 +109,7 @@ def test_checks_and_plan(make_upgrading):  # noqa: F811
     assert by_topic(in_place["warnings"])["predefined_roles"]["objects"] == ["REVOKE pg_read_all_settings FROM pg_monitor"]
     assert by_topic(in_place["warnings"])["languages"]["objects"] == ["sql"]
 
+
     # Only pg_upgrade knows of this one.
     for _, _, _, remedy in ALWAYS_REFUSED:
         member.query(remedy)
@@ -174,7 +166,7 @@ def test_rehearsal(make_upgrading):  # noqa: F811
     done = member.ttorch("upgrade", str(NEW), "--rehearse", "--json", timeout=300, check=False)
     report = json.loads(done.stdout)
     assert [step["name"] for step in report["steps"]] == ["copy", "conversion", "statistics"], report
-    assert done.returncode == 1 and [failure["topic"] for failure in report["failures"]] == ["no_equality"]
+    assert done.returncode == 1 and [failure["topic"] for failure in report["failures"]] == ["needs_key"]
     assert report["used_bytes"] > report["data_bytes"] / 2
     assert is_all_gone() and cluster.upgrade_state()["number"] == 0
 

@@ -6,7 +6,7 @@ from concurrent.futures import ThreadPoolExecutor
 import psycopg2
 import pytest
 from gates import gates, make_directory  # noqa: F401
-from upgrading import NEW, OLD, make_upgrading, programs  # noqa: F401
+from upgrading import NEW, make_upgrading, programs  # noqa: F401
 
 SCHEMA = """
     CREATE EXTENSION citext;
@@ -80,8 +80,6 @@ INDEXES = """
     CREATE INDEX ON logins (low, tenant);
     CREATE INDEX ON logins (tenant) INCLUDE (low);
     CREATE EXTENSION seg; CREATE TABLE searches (wanted tsquery, span seg);
-    CREATE TABLE loads (id int PRIMARY KEY REFERENCES users) PARTITION BY LIST (id); CREATE TABLE load_1 PARTITION OF loads DEFAULT;
-    ALTER TABLE load_1 DISABLE TRIGGER ALL;
     CREATE TABLE saved (wanted tsquery PRIMARY KEY, other tsquery);
     CREATE TABLE doubled (a int, b int GENERATED ALWAYS AS (2 * a) STORED PRIMARY KEY);
     ALTER TABLE doubled REPLICA IDENTITY NOTHING"""
@@ -125,23 +123,22 @@ def test_they_are_refused_and_the_remedies_keep_the_results(make_upgrading):  # 
     assert failures["early_sorting"] == [
         "function public.how_many()", "function public.is_later(public.citext,public.citext)", "view public.names"]
     assert failures["hidden_argument"] == ["public.invites(integer)", "public.renamed(integer)"]
-    assert failures.get("partition_triggers") == (["public.load_1"] if OLD >= 15 else None)
     assert failures["detaching"] == ["public.days DETACH PARTITION public.day_1"]
-    assert failures.get("missing_index") == (["public.misses_all", "public.misses_null"] if NEW >= 16 else None)
-    assert failures["inexact_text"] == ["public.saved.wanted", "public.searches.span", "public.searches.wanted"]
+    assert failures["needs_key"] == (["public.doubled.b", "public.logins.low"] * (NEW >= 18)
+                                     + ["public.misses_all", "public.misses_null"] * (NEW >= 16)
+                                     + ["public.saved.wanted", "public.searches.span", "public.searches.wanted"])
     assert failures["generated_key"] == ["public.doubled"]
     assert "invites_id_fkey on public.invites" in warnings["foreign_key_triggers"]
     assert warnings["foreign_key_order"] == ["public.orders", "public.part"]
     assert warnings["catalog_rows"] == ["public.live()", "public.monitor"]
-    assert set(check(cluster, "--in-place")[0]) - {"partition_triggers"} == {
-        "unnamed_operator", "early_sorting", "hidden_argument", "detaching"}
+    assert set(check(cluster, "--in-place")[0]) == {"unnamed_operator", "early_sorting", "hidden_argument", "detaching"}
 
     member.query(f"ALTER TABLE {failures['detaching'][0]} FINALIZE")
     member.query("DROP POLICY hide ON users; DROP INDEX present; ALTER TABLE invites DROP CONSTRAINT known; DROP TRIGGER changed ON users;"
                  "DROP FUNCTION given, is_later, renamed;"
                  " DROP TABLE saved, doubled; ALTER TABLE searches ADD id int PRIMARY KEY;"
                  "ALTER TABLE logins ADD id int PRIMARY KEY; DROP INDEX misses_null; DROP DOMAIN maybe;"
-                 "ALTER TABLE load_1 ENABLE TRIGGER ALL;" + QUOTED_FUNCTIONS)
+                 + QUOTED_FUNCTIONS)
     for name, (_, query) in COMPARISONS.items():
         member.query(f"DROP VIEW {name}; CREATE VIEW {name} AS {query}")
     assert rows_of_views(member) == rows

@@ -1,0 +1,52 @@
+#include "upgrade/check/receipt.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <time.h>
+
+#include "base/file.h"
+#include "base/path.h"
+#include "base/str.h"
+#include "upgrade/check/receipt.sql.h"
+
+#define RECEIPT_PATH(task) STR_FORMAT("%s/upgrade.checked", (task)->config->runtime_directory)
+#define RECENT_SECONDS     600 /* for an operator to read and confirm the plan */
+
+status receipt_make(struct receipt *ret_receipt, const struct task *task, struct databases *databases,
+                    struct error *error) {
+    const struct task_order *order = &task->order;
+    uint64_t digest = 0;
+    PGresult *catalogs = db_ask(databases->list[0].live, RECEIPT_CATALOGS_SQL, NULL, error);
+    if (catalogs == NULL)
+        return FAILED;
+    sql_owned char *sql = RECEIPT_DIGEST_SQL(row_text(catalogs, 0, ONLY_COLUMN));
+    PQclear(catalogs);
+    EACH_DATABASE(database, databases) {
+        uint64_t part;
+        if (db_ask_number(database->live, sql, NULL, &part, error) != OK)
+            return FAILED;
+        digest += part;
+    }
+    snprintf(ret_receipt->text, sizeof ret_receipt->text, "%u %u %d %d %" PRIu64 "\n", order->live_major,
+             order->side_major, order->in_place, order->is_keeper, digest);
+    return OK;
+}
+
+bool receipt_is_stored(const struct task *task, const struct receipt *receipt) {
+    char *text = file_read(RECEIPT_PATH(task));
+    bool is_same = text != NULL && strcmp(text, receipt->text) == 0;
+    free(text);
+    return is_same;
+}
+
+bool receipt_is_recent(const struct task *task) {
+    struct stat info;
+    return stat(RECEIPT_PATH(task), &info) == 0 && llabs(time(NULL) - info.st_mtime) < RECENT_SECONDS;
+}
+
+status receipt_store(const struct task *task, const struct receipt *receipt, struct error *error) {
+    return file_write(RECEIPT_PATH(task), 0600, receipt->text, error);
+}
+
+status receipt_remove(const struct task *task, struct error *error) { return path_remove(RECEIPT_PATH(task), error); }
