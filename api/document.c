@@ -86,17 +86,28 @@ static json_t *differences(const struct view *view, bool by_file) {
     return list;
 }
 
+/* Returns the newest major version of PostgreSQL that a member reports, or 0. */
+static json_int_t find_major(const struct view *view) {
+    unsigned version = 0;
+    for (unsigned i = 0; i < view->topology->members_count; i++) {
+        const Observation *seen = view_observation(view, view->topology->members[i].id);
+        if (seen != NULL && seen->server_version > version)
+            version = seen->server_version;
+    }
+    return version / 10000;
+}
+
 char *document_json(const struct view *view) {
     const struct document *document = view->document;
-    return json_print(json_pack("{s:o, s:I, s:I, s:I, s:o, s:o, s:o, s:o, s:o, s:s, s:I, s:I, s:s, s:o}", "cluster",
-                                json_text(view->topology->cluster_name), "index", (json_int_t)document->index, "draft",
-                                (json_int_t)document->draft, "trial", (json_int_t)document->trial, "settings",
-                                settings(document), "changes", changes(document), "trials", trials(view), "altered",
-                                differences(view, false), "overrides", differences(view, true), "durability",
-                                durability_name(view->topology->settings.durability), "lease_ms",
-                                (json_int_t)view->topology->settings.lease_ms, "max_loss_bytes",
-                                (json_int_t)view->topology->settings.max_loss_bytes, "failover",
-                                failover_mode_name(view->topology->settings.failover), "loading", loading(view)));
+    return json_print(json_pack(
+        "{s:o, s:I, s:I, s:I, s:o, s:o, s:o, s:o, s:o, s:s, s:I, s:I, s:s, s:o, s:I}", "cluster",
+        json_text(view->topology->cluster_name), "index", (json_int_t)document->index, "draft",
+        (json_int_t)document->draft, "trial", (json_int_t)document->trial, "settings", settings(document), "changes",
+        changes(document), "trials", trials(view), "altered", differences(view, false), "overrides",
+        differences(view, true), "durability", durability_name(view->topology->settings.durability), "lease_ms",
+        (json_int_t)view->topology->settings.lease_ms, "max_loss_bytes",
+        (json_int_t)view->topology->settings.max_loss_bytes, "failover",
+        failover_mode_name(view->topology->settings.failover), "loading", loading(view), "major", find_major(view)));
 }
 
 /* {"draft": N, "step": "add", "text": "+all work_mem 64MB\n"}, then the steps "try" and "record" with "was" and

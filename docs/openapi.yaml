@@ -1174,6 +1174,7 @@ components:
         settings: {type: array, items: {type: object, properties: {scope: {type: string}, name: {type: string}, value: {type: string}}}}
         changes: {type: array, items: {type: object, properties: {number: {type: integer}, time_ms: {type: integer}, reason: {type: string}, lines: {type: array, items: {type: string}}}}}
         trials: {type: array, items: {type: object, properties: {member: {type: string}, done: {type: boolean}, fault: {type: string}, restarts: {type: boolean}, lowers: {type: boolean, description: "the primary restarts first"}, overridden: {type: string, description: "names of the draft for which the own settings file of this member has another value; where a variable has that value, the name of the variable"}}}}
+        major: {type: integer, description: "major version of PostgreSQL, on which some defaults depend; 0 = unknown"}
         loading: {type: array, description: "members whose running PostgreSQL has not confirmed these settings yet", items: {type: string}}
         altered: {type: array, description: "what ALTER SYSTEM has set on single hosts", items: {type: object, properties: {member: {type: string}, name: {type: string}, value: {type: string}}}}
         overrides: {type: array, description: "what the settings files of single hosts set instead of the cluster", items: {type: object, properties: {member: {type: string}, name: {type: string}, value: {type: string}}}}

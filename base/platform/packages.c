@@ -2,6 +2,7 @@
 
 #include "base/platform/distribution.h"
 #include "base/platform/layout.h"
+#include "base/process/subprocess.h"
 
 static struct words choose(const char *on_debian, const char *on_rhel, const char *elsewhere) {
     const char *const texts[] = {[FAMILY_DEBIAN] = on_debian, [FAMILY_RHEL] = on_rhel, [FAMILY_OTHER] = elsewhere};
@@ -14,16 +15,34 @@ static struct words name_rpm(unsigned major, const char *programs) {
     return has_version ? words_format("postgresql%u", major) : words_format("postgresql");
 }
 
+/* Returns the newest supported version in apt's lists, or 0. The package "postgresql" can bring an unsupported one. */
+static unsigned find_offered_major(void) {
+    const char *const argv[] = {"apt-cache", "search", "--names-only", "^postgresql-[0-9]+$", NULL};
+    char text[4096];
+    unsigned newest = 0, major;
+    if (distribution_find_family() != FAMILY_DEBIAN ||
+        subprocess_ask(argv, STREAM_DROPPED, text, sizeof text, NULL) != 0)
+        return 0;
+    for (const char *line = text; *line != '\0'; line = str_next_line(line))
+        if (sscanf(line, "postgresql-%u", &major) == 1 && layout_supports(major) && major > newest)
+            newest = major;
+    return newest;
+}
+
 struct words packages_name_server(unsigned major) {
+    unsigned offered = major != 0 ? major : find_offered_major();
     const struct words rpm = name_rpm(major, "");
-    return choose(major != 0 ? STR_FORMAT("postgresql-%u", major) : "postgresql",
+    return choose(STR_FORMAT("postgresql-%u", offered != 0 ? offered : LAYOUT_NEWEST_MAJOR),
                   STR_FORMAT("%s-server %s-contrib", rpm.text, rpm.text), "");
 }
 
 /* RHEL 9 itself offers PostgreSQL 13, and only some later versions as modules. PGDG has all of them. */
 struct words packages_install_server(unsigned major) {
     const struct words rpm = name_rpm(major != 0 ? major : LAYOUT_NEWEST_MAJOR, "");
-    return choose(STR_FORMAT("apt install %s", packages_name_server(major).text),
+    unsigned offered = major != 0 ? major : find_offered_major();
+    return choose(offered != 0
+                      ? STR_FORMAT("apt install postgresql-%u", offered)
+                      : STR_FORMAT("add PGDG's repository, and run: apt install postgresql-%d", LAYOUT_NEWEST_MAJOR),
                   STR_FORMAT("add PGDG's repository, and run: dnf install %s-server %s-contrib", rpm.text, rpm.text),
                   major != 0 ? STR_FORMAT("install PostgreSQL %u", major) : "install PostgreSQL's server");
 }

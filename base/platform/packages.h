@@ -4,7 +4,7 @@
 #include "base/platform/platform.h"
 
 /* Returns the names of the server's packages, with spaces between them; "" on an unknown system. With `major` 0 it is
- * the version that the system offers. */
+ * the newest supported version that apt offers, or RHEL's default. */
 struct words packages_name_server(unsigned major);
 /* With `major` 0 it is a version that ttorch supports. */
 struct words packages_install_server(unsigned major);

@@ -10,6 +10,7 @@
 #include "config/config.h"
 #include "config/hba.h"
 #include "model/document.h"
+#include "postgres/files/features.h"
 
 const struct section config_sections[SECTIONS] = {
     {"parameters", "all", PARAMETERS},
@@ -48,7 +49,10 @@ bool setting_is_access_rule(const json_t *setting) { return setting_matches(sett
 
 /* ---- values ---- */
 
-const char *config_default_limit(const char *name) {
+const char *config_default_limit(const json_t *config, const char *name) {
+    if (strcmp(name, "max_locks_per_transaction") == 0 &&
+        pg_has((unsigned)number_of(config, "major"), PG_DOUBLED_LOCKS))
+        return "128";
     for (size_t i = 0; i < PARAMETER_MINIMUMS; i++)
         if (strcmp(name, config_minimums[i].name) == 0)
             return config_minimums[i].standard;
@@ -71,7 +75,7 @@ void config_write_removals(FILE *out, const json_t *config, const char *scope, e
     size_t i;
     const json_t *setting;
     json_array_foreach(json_object_get(config, "settings"), i, setting) {
-        const char *name = text_of(setting, "name"), *limit = config_default_limit(name);
+        const char *name = text_of(setting, "name"), *limit = config_default_limit(config, name);
         bool is_removed = limit != NULL && strcmp(scope, "all") == 0 && strcmp(text_of(setting, "value"), limit) == 0;
         if (setting_is_in(setting, scope, content) && json_object_get(values, name) == NULL && !is_removed)
             fprintf(out, "-%s %s\n", scope, name);

@@ -27,7 +27,7 @@ bool setting_is_access_rule(const json_t *setting);
 
 /* A standby needs as much of some limits as its primary had. Only a lower value can lower them, so whoever removes one
  * gets PostgreSQL's default, which this returns. NULL for any other setting. */
-const char *config_default_limit(const char *name);
+const char *config_default_limit(const json_t *config, const char *name);
 
 /* `values` is an object of texts, by names in lower case. Writes those that differ from the cluster's. */
 void config_write_values(FILE *out, const json_t *config, const char *scope, const json_t *values);

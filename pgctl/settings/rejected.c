@@ -162,8 +162,18 @@ static int ask_postgres(const char *text, const struct rejected *rejected, const
     fputs("\ndata_directory = '/'\nhba_file = '/dev/null'\nident_file = '/dev/null'\n", file);
     fflush(file);
     const char *program = STR_FORMAT("%s/postgres", programs), *option = STR_FORMAT("config_file=/proc/self/fd/%d", fd);
-    const char *const argv[] = {program,         "-C", "data_directory",           "-c", option, "-c",
-                                "lc_messages=C", "-c", "log_min_messages=warning", NULL};
+    const char *const argv[] = {program,
+                                "-D",
+                                "/",
+                                "-C",
+                                "data_directory",
+                                "-c",
+                                option,
+                                "-c",
+                                "lc_messages=C",
+                                "-c",
+                                "log_min_messages=warning",
+                                NULL};
     int code = subprocess_ask(argv, STREAM_KEPT, ret_output, OUTPUT_MAX, error);
     fclose(file);
     return code;
@@ -177,10 +187,13 @@ status rejected_find(struct rejected *ret_rejected, const char *text, const char
         unsigned before = ret_rejected->count;
         if (code < 0)
             return FAILED;
-        read_complaints(ret_rejected, output, text); /* leaves the first line in `output` */
+        /* The data directory is not real, so PostgreSQL first notes that postgresql.auto.conf is missing. */
+        const char *note = strstr(output, "skipping missing configuration file");
+        const char *reason = note != NULL ? str_next_line(note) : output;
+        read_complaints(ret_rejected, output, text); /* ends each line of `output` */
         if (ret_rejected->count == before)
             return error_set(error, "%s/postgres cannot read the settings: %.200s", programs,
-                             output[0] != '\0' ? output : "it says nothing; is that version still installed?");
+                             reason[0] != '\0' ? reason : "it says nothing; is that version still installed?");
     }
     return OK;
 }

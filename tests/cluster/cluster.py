@@ -38,9 +38,8 @@ NO_TLS = " sslmode=disable"  # for clients that connect again and again: the han
 NEIGHBOURS = f"{os.environ['TTORCH_NEIGHBOURS']}:" if "TTORCH_NEIGHBOURS" in os.environ else ""
 # Debian 12's pgBackRest does not support PostgreSQL 19, so tests/postgres_debian.sh unpacks a newer one.
 ROOTS = os.environ.get("TTORCH_ROOTS", "/var/cache/ttorch-test-hosts")
-for root in (os.path.dirname(os.environ.get("TTORCH_POSTGRES", "")), f"{ROOTS}/postgres-{os.environ.get('TTORCH_UPGRADE_TO')}"):
-    if os.path.isdir(f"{root}/companions"):
-        NEIGHBOURS += f"{root}/companions:"
+if os.environ.get("TTORCH_POSTGRES") == f"{ROOTS}/postgres-19/bin" or os.environ.get("TTORCH_UPGRADE_TO") == "19":
+    NEIGHBOURS += f"{ROOTS}/postgres-19/companions:"
 os.environ["PATH"] = NEIGHBOURS + os.environ["PATH"]
 
 

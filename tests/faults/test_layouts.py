@@ -35,7 +35,7 @@ def on_bare_host(script):
 
 
 @pytest.mark.parametrize("before, options, said", [
-    ("offer /opt/client", "", "dnf install postgresql18-server"),
+    ("offer /opt/client", "", "dnf install postgresql19-server"),
     ("", "--bin-directory /opt/client", "/opt/client has no PostgreSQL server"),
     ("mkdir /opt/17; mv /opt/pg /opt/17/bin", "--bin-directory /opt/17", "Use --bin-directory /opt/17/bin."),
     ("rm /opt/pg/pg_waldump", "--bin-directory /opt/pg", "/opt/pg/pg_waldump is missing"),

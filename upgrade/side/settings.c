@@ -16,7 +16,11 @@
 #include "postgres/files/conf_line.h"
 #include "postgres/files/features.h"
 #include "postgres/files/names.h"
+#include "upgrade/db.h"
+#include "upgrade/side/settings.sql.h"
 #include "upgrade/side/tool.h"
+
+#define DOUBLED_LOCKS 128
 
 /* Prints the lines of `text`, which can be NULL, that contain `part`, and frees it. */
 static void print_lines(FILE *out, char *text, const char *part) {
@@ -74,6 +78,18 @@ static status find_rejected(const struct pg_server *server, const char *text, st
     return OK;
 }
 
+/* ttorch repeats the limit from pg_control in its own settings. The former default would hold half as many locks in the
+ * new version, so the copy gets the new default. A value that the user has set stays. */
+static void raise_default_locks(FILE *out, const struct task *task, const struct pg_server *server, const char *live) {
+    static const char name[] = "max_locks_per_transaction";
+    if (!pg_has(server->major, PG_DOUBLED_LOCKS) || settings_number(live, name, 0) >= DOUBLED_LOCKS)
+        return;
+    char *users = rejected_collect(task->config, SOURCE_FILES | SOURCE_DOCUMENT | SOURCE_HOST | SOURCE_ALTERED);
+    if (settings_number(users, name, 0) == 0)
+        fprintf(out, "%s = %d\n", name, DOUBLED_LOCKS);
+    free(users);
+}
+
 char *settings_flatten(const struct task *task, const struct pg_server *server, struct error *error) {
     struct rejected rejected;
     char *all = collect(task), *text = NULL;
@@ -82,6 +98,7 @@ char *settings_flatten(const struct task *task, const struct pg_server *server, 
         FILE *out = open_memstream(&text, &size);
         require(out != NULL);
         rejected_print(out, all, &rejected);
+        raise_default_locks(out, task, server, all);
         fclose(out);
     }
     free(all);
@@ -125,11 +142,29 @@ static status fill_trial(const struct task *task, const char *trial, struct erro
     return result;
 }
 
+/* "postgres -C" does not read pg_hba.conf. A live server that is down has passed this check when the upgrade began. */
+static status check_radius(const struct task *task, struct error *error) {
+    struct error ignored;
+    bool is_removed = pg_has(task->live.major, PG_RADIUS) && !pg_has(task->side.major, PG_RADIUS);
+    PGconn *live = is_removed ? db_connect(&task->live, "postgres", &ignored) : NULL;
+    if (live == NULL)
+        return OK;
+    PGresult *rules = db_ask(live, SETTINGS_RADIUS_RULES_SQL, NULL, error);
+    status result = rules != NULL ? OK : FAILED;
+    if (rules != NULL && PQntuples(rules) > 0)
+        result = error_set_hint(error, "Use another method, such as ldap or pam.",
+                                "line %s of %s uses radius, which PostgreSQL %u does not support",
+                                row_text(rules, 0, "line_number"), row_text(rules, 0, "file"), task->side.major);
+    PQclear(rules);
+    PQfinish(live);
+    return result;
+}
+
 status settings_try(const struct task *task, struct error *error) {
     char trial[PATH_MAX];
     const char *asked = pg_has(task->side.major, PG_SHARED_MEMORY_SIZE) ? "shared_memory_size" : "port";
     side_path(task->config, "trial", trial);
-    if (subtree_remove(trial, error) != OK || fill_trial(task, trial, error) != OK)
+    if (check_radius(task, error) != OK || subtree_remove(trial, error) != OK || fill_trial(task, trial, error) != OK)
         return FAILED;
     if (tool_do(&task->side, TOOL_WORDS("postgres", "-D", trial, "-C", asked, "-c", "lc_messages=C", "-c", "ssl=off"),
                 error) == OK)

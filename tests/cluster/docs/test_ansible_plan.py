@@ -172,5 +172,14 @@ def test_ttorch_tells_the_role_of_the_platform():
         return json.loads(subprocess.run([BUILD / "cli/ttorch", "platform", "--json", *words], capture_output=True, check=True).stdout)
     found = ask()
     assert f"(PostgreSQL) {found['version']}" in subprocess.check_output([f"{found['bin_directory']}/postgres", "--version"], text=True)
-    assert (found["data_parent"], found["packages"]) == ("/var/lib/postgresql", ["postgresql"])
+    assert found["data_parent"] == "/var/lib/postgresql"
     assert ask("--postgresql", "17")["packages"] == ["postgresql-17"]
+
+
+@pytest.mark.parametrize("offered, named", [("15", 15), ("13 20 18 14", 18), ("19 20", 19), ("13", 19)])
+def test_the_package_has_a_supported_version(tmp_path, offered, named):
+    program = tmp_path / "apt-cache"
+    program.write_text(f"#!/bin/sh\nprintf 'postgresql-%s - a database\\n' {offered}\n", encoding="utf-8")
+    program.chmod(0o755)
+    answer = subprocess.check_output([BUILD / "cli/ttorch", "platform", "--json"], env={"PATH": str(tmp_path)})
+    assert json.loads(answer)["packages"] == [f"postgresql-{named}"]

@@ -115,3 +115,11 @@ def test_the_first_logical_slot_needs_no_restart(make_cluster):
     new.query("INSERT INTO orders VALUES (4712)")
     assert re.findall(r"number\[integer\]:(\d+)", new.query(changes)) == ["4711", "4712"]
     assert new.query("SHOW wal_level") == "replica"
+
+
+@since(19)
+def test_a_removed_lock_limit_gets_the_new_default(make_cluster):
+    member = make_cluster(1).bootstrap().primary()
+    member.ttorch("config", "set", "max_locks_per_transaction=256", "--yes")
+    member.ttorch("config", "unset", "max_locks_per_transaction", "--yes")
+    assert [each["value"] for each in member.get("/v1/config")["settings"] if each["name"] == "max_locks_per_transaction"] == ["128"]

@@ -144,13 +144,13 @@ def test_a_file_with_a_thousand_lines(trio, tmp_path):
 def test_a_new_max_connections(trio, ledger):
     """The test cluster's own files have one, which counts more: so this is about another one that needs a restart."""
     old = trio.primary()
-    old.ttorch("config", "set", "max_locks_per_transaction=80", "--yes")
+    old.ttorch("config", "set", "max_locks_per_transaction=160", "--yes")
     trio.wait(lambda: all(row["pending_restart"] for row in trio.status()["members"]), 30, "all wait for a restart")
     assert "max_locks_per_transaction" in old.ttorch("status")
     assert f"restart {old}" in old.ttorch("restart", "--pending", "--yes", timeout=120)
     assert trio.primary() is not old
     trio.wait_redundant(60)  # a former primary can stream a moment before it admits clients
-    assert shown(trio, "max_locks_per_transaction") == {"80"}
+    assert shown(trio, "max_locks_per_transaction") == {"160"}
     trio.check_ledger(ledger)
 
 

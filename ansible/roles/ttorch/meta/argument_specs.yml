@@ -17,7 +17,7 @@ argument_specs:
       ttorch_postgresql_version:
         type: str
         default: ""
-        description: Major version of PostgreSQL. By default that of the cluster, else the installed one, else the one that apt offers.
+        description: Major version of PostgreSQL. By default that of the cluster, else the installed one, else apt's newest supported one.
       ttorch_rpm_repositories:
         type: list
         elements: str
