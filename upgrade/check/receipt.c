@@ -2,16 +2,16 @@
 
 #include <inttypes.h>
 #include <stdlib.h>
-#include <sys/stat.h>
-#include <time.h>
 
 #include "base/file.h"
 #include "base/path.h"
 #include "base/str.h"
+#include "base/time.h"
 #include "upgrade/check/receipt.sql.h"
 
+/* Has the receipt in its first line, and the time in its second. */
 #define RECEIPT_PATH(task) STR_FORMAT("%s/upgrade.checked", (task)->config->runtime_directory)
-#define RECENT_SECONDS     600 /* for an operator to read and confirm the plan */
+#define RECENT             msec(600000) /* for an operator to read and confirm the plan */
 
 status receipt_make(struct receipt *ret_receipt, const struct task *task, struct databases *databases,
                     struct error *error) {
@@ -35,18 +35,20 @@ status receipt_make(struct receipt *ret_receipt, const struct task *task, struct
 
 bool receipt_is_stored(const struct task *task, const struct receipt *receipt) {
     char *text = file_read(RECEIPT_PATH(task));
-    bool is_same = text != NULL && strcmp(text, receipt->text) == 0;
+    bool is_same = text != NULL && str_starts_with(text, receipt->text);
     free(text);
     return is_same;
 }
 
 bool receipt_is_recent(const struct task *task) {
-    struct stat info;
-    return stat(RECEIPT_PATH(task), &info) == 0 && llabs(time(NULL) - info.st_mtime) < RECENT_SECONDS;
+    char *text = file_read(RECEIPT_PATH(task));
+    nsec stored_at = text != NULL ? strtoull(str_next_line(text), NULL, 10) : NSEC_NEVER, now = time_now();
+    free(text);
+    return stored_at <= now && now - stored_at < RECENT;
 }
 
 status receipt_store(const struct task *task, const struct receipt *receipt, struct error *error) {
-    return file_write(RECEIPT_PATH(task), 0600, receipt->text, error);
+    return file_write(RECEIPT_PATH(task), 0600, STR_FORMAT("%s%" PRIu64 "\n", receipt->text, time_now()), error);
 }
 
 status receipt_remove(const struct task *task, struct error *error) { return path_remove(RECEIPT_PATH(task), error); }
