@@ -18,6 +18,7 @@ START_NO_CLIENT = {  # Every other file that starts a program must ask sql_progr
     "base/platform/lasting.c": "a program that inherits the settings which its caller has set",
     "base/platform/firewalld.c": "firewall-cmd",
     "base/platform/layout.c": "pg_config, and postgres --version",
+    "base/platform/packages.c": "apt-cache",
     "base/platform/service.c": "systemctl and journalctl",
     "base/platform/units.c": "systemctl",
     "cli/config/config_text.c": "the user's editor",

@@ -47,7 +47,8 @@ inside "$root" sh -c 'mirror() {
         apt-get -qy -o Dir::Etc::sourcelist=/srv/apt/sources.list -o Dir::State::lists=/srv/apt/lists -o Dir::Cache=/srv/apt \
             -o Dir::Cache::archives=fetched "$@"; }
     fetch() {
-        mirror install --download-only /root/ttorch_*.deb patroni python3-etcd etcd-server etcd-client firewalld strace python3-apt rpm &&
+        mirror install --download-only /root/ttorch_*.deb postgresql \
+            patroni python3-etcd etcd-server etcd-client firewalld strace python3-apt rpm &&
             mirror install --download-only --no-install-recommends dnf python3-dnf firewalld; }
     fetch || { mirror update && fetch; }'
 # A host would spend most of an installation on xz and on Debian's long index. Its repository has neither.
