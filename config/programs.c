@@ -10,11 +10,18 @@
 #include "base/path.h"
 #include "base/platform/layout.h"
 #include "base/platform/packages.h"
+#include "base/platform/swap.h"
 #include "base/str.h"
 #include "config/settings.h"
+#include "config/variables.h"
 
 bool programs_find(const char *data_directory, char *ret_directory, size_t size) {
     unsigned major = layout_read_major(data_directory);
+    const char *of_image = variables_in_container() ? getenv("PG_MAJOR") : NULL;
+    if (major == 0)
+        major = layout_read_major(STR_FORMAT("%s" SWAP_SUFFIX, data_directory));
+    if (major == 0 && of_image != NULL) /* an image for an upgrade also has a newer version */
+        major = (unsigned)strtoul(of_image, NULL, 10);
     return layout_find_programs(major, ret_directory, size) != 0 ||
            (major != 0 && layout_find_programs(0, ret_directory, size) != 0);
 }

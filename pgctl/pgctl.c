@@ -11,6 +11,7 @@
 #include "base/period.h"
 #include "base/platform/helper.h"
 #include "base/platform/servers.h"
+#include "base/platform/swap.h"
 #include "base/str.h"
 #include "guard/process.h"
 #include "pgctl/repair/leftovers.h"
@@ -143,6 +144,8 @@ static status read_state(struct pgctl *pgctl, struct error *error) {
 }
 
 static status prepare(struct pgctl *pgctl, struct config *config, struct error *error) {
+    /* The data directory chooses the programs. pgctl_look_at_data reports a failure, and tries again. */
+    (void)!swap_recover(config->postgresql.data_directory, NULL);
     if (editions_load(pgctl, config, error) == FAILED)
         return FAILED;
     if (access(pgctl->guard_program, X_OK) != 0)

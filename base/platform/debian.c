@@ -178,7 +178,7 @@ static void hide_or_show(const char *file, const char *data_directory, unsigned 
     platform_read_setting(file, "data_directory", named, sizeof named);
     if (!path_is_same(named, data_directory) || (is_former && (is_upgrading || is_needed_by_wrapper(file))))
         return;
-    if (renameat2(AT_FDCWD, from, AT_FDCWD, to, RENAME_NOREPLACE) == 0)
+    if (!file_exists(to) && rename(from, to) == 0)
         (void)!file_sync_directory(to, NULL);
 }
 

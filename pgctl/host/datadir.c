@@ -14,6 +14,7 @@
 #include "base/directory.h"
 #include "base/file.h"
 #include "base/path.h"
+#include "base/platform/swap.h"
 #include "base/str.h"
 #include "postgres/files/control.h"
 #include "postgres/files/names.h"
@@ -197,11 +198,7 @@ status datadir_make_standby(const char *path, struct error *error) {
 }
 
 status datadir_swap(const char *path, const char *fresh, struct error *error) {
-    int code = file_exists(path) ? renameat2(AT_FDCWD, fresh, AT_FDCWD, path, RENAME_EXCHANGE) : rename(fresh, path);
-    if (code != 0)
-        return error_set(error, "rename %s to %s: %s", fresh, path, strerror(errno));
-    const char *slash = strrchr(path, '/');
-    return directory_sync(slash != NULL ? STR_FORMAT("%.*s", (int)(slash - path + 1), path) : ".", error);
+    return swap_directories(path, fresh, error);
 }
 
 status datadir_finish_swap(const char *path, const char *fresh, const char *member, struct error *error) {

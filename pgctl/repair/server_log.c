@@ -47,8 +47,9 @@ bool server_log_find_collected(const struct pgctl *pgctl, const char *destinatio
 void server_log_set_aside(const struct pgctl *pgctl) {
     const char *data = pgctl->config->postgresql.data_directory;
     struct stat info;
-    if (lstat(STR_FORMAT(COLLECTED, data), &info) == 0 && S_ISDIR(info.st_mode))
-        (void)renameat2(AT_FDCWD, STR_FORMAT(COLLECTED, data), AT_FDCWD, STR_FORMAT(SET_ASIDE, data), RENAME_NOREPLACE);
+    if (lstat(STR_FORMAT(COLLECTED, data), &info) == 0 && S_ISDIR(info.st_mode) &&
+        !file_exists(STR_FORMAT(SET_ASIDE, data)))
+        (void)rename(STR_FORMAT(COLLECTED, data), STR_FORMAT(SET_ASIDE, data));
 }
 
 static void put_back(struct pgctl *pgctl) {

@@ -8,6 +8,7 @@
 
 #include "base/file.h"
 #include "base/path.h"
+#include "base/platform/swap.h"
 #include "base/str.h"
 #include "config/restore_lock.h"
 #include "pgctl/host/custody.h"
@@ -131,8 +132,9 @@ static void look_at_directory(struct pgctl *pgctl) {
     path_format(note, sizeof note, "%s/postgresql/mount", pgctl->config->data_directory);
     const struct mount_files files = {"/proc/self/mounts", "/etc/fstab", note};
     struct error error;
-    if (clear_unfinished(pgctl, &error) != OK) {
-        pgctl->data = (struct datadir){.state = DATA_REFUSED};
+    bool is_half_swapped = swap_recover(directory, &error) != OK;
+    if (is_half_swapped || clear_unfinished(pgctl, &error) != OK) {
+        pgctl->data = (struct datadir){.state = DATA_REFUSED, .unreadable = is_half_swapped};
         snprintf(pgctl->data.refused, sizeof pgctl->data.refused, "%.*s", REASON_MAX_LENGTH, error.text);
         return;
     }
