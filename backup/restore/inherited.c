@@ -55,13 +55,13 @@ void inherited_read_of_backup(const char *directory, const char *name, char *ret
 }
 
 /* Values of type money that go from the copy to the cluster as text keep their amount only with the same lc_monetary.
- * Without Landlock, nothing would keep the code of an extension from the files of the live server. */
+ * A weak sandbox would not keep the code of an extension away from the live server. */
 void inherited_find(struct inherited *ret_inherited, const struct config *config, const char *programs,
                     const char *directory, bool is_foreign) {
     struct inherited found = {.are_of_backup = false};
     PGconn *connection = backup_connect_here(config);
     (void)read_live(config, connection, programs, "lc_monetary", found.monetary, sizeof found.monetary);
-    if (sandbox_landlock_version() > 0) {
+    if (sandbox_find_weakness() == NULL) {
         (void)read_live(config, connection, programs, LIBRARY_PATH, found.library_path, sizeof found.library_path);
         bool is_known = read_live(config, connection, programs, LIBRARIES, found.libraries, sizeof found.libraries);
         bool is_other = layout_read_major(directory) != layout_read_major(config->postgresql.data_directory);

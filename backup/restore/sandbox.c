@@ -1,7 +1,6 @@
 /* The filter names what is allowed, so that the system calls of later kernels are refused. It also closes what Landlock
  * leaves open: sockets, modes and times of files, and truncation before Landlock's version 3 (Linux 6.2). */
 #include "backup/restore/sandbox.h"
-#include "base/process/fork.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -10,10 +9,14 @@
 #include <stdint.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/mman.h>
 #include <sys/prctl.h>
 #include <sys/socket.h>
 #include <sys/syscall.h>
 #include <unistd.h>
+
+#include "base/process/fork.h"
+#include "base/str.h"
 
 /* ---- Landlock ---- */
 
@@ -37,6 +40,15 @@ int sandbox_landlock_version(void) {
     return version > 0 ? (int)version : 0;
 }
 
+/* Some kernels of RHEL 9 report version 6, and reject the scope of signals. */
+static bool has_scopes(int version) {
+    const struct ruleset wanted = {.scopes = SCOPE_OF_SOCKETS | SCOPE_OF_SIGNALS};
+    int ruleset = version >= 6 ? (int)syscall(SYS_landlock_create_ruleset, &wanted, sizeof wanted, 0) : -1;
+    if (ruleset >= 0)
+        close(ruleset);
+    return ruleset >= 0;
+}
+
 static status allow_path(int ruleset, const char *path, uint64_t access, struct error *error) {
     const struct landlock_path_beneath_attr rule = {.allowed_access = access,
                                                     .parent_fd = open(path, O_PATH | O_CLOEXEC)};
@@ -52,7 +64,7 @@ static status restrict_writes(const char *const directories[], int version, stru
     uint64_t allowed =
         ACCESS_ALLOWED | (version >= 2 ? LANDLOCK_ACCESS_FS_REFER : 0) | (version >= 3 ? ACCESS_TRUNCATE : 0);
     const struct ruleset handled = {.files = allowed | ACCESS_NOWHERE,
-                                    .scopes = version >= 6 ? SCOPE_OF_SOCKETS | SCOPE_OF_SIGNALS : 0};
+                                    .scopes = has_scopes(version) ? SCOPE_OF_SOCKETS | SCOPE_OF_SIGNALS : 0};
     int ruleset = (int)syscall(SYS_landlock_create_ruleset, &handled, sizeof handled, 0);
     if (ruleset < 0)
         return error_set(error, "Landlock: %s", strerror(errno));
@@ -99,7 +111,8 @@ static const char allowed_calls[] =
     "bind listen accept accept4 getsockname getpeername getsockopt setsockopt shutdown send sendto sendmsg recv "
     "recvfrom "
     "recvmsg";
-static const char passed_calls[] = "kill tgkill mkdir mkdirat symlink symlinkat";
+static const char passed_calls[] = "kill tgkill mkdir mkdirat";
+static const char link_calls[] = "symlink symlinkat";
 /* PostgreSQL stops if it cannot set the mode of a tablespace or of its socket. Its umask gives the same modes. */
 static const char ignored_calls[] = "chmod fchmod fchmodat";
 /* For these, "Permission denied" explains more than the "Function not implemented" of all others. */
@@ -134,8 +147,10 @@ static int allow_unix_streams(scmp_filter_ctx filter, int call) {
 }
 
 /* PostgreSQL uses truncate() only on files that it is about to remove, so that call may have no effect. */
-static bool add_rules(scmp_filter_ctx filter, int landlock) {
-    return (add_calls(filter, SCMP_ACT_ALLOW, allowed_calls) | add_calls(filter, SCMP_ACT_NOTIFY, passed_calls) |
+static bool add_rules(scmp_filter_ctx filter, int landlock, bool listens) {
+    return (add_calls(filter, SCMP_ACT_ALLOW, allowed_calls) |
+            add_calls(filter, listens ? SCMP_ACT_NOTIFY : SCMP_ACT_ALLOW, passed_calls) |
+            add_calls(filter, listens ? SCMP_ACT_NOTIFY : SCMP_ACT_ERRNO(EACCES), link_calls) |
             add_calls(filter, SCMP_ACT_ERRNO(0), ignored_calls) |
             add_calls(filter, SCMP_ACT_ERRNO(EACCES), denied_calls) |
             add_calls(filter, landlock >= 3 ? SCMP_ACT_ALLOW : SCMP_ACT_ERRNO(0), "truncate truncate64") |
@@ -144,14 +159,14 @@ static bool add_rules(scmp_filter_ctx filter, int landlock) {
             allow_if(filter, SCMP_SYS(prlimit64), 0, UINT32_MAX, 0)) == 0;
 }
 
-static status restrict_calls(int landlock, int *ret_listener, struct error *error) {
+static status restrict_calls(int landlock, bool listens, int *ret_listener, struct error *error) {
     scmp_filter_ctx filter = seccomp_init(SCMP_ACT_ERRNO(ENOSYS));
     if (filter == NULL)
         return error_set(error, "out of memory");
     (void)seccomp_attr_set(filter, SCMP_FLTATR_API_SYSRAWRC, 1);
-    int code = add_rules(filter, landlock) ? seccomp_load(filter) : -EOPNOTSUPP;
+    int code = add_rules(filter, landlock, listens) ? seccomp_load(filter) : -EOPNOTSUPP;
     if (code == 0)
-        *ret_listener = seccomp_notify_fd(filter);
+        *ret_listener = listens ? seccomp_notify_fd(filter) : -1;
     seccomp_release(filter);
     return code == 0 ? OK : error_set(error, "seccomp: %s", strerror(-code));
 }
@@ -161,17 +176,78 @@ status sandbox_enter(const char *const directories[], int landlock, int *ret_lis
         return error_set(error, "prctl: %s", strerror(errno));
     if (landlock > 0 && restrict_writes(directories, landlock, error) != OK)
         return FAILED;
-    return restrict_calls(landlock, ret_listener, error);
+    if (restrict_calls(landlock, true, ret_listener, error) == OK)
+        return OK;
+    /* A process can have only one listener, and WSL 2 takes it for its mirrored network. */
+    return landlock > 0 ? restrict_calls(landlock, false, ret_listener, error) : FAILED;
+}
+
+/* ---- what this host can do ---- */
+
+struct attempt {
+    bool has_entered;
+    int listener;
+    struct error error;
+};
+
+static struct attempt try_in_child(void) {
+    struct attempt result = {.listener = -1, .error = {"the process that tried it has failed"}};
+    struct attempt *shared = mmap(NULL, sizeof *shared, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+    if (shared == MAP_FAILED)
+        return result;
+    *shared = result;
+    pid_t child = fork_process((struct fork_options){0});
+    if (child == 0) {
+        shared->has_entered = sandbox_enter((const char *const[]){NULL}, sandbox_landlock_version(), &shared->listener,
+                                            &shared->error) == OK;
+        _exit(0);
+    }
+    if (child > 0)
+        (void)fork_wait(child);
+    else
+        error_set(&shared->error, "could not start a process: %s", strerror(errno));
+    result = *shared;
+    munmap(shared, sizeof *shared);
+    return result;
 }
 
 status sandbox_check(struct error *error) {
-    int listener;
-    pid_t child = fork_process((struct fork_options){0});
-    if (child == 0)
-        _exit(sandbox_enter((const char *const[]){NULL}, sandbox_landlock_version(), &listener, NULL) != OK);
-    if (child > 0 && fork_wait(child) == 0)
+    const struct attempt attempt = try_in_child();
+    if (attempt.has_entered)
         return OK;
-    error_set(error, "a restored PostgreSQL cannot be isolated here, because this process cannot use seccomp");
-    return error_hint(error, "ttorch needs Linux 5.5 or later with seccomp filters. A systemd unit or a container must "
-                             "allow the system call seccomp, and must not intercept system calls itself.");
+    return error_set_hint(error,
+                          "A restore needs Linux 5.5 or later with seccomp filters. A systemd unit or a container must "
+                          "allow the system calls of seccomp and Landlock.",
+                          "a restored PostgreSQL cannot be isolated: %s", attempt.error.text);
+}
+
+static bool accepts_weakness;
+
+void sandbox_accept_weakness(void) { accepts_weakness = true; }
+
+const char *sandbox_find_weakness(void) {
+    int landlock = sandbox_landlock_version();
+    if (accepts_weakness || has_scopes(landlock))
+        return NULL;
+    if (landlock == 0)
+        return "Landlock is not available, so a restored copy could change the live server's files";
+    const struct attempt attempt = try_in_child();
+    return attempt.has_entered && attempt.listener < 0
+               ? "no seccomp listener is available, so a restored copy could signal the live server"
+               : NULL;
+}
+
+void sandbox_describe_limits(char *ret_text, size_t size) {
+    const struct attempt attempt = try_in_child();
+    const char *weakness = sandbox_find_weakness();
+    ret_text[0] = '\0';
+    if (!attempt.has_entered) {
+        str_append(ret_text, size, "no backup can be restored, because its sandbox fails: %s", attempt.error.text);
+        return;
+    }
+    if (weakness != NULL)
+        str_append(ret_text, size, "%s; restores preload no libraries, and --serve needs " SANDBOX_OVERRIDE, weakness);
+    if (attempt.listener < 0)
+        str_append(ret_text, size, "%s a restore cannot replay CREATE TABLESPACE; make a backup after that statement",
+                   weakness != NULL ? "; also," : "no seccomp listener is available, so");
 }

@@ -108,7 +108,7 @@ static _Noreturn void fail_start(int control, const char *what, const char *why)
     _exit(1);
 }
 
-/* Sends the descriptor `*fd` over a socket, or receives one. */
+/* Sends the descriptor `*fd` over a socket, or receives one. The value -1 arrives as -1. */
 static bool pass_descriptor(int link, int *fd, bool sends) {
     char byte = 0;
     _Alignas(struct cmsghdr) char space[CMSG_SPACE(sizeof *fd)] = {0};
@@ -118,11 +118,13 @@ static bool pass_descriptor(int link, int *fd, bool sends) {
     if (sends) {
         *header = (struct cmsghdr){.cmsg_len = CMSG_LEN(sizeof *fd), .cmsg_level = SOL_SOCKET, .cmsg_type = SCM_RIGHTS};
         memcpy(CMSG_DATA(header), fd, sizeof *fd);
-        return sendmsg(link, &message, 0) == 1;
+        return (*fd >= 0 ? sendmsg(link, &message, 0) : write(link, &byte, 1)) == 1;
     }
-    if (recvmsg(link, &message, 0) != 1 || message.msg_controllen == 0)
+    if (recvmsg(link, &message, 0) != 1 || (message.msg_flags & MSG_CTRUNC) != 0)
         return false;
-    memcpy(fd, CMSG_DATA(header), sizeof *fd);
+    *fd = -1;
+    if (message.msg_controllen > 0)
+        memcpy(fd, CMSG_DATA(header), sizeof *fd);
     return true;
 }
 
@@ -161,7 +163,8 @@ static _Noreturn void run_server(const struct sandboxed_config *config, int cont
         fail_start(control, error.text, "");
     if (!pass_descriptor(link, &listener, true))
         fail_start(control, "sendmsg", strerror(errno));
-    close(listener);
+    if (listener >= 0)
+        close(listener);
     execv(config->argv[0], (char *const *)config->argv);
     fail_start(control, config->argv[0], strerror(errno));
 }

@@ -332,16 +332,18 @@ static status serve(const struct restored *restored, struct error *error) {
 
 /* The user's own SQL can run any extension, or COPY TO a file. */
 static status check_serving(struct error *error) {
-    if (sandbox_landlock_version() > 0)
+    const char *weakness = sandbox_find_weakness();
+    if (weakness == NULL)
         return OK;
-    error_set(error,
-              "--serve needs Landlock to keep the copy away from the live server's files, and this host lacks it");
-    return error_hint(error,
-                      "Use --table or --database with --into FILE, or boot Linux 5.13 or later with \"landlock\" "
-                      "in its option lsm=.");
+    return error_set_hint(error,
+                          "Use --table or --database with --into FILE. If you trust the backup's extensions and your "
+                          "own SQL, add " SANDBOX_OVERRIDE ".",
+                          "--serve is not safe on this host: %s", weakness);
 }
 
 status restore_check_output(struct dump_file *ret_file, const struct restore_words *words, struct error *error) {
+    if (words->accepts_weak_sandbox)
+        sandbox_accept_weakness();
     return words->into != NULL ? dump_file_check(ret_file, words->into, error) : check_serving(error);
 }
 

@@ -6,6 +6,7 @@
 #include "backup/repository/backup_primary.h"
 #include "backup/restore/restore_order.h"
 #include "backup/restore/restored.h"
+#include "backup/restore/sandbox.h"
 #include "backup/tables/tables.h"
 #include "worker/worker.h"
 
@@ -55,6 +56,7 @@ static void pass_order(struct worker_order *order, struct tables_task *task) {
     restore_order_host(order, &task->backups);
     restore_order_target(order, &task->target);
     ORDER_VALUE(order, task->file);
+    ORDER_VALUE(order, task->words.accepts_weak_sandbox);
     order_text(order, &task->words.to_time);
     order_text(order, &task->words.to_xid);
     order_text(order, &task->words.database);
@@ -74,6 +76,8 @@ int tables_task_run(const char *argument) {
     struct worker_order order = order_accept(argument);
     struct error error;
     pass_order(&order, &task);
+    if (task.words.accepts_weak_sandbox)
+        sandbox_accept_weakness();
     status result = restore_order_end(&order, &task.backups, &error);
     if (result == OK)
         result = restore(&task.backups, &task.words, &task.target, &task.file, &error);

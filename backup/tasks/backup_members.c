@@ -8,6 +8,7 @@
 
 #include "backup/repository/backup_remote.h"
 #include "backup/repository/repository_url.h"
+#include "backup/restore/sandbox.h"
 #include "base/path.h"
 #include "base/platform/layout.h"
 #include "base/platform/packages.h"
@@ -20,13 +21,14 @@
 #define NO_VERSION   "none"
 #define OLDEST_MINOR 41 /* of pgBackRest 2: it has brought "annotate" */
 
-/* What a host has. It travels as these four words. */
+/* What a host has. It travels as four words, and the limits after them, which releases up to 0.4.0 omit. */
 struct host {
     char version[32];       /* of pgBackRest: "2.45" */
     unsigned unknown_major; /* of its PostgreSQL, if pgBackRest does not support that; else 0 */
     unsigned sees, can_write;
+    char limits[300]; /* of its restores */
 };
-#define HOST_WORDS "%31s %u %u %u"
+#define HOST_WORDS "%31s %u %u %u %299[^\n]"
 
 static struct host look_at_host(const struct config *config, const char *file) {
     struct host host = {.version = NO_VERSION};
@@ -39,6 +41,8 @@ static struct host look_at_host(const struct config *config, const char *file) {
         host.unknown_major = layout_read_major(config->postgresql.data_directory);
     host.sees = stat(file, &info) == 0;
     host.can_write = faccessat(AT_FDCWD, file, W_OK, AT_EACCESS) == 0;
+    if (config_member_has_data(&config->members[config->self]))
+        sandbox_describe_limits(host.limits, sizeof host.limits);
     return host;
 }
 
@@ -47,7 +51,7 @@ int backup_members_answer(const char *settings_file, const char *file) {
     if (config == NULL)
         return EXIT_FAILURE;
     struct host host = look_at_host(config, file);
-    printf("%s %u %u %u\n", host.version, host.unknown_major, host.sees, host.can_write);
+    printf("%s %u %u %u %s\n", host.version, host.unknown_major, host.sees, host.can_write, host.limits);
     free(config);
     return EXIT_SUCCESS;
 }
@@ -66,6 +70,12 @@ static status check_program(const char *member, const struct host *host, struct 
     return OK;
 }
 
+/* The backups are still useful, because another host can restore them. */
+static void warn_of_limits(const char *member, const struct host *host) {
+    if (host->limits[0] != '\0')
+        fprintf(stderr, "ttorch: warning: on %s, %s\n", member, host->limits);
+}
+
 struct checking {
     const struct config *config;
     bool is_enabled; /* the cluster has backups already */
@@ -77,14 +87,15 @@ struct checking {
 static status check_other(const struct checking *checking, const struct member_status *member, struct error *error) {
     char line[ERROR_TEXT_MAX];
     const char *self = checking->config->member, *name = member->name;
-    struct host host;
+    struct host host = {0};
     if (!member_answers(member) || member->protocol < PROTOCOL_OF_GRANTS ||
         backup_remote_ask_line(checking->config, name, STR_FORMAT(HOST_CHECK "%s", checking->file), line, error) !=
             OK ||
-        sscanf(line, HOST_WORDS, host.version, &host.unknown_major, &host.sees, &host.can_write) != 4) {
+        sscanf(line, HOST_WORDS, host.version, &host.unknown_major, &host.sees, &host.can_write, host.limits) < 4) {
         fprintf(stderr, "ttorch: warning: could not ask %s whether it has pgBackRest and the repository\n", name);
         return OK;
     }
+    warn_of_limits(name, &host);
     if (check_program(name, &host, error) != OK)
         return FAILED;
     if (checking->file[0] != '\0' && !host.sees)
@@ -118,6 +129,7 @@ static void create_file(struct checking *checking, const char *settings) {
 static status check_all(const struct config *config, const struct cluster_status *own, const char *settings,
                         struct error *error) {
     struct checking checking = {config, json_is_object(own->backup), look_at_host(config, ""), "", ""};
+    warn_of_limits(config->member, &checking.here);
     status result = check_program(config->member, &checking.here, error);
     for (const struct member_status *member = own->members; result == OK && member < own->members_end; member++) {
         const struct config_member *known = config_find_member(config, member->name);

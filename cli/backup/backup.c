@@ -95,6 +95,9 @@ static const struct option options[] = {
      &given.restore.into, .excludes = 2, .once = true, .actions = "restore"},
     {"--serve", OPTION_FLAG, NULL, "start a temporary PostgreSQL with the restored data, until you press Enter",
      &given.serve, .excludes = 2, .actions = "restore"},
+    {"--accept-weak-sandbox", OPTION_FLAG, NULL,
+     "run extensions and --serve even if this host cannot fully isolate the copy", &given.restore.accepts_weak_sandbox,
+     .actions = "restore"},
     {"--yes", OPTION_FLAG, NULL, "do not ask for confirmation", &given.yes, .letter = 'y',
      .actions = "enable, claim, disable, repaired, restore"},
     {"--timeout", OPTION_SECONDS, "SECONDS", "how long to wait for the end", &given.timeout,
@@ -573,6 +576,8 @@ static int restore(void) {
     const struct consent consent = {.yes = given.yes, .accepts_problems = given.accepts_problems};
     struct client client;
     struct error error;
+    if (is_whole && words->accepts_weak_sandbox)
+        return complain("--accept-weak-sandbox needs --serve or --into");
     if (given.continues && (!is_whole || given.timeline != NO_TIMELINE || given.backup != NULL))
         return complain(
             "--continue takes the data that is already restored, and no option but --yes and --accept-problems");

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "backup/restore/sandbox.h"
 #include "base/file.h"
 #include "base/platform/firewalld.h"
 #include "base/platform/selinux.h"
@@ -63,6 +64,15 @@ static void check_selinux(struct host_findings *findings, const struct config *c
             add_finding(findings, &text, &remedy);
 }
 
+/* Most of these limits have no remedy but another kernel, so they are notes. */
+static void check_sandbox(struct host_findings *findings, const struct config *config) {
+    char limits[ERROR_TEXT_MAX] = "";
+    if (config_member_has_data(&config->members[config->self]))
+        sandbox_describe_limits(limits, sizeof limits);
+    if (limits[0] != '\0')
+        str_append(findings->notes, sizeof findings->notes, "On this host, %s.\n", limits);
+}
+
 static void ignore(void *user, const char *line, const char *hint) { (void)user, (void)line, (void)hint; }
 
 void host_findings_collect(struct host_findings *ret_findings, const char *settings_file) {
@@ -72,6 +82,7 @@ void host_findings_collect(struct host_findings *ret_findings, const char *setti
         STR_SET(ret_findings->member, "%s", config->member);
         check_firewalld(ret_findings, config);
         check_selinux(ret_findings, config);
+        check_sandbox(ret_findings, config);
     }
     free(config);
 }

@@ -37,6 +37,8 @@ static const struct option options[] = {
      &given.words.into, .excludes = ONE_OUTPUT, .once = true},
     {"--serve", OPTION_FLAG, NULL, "run a copy of the replica for your own queries", &given.serve,
      .excludes = ONE_OUTPUT},
+    {"--accept-weak-sandbox", OPTION_FLAG, NULL,
+     "run extensions and --serve even if this host cannot fully isolate the copy", &given.words.accepts_weak_sandbox},
     {"--yes", OPTION_FLAG, NULL, "do not ask for confirmation", &given.yes, .letter = 'y'},
     {"--dry-run", OPTION_FLAG, NULL, "print the plan, and change nothing", &given.dry_run},
     {"--json", OPTION_FLAG, NULL, "print the replica's state as JSON", &given.json},
