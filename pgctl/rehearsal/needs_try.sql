@@ -8,7 +8,7 @@
 \set oid 100
 SET statement_timeout = '3s';
 SELECT format(
-    $$SELECT %L || ' ' || left(md5(string_agg(w, '' ORDER BY w COLLATE %s, w COLLATE "C")), 16) FROM generate_series(32, %s) n, unnest('{"",a,B}'::text[]) s, concat(chr(n), s) w$$,
+    $$SELECT %L AS version, string_agg(w, '' ORDER BY w COLLATE %s, w COLLATE "C") AS words FROM generate_series(32, %s) n, unnest('{"",a,B}'::text[]) s, concat(chr(n), s) w$$,
     coalesce(CASE oid WHEN 100 THEN :version ELSE pg_collation_actual_version(oid) END, '?'),
     oid::regcollation,
     CASE getdatabaseencoding() WHEN 'UTF8' THEN 1119 ELSE 126 END
