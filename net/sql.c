@@ -12,6 +12,9 @@
 #define OPTIONS_MAX               2048
 #define FIRST_TRANSACTION_TIMEOUT 170000 /* older servers refuse a login that names this setting */
 
+/* These sessions poll, and send password hashes. pgaudit still logs programs such as pg_dump. */
+#define WITHOUT_AUDIT " -c pgaudit.log=none"
+
 static bool is_17_or_later;
 
 void sql_set_major(unsigned major) { is_17_or_later = pg_has(major, PG_TRANSACTION_TIMEOUT); }
@@ -35,7 +38,7 @@ PGconn *sql_connect(const struct sql_login *login) {
     char options[OPTIONS_MAX];
     bool is_new = login->major != 0 ? pg_has(login->major, PG_TRANSACTION_TIMEOUT) : is_17_or_later;
     int length = snprintf(options, sizeof options, "%s%s %s",
-                          login->role == SQL_SUPERUSER ? SESSION_OPTIONS_OF_SUPERUSER
+                          login->role == SQL_SUPERUSER ? SESSION_OPTIONS_OF_SUPERUSER WITHOUT_AUDIT
                           : login->role == SQL_CLIENT  ? SESSION_OPTIONS_WITH_PRELOADS
                                                        : SESSION_OPTIONS,
                           login->role == SQL_SUPERUSER && is_new ? SESSION_OPTIONS_SINCE_17 : "",

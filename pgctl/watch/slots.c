@@ -188,10 +188,11 @@ static void want_login(struct pgctl *pgctl) {
         statements_take(keeper, /* pg_rewind and clones come to one of these databases */
                         SLOTS_GRANT_CONNECT_SQL(literal));
         statements_take(keeper, SLOTS_UNBLOCK_ROLE_SQL(literal));
-        statements_add(keeper, "SET track_activities = off"); /* pg_stat_activity would show the verifier */
-        statements_take(keeper,                               /* last: whoever can log in has the rights */
+        statements_add(keeper, /* pg_stat_activity would show the verifier */
+                       "SET track_activities = off; SET lock_timeout = '2s'");
+        statements_take(keeper, /* last: whoever can log in has the rights */
                         SLOTS_ALLOW_LOGIN_SQL(name, verifier));
-        statements_add(keeper, "RESET track_activities");
+        statements_add(keeper, "RESET track_activities; RESET lock_timeout");
         snprintf(keeper->verifier, sizeof keeper->verifier, "%s", verifier);
     }
     free(verifier);

@@ -135,12 +135,11 @@ WHERE wait_event = 'SyncRep'
   AND query ~* '^\s*alter\s+(role|user)\s[^;]*;?\s*$';
 
 -- name: allow_login
--- Lets the replication role log in.
+-- Lets the replication role log in. It is sent alone: pgaudit would log the verifier with any other statement.
 -- fill: role verifier
 -- test: parse
 \set role replicator
 \set verifier example
-SET LOCAL lock_timeout = '2s';
 ALTER ROLE :role LOGIN REPLICATION VALID UNTIL 'infinity' CONNECTION
 LIMIT -1 PASSWORD :'verifier';
 
