@@ -9,6 +9,7 @@
 #include "base/panic.h"
 #include "cli/common/cli.h"
 #include "config/container/defaults.h"
+#include "config/container/user.h"
 #include "tasks/table.h"
 
 /* Every user of the host can read a program's arguments. The words behind "join" have a token, and those behind "set"
@@ -40,6 +41,7 @@ static void fill_closed_streams(void) {
 int main(int argc, char **argv) {
     fill_closed_streams();
     tasks_run_if_worker(argv);
+    container_name_user(argv);
     if (argc > 0)
         hide_arguments(argv);
     signal(SIGPIPE, SIG_IGN);

@@ -7,7 +7,7 @@ source "$(dirname "$0")/../tests/hosts/root.sh"
 layer=$roots/image-$own-$(sha256sum <"$0" | cut -c1-12)-$(date +%Y%m).tar.gz # security updates arrive with the next month
 [ ! -e "$layer" ] || { echo "$layer"; exit; }
 
-packages=postgresql,pgbackrest,ca-certificates,libcurl4,libgnutls30,libsystemd0,libseccomp2,xz-utils,zstd
+packages=postgresql,pgbackrest,ca-certificates,libcurl4,libgnutls30,libsystemd0,libseccomp2,libnss-wrapper,xz-utils,zstd
 options=()
 for path in doc man info locale; do options+=("--dpkgopt=path-exclude=/usr/share/$path/*"); done
 sources=("deb $mirror $own main")

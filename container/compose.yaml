@@ -9,7 +9,7 @@ x-health: &health
 
 x-member: &member
   image: localhost/ttorch
-  restart: unless-stopped
+  restart: unless-stopped # "docker kill" counts as a stop with any signal, so send signals through "exec"
   environment: &variables # to give one member more: environment: {<<: *variables, NAME: value}
     TTORCH_MEMBERS: db1,db2,db3
     TTORCH_KEY_FILE: /run/secrets/key
@@ -21,20 +21,20 @@ x-member: &member
   shm_size: 256mb # parallel queries need more than the default of 64 MB
   stop_grace_period: 2m # for the last checkpoint of a large database
 
-# From PostgreSQL 18 on, mount the volumes at /var/lib/postgresql.
+# From PostgreSQL 18 on, mount the volumes at /var/lib/postgresql. The option z lets SELinux share the scripts.
 services:
   db1:
     <<: *member
     hostname: db1
-    volumes: ["db1:/var/lib/postgresql/data", "./initdb:/docker-entrypoint-initdb.d:ro"]
+    volumes: ["db1:/var/lib/postgresql/data", "./initdb:/docker-entrypoint-initdb.d:ro,z"]
   db2:
     <<: *member
     hostname: db2
-    volumes: ["db2:/var/lib/postgresql/data", "./initdb:/docker-entrypoint-initdb.d:ro"]
+    volumes: ["db2:/var/lib/postgresql/data", "./initdb:/docker-entrypoint-initdb.d:ro,z"]
   db3:
     <<: *member
     hostname: db3
-    volumes: ["db3:/var/lib/postgresql/data", "./initdb:/docker-entrypoint-initdb.d:ro"]
+    volumes: ["db3:/var/lib/postgresql/data", "./initdb:/docker-entrypoint-initdb.d:ro,z"]
   router:
     image: localhost/ttorch
     restart: unless-stopped

@@ -12,6 +12,7 @@
 #include "base/str.h"
 #include "base/version.h"
 #include "config/config.h"
+#include "config/container/user.h"
 #include "config/variable_values.h"
 #include "daemon/check.h"
 #include "daemon/container/first_database.h"
@@ -204,6 +205,7 @@ int main(int argc, char **argv) {
     if (argc > 1 && strcmp(argv[1], "--entrypoint") == 0)
         return run_entrypoint(argv + 2);
     tasks_run_if_worker(argv);
+    container_name_user(argv);
     if (container_stand_alone(argv))
         complain(NULL, "TTORCH_MEMBERS is not set, so this container is a single server without failover", "");
     variables_take(settings_file);

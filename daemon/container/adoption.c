@@ -47,7 +47,7 @@ status adoption_check_version(const struct config *config, const char *directory
         return OK;
     (void)error_set(error, "%s has data of PostgreSQL %u, but this image has PostgreSQL %u", directory, major,
                     number / 10000);
-    return error_hint(error, "Use an image of PostgreSQL %u, or restore a dump into an empty volume.", major);
+    return error_hint(error, "Use an image of PostgreSQL %u, and see \"Major upgrade\" in CONTAINERS.md.", major);
 }
 
 /* PostgreSQL's lock file does not protect against a server in another container. */

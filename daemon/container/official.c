@@ -8,6 +8,7 @@
 #include "pgctl/settings/hba.h"
 
 static struct error password_fault;
+static bool has_default_pgdata;
 static char *port; /* PGPORT; NULL = not set */
 
 /* ttorch's own programs must not get these, so they wait for the init scripts under other names. */
@@ -23,7 +24,20 @@ void official_give_back(void) {
     }
 }
 
+static bool is_default_pgdata(const char *pgdata, const char *of_image) {
+    unsigned major = of_image != NULL ? (unsigned)strtoul(of_image, NULL, 10) : 0;
+    if (strcmp(pgdata, INNER_VOLUME) == 0)
+        return major < FIRST_WITH_OUTER_VOLUME;
+    if (major == 0 && sscanf(pgdata, OUTER_VOLUME "/%u", &major) != 1)
+        return false;
+    return major >= FIRST_WITH_OUTER_VOLUME && strcmp(pgdata, STR_FORMAT(OUTER_VOLUME "/%u/docker", major)) == 0;
+}
+
+bool official_has_default_pgdata(void) { return has_default_pgdata; }
+
 void official_take(void) {
+    const char *pgdata = getenv("PGDATA");
+    has_default_pgdata = pgdata != NULL && is_default_pgdata(pgdata, getenv("PG_MAJOR"));
     for (size_t i = 0; i < sizeof of_scripts / sizeof *of_scripts; i++) {
         const char *value = getenv(of_scripts[i]);
         if (value != NULL)

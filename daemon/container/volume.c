@@ -17,16 +17,17 @@
 #include "base/path.h"
 #include "base/str.h"
 #include "config/container/defaults.h"
+#include "config/programs.h"
 #include "daemon/container/adoption.h"
+#include "daemon/container/official.h"
+#include "pgctl/host/side_files.h"
 #include "pgctl/host/tablespaces.h"
 #include "pgctl/host/unfinished.h"
 #include "pgctl/settings/main_conf.h"
+#include "postgres/files/control.h"
 #include "postgres/files/names.h"
 
-/* The official image declares one of these as its volume: the first from PostgreSQL 18 on, the second up to 17. */
-#define OUTER_VOLUME "/var/lib/postgresql"
-#define INNER_VOLUME OUTER_VOLUME "/data"
-
+#define ANONYMOUS_DIGITS 64
 #define OPEN_DIRECTORIES 32
 #define SEARCH_DEPTH     4 /* of directories below a volume, in which PostgreSQL's data is looked for */
 #define MOVING           CONTAINER_DATA_NAME ".to" /* CONTAINERS.md has a command that gathers the data there */
@@ -190,16 +191,39 @@ static status check_other_places(const struct config *config, struct error *erro
                           config->postgresql.data_directory);
 }
 
-/* If the user mounts a volume at the other place, the data lies in an anonymous one, which the next container lacks.
+/* Docker and podman keep a volume without a name in a directory such as volumes/<64 hexadecimal digits>/_data. */
+static bool is_anonymous(const char *mount_point) {
+    char *table = file_read("/proc/self/mountinfo");
+    const char *end = table != NULL ? strstr(table, STR_FORMAT("/_data %s ", mount_point)) : NULL;
+    bool is_found = end != NULL && end - table > ANONYMOUS_DIGITS && end[-ANONYMOUS_DIGITS - 1] == '/' &&
+                    strspn(end - ANONYMOUS_DIGITS, "0123456789abcdef") == ANONYMOUS_DIGITS;
+    free(table);
+    return is_found;
+}
+
+/* The engine always mounts the image's volume, so two mount points are right if PGDATA leads to the user's one.
+ * Otherwise the data lies in an anonymous volume, which the next container lacks.
  * In some images of PostgreSQL 18, the inner place is a link to the outer one. */
 static status check_mounts(const char *data, struct error *error) {
     if (!mounted_is_point(MOUNTED_TABLE, OUTER_VOLUME) || !mounted_is_point(MOUNTED_TABLE, INNER_VOLUME) ||
         path_is_same(OUTER_VOLUME, INNER_VOLUME) || !str_starts_with(data, OUTER_VOLUME "/"))
         return OK;
     bool is_inside = str_starts_with(data, INNER_VOLUME "/");
+    if (is_anonymous(is_inside ? OUTER_VOLUME : INNER_VOLUME) ||
+        (!official_has_default_pgdata() && !is_anonymous(is_inside ? INNER_VOLUME : OUTER_VOLUME)))
+        return OK;
     (void)error_set(error, "the volume at %s would not hold the data, which is in %s",
                     is_inside ? OUTER_VOLUME : INNER_VOLUME, data);
     return error_hint(error, "Mount it at %s instead.", is_inside ? INNER_VOLUME : OUTER_VOLUME);
+}
+
+/* During and after a major upgrade, the data can have another version than postgresql.bin_directory. A member that has
+ * missed the switch needs only the cluster's version. */
+static bool has_programs_of_upgrade(const struct config *config) {
+    char programs[PATH_MAX];
+    unsigned noted = programs_read_note(config, NULL), own = version_file_read(config->postgresql.data_directory);
+    return ((noted != 0 || side_exists(config)) && side_find_programs(config, own, programs, NULL) == OK) ||
+           (noted != 0 && side_find_programs(config, noted, programs, NULL) == OK);
 }
 
 /* Only a running server could tell how the data was sorted, and its start would change the data. So the user decides.
@@ -209,7 +233,7 @@ static status check_data(const struct config *config, bool adopts, struct error 
     if (!has_finished_data(config))
         return OK;
     if (is_own_data(config))
-        return adoption_check_version(config, data, error);
+        return has_programs_of_upgrade(config) ? OK : adoption_check_version(config, data, error);
     if (adoption_check_data(config, data, error) != OK)
         return FAILED;
     if (adopts)
@@ -272,7 +296,7 @@ static status check_member(const struct config *config, struct error *error) {
 static status check_user(struct error *error) {
     if (getpwuid(geteuid()) != NULL)
         return OK;
-    return error_set_hint(error, "Run the container as the user postgres, or mount an /etc/passwd that has this id.",
+    return error_set_hint(error, "Install libnss-wrapper in the image, or mount an /etc/passwd that has this id.",
                           "user id %u has no name, and PostgreSQL needs one", (unsigned)geteuid());
 }
 

@@ -18,7 +18,6 @@
 #include "base/str.h"
 #include "base/time.h"
 #include "config/programs.h"
-#include "config/variables.h"
 #include "guard/process.h"
 #include "pgctl/host/datadir.h"
 #include "pgctl/host/stranger.h"
@@ -89,7 +88,7 @@ status side_write_mark(const struct config *config, uint64_t copy, struct error 
 
 int side_lock(const struct config *config, unsigned wait_ms, struct error *error) {
     const char *path = STR_FORMAT("%s/upgrade.lock", config->data_directory);
-    int fd = open(path, O_RDONLY | O_CREAT | O_CLOEXEC, 0600);
+    int fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0600); /* NFS locks only files that are open for writing */
     for (nsec end = time_now() + msec(wait_ms); fd >= 0; usleep(1000)) {
         if (flock(fd, LOCK_EX | LOCK_NB) == 0)
             return fd;
@@ -227,10 +226,6 @@ static bool wal_link_leads_inside(const char *live) {
 status side_check_movable(const struct config *config, struct error *error) {
     const char *live = config->postgresql.data_directory;
     char path[PATH_MAX];
-    if (variables_in_container())
-        return error_set_hint(
-            error, "Restore a dump into a new cluster that uses the new image.",
-            "this member runs in a container, where ttorch does not change the version of PostgreSQL");
     if (path_read_link(live, path, sizeof path))
         return error_set_hint(error, "Set postgresql.data_directory to the link's target, and restart ttorchd.",
                               "the data directory %s is a symbolic link", live);

@@ -44,6 +44,7 @@ mount -t proc proc proc
 mount --bind "$top/test" test
 mount --bind "$top/test/hosts" etc/hosts
 mount --bind "$top/scripts" docker-entrypoint-initdb.d
+[ -z "$OUTER_VOLUME" ] || {{ mount --bind "$OUTER_VOLUME" var/lib/postgresql; mkdir -p .{VOLUME}; }}
 mount --bind "$volume" .{VOLUME}
 exec chroot . "$@"
 """
@@ -58,8 +59,8 @@ def wait(predicate, what, seconds=30):
     return result
 
 
-def as_postgres(*words):
-    return ["setpriv", f"--reuid={user().pw_uid}", f"--regid={user().pw_gid}", "--clear-groups", *words]
+def as_postgres(*words, uid=None):
+    return ["setpriv", f"--reuid={uid or user().pw_uid}", f"--regid={user().pw_gid}", "--clear-groups", *words]
 
 
 def move_data(volume):
@@ -86,7 +87,8 @@ class Container:
         self.site, self.name, self.variables, self.command = site, name, variables, command
         self.volume = site.make_volume()
         self.log_file = site.top / f"{name}.log"
-        self.process = self.link = None
+        self.process = self.link = self.uid = None
+        self.installation = postgres_programs().parent if not str(postgres_programs()).startswith("/usr/") else "/usr"
 
     def environment(self, **changes):
         variables = {"PATH": f"/test:{postgres_programs()}:/usr/sbin:/usr/bin", "LANG": "C.UTF-8", "PGDATA": VOLUME,
@@ -96,13 +98,12 @@ class Container:
     def start(self, root=False, **changes):
         """The kernel ends all its processes with the first one."""
         words = ["ttorchd", "--entrypoint", *self.command]
-        installation = postgres_programs().parent if not str(postgres_programs()).startswith("/usr/") else "/usr"
         self.link = next(LINKS)
         with self.log_file.open("wb") as log:
             self.process = subprocess.Popen(
                 ["unshare", "--net", "sh", "-c", PLUG, "plug", str(os.getpid()), self.link, str(self.site.numbers[self.name]),
                  "unshare", "--mount", "--uts", "--ipc", "--pid", "--fork", "--kill-child", "sh", "-c", ENTER, "enter", self.site.top,
-                 self.name, self.volume, installation, *(words if root else as_postgres(*words))],
+                 self.name, self.volume, self.installation, *(words if root else as_postgres(*words, uid=self.uid))],
                 env=self.environment(**changes), stdin=subprocess.DEVNULL, stdout=log, stderr=log)
         return self
 
@@ -144,10 +145,11 @@ class Container:
     def log(self):
         return self.log_file.read_text(encoding="utf-8", errors="replace") if self.log_file.exists() else ""
 
-    def run(self, *words):
+    def run(self, *words, timeout=60):
         """As `docker exec`."""
-        return subprocess.run(["nsenter", "-t", str(self.first()), "-m", "-u", "-i", "-n", "-p", "-r", "-w", *as_postgres(*words)],
-                              env=self.environment(), stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=60,
+        return subprocess.run(["nsenter", "-t", str(self.first()), "-m", "-u", "-i", "-n", "-p", "-r", "-w",
+                               *as_postgres(*words, uid=self.uid)],
+                              env=self.environment(), stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=timeout,
                               check=False)
 
     def is_healthy(self):
