@@ -6,6 +6,7 @@
 #include "base/str.h"
 #include "config/hba.h"
 #include "pgctl/settings/hba.h"
+#include "postgres/files/features.h"
 
 static struct error password_fault;
 static bool has_default_pgdata;
@@ -27,10 +28,10 @@ void official_give_back(void) {
 static bool is_default_pgdata(const char *pgdata, const char *of_image) {
     unsigned major = of_image != NULL ? (unsigned)strtoul(of_image, NULL, 10) : 0;
     if (strcmp(pgdata, INNER_VOLUME) == 0)
-        return major < FIRST_WITH_OUTER_VOLUME;
+        return !pg_has(major, PG_IMAGE_OUTER_VOLUME);
     if (major == 0 && sscanf(pgdata, OUTER_VOLUME "/%u", &major) != 1)
         return false;
-    return major >= FIRST_WITH_OUTER_VOLUME && strcmp(pgdata, STR_FORMAT(OUTER_VOLUME "/%u/docker", major)) == 0;
+    return pg_has(major, PG_IMAGE_OUTER_VOLUME) && strcmp(pgdata, STR_FORMAT(OUTER_VOLUME "/%u/docker", major)) == 0;
 }
 
 bool official_has_default_pgdata(void) { return has_default_pgdata; }

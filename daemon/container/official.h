@@ -30,9 +30,8 @@ status official_check_locale(struct error *error) must_check;
 char *const *official_command(char *const *words, struct error *error);
 
 /* The official image declares one of these as its volume. */
-#define OUTER_VOLUME            "/var/lib/postgresql"
-#define INNER_VOLUME            OUTER_VOLUME "/data"
-#define FIRST_WITH_OUTER_VOLUME 18
+#define OUTER_VOLUME "/var/lib/postgresql"
+#define INNER_VOLUME OUTER_VOLUME "/data"
 
 /* Whether official_take has found PGDATA as the official image sets it. */
 bool official_has_default_pgdata(void);

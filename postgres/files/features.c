@@ -23,6 +23,7 @@ static const struct {
     [PG_TRANSACTION_TIMEOUT] = {.added_in = 17},
     [PG_WAL_SUMMARIZER] = {.added_in = 17},
     [PG_DEFAULT_CHECKSUMS] = {.added_in = 18},
+    [PG_IMAGE_OUTER_VOLUME] = {.added_in = 18},
     [PG_ORIGINS_SETTING] = {.added_in = 18},
     [PG_PROVIDER_CASE_FOLDING] = {.added_in = 18},
     [PG_RELALLFROZEN] = {.added_in = 18},

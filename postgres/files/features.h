@@ -23,6 +23,7 @@ enum pg_feature {
     PG_TRANSACTION_TIMEOUT,        /* the setting exists */
     PG_WAL_SUMMARIZER,             /* summarize_wal exists */
     PG_DEFAULT_CHECKSUMS,          /* initdb enables checksums unless it gets --no-data-checksums */
+    PG_IMAGE_OUTER_VOLUME,         /* the volume of the official image is /var/lib/postgresql */
     PG_ORIGINS_SETTING,            /* max_active_replication_origins, not max_replication_slots, limits origins */
     PG_PROVIDER_CASE_FOLDING,      /* text search folds case with the default collation provider */
     PG_RELALLFROZEN,               /* pg_class has this column */

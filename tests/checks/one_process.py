@@ -17,7 +17,7 @@ CALLS = {  # what is done: the calls that do it, and the files that may make the
              {"base/process/subprocess.c", "base/process/binding.c",
               "worker/order.c",  # the process becomes a worker
               "backup/restore/sandboxed.c",  # after it has entered the sandbox
-              "cli/connect/psql.c", "daemon/main.c", "router/main.c"}),  # these three replace their own process
+              "cli/connect/psql.c", "config/container/user.c", "daemon/main.c", "router/main.c"}),  # these four replace their own process
     "wait for a process": (r"wait(?:pid|id|3|4)?",
                            {"base/process/fork.c", "base/process/subprocess.c", "base/process/supervisor.c"}),
     "create a thread": (r"pthread_create|thrd_create|uv_thread_create\w*|uv_queue_work",

@@ -30,6 +30,7 @@ START_NO_CLIENT = {  # Every other file that starts a program must ask sql_progr
     "cli/connect/pgbouncer_config.c": "pgbouncer --version",
     "cli/connect/psql.c": "the user's own psql",
     "daemon/container/first_database.c": "initdb, a server, and the user's init scripts, which need PostgreSQL's defaults",
+    "config/container/user.c": "the same program again",
     "daemon/main.c": "the command of a container",
     "guard/instance.c": "the server",
     "pgctl/check.c": "postgres, to read settings",

@@ -1,4 +1,5 @@
 """Containers with other mounts and users, and their updates and upgrades."""
+import json
 import os
 import re
 import secrets
@@ -47,13 +48,16 @@ def test_two_mounts_are_refused_only_if_the_data_would_be_lost(site):  # noqa: F
         member.kill()
 
 
-@pytest.mark.limit(180)
+@pytest.mark.limit(300)
 def test_a_user_id_needs_no_name(site):  # noqa: F811
     member = site.members[0]
     member.uid = 54321
     os.chown(member.volume, member.uid, -1)
     member.variables = {**member.variables, "TTORCH_MEMBERS": "db1"}
     wait(member.start().is_healthy, "the container is healthy", 90)
+    run(member, "mkdir", f"{VOLUME}/backups")
+    run(member, "ttorch", "backup", "enable", "--repository", f"{VOLUME}/backups", "--yes")
+    run(member, "ttorch", "backup", "restore", "--latest", "--yes")
     assert run(member, "ttorch", "psql", "--", "-Atc", "SELECT current_user") == "owner\n"
 
 
@@ -86,6 +90,13 @@ def test_a_rolling_update_and_a_major_upgrade(site):  # noqa: F811
     first = site.members[0]
     replace_in_turn(site, TTORCH_POSTGRESQL_OTHER_BIN_DIRECTORIES=str(programs(NEW)))
     run(first, "ttorch", "upgrade", str(NEW), "--yes")
+    for member in site.members:  # the servers of both versions leave their lock files
+        member.kill()
+    for member in site.members:
+        member.start()
+    wait(first.is_healthy, "the cluster runs again", 90)
+    run(first, "ttorch", "status", "--wait")
+    wait(lambda: json.loads(run(first, "ttorch", "upgrade", "--json"))["ready"], "the copy is ready again", 120)
     run(first, "ttorch", "upgrade", "switch", "--yes")
     killed = next(member for member in site.members if member is not site.primary())
     killed.kill()

@@ -11,8 +11,13 @@
 #include <sys/stat.h>
 #include <sys/syscall.h>
 
+#ifndef LACKS
+#define LACKS "lacks"
+#endif
 #define IS_LACKING(name) (stat(LACKS "/" name, &(struct stat){0}) == 0)
 #define SCOPE_OF_SIGNALS 2
+
+int EVP_DigestInit_ex(void *context, const void *digest, void *engine);
 
 static int fail(int number) {
     errno = number;
@@ -42,7 +47,9 @@ int EVP_DigestInit_ex(void *context, const void *digest, void *engine) {
     return digest == find_md5() && IS_LACKING("md5") ? 0 : real(context, digest, engine);
 }
 
-long syscall(long number, long a, long b, long c, long d, long e, long f) {
+/* The C library declares this function with variable arguments. */
+long filter_call(long number, long a, long b, long c, long d, long e, long f) __asm__("syscall");
+long filter_call(long number, long a, long b, long c, long d, long e, long f) {
     long (*real)(long, ...) = dlsym(RTLD_NEXT, "syscall");
     if (number == SYS_landlock_create_ruleset && IS_LACKING("landlock"))
         return fail(ENOSYS);

@@ -31,7 +31,7 @@ def make_lacking(clusters, make_cluster):
         for name in "lacks", "repository":
             (cluster.directory / name).mkdir()
             give(cluster.directory / name)
-        subprocess.run(["gcc", "-shared", "-fPIC", "-D_DEFAULT_SOURCE", f'-DLACKS="{cluster.directory}/lacks"',
+        subprocess.run(["gcc", "-shared", "-fPIC", "-D_GNU_SOURCE", f'-DLACKS="{cluster.directory}/lacks"',
                         "-o", cluster.program("lacks.so"), pathlib.Path(__file__).with_name("lacks.c")], check=True)
         return cluster
     return make
