@@ -20,6 +20,7 @@
 #include "pgctl/settings/main_conf.h"
 #include "pgctl/state/internal.h"
 #include "pgctl/watch/files.h"
+#include "pgctl/watch/login_queue.h"
 #include "postgres/files/controldata.h"
 
 #define QUESTION_MS      5000
@@ -70,7 +71,7 @@ static void drop_work(struct pgctl *pgctl) {
 }
 
 /* A promotion often follows a DETACH, and a planned stop a CHECKPOINT. Without a new connection they are milliseconds
- * faster, and clients wait for them. */
+ * faster, and clients wait for them. After a HIDE, no new session gets in. */
 static void keep_sessions(struct op *op) {
     uv_timer_stop(&op->again);
     uv_timer_stop(&op->deadline);
@@ -94,7 +95,7 @@ static void end(struct pgctl *pgctl, enum operation_outcome outcome, const struc
     log_slow_step(pgctl);
     if (error != NULL)
         result.error = *error;
-    if (outcome == OUTCOME_DONE && (result.kind == OP_DETACH || result.kind == OP_CHECKPOINT))
+    if (outcome == OUTCOME_DONE && (result.kind == OP_DETACH || result.kind == OP_CHECKPOINT || result.kind == OP_HIDE))
         keep_sessions(&pgctl->op);
     else
         drop_work(pgctl);
@@ -157,6 +158,7 @@ static void cancel(struct pgctl *pgctl) {
 }
 
 void op_close(struct pgctl *pgctl) {
+    login_queue_end(pgctl);
     if (pgctl_is_busy(pgctl))
         cancel(pgctl);
     drop_work(pgctl);
@@ -426,6 +428,8 @@ void op_begin(struct pgctl *pgctl, const struct operation *operation, const stru
         subscribers_cancel_install(pgctl);
     if (!operation->resumes && operation->kind != OP_LABEL)
         running_copy_end(pgctl);
+    if (operation->kind != OP_STOP && operation->kind != OP_ADMIT) /* these two send their signal first */
+        login_queue_end(pgctl);
     seek_take_order(pgctl, operation);
     op->operation = *operation;
     find_address(pgctl, &op->operation.upstream);

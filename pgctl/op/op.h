@@ -47,6 +47,7 @@ struct op {
     bool never_promoted;         /* since its start, or the last FOLLOW or FETCH */
     bool started;                /* the server runs with files that this daemon has written */
     bool writes_nothing;         /* from a HIDE until an ADMIT, pgctl takes no transaction id */
+    nsec queues_logins_until;    /* see watch/login_queue.h; 0 = the postmaster is not suspended */
     bool identify;               /* a step waits for IDENTIFY_SYSTEM */
     bool spare_database;         /* the upstream let nobody into the database postgres */
     struct session *trial;       /* RULE: a commit that must wait */

@@ -24,16 +24,31 @@
 #include "pgctl/settings/hba.h"
 #include "pgctl/state/internal.h"
 #include "pgctl/watch/files.h"
+#include "pgctl/watch/login_queue.h"
 #include "postgres/files/names.h"
 #include "postgres/files/wal_end.h"
 
-/* ---- HIDE: WRITE -> LOADED -> QUIET ---- */
+/* ---- HIDE: SESSION -> WRITE -> LOADED -> QUIET ---- */
 
-enum { HIDE_WRITE, HIDE_LOADED, HIDE_QUIET };
+enum { HIDE_SESSION, HIDE_WRITE, HIDE_LOADED, HIDE_QUIET };
+
+/* The later steps and the STOP use this session. */
+static void open_session(struct pgctl *pgctl) {
+    if (op_need_running(pgctl) == OK)
+        op_ask(pgctl, "SELECT 1");
+}
+
+static bool has_own_writes(const struct pgctl *pgctl) {
+    return pgctl->facts.durable_pending != 0 || pgctl->slots.statement < pgctl->slots.statements_count;
+}
 
 static void hide(struct pgctl *pgctl) {
     struct error error;
-    if (op_need_running(pgctl) == FAILED)
+    if (has_own_writes(pgctl)) { /* their sessions may still have to log in */
+        op_again(pgctl, 1);
+        return;
+    }
+    if (op_need_ok(pgctl, login_queue_begin(pgctl, &error), &error) == FAILED)
         return;
     pgctl->hidden = pgctl->op.writes_nothing = pgctl->clients.log.was_hidden = true;
     if (op_need_ok(pgctl, files_write_hba(pgctl, &error), &error) == FAILED)
@@ -44,8 +59,8 @@ static void hide(struct pgctl *pgctl) {
         op_refuse(pgctl, "the data directory is %s", data_state_name(pgctl->data.state));
 }
 
-/* The postmaster reloads before it accepts the new session. It keeps its former rules if any line is wrong. */
-static void ask_rules(struct pgctl *pgctl) { op_ask_anew(pgctl, OP_EXCHANGE_WRONG_RULE_SQL); }
+/* The postmaster reloads when it resumes. It keeps its former rules if any line is wrong. */
+static void ask_rules(struct pgctl *pgctl) { op_ask(pgctl, OP_EXCHANGE_WRONG_RULE_SQL); }
 
 static void judge_rules(struct pgctl *pgctl, const PGresult *result) {
     if (PQntuples(result) == 0)
@@ -56,18 +71,19 @@ static void judge_rules(struct pgctl *pgctl, const PGresult *result) {
 }
 
 static void await_own_writes(struct pgctl *pgctl) {
-    if (pgctl->facts.durable_pending != 0 || pgctl->slots.statement < pgctl->slots.statements_count)
+    if (!guard_has_signalled(pgctl->guard) || has_own_writes(pgctl))
         op_again(pgctl, 1);
     else
         op_done(pgctl);
 }
 
 static const struct step steps_of_hide[] = {
+    [HIDE_SESSION] = {.name = "log in", .enter = open_session, .next = HIDE_WRITE},
     [HIDE_WRITE] = {.name = PG_HBA_CONF, .enter = hide},
     [HIDE_LOADED] = {.name = "reload", .enter = ask_rules, .answered = judge_rules},
     [HIDE_QUIET] = {.name = "wait for ttorch's own commits", .enter = await_own_writes},
 };
-const struct op_steps hide_steps = {steps_of_hide, HIDE_WRITE, 5000};
+const struct op_steps hide_steps = {steps_of_hide, HIDE_SESSION, 5000};
 
 /* ---- EXCHANGE ---- */
 

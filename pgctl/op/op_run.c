@@ -10,6 +10,7 @@
 #include "pgctl/op/op_run.sql.h"
 #include "pgctl/state/internal.h"
 #include "pgctl/watch/files.h"
+#include "pgctl/watch/login_queue.h"
 #include "postgres/files/names.h"
 
 struct stop_state {
@@ -49,10 +50,12 @@ static void admit(struct pgctl *pgctl) {
 
 /* The postmaster rejects clients until the guard has passed the signal on, so no client may be sent here before. */
 static void wait_for_signal(struct pgctl *pgctl) {
-    if (guard_has_signalled(pgctl->guard))
-        op_done(pgctl);
-    else
+    if (!guard_has_signalled(pgctl->guard)) {
         op_again(pgctl, 1);
+        return;
+    }
+    login_queue_end(pgctl);
+    op_done(pgctl);
 }
 
 static const struct step steps_of_admit[] = {[ADMIT_HBA] = {.name = PG_HBA_CONF, .enter = admit},
@@ -215,6 +218,11 @@ static void end_archiver(struct pgctl *pgctl) {
  * checkpoint, which may take minutes. */
 static void stop_look(struct pgctl *pgctl) {
     struct control control;
+    if (pgctl->op.queues_logins_until != 0 && !guard_has_signalled(pgctl->guard)) {
+        op_again(pgctl, 1);
+        return;
+    }
+    login_queue_end(pgctl);
     repeat_signals(pgctl);
     if (control_read(&control, pgctl->config->postgresql.data_directory, NULL) == OK) {
         bool ended = control.state == CONTROL_SHUT_DOWN || control.state == CONTROL_SHUT_DOWN_IN_RECOVERY;

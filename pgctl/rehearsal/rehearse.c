@@ -95,7 +95,7 @@ static void tick(uv_timer_t *timer) {
         begin_in(pgctl, CHANGE_MS);
         return;
     }
-    if (pgctl_is_busy(pgctl) || time_now() < pgctl->rehearsal.not_before) {
+    if (pgctl_is_busy(pgctl) || pgctl->op.queues_logins_until != 0 || time_now() < pgctl->rehearsal.not_before) {
         begin_in(pgctl, BUSY_MS);
         return;
     }

@@ -12,6 +12,10 @@ bool slowness_look(struct pgctl *pgctl) {
     struct strain *strain = &slowness->strain;
     if (!pgctl->probe.answered)
         return false;
+    if (time_now() < pgctl->op.queues_logins_until) { /* the suspended postmaster would count as a hang */
+        pgctl->facts.strained_at = time_now();
+        return true;
+    }
     if (time_now() >= strain->looked_at + SAMPLES_AGE) {
         strain_forget(strain);
         disk_find(&slowness->disk, STR_FORMAT("%s/pg_wal", pgctl->config->postgresql.data_directory));

@@ -17,6 +17,7 @@
 #include "pgctl/watch/closed.h"
 #include "pgctl/watch/files.h"
 #include "pgctl/watch/login.h"
+#include "pgctl/watch/login_queue.h"
 #include "pgctl/watch/oldest_wal.h"
 #include "pgctl/watch/probe.sql.h"
 #include "pgctl/watch/rehearse_start.h"
@@ -552,6 +553,7 @@ static void look(struct pgctl *pgctl) {
     uv_timer_stop(&probe->tick);
     if (is_looking(probe))
         return;
+    login_queue_look(pgctl);
     look_whether_readable(pgctl);
     editions_look(pgctl);
     if (!pgctl_server_running(pgctl)) {
@@ -692,7 +694,7 @@ static void on_ping_answered(void *user) {
 static void send_ping(struct pgctl *pgctl) {
     if (ping_is_under_way(pgctl->probe.ping))
         return;
-    pgctl->facts.admission_pending = time_now();
+    pgctl->facts.admission_pending = pgctl->op.queues_logins_until == 0 ? time_now() : 0;
     ping_start(pgctl->probe.ping, on_ping_answered, pgctl);
 }
 

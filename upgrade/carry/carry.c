@@ -11,6 +11,7 @@
 #include "upgrade/carry/globals.h"
 #include "upgrade/carry/large_objects.h"
 #include "upgrade/carry/pairs.h"
+#include "upgrade/carry/parallel.h"
 #include "upgrade/carry/schema.h"
 #include "upgrade/carry/sequences.h"
 #include "upgrade/carry/transaction_ids.h"
@@ -43,22 +44,33 @@ static status flush_side(const struct pass *pass, struct error *error) {
 }
 
 /* Materialized views come last, because they can read all the others. */
-static status carry_database(struct pass *pass, struct sequences *sequences, struct error *error) {
+static status carry_database(struct task *task, unsigned index, void *user, struct error *error) {
+    struct carry *carry = user;
+    struct sequences *sequences = &carry->sequences[index];
     struct database *database = sequences->database;
-    bool has_unlogged;
-    if (schema_compare(pass, database, error) != OK || sequences_carry(sequences, pass, error) != OK ||
-        large_objects_carry(pass, database, error) != OK || unlogged_carry(pass, database, &has_unlogged, error) != OK)
+    struct pass pass = carry->pass;
+    pass.task = task;
+    if (schema_compare(&pass, database, error) != OK || sequences_carry(sequences, &pass, error) != OK ||
+        large_objects_carry(&pass, database, error) != OK || unlogged_carry(&pass, database, error) != OK)
         return FAILED;
-    return views_carry(pass, database, has_unlogged, error);
+    return views_carry(&pass, database, error);
+}
+
+/* Before the pause, clients need the processors. In the pause, each thread changes only its database's part of `known`,
+ * which an earlier pass has created. */
+static status carry_databases(struct carry *carry, struct error *error) {
+    if (carry->pass.is_paused)
+        return parallel_run(carry->pass.task, carry->count, carry_database, carry, error);
+    for (unsigned i = 0; i < carry->count; i++)
+        if (carry_database(carry->pass.task, i, carry, error) != OK)
+            return FAILED;
+    return OK;
 }
 
 static status run_pass(struct carry *carry, struct error *error) {
     struct pass *pass = &carry->pass;
-    if (tune_sides(pass, true, error) != OK || globals_begin(pass, error) != OK)
+    if (tune_sides(pass, true, error) != OK || globals_begin(pass, error) != OK || carry_databases(carry, error) != OK)
         return FAILED;
-    for (unsigned i = 0; i < carry->count; i++)
-        if (carry_database(pass, &carry->sequences[i], error) != OK)
-            return FAILED;
     if (globals_end(pass, error) != OK || transaction_ids_carry(pass, error) != OK ||
         tune_sides(pass, false, error) != OK)
         return FAILED;

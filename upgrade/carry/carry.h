@@ -1,5 +1,5 @@
 /* Carries over what logical replication leaves out, from the live server to the keeper's side, in either direction
- * between versions: sequences, large objects, materialized views, small unlogged tables, roles, owners, and the
+ * between versions: sequences, large objects, materialized views, unlogged tables, roles, owners, and the
  * settings of roles and databases. It also compares the schemas. */
 #pragma once
 #include "upgrade/task.h"

@@ -1,5 +1,6 @@
 #include "upgrade/carry/sequences.h"
 
+#include <stdatomic.h>
 #include <stdlib.h>
 
 #include "base/panic.h"
@@ -15,7 +16,7 @@ void sequences_clear(struct sequences *sequences) {
 }
 
 static status list_batches(struct sequences *sequences, struct error *error) {
-    static unsigned statements; /* a session can outlive its list */
+    static atomic_uint statements; /* a session can outlive its list */
     sequences_clear(sequences);
     PGresult *names = names_ask(sequences->database->side, SEQUENCES_NAMES_SQL, NULL, error);
     if (names == NULL)
@@ -25,8 +26,7 @@ static status list_batches(struct sequences *sequences, struct error *error) {
     PQclear(names);
     if (sequences->batches == NULL)
         return FAILED;
-    sequences->first = statements;
-    statements += (unsigned)PQntuples(sequences->batches);
+    sequences->first = atomic_fetch_add(&statements, (unsigned)PQntuples(sequences->batches));
     sequences->is_prepared = calloc((size_t)PQntuples(sequences->batches) + 1, sizeof(bool));
     require(sequences->is_prepared != NULL);
     return OK;

@@ -1,9 +1,8 @@
-/* Carries the rows of a database's unlogged tables if they are small. Otherwise all of them are empty on the side, as
- * after a failover: some of them alone could violate their foreign keys. */
+/* Carries the rows of a database's unlogged tables. A pass copies each table that has changed since the last pass,
+ * whatever its size. If that takes too long in the pause, the switch is called off. */
 #pragma once
 #include "upgrade/carry/pass.h"
 
 #define UNLOGGED_BYTES_MAX (8 << 20) /* the sum of pg_table_size in one database; the pause copies them */
 
-status unlogged_carry(struct pass *pass, struct database *database, bool *ret_is_carried,
-                      struct error *error) must_check;
+status unlogged_carry(struct pass *pass, struct database *database, struct error *error) must_check;

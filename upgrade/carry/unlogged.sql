@@ -4,7 +4,7 @@
 -- Lists the tables, with the commands that copy their stored columns in the database's encoding. A conversion to
 -- the encoding of the session and back can fail, or yield other characters.
 SELECT oid::regclass AS key,
-       pg_table_size(oid) AS bytes,
+       oid,
        pg_relation_size(oid) > 0 AS has_pages,
        format(
            'COPY %s %s TO STDOUT (ENCODING %L)', oid::regclass, '(' || columns || ')',
@@ -23,3 +23,10 @@ FROM pg_class c,
 WHERE relkind = 'r'
   AND relpersistence = 'u'
   AND relnamespace IS DISTINCT FROM to_regnamespace('ttorch_upgrade');
+
+-- name: stamp
+-- Returns a text that changes with the rows of a table, without reading their values.
+-- fill: quoted_table
+\set quoted_table pg_am
+SELECT concat(count(*), ' ', sum(hashtidextended(ctid, xmin::text::int8)))
+FROM ONLY :quoted_table;

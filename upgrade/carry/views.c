@@ -49,28 +49,23 @@ static status fill_sources(const struct database *database, const PGresult *view
     return OK;
 }
 
-static status refresh(const struct database *database, const PGresult *views, int row, bool has_unlogged,
-                      bool is_way_back, json_t *known, struct error *error) {
+static status refresh(const struct database *database, const PGresult *views, int row, bool is_way_back, json_t *known,
+                      struct error *error) {
     bool is_same;
     if (has_same_rows(database, views, row, &is_same, error) != OK)
         return FAILED;
     if (is_same)
         return OK;
-    bool lacks_rows = !has_unlogged && row_bool(views, row, "reads_unlogged");
-    if (lacks_rows)
-        (void)error_set(error, "database %s: it reads unlogged tables that are too large to copy", database->name);
-    else if (fill_sources(database, views, row, known, error) == OK && run_refresh(database, views, row, error) == OK)
+    if (fill_sources(database, views, row, known, error) == OK && run_refresh(database, views, row, error) == OK)
         return OK;
     (void)error_prefix(error, "could not refresh %s", NAMES_PLAIN(row_text(views, row, "name")));
     /* An empty view would stay empty in a version that cannot refresh it, and its repair needs DDL. */
-    return error_hint(error, lacks_rows || is_way_back
-                                 ? "Empty it by REFRESH WITH NO DATA."
-                                 : "Run \"ttorch upgrade finish\", repair the view, and upgrade again.");
+    return error_hint(error, is_way_back ? "Empty it by REFRESH WITH NO DATA."
+                                         : "Run \"ttorch upgrade finish\", repair the view, and upgrade again.");
 }
 
 /* Views are emptied last, because another one may have been refreshed from them before. */
-static status carry_views(struct pass *pass, struct database *database, const PGresult *views, bool has_unlogged,
-                          struct error *error) {
+static status carry_views(struct pass *pass, struct database *database, const PGresult *views, struct error *error) {
     json_t *known = known_part(known_of_database(pass, database), "views");
     uint64_t mark;
     if (!pass->is_paused &&
@@ -80,7 +75,7 @@ static status carry_views(struct pass *pass, struct database *database, const PG
         if (is_known(known, views, i) || !row_bool(views, i, "relispopulated"))
             continue;
         task_step(pass->task, "refreshing %s in database %s", NAMES_PLAIN(row_text(views, i, "name")), database->name);
-        if (refresh(database, views, i, has_unlogged, pass->task->order.is_switched, known, error) != OK)
+        if (refresh(database, views, i, pass->task->order.is_switched, known, error) != OK)
             return FAILED;
     }
     for (int i = 0; i < PQntuples(views); i++) {
@@ -93,7 +88,7 @@ static status carry_views(struct pass *pass, struct database *database, const PG
     return OK;
 }
 
-status views_carry(struct pass *pass, struct database *database, bool has_unlogged, struct error *error) {
+status views_carry(struct pass *pass, struct database *database, struct error *error) {
     const json_t *known = known_part(known_of_database(pass, database), "views");
     PGresult *views = db_ask(database->live, stamps_sql, NULL, error);
     if (views == NULL)
@@ -105,7 +100,7 @@ status views_carry(struct pass *pass, struct database *database, bool has_unlogg
     if (are_known)
         return OK;
     views = names_ask(database->live, VIEWS_LIST_SQL, NULL, error);
-    status result = views != NULL ? carry_views(pass, database, views, has_unlogged, error) : FAILED;
+    status result = views != NULL ? carry_views(pass, database, views, error) : FAILED;
     PQclear(views);
     return result;
 }

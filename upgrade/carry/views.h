@@ -3,5 +3,4 @@
 #pragma once
 #include "upgrade/carry/pass.h"
 
-/* `has_unlogged`: the side has the rows of the unlogged tables. */
-status views_carry(struct pass *pass, struct database *database, bool has_unlogged, struct error *error) must_check;
+status views_carry(struct pass *pass, struct database *database, struct error *error) must_check;

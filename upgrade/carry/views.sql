@@ -19,7 +19,7 @@ SELECT c.oid, c.xmin,
            FROM pg_attribute
            WHERE attrelid = c.oid AND attnum > 0 AND NOT attisdropped AND attgenerated = ''
        ) AS columns,
-       reads_unlogged, sources,
+       sources,
        format(
            'SELECT set_config(''search_path'', %L, true); REFRESH MATERIALIZED VIEW %s',
            coalesce(
@@ -41,10 +41,8 @@ SELECT c.oid, c.xmin,
 FROM pg_class c
 JOIN (
     SELECT view, count(*),
-           bool_or(relpersistence = 'u') AS reads_unlogged,
            ' ' || string_agg(source::text, ' ') || ' ' AS sources
     FROM reads
-    JOIN pg_class ON oid = source
     GROUP BY view
 ) summed
   ON view = c.oid

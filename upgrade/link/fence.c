@@ -2,6 +2,7 @@
 #include "upgrade/link/fence.h"
 
 #include <inttypes.h>
+#include <signal.h>
 #include <stdlib.h>
 
 #include "base/panic.h"
@@ -20,6 +21,11 @@ status fence_prepare(struct fence *fence, struct databases *databases, struct er
     fence->files = calloc(databases->count, FENCE_FILES_MAX * sizeof *fence->files);
     require(fence->files != NULL);
     EACH_DATABASE(database, databases) {
+        uint64_t unlogged;
+        if (db_run(database->live, "SET max_parallel_workers = 0", error) != OK ||
+            db_ask_number(database->live, FENCE_COUNT_UNLOGGED_SQL, NULL, &unlogged, error) != OK)
+            return FAILED;
+        fence->has_unlogged |= unlogged != 0;
         PGresult *files = db_ask(database->live, FENCE_STATISTICS_FILES_SQL, NULL, error);
         if (files == NULL)
             return FAILED;
@@ -70,6 +76,17 @@ status fence_end_sessions(struct task *task, PGconn *live, struct error *error) 
     }
 }
 
+/* Only the postmaster ends parallel workers, so this ends the queue of pgctl/watch/login_queue.h early. */
+static status resume_postmaster_for_writers(const struct task *task, PGconn *live, struct error *error) {
+    uint64_t is_needed;
+    if (db_ask_number(live, FENCE_NEEDS_POSTMASTER_SQL, NULL, &is_needed, error) != OK)
+        return FAILED;
+    pid_t postmaster = is_needed != 0 ? server_find_postmaster(&task->live) : 0;
+    if (postmaster > 0)
+        (void)kill(postmaster, SIGCONT);
+    return OK;
+}
+
 /* The position comes first: whoever has written before it has ended if it is not found afterwards. A transaction that
  * is being prepared is in one of both lists at any time, and moves from the first to the second. */
 status fence_raise(struct fence *fence, struct task *task, PGconn *live, struct error *error) {
@@ -79,6 +96,8 @@ status fence_raise(struct fence *fence, struct task *task, PGconn *live, struct 
             return FAILED;
         if (pid == 0)
             break;
+        if (resume_postmaster_for_writers(task, live, error) != OK)
+            return FAILED;
     }
     PGresult *prepared = db_ask(live, "SELECT gid, database FROM pg_prepared_xacts LIMIT 1", NULL, error);
     status result = prepared != NULL ? OK : FAILED;
@@ -95,12 +114,17 @@ status fence_raise(struct fence *fence, struct task *task, PGconn *live, struct 
 enum { MANAGER_HEAP2 = 9, MANAGER_HEAP = 10, MANAGER_SEQUENCE = 15, MANAGER_GENERIC = 20, MANAGER_MESSAGE = 21 };
 enum { HEAP_OPERATION = 0x70, HEAP_LOCK = 0x60, HEAP_IN_PLACE = 0x70, HEAP2_MULTI_INSERT = 0x50 };
 enum { MESSAGE_PREFIX_AT = 24 };
+enum { MANAGER_TRANSACTION = 1, MANAGER_STANDBY = 8, TRANSACTION_OPERATION = 0x70, TRANSACTION_COMMIT = 0 };
+
+#define HARMLESS_MAX 256 /* more than there are autovacuum workers */
 
 struct reading {
     const struct fence *fence;
     uint64_t last;
     uint32_t culprit;
     bool has_change;
+    unsigned harmless_count;
+    uint32_t harmless[HARMLESS_MAX]; /* the latest transactions of ttorch, ANALYZE and VACUUM */
 };
 
 static bool is_of_statistics(const struct fence *fence, const struct wal_record *record) {
@@ -127,11 +151,24 @@ static bool is_change(const struct fence *fence, const struct wal_record *record
     }
 }
 
+/* VACUUM gets a transaction ID with the lock under which it shortens a table. */
+static bool can_commit_unlogged_rows(struct reading *reading, const struct wal_record *record) {
+    if (!reading->fence->has_unlogged || record->xid == 0)
+        return false;
+    for (unsigned i = 0; i < HARMLESS_MAX; i++)
+        if (reading->harmless[i] == record->xid)
+            return false;
+    if (record->manager == MANAGER_MESSAGE || record->manager == MANAGER_STANDBY ||
+        is_of_statistics(reading->fence, record))
+        reading->harmless[reading->harmless_count++ % HARMLESS_MAX] = record->xid;
+    return record->manager == MANAGER_TRANSACTION && (record->info & TRANSACTION_OPERATION) == TRANSACTION_COMMIT;
+}
+
 static bool read_on(void *user, const struct wal_record *record) {
     struct reading *reading = user;
     reading->last = record->start;
     reading->culprit = record->xid;
-    reading->has_change = is_change(reading->fence, record);
+    reading->has_change = is_change(reading->fence, record) || can_commit_unlogged_rows(reading, record);
     return !reading->has_change;
 }
 

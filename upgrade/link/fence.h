@@ -3,7 +3,8 @@
  * pg_hba.conf keeps neither a superuser on the socket nor a background worker from writing. So the fence is a position
  * in the WAL at which no transaction had written anything uncommitted. A mark behind it brings all earlier commits to
  * the side. When the server has stopped, its WAL behind the fence must change no row and no sequence. The statistics
- * that autovacuum collects and ttorch's own test writes do not count. */
+ * that autovacuum collects and ttorch's own test writes do not count. A write to an unlogged table leaves only
+ * its commit in the WAL, so with such tables every other commit counts. */
 #pragma once
 #include "upgrade/task.h"
 
@@ -11,13 +12,15 @@
 
 struct fence {
     uint64_t lsn;
+    bool has_unlogged;
     unsigned files_count;
     struct fence_file {
         uint32_t database, number;
     } * files; /* of the statistics; free it */
 };
 
-/* Clients are being served. */
+/* Clients are being served. Afterwards the live sessions use no parallel workers, which a hidden primary cannot start.
+ */
 status fence_prepare(struct fence *fence, struct databases *databases, struct error *error) must_check;
 /* Ends the sessions of all others, also of those that are still logging in, but no WAL sender. */
 status fence_end_sessions(struct task *task, PGconn *live, struct error *error) must_check;

@@ -9,10 +9,14 @@ WHERE oid IN ('pg_statistic'::regclass, 'pg_statistic_ext_data'::regclass);
 -- name: end_sessions
 -- Ends the clients' sessions, except ttorch's own, and returns one of their processes. With `finds_writers`, it
 -- also finds each process that has written, and ends the workers among them. The worker of an extension may never
--- start again, so it is ended only while it writes.
+-- start again, so it is ended only while it writes. The leader of a parallel query cannot end while the postmaster is
+-- suspended, so it counts only as a writer.
 \set own_name ttorch
 \set finds_writers false
-SELECT max(pid), count(CASE WHEN is_in_the_way THEN pg_terminate_backend(pid) END)
+SELECT max(pid) FILTER (
+           WHERE lower(wait_event) IS DISTINCT FROM 'bgworkershutdown' OR :'finds_writers' AND backend_xid IS NOT NULL
+       ),
+       count(CASE WHEN is_in_the_way THEN pg_terminate_backend(pid) END)
 FROM pg_stat_activity,
      LATERAL (
          SELECT pid <> pg_backend_pid()
@@ -30,3 +34,11 @@ WHERE CASE
     WHEN :'finds_writers' THEN backend_xid IS NOT NULL OR is_in_the_way
     ELSE backend_type = 'client backend' AND is_in_the_way
 END;
+
+-- name: count_unlogged
+-- Counts the unlogged tables.
+SELECT count(*) FROM pg_class WHERE relkind = 'r' AND relpersistence = 'u';
+
+-- name: needs_postmaster
+-- Returns 1 if a writer waits until the postmaster has ended its parallel workers.
+SELECT 1 FROM pg_stat_activity WHERE lower(wait_event) = 'bgworkershutdown' AND backend_xid IS NOT NULL;

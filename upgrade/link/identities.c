@@ -13,14 +13,17 @@
 
 #define DEADLOCK_DETECTED "40P01"
 
+bool identities_is_busy(const PGresult *answer) {
+    return STR_IS_ONE_OF(db_state(answer), LOCK_NOT_AVAILABLE, DEADLOCK_DETECTED);
+}
+
 static status alter_table(PGconn *session, const char *name, const char *identity,
                           char ret_busy[static IDENTITIES_NAME_MAX], struct error *error) {
     sql_owned char *sql = IDENTITIES_ALTER_SQL(name, identity);
     PGresult *answer = db_try(session, sql);
-    const char *state = db_state(answer);
     const char *text = PQresultErrorField(answer, PG_DIAG_MESSAGE_PRIMARY);
     status result = OK;
-    if (STR_IS_ONE_OF(state, LOCK_NOT_AVAILABLE, DEADLOCK_DETECTED))
+    if (identities_is_busy(answer))
         snprintf(ret_busy, IDENTITIES_NAME_MAX, "%s", name);
     else if (PQresultStatus(answer) != PGRES_COMMAND_OK)
         result = error_set(error, "could not set the replica identity of %s in database %s: %s", name, PQdb(session),

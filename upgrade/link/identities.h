@@ -13,3 +13,5 @@ status identities_restore(PGconn *session, char ret_busy[static IDENTITIES_NAME_
 /* Call this before DDL is allowed again, and before identities_restore: it notes the tables by OID, because they can
  * then be renamed. */
 status identities_begin_restore(PGconn *session, bool is_ddl_rejected, struct error *error) must_check;
+/* The statement has failed only because it did not get its table's lock. */
+bool identities_is_busy(const PGresult *answer);

@@ -1,1 +1,1 @@
-upgrade_sources += files('fence.c', 'identities.c', 'mark.c', 'objects.c', 'subscription.c')
+upgrade_sources += files('fence.c', 'identities.c', 'mark.c', 'objects.c', 'subscription.c', 'truncation.c')

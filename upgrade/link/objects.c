@@ -7,6 +7,7 @@
 #include "upgrade/link/identities.h"
 #include "upgrade/link/objects.sql.h"
 #include "upgrade/link/subscription.h"
+#include "upgrade/link/truncation.h"
 
 #define LOOK_MS       100
 #define LOCK_PAUSE_MS 1000
@@ -69,7 +70,7 @@ static status publish(struct task *task, struct database *database, struct error
     if (count != 0)
         return OK;
     for (;;) {
-        if (identities_give(database->live, busy, error) != OK)
+        if (identities_give(database->live, busy, error) != OK || truncation_reject(database->live, busy, error) != OK)
             return FAILED;
         if (busy[0] == '\0')
             return db_run(database->live, "CREATE PUBLICATION " UPGRADE_NAME " FOR ALL TABLES", error);
@@ -117,16 +118,17 @@ status objects_expect_copying(struct database *database, struct error *error) {
 
 /* ---- removing ---- */
 
-static status restore_identities(struct task *task, struct database *database, struct error *error) {
+static status restore_tables(struct task *task, struct database *database, struct error *error) {
     char busy[IDENTITIES_NAME_MAX];
     for (unsigned tries = 1;; tries++) {
-        if (identities_restore(database->live, busy, error) != OK)
+        if (identities_restore(database->live, busy, error) != OK ||
+            truncation_allow(database->live, busy, error) != OK)
             return FAILED;
         if (busy[0] == '\0')
             return OK;
         if (tries == REMOVAL_TRIES)
             return error_set_hint(error, "End the transactions that use this table.",
-                                  "could not lock %s in database %s to restore its replica identity", busy,
+                                  "could not lock %s in database %s to undo the upgrade's changes", busy,
                                   database->name);
         if (task != NULL)
             task_step(task, "waiting for a lock on %s in database %s", busy, database->name);
@@ -156,7 +158,7 @@ static status remove_rest(struct task *task, struct database *database, struct e
         return FAILED;
     if (schema != SCHEMA_OURS)
         return OK;
-    if (restore_identities(task, database, error) != OK)
+    if (restore_tables(task, database, error) != OK)
         return FAILED;
     return db_run(database->live, "DROP SCHEMA " UPGRADE_NAME " CASCADE", error);
 }

@@ -1,5 +1,5 @@
-/* The objects that an upgrade adds to the databases of a primary: event triggers that reject DDL, replica identities,
- * and a publication. None of them is a table, because the users' own publications would send its rows. */
+/* The objects that an upgrade adds to the databases of a primary: triggers that reject DDL and TRUNCATE, replica
+ * identities, and a publication. None of them is a table, because the users' own publications would send its rows. */
 #pragma once
 #include "upgrade/task.h"
 

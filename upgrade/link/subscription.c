@@ -182,3 +182,32 @@ void link_report_trouble(struct task *task, const char *database) {
     (void)link_explain_stop(task, database, &trouble);
     task_add_finding(task, &trouble);
 }
+
+static bool has_all_tables(const struct task *task, const struct database *database) {
+    struct database own = *database;
+    struct error ignored;
+    own.live = db_connect(&task->live, own.name, &ignored);
+    own.side = db_connect(&task->side, own.name, &ignored);
+    bool has_all = own.live != NULL && own.side != NULL && link_check_tables(&own, &ignored) == OK;
+    PQfinish(own.live);
+    PQfinish(own.side);
+    return has_all;
+}
+
+/* No trigger sees a TRUNCATE with session_replication_role = replica, or EXPLAIN ANALYZE CREATE TABLE ... AS. The old
+ * version keeps its schema, so after the switch the new table must be dropped first. */
+status link_check_stop(struct task *task, const struct database *database, off_t offset, struct error *error) {
+    char path[PATH_MAX], text[LOG_END + 1];
+    (void)log_file_read_end(side_path(task->config, SIDE_LOG, path), offset, text, sizeof text);
+    const char *cause = log_find_last_message(text, LABEL_ERROR);
+    const char *line = STR_FORMAT("%.*s", cause != NULL ? (int)strcspn(cause, "\n") : 0, cause != NULL ? cause : "");
+    bool lacks_table =
+        strstr(line, "logical replication target relation \"") != NULL && strstr(line, "\" does not exist") != NULL;
+    if (strstr(line, "cannot truncate a table referenced in a foreign key constraint") != NULL)
+        error_set(error, "the copy could not apply a TRUNCATE in database %s", database->name);
+    else if (lacks_table && (!task->order.is_switched || has_all_tables(task, database)))
+        error_set(error, "the copy could not apply the rows of a new table in database %s", database->name);
+    else
+        return OK;
+    return task_break(task);
+}

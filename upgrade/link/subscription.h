@@ -37,3 +37,7 @@ void link_report_trouble(struct task *task, const char *database);
 
 /* The side has logged an error behind `*offset`, which moves to the end of its log. */
 bool link_has_new_error(const struct task *task, off_t *offset);
+/* BROKEN if the side's last error behind `offset` comes from a change that it can never apply, and that a new copy does
+ * not need. Other errors keep the side, because a new copy would fail too, and destroy the old version's rows. */
+status link_check_stop(struct task *task, const struct database *database, off_t offset,
+                       struct error *error) must_check;

@@ -29,6 +29,10 @@ static status let_readers_finish(struct task *task, struct databases *databases,
     char path[PATH_MAX];
     if (fence_prepare(&closed.fence, databases, error) != OK)
         return FAILED;
+    EACH_DATABASE(database, databases) {
+        if (subscriptions_prepare_hold(task, database, error) != OK)
+            return FAILED;
+    }
     task_tell(task, TASK_READY);
     while (task->order.stage < STAGE_HIDDEN)
         task_wait(task, ORDER_WAIT_MS);

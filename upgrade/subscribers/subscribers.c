@@ -116,7 +116,7 @@ status users_prepare(struct task *task, struct databases *databases, struct erro
     if (users_take_back(databases, error) != OK || users_require_movable(task, databases, error) != OK)
         return FAILED;
     EACH_DATABASE(database, databases) {
-        if (subscriptions_compare(database, error) != OK)
+        if (subscriptions_compare(database, error) != OK || subscriptions_prepare_hold(task, database, error) != OK)
             return FAILED;
     }
     return require_side_beyond(any_of(databases), error);

@@ -1,7 +1,9 @@
 #include "upgrade/subscribers/subscriptions.h"
 
+#include <stdlib.h>
 #include <string.h>
 
+#include "base/panic.h"
 #include "base/time.h"
 #include "upgrade/subscribers/script.h"
 #include "upgrade/subscribers/subscriptions.sql.h"
@@ -49,9 +51,40 @@ status subscriptions_compare(const struct database *database, struct error *erro
     return result;
 }
 
-/* Only one process can use a replication origin, and a worker begins with that. The session is never closed. */
+/* The sessions that subscriptions_prepare_hold has opened. This process never closes them. */
+static struct holder {
+    uint64_t subscription;
+    PGconn *session;
+    struct holder *next;
+} * holders;
+
+static PGconn *open_holder(struct task *task, const struct database *database, const char *oid, struct error *error) {
+    uint64_t subscription = strtoull(oid, NULL, 10);
+    for (const struct holder *each = holders; each != NULL; each = each->next)
+        if (each->subscription == subscription)
+            return each->session;
+    PGconn *session = db_connect(&task->live, database->name, error);
+    if (session == NULL)
+        return NULL;
+    struct holder *holder = malloc(sizeof *holder);
+    require(holder != NULL);
+    *holder = (struct holder){subscription, session, holders};
+    holders = holder;
+    return session;
+}
+
+status subscriptions_prepare_hold(struct task *task, const struct database *database, struct error *error) {
+    PGresult *enabled = db_ask(database->live, SUBSCRIPTIONS_ENABLED_SQL, NULL, error);
+    status result = enabled != NULL ? OK : FAILED;
+    for (int row = 0; result == OK && row < PQntuples(enabled); row++)
+        result = open_holder(task, database, row_text(enabled, row, ONLY_COLUMN), error) != NULL ? OK : FAILED;
+    PQclear(enabled);
+    return result;
+}
+
+/* Only one process can use a replication origin, and a worker begins with that. */
 static status hold_one(struct task *task, const struct database *database, const char *oid, struct error *error) {
-    PGconn *holder = db_connect(&task->live, database->name, error);
+    PGconn *holder = open_holder(task, database, oid, error);
     if (holder == NULL)
         return FAILED;
     sql_owned char *end_workers =
@@ -65,7 +98,6 @@ static status hold_one(struct task *task, const struct database *database, const
             return OK;
         }
     }
-    PQfinish(holder);
     return error_prefix(error, "could not stop a subscription");
 }
 

@@ -10,6 +10,8 @@
 status subscriptions_judge(struct task *task, PGconn *live, unsigned *faults, struct error *error) must_check;
 /* Fails unless the side has each subscription of the live server, with the same publisher, slot and publications. */
 status subscriptions_compare(const struct database *database, struct error *error) must_check;
+/* Opens the sessions for subscriptions_hold, because a hidden primary accepts no login. */
+status subscriptions_prepare_hold(struct task *task, const struct database *database, struct error *error) must_check;
 /* Ends the workers, and keeps them from starting until this process or the server ends. */
 status subscriptions_hold(struct task *task, const struct database *database, struct error *error) must_check;
 

@@ -27,6 +27,7 @@ struct feed {
     uint64_t goal;               /* an earlier end of the live WAL */
     nsec goal_at, tended_at;
     unsigned reloads;
+    off_t log_start;            /* earlier errors in the side's log can be those of another copy */
     uint64_t applied, recorded; /* in the side's WAL */
 };
 
@@ -112,8 +113,9 @@ static status undo_switch(struct feed *feed, struct error *error) {
 /* ---- watching ---- */
 
 struct progress {
-    uint64_t end, applied; /* of the live WAL, and of the database that lags most */
-    const char *stopped;   /* a database that lacks the goal, and whose worker does not stay connected */
+    uint64_t end, applied;          /* of the live WAL, and of the database that lags most */
+    const struct database *stopped; /* it lacks the goal, and its worker does not stay connected */
+    unsigned stopped_count;
 };
 
 static status look_at_database(struct feed *feed, const struct database *database, struct progress *progress,
@@ -127,8 +129,10 @@ static status look_at_database(struct feed *feed, const struct database *databas
         return FAILED;
     bool exists = PQntuples(row) > 0, sends = exists && row_bool(row, 0, "sends");
     uint64_t applied = exists ? row_number(row, 0, "applied") : 0;
-    if (applied < feed->goal && !(exists && row_bool(row, 0, "stays")))
-        progress->stopped = database->name;
+    if (applied < feed->goal && !(exists && row_bool(row, 0, "stays"))) {
+        progress->stopped = database;
+        progress->stopped_count++;
+    }
     PQclear(row);
     progress->applied = applied < progress->applied ? applied : progress->applied;
     return sends ? OK : link_slot_check(feed->task, &watched, 0, error);
@@ -154,7 +158,12 @@ static status look(struct feed *feed, struct error *error) {
         feed->goal = progress.end, feed->goal_at = time_now();
     if (has_reached || age_ms > LEVEL_MS)
         task->report.state = has_reached && age_ms <= LEVEL_MS ? TASK_READY : TASK_RUNS;
-    link_report_trouble(task, age_ms > TROUBLE_MS ? progress.stopped : NULL);
+    const struct database *stopped = age_ms > TROUBLE_MS ? progress.stopped : NULL;
+    link_report_trouble(task, NULL);
+    /* The log does not tell to which database an error belongs. */
+    if (stopped != NULL && progress.stopped_count == 1 && link_check_stop(task, stopped, feed->log_start, error) != OK)
+        return FAILED;
+    link_report_trouble(task, stopped != NULL ? stopped->name : NULL);
     task->report.lag_bytes = progress.end - progress.applied;
     strncpy(task->report.step,
             task->report.state == TASK_READY   ? ""
@@ -185,6 +194,7 @@ static status renew_secrets(struct feed *feed, struct error *error) {
 
 status link_feed(struct task *task, struct error *error) {
     struct feed feed = {.task = task};
+    (void)link_has_new_error(task, &feed.log_start);
     if (check_applied(task, error) == OK && tend_side(&feed, error) == OK &&
         (feed.live = db_connect(&task->live, "postgres", error)) != NULL &&
         (feed.side = db_connect(&task->side, "postgres", error)) != NULL && undo_switch(&feed, error) == OK)

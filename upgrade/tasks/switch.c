@@ -7,6 +7,7 @@
 #include "pgctl/host/side_files.h"
 #include "pgctl/watch/probe.h"
 #include "upgrade/carry/carry.h"
+#include "upgrade/carry/parallel.h"
 #include "upgrade/link/fence.h"
 #include "upgrade/link/mark.h"
 #include "upgrade/link/subscription.h"
@@ -74,13 +75,18 @@ static status prepare(struct switching *switching, struct error *error) {
 
 /* ---- while clients wait ---- */
 
+static status disable_subscription(struct task *task, unsigned index, void *user, struct error *error) {
+    const struct databases *databases = user;
+    (void)task;
+    return db_run(databases->list[index].side,
+                  "SET LOCAL synchronous_commit = off; ALTER SUBSCRIPTION " UPGRADE_NAME " DISABLE", error);
+}
+
 /* The live server would wait for the WAL senders when it stops. */
 static status end_subscriptions(struct switching *switching, struct error *error) {
-    EACH_DATABASE(database, &switching->databases) {
-        if (db_run(database->side, "SET LOCAL synchronous_commit = off; ALTER SUBSCRIPTION " UPGRADE_NAME " DISABLE",
-                   error) != OK)
-            return FAILED;
-    }
+    struct databases *databases = &switching->databases;
+    if (parallel_run(switching->task, databases->count, disable_subscription, databases, error) != OK)
+        return FAILED;
     return db_run(switching->databases.list[0].live, SWITCH_END_SENDERS_SQL, error);
 }
 

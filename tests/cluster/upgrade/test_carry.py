@@ -187,7 +187,7 @@ def test_a_view_that_writes_is_refused(pair):
 
 
 @forward_only
-def test_unlogged_tables_are_copied_or_empty(pair):
+def test_unlogged_tables_are_copied_whatever_their_size(pair):
     with in_the_last_moment(pair):
         pair.live.run("INSERT INTO scratch (f) VALUES (0.1::float8 + 0.2)", "INSERT INTO scrap SELECT id FROM scratch",
                       "REFRESH MATERIALIZED VIEW scratched")
@@ -196,9 +196,12 @@ def test_unlogged_tables_are_copied_or_empty(pair):
     assert pair.agree("TABLE scratch") and pair.agree("TABLE scrap") and pair.agree("TABLE scratched") == [(1,)]
     with in_the_last_moment(pair):
         pair.live.run("INSERT INTO scratch (pad) VALUES (repeat('x', 9000000))")
-    assert pair.side.run("SELECT id FROM scratch UNION SELECT id FROM scrap") == []
-    pair.live.run("REFRESH MATERIALIZED VIEW scratched")
-    assert "unlogged tables that are too large" in refusal(pair, "begin")["text"]
+        pair.side.run("TRUNCATE scrap")  # as a crash does
+    assert pair.agree("SELECT max(length(pad)) FROM scratch") == [(9000000,)] and pair.agree("TABLE scrap")
+    with in_the_last_moment(pair):
+        pair.live.run("UPDATE scratch SET f = 7")
+        unchanged = pair.side.run("SELECT xmin FROM scrap")
+    assert pair.agree("SELECT DISTINCT f FROM scratch") == [(7,)] and pair.side.run("SELECT xmin FROM scrap") == unchanged
     pair.live.run("REFRESH MATERIALIZED VIEW scratched WITH NO DATA")
     pair.succeeds("begin")
     pair.live.run("TRUNCATE scratch, scrap")

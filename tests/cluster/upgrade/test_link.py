@@ -19,6 +19,7 @@ SCHEMA = """
 CREATE ROLE app;
 CREATE SCHEMA shop AUTHORIZATION app;
 CREATE TABLE held (n int PRIMARY KEY);
+CREATE UNLOGGED TABLE basket (n int);
 SET ROLE app;
 CREATE TABLE shop.keyless (n int);
 CREATE TABLE shop.deferred (n int PRIMARY KEY DEFERRABLE);
@@ -185,8 +186,9 @@ def switch_with_late_statement(cluster, sql):
         return switch.result()
 
 
-def test_a_write_behind_the_last_mark_calls_the_switch_off(cluster):
-    check_called_off(cluster, switch_with_late_statement(cluster, "INSERT INTO held VALUES (3)"), "wrote after clients were stopped")
+@pytest.mark.parametrize("table", ["held", "basket"])
+def test_a_write_behind_the_last_mark_calls_the_switch_off(cluster, table):
+    check_called_off(cluster, switch_with_late_statement(cluster, f"INSERT INTO {table} VALUES (3)"), "wrote after clients were stopped")
 
 
 def test_a_restart_of_ttorchd_in_the_pause_calls_the_switch_off(cluster):
