@@ -27,6 +27,8 @@ static int run_upgrade(const struct upgrade_order *order, json_t **state) {
 
 static void print_moment(const struct upgrade_order *order, const json_t *state) {
     char when[TEXT_MAX];
+    if (order->switches || order->in_place)
+        fputs(STEPS_FAULT_WARNING, stdout);
     if (order->at_ms != 0)
         printf("The switch follows at %s, and ends all sessions.\n",
                text_time((int64_t)order->at_ms, number_of(state, "time_ms"), when));

@@ -140,8 +140,7 @@ static const char *plan_switch(const struct upgrade_order *order, const json_t *
             flag_of(state, "in_place")
                 ? ""
                 : " That fails if ttorch has emptied its tables to copy all rows again, and has not completed that.");
-    str_append(plan, size,
-               "A fault or a cancellation during the switch can empty unlogged tables and lose replication slots.\n");
+    str_append(plan, size, STEPS_FAULT_WARNING);
     if (flag_of(state, "in_place"))
         return str_append(plan, size, "All sessions end, and writes stop while pg_upgrade runs.\n");
     if (state_is(state, "phase", "keeping"))

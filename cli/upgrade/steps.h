@@ -11,3 +11,7 @@ int steps_finish(const struct upgrade_order *order, json_t **state);
 json_t *steps_add_times(const struct upgrade_order *order, json_t *body);
 /* Says what is known after a request for a switch has been granted, or recorded for later. */
 void steps_print_switch(const struct upgrade_order *order, const json_t *state);
+
+/* Every plan that leads to a switch has this line. */
+#define STEPS_FAULT_WARNING \
+    "A fault or a cancellation during the switch can empty unlogged tables and lose replication slots.\n"

@@ -3,6 +3,4 @@
 #pragma once
 #include "upgrade/carry/pass.h"
 
-#define UNLOGGED_BYTES_MAX (8 << 20) /* the sum of pg_table_size in one database; the pause copies them */
-
 status unlogged_carry(struct pass *pass, struct database *database, struct error *error) must_check;

@@ -1,9 +1,6 @@
 #include "upgrade/check/rules.h"
 
-#include "upgrade/carry/unlogged.h"
 #include "upgrade/check/rules.sql.h"
-
-_Static_assert(UNLOGGED_BYTES_MAX == 8388608, "rules.sql has this limit, too");
 
 const struct survey_rule survey_rules[] = {
     {"database_name", SHARED, FINDING_FAILURE, FINDING_FAILURE, .sql = RULES_DATABASE_NAME_SQL,
@@ -139,7 +136,7 @@ const struct survey_rule survey_rules[] = {
      .remedy = "If they change often, add a primary key first. Otherwise the copy may never catch up, and can confuse "
                "rows that differ only as 1.0 and 1.00 do."},
     {"truncate", EACH, FINDING_WARNING, FINDING_NONE, .sql = RULES_TRUNCATE_SQL,
-     .what = "TRUNCATE stops the copy, and ends the way back, on tables that partitioned or unlogged tables reference",
+     .what = "TRUNCATE will be rejected on tables that partitioned or unlogged tables reference",
      .remedy = "Until the upgrade is finished, empty them only with DELETE, or drop those foreign keys first."},
     {"search_path", EACH, FINDING_WARNING, FINDING_WARNING, .sql = RULES_SEARCH_PATH_SQL,
      .what = "an upgrade can call functions of constraints, indexes and columns without your search_path and settings",
@@ -151,12 +148,11 @@ const struct survey_rule survey_rules[] = {
      .what = "partitioned tables can get no new partition until the upgrade is finished",
      .remedy = "Create the partitions for that time first."},
     {"unlogged", EACH, FINDING_WARNING, FINDING_NONE, .sql = RULES_UNLOGGED_SQL,
-     .what = "unlogged tables are too large to be copied in the pause, and will be empty after the switch",
-     .remedy = "To keep their rows, run ALTER TABLE ... SET LOGGED first, or use --in-place."},
+     .what = "large unlogged tables make the pause longer, which can call the switch off",
+     .remedy = "Run ALTER TABLE ... SET LOGGED first, or TRUNCATE them just before the switch."},
 
     {"small_unlogged", EACH, FINDING_LEFT_OUT, FINDING_NONE, .sql = RULES_SMALL_UNLOGGED_SQL, .what = "unlogged tables",
-     .remedy = "ttorch copies them in the pause, unless they have grown too large. A change of the primary empties "
-               "them, as always."},
+     .remedy = "ttorch copies them in the pause. A crash or a change of the primary empties them, as always."},
     {"sequences", EACH, FINDING_LEFT_OUT, FINDING_NONE, .sql = RULES_SEQUENCES_SQL, .what = "sequences",
      .remedy = "ttorch copies their values at the switch."},
     {"materialized_views", EACH, FINDING_LEFT_OUT, FINDING_NONE, .sql = RULES_MATERIALIZED_VIEWS_SQL,

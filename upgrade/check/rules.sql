@@ -789,7 +789,7 @@ WHERE c.relkind = 'r'
   );
 
 -- name: truncate
--- TRUNCATE stops the copy, and ends the way back, on tables that partitioned or unlogged tables reference.
+-- TRUNCATE will be rejected on tables that partitioned or unlogged tables reference.
 --
 -- The publisher's TRUNCATE omits partitioned and unlogged tables, and the subscriber's does not cascade.
 SELECT DISTINCT confrelid::regclass::text
@@ -853,10 +853,9 @@ FROM pg_class c
 WHERE relkind = 'p' AND NOT relispartition AND relpersistence <> 't';
 
 -- name: unlogged
--- Unlogged tables are too large to be copied in the pause, and will be empty after the switch.
+-- Large unlogged tables make the pause longer, which can call the switch off.
 --
--- The limit is UNLOGGED_BYTES_MAX. A standby has no rows of these tables, but knows their size as of the last
--- VACUUM.
+-- A standby has no rows of these tables, but knows their size as of the last VACUUM.
 SELECT c.oid::regclass::text
 FROM pg_class c
 WHERE relkind = 'r'
@@ -871,8 +870,7 @@ WHERE relkind = 'r'
 -- name: small_unlogged
 -- Lists the unlogged tables, which logical replication leaves out.
 --
--- The limit is UNLOGGED_BYTES_MAX. A standby has no rows of these tables, but knows their size as of the last
--- VACUUM.
+-- A standby has no rows of these tables, but knows their size as of the last VACUUM.
 SELECT c.oid::regclass::text
 FROM pg_class c
 WHERE relkind = 'r'
