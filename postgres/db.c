@@ -64,6 +64,17 @@ PGresult *db_ask(PGconn *connection, const char *sql, const char *const *paramet
     return check(connection, db_try_values(connection, sql, count_parameters(parameters), parameters), error);
 }
 
+PGresult *db_ask_bytes(PGconn *connection, const char *sql, const char *const *parameters, size_t *ret_length,
+                       struct error *error) {
+    enum { BINARY = 1 };
+    PGresult *result =
+        check(connection,
+              PQexecParams(connection, sql, count_parameters(parameters), NULL, parameters, NULL, NULL, BINARY), error);
+    if (result != NULL)
+        *ret_length = PQntuples(result) > 0 ? (size_t)PQgetlength(result, 0, 0) : 0;
+    return result;
+}
+
 status db_ask_number(PGconn *connection, const char *sql, const char *const *parameters, uint64_t *ret_number,
                      struct error *error) {
     PGresult *result = db_ask(connection, sql, parameters, error);

@@ -19,6 +19,9 @@
 status db_run(PGconn *connection, const char *sql, struct error *error) must_check;
 /* Runs one statement. Returns NULL after an error. */
 PGresult *db_ask(PGconn *connection, const char *sql, const char *const *parameters, struct error *error);
+/* Asks for one bytea. row_text then returns its bytes as they are. Returns NULL after an error. */
+PGresult *db_ask_bytes(PGconn *connection, const char *sql, const char *const *parameters, size_t *ret_length,
+                       struct error *error);
 /* Asks for one number; null or no row gives 0. An LSN becomes a number by `lsn - '0/0'`, a boolean by `::int`. */
 status db_ask_number(PGconn *connection, const char *sql, const char *const *parameters, uint64_t *ret_number,
                      struct error *error) must_check;

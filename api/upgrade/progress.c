@@ -36,6 +36,17 @@ static bool is_level(const struct view *view, const Member *member, UpgradeTask 
     return report != NULL && report->task == task && report->state == TASK_READY;
 }
 
+/* With a full member of release 0.4, the standbys of an upgrade in place build no sides. */
+static bool has_older_member(const struct view *view) {
+    for (unsigned i = 0; i < view->topology->members_count; i++) {
+        const Member *member = &view->topology->members[i];
+        const Observation *seen = view_observation(view, member->id);
+        if (member->id != view->self && member_is_full(member) && seen != NULL && !seen->tells_progress)
+            return true;
+    }
+    return false;
+}
+
 /* The first member whose side a switch would wait for; NULL if there is none. */
 static const Member *find_laggard(const struct view *view) {
     const Member *keeper = find_keeper(view), *silent = NULL;
@@ -45,7 +56,8 @@ static const Member *find_laggard(const struct view *view) {
     for (unsigned i = 0; i < view->topology->members_count; i++) {
         const Member *member = &view->topology->members[i];
         bool holds = upgrade_may_keep(view->topology, member);
-        if (view->history->upgrade.in_place || member == keeper || !upgrade_includes(member))
+        bool is_cloned = view->history->upgrade.in_place && (!holds || has_older_member(view));
+        if (is_cloned || member == keeper || !upgrade_includes(member))
             continue;
         if (is_level(view, member, TASK_FOLLOW))
             ready += holds;

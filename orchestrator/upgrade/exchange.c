@@ -3,7 +3,8 @@
 #include "model/upgrade/upgrade.h"
 #include "orchestrator/state/rule.h"
 
-#define HOLDERS_WAIT msec(5000) /* after the next primary could be chosen */
+#define HOLDERS_WAIT_S          5  /* after the next primary could be chosen */
+#define IN_PLACE_HOLDERS_WAIT_S 30 /* a holder may have to replay the rebuilt indexes again */
 
 void exchange_step(struct core *core) {
     const Topology *topology = &core->topology;
@@ -72,6 +73,7 @@ bool exchange_awaits_holders(struct core *core, bool (*has_answered)(const struc
     const Topology *topology = &core->topology;
     const Rule *rule = rule_newest(topology);
     unsigned ready = 0, coming = 0;
+    unsigned wait_s = core->history.upgrade.in_place ? IN_PLACE_HOLDERS_WAIT_S : HOLDERS_WAIT_S;
     if (!upgrade_has_just_exchanged(topology) || topology->settings.durability == DURABILITY_ASYNC)
         return false;
     for (unsigned i = 0; i <= rule->standbys_count; i++) {
@@ -80,7 +82,7 @@ bool exchange_awaits_holders(struct core *core, bool (*has_answered)(const struc
         coming += core_has_heard(core, member, HEARD_AGE);
     }
     if (ready == 0 || coming <= ready || ready - 1 >= rule_needed(topology, coming - 1) ||
-        core_due(core, core->coordinator.chosen_at + HOLDERS_WAIT))
+        core_due(core, core->coordinator.chosen_at + wait_s * msec(1000)))
         return false;
-    return !core_wait_for(core, "waiting up to 5 s for the standbys to start PostgreSQL %u", topology->major);
+    return !core_wait_for(core, "waiting up to %u s for the standbys to start PostgreSQL %u", wait_s, topology->major);
 }

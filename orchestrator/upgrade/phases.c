@@ -8,6 +8,7 @@
 #include "model/sites.h"
 #include "model/upgrade/upgrade.h"
 #include "orchestrator/state/votes.h"
+#include "orchestrator/upgrade/switching.h"
 
 #define SILENT_MAX      msec(10000)            /* for a member that has to check its host, or runs pg_upgrade */
 #define UNHEARD_WAIT    msec(2000)             /* for a member that may have the furthest side, or is the keeper */
@@ -220,7 +221,7 @@ static bool sides_are_ready(struct core *core) {
     EACH_MEMBER(member, topology) {
         const TaskReport *report = report_of(core, member->id, TASK_FOLLOW);
         bool can_hold = member_is_full(member) && !member->leaves && !member_is_remote(topology, member);
-        if (!upgrade_includes(member) || member->id == upgrade->keeper.member)
+        if (!upgrade_includes(member) || member->id == upgrade->keeper.member || !switching_needs_side_of(core, member))
             continue;
         holders += can_hold;
         ready += can_hold && is_in_state(report, TASK_READY);
@@ -292,7 +293,7 @@ static bool decide_following(struct core *core, struct actions *actions) {
     if (!is_in_state(report, TASK_READY))
         return core_wait_for(core, "the switch waits for the copy on %s", keepers_name(core));
     if (upgrade->in_place)
-        return begin_switch(core, actions);
+        return sides_are_ready(core) && begin_switch(core, actions);
     return sides_are_ready(core) && step_request(core, actions, UPGRADE_ADVANCES,
                                                  STR_FORMAT("%s compares both versions' data", keepers_name(core)));
 }

@@ -24,6 +24,17 @@ static bool is_keeper(const struct core *core) { return core->history.upgrade.ke
 /* The side gets its last changes by logical replication. */
 static bool is_logical(const struct core *core) { return !core->history.upgrade.in_place && !is_lossy(core); }
 
+bool switching_needs_side_of(const struct core *core, const Member *member) {
+    const Topology *topology = &core->topology;
+    if (!core->history.upgrade.in_place)
+        return true;
+    for (const Member *each = topology->members; each < topology->members + topology->members_count; each++)
+        if (each->id != core->self && member_is_full(each) && core_has_heard(core, each->id, HEARD_AGE_SELDOM) &&
+            !core_observation(core, each->id)->tells_progress)
+            return false;
+    return upgrade_may_keep(topology, member);
+}
+
 static TaskState keepers_state(const struct core *core) {
     const Upgrade *upgrade = &core->history.upgrade;
     const TaskReport *report =

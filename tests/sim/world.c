@@ -146,6 +146,8 @@ static void send(struct world *world, unsigned from, const struct action *action
     if (slot->readers == 0)
         return;
     memcpy(&slot->message, message, used_bytes(message));
+    if (message->which_body == Message_observation_tag) /* in some runs, all take the others for release 0.4 */
+        slot->message.body.observation.tells_progress = world->plan.seed % 5 != 4;
     slot->raft_id = world->members[from].config.raft_id;
     world->free_messages_count--;
 }

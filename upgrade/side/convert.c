@@ -236,29 +236,52 @@ static status remove_copy(const struct task *task, const struct pg_server *copy,
     return side_remove_data(task->config, SIDE_COPY, error) == OK ? clone_forget_places(task, error) : FAILED;
 }
 
-static status upgrade_files(struct task *task, const char *superuser, struct error *error) {
+/* Returns the first superuser, to be freed; NULL after an error. `ret_icu` points into the same text. */
+static char *read_origin(const struct task *task, const char **ret_icu, struct error *error) {
+    char *superuser = file_read(ORIGIN(task));
+    char *end = superuser != NULL ? strchr(superuser, '\n') : NULL;
+    if (end == NULL) {
+        free(superuser);
+        (void)error_set(error, "could not read %s", ORIGIN(task));
+        return NULL;
+    }
+    *end = '\0';
+    *ret_icu = end + 1;
+    return superuser;
+}
+
+status convert_files(struct task *task, struct error *error) {
+    struct pg_server copy;
+    const char *icu;
+    char *superuser = read_origin(task, &icu, error);
+    clone_find_copy(task, &copy);
+    status result = superuser != NULL && server_prepare_for_upgrade(task, &copy, error) == OK
+                        ? run_upgrade(task, &copy, superuser, error)
+                        : FAILED;
+    free(superuser);
+    return result;
+}
+
+status convert_drop_copy(struct task *task, struct error *error) {
     struct pg_server copy;
     clone_find_copy(task, &copy);
-    if (server_prepare_for_upgrade(task, &copy, error) != OK || run_upgrade(task, &copy, superuser, error) != OK)
-        return FAILED;
     task_step(task, "removing pg_upgrade's input");
     return remove_copy(task, &copy, error) == OK ? settings_carry(task, error) : FAILED;
 }
 
-status convert_upgrade(struct task *task, struct error *error) {
-    char *superuser = file_read(ORIGIN(task));
-    char *icu = superuser != NULL ? strchr(superuser, '\n') : NULL;
-    status result = icu != NULL ? OK : error_set(error, "could not read %s", ORIGIN(task));
-    if (result == OK) {
-        *icu++ = '\0';
-        result = upgrade_files(task, superuser, error);
-    }
-    if (result == OK)
-        result = server_start(task, &task->side, SERVER_ROLE_ALONE, NULL, error);
-    if (result == OK)
-        result = refresh_objects(task, icu, error);
+status convert_refresh(struct task *task, struct error *error) {
+    const char *icu = "";
+    char *superuser = read_origin(task, &icu, error);
+    status result = superuser != NULL ? refresh_objects(task, icu, error) : FAILED;
     free(superuser);
     return result;
+}
+
+status convert_upgrade(struct task *task, struct error *error) {
+    if (convert_files(task, error) != OK || convert_drop_copy(task, error) != OK ||
+        server_start(task, &task->side, SERVER_ROLE_ALONE, NULL, error) != OK)
+        return FAILED;
+    return convert_refresh(task, error);
 }
 
 status convert_copy(struct task *task, struct error *error) {

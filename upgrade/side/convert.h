@@ -17,5 +17,9 @@ status convert_create(struct task *task, struct error *error) must_check;
 status convert_upgrade(struct task *task, struct error *error) must_check;
 /* Both, and collects statistics. */
 status convert_copy(struct task *task, struct error *error) must_check;
+/* The steps of convert_upgrade. The second one also gives the side the users' settings. The side runs for the third. */
+status convert_files(struct task *task, struct error *error) must_check;
+status convert_drop_copy(struct task *task, struct error *error) must_check;
+status convert_refresh(struct task *task, struct error *error) must_check;
 /* Finds the cause in the `output` of a pg_upgrade that has failed, and keeps that with its logs. Returns FAILED. */
 status convert_explain_failure(const struct task *task, const char *output, struct error *error);

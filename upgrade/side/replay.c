@@ -8,6 +8,7 @@
 #include "base/directory.h"
 #include "base/file.h"
 #include "base/str.h"
+#include "base/time.h"
 #include "pgctl/host/datadir.h"
 #include "pgctl/host/side_files.h"
 #include "postgres/files/names.h"
@@ -17,7 +18,10 @@
 #include "upgrade/side/server.h"
 #include "upgrade/side/wal_scan.h"
 
-#define CHUNK_PAGES 128
+#define CHUNK_PAGES    128
+#define QUICK_LOOK_US  10000
+#define LEVEL_SEGMENTS 2     /* the copy gets the newest segment only when that is complete */
+#define STALL_MS       60000 /* the copy has all WAL, but replays none of it */
 
 /* "COPY TIMELINE". It is written when the copy is complete, and its WAL has been searched. */
 #define RECEIPT(task) side_path((task)->config, SIDE_COPY ".done", (char[PATH_MAX]){""})
@@ -171,7 +175,8 @@ static status look_at_primary(struct replay *replay, uint64_t *ret_kept, struct 
     PGresult *row = db_ask(replay->live, REPLAY_POSITIONS_SQL, NULL, error);
     if (row == NULL)
         return FAILED;
-    bool is_same = row_number(row, 0, "timeline") == replay->timeline;
+    replay->is_cut_off = row_is_null(row, 0, "timeline");
+    bool is_same = replay->is_cut_off || row_number(row, 0, "timeline") == replay->timeline;
     replay->flushed = row_number(row, 0, "flushed");
     *ret_kept = row_number(row, 0, "kept");
     PQclear(row);
@@ -187,8 +192,12 @@ status replay_fetch(struct replay *replay, bool takes_all, struct error *error) 
     uint64_t kept, size = replay->segment_size;
     if (look_at_primary(replay, &kept, error) != OK)
         return FAILED;
-    if (replay->delivered == 0)
-        replay->delivered = kept / size * size;
+    if (replay->delivered == 0) { /* a standby's slot can begin on an earlier timeline */
+        struct wal_files files;
+        if (wal_files_find(&files, replay->copy.data_directory, error) != OK)
+            return FAILED;
+        replay->delivered = kept > files.first ? kept / size * size : files.first;
+    }
     if (replay_deliver(replay, takes_all ? replay->flushed : replay->flushed / size * size, error) != OK)
         return FAILED;
     uint64_t complete = replay->delivered / size * size;
@@ -202,4 +211,61 @@ status replay_ask_position(const struct replay *replay, uint64_t *ret_lsn, struc
     if (server_ask(&replay->copy, "SELECT pg_last_wal_replay_lsn() - '0/0'", ret_lsn, error) == OK)
         return OK;
     return server_look(&replay->copy) == SERVER_STATE_DOWN ? server_explain_end(&replay->copy, error) : FAILED;
+}
+
+/* ---- an upgrade in place ---- */
+
+status replay_catch_up(struct replay *replay, bool *ret_is_level, struct error *error) {
+    uint64_t position;
+    if (replay_fetch(replay, false, error) != OK ||
+        server_launch(replay->task, &replay->copy, SERVER_ROLE_REPLAYER, NULL, error) != OK)
+        return FAILED;
+    *ret_is_level = false;
+    if (server_look(&replay->copy) == SERVER_STATE_STARTS)
+        return OK;
+    if (replay_ask_position(replay, &position, error) != OK)
+        return task_break(replay->task);
+    replay->task->report.lag_bytes = replay->flushed > position ? replay->flushed - position : 0;
+    *ret_is_level = !replay->is_cut_off && replay->task->report.lag_bytes <= LEVEL_SEGMENTS * replay->segment_size;
+    return OK;
+}
+
+/* A copy that has ended by itself would mostly do so again, so it is made again. */
+status replay_keep_level(struct replay *replay, bool has_started, struct error *error) {
+    struct task *task = replay->task;
+    bool is_level;
+    if (has_started && server_look(&replay->copy) == SERVER_STATE_DOWN) {
+        (void)server_explain_end(&replay->copy, error);
+        return task_break(task);
+    }
+    if (replay_catch_up(replay, &is_level, error) != OK)
+        return FAILED;
+    if (is_level != (task->report.state == TASK_READY) || !has_started || !is_level) {
+        snprintf(task->report.step, sizeof task->report.step, "%s",
+                 is_level             ? ""
+                 : replay->is_cut_off ? "waiting for the standby to stream"
+                                      : "replaying WAL");
+        task_tell(task, is_level ? TASK_READY : TASK_RUNS);
+    }
+    return OK;
+}
+
+status replay_to_end(struct replay *replay, Position end, struct error *error) {
+    uint64_t position = 0, before = 0;
+    task_step(replay->task, "replaying the last WAL");
+    if (end.timeline != replay->timeline)
+        return error_set(error, "the primary has restarted since it was copied");
+    if (replay_deliver(replay, end.lsn, error) != OK ||
+        server_start(replay->task, &replay->copy, SERVER_ROLE_REPLAYER, NULL, error) != OK)
+        return FAILED;
+    for (nsec moved = time_now(); position < end.lsn && msec_between(moved, time_now()) < STALL_MS; before = position) {
+        usleep(QUICK_LOOK_US);
+        if (replay_ask_position(replay, &position, error) != OK)
+            return FAILED;
+        moved = position != before ? time_now() : moved;
+    }
+    if (position == end.lsn)
+        return OK;
+    return error_set(error, "the copy has replayed up to %s, but the primary has stopped at %s",
+                     lsn_text(position, (char[LSN_TEXT_MAX]){""}), lsn_text(end.lsn, (char[LSN_TEXT_MAX]){""}));
 }

@@ -1,4 +1,4 @@
-/* The copy of the live primary, and its WAL. The copy does not stream: the task hands it the files of the live pg_wal,
+/* The copy of the live server, and its WAL. The copy does not stream: the task hands it the files of the live pg_wal,
  * which a slot keeps, after it has searched them for CREATE TABLESPACE (wal_scan.h). That also works when the primary
  * has stopped, and the primary never waits for the copy. */
 #pragma once
@@ -13,6 +13,7 @@ struct replay {
     uint64_t segment_size;
     uint64_t delivered; /* the copy has the WAL up to here */
     uint64_t flushed;   /* the primary had written so much at the last look */
+    bool is_cut_off;    /* the live server is a standby that does not stream */
     PGconn *live;
 };
 
@@ -28,3 +29,10 @@ status replay_fetch(struct replay *replay, bool takes_all, struct error *error) 
 status replay_deliver(struct replay *replay, uint64_t end, struct error *error) must_check;
 /* Where the last record ends that the copy has replayed. */
 status replay_ask_position(const struct replay *replay, uint64_t *ret_lsn, struct error *error) must_check;
+
+/* Fetches complete segments, and starts the copy unless it runs. The copy is level while it lacks little. */
+status replay_catch_up(struct replay *replay, bool *ret_is_level, struct error *error) must_check;
+/* The same, and reports READY while the copy is level. `has_started`: an earlier call has started the copy. */
+status replay_keep_level(struct replay *replay, bool has_started, struct error *error) must_check;
+/* Lets the copy replay exactly the WAL up to `end`, where the primary has stopped. The live server can be down. */
+status replay_to_end(struct replay *replay, Position end, struct error *error) must_check;

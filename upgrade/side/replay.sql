@@ -2,8 +2,15 @@
 
 -- name: positions
 -- Returns the end and the timeline of the WAL, and the position from which the clone's slot keeps WAL.
-SELECT pg_current_wal_flush_lsn() - '0/0' AS flushed,
-       ('x' || left(pg_walfile_name(pg_current_wal_flush_lsn()), 8))::bit(32)::int AS timeline,
+-- A standby that does not stream has no timeline.
+SELECT CASE
+           WHEN pg_is_in_recovery() THEN greatest(pg_last_wal_receive_lsn(), pg_last_wal_replay_lsn())
+           ELSE pg_current_wal_flush_lsn()
+       END - '0/0' AS flushed,
+       CASE
+           WHEN pg_is_in_recovery() THEN (SELECT received_tli FROM pg_stat_wal_receiver WHERE status = 'streaming')
+           ELSE ('x' || left(pg_walfile_name(pg_current_wal_flush_lsn()), 8))::bit(32)::int
+       END AS timeline,
        (
            SELECT restart_lsn - '0/0'
            FROM pg_replication_slots
@@ -16,4 +23,5 @@ SELECT pg_current_wal_flush_lsn() - '0/0' AS flushed,
 \set lsn 0/1000000
 SELECT pg_replication_slot_advance(slot_name, :'lsn')
 FROM pg_replication_slots
-WHERE slot_name = 'ttorch__upgrade_copy' AND NOT active;
+WHERE slot_name = 'ttorch__upgrade_copy' AND NOT active
+  AND (NOT pg_is_in_recovery() OR restart_lsn <= pg_last_wal_replay_lsn());

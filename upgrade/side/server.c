@@ -79,6 +79,8 @@ static const char *const of_standby[] = {"shared_preload_libraries=",
                                          "max_standby_streaming_delay=0",
                                          NULL};
 
+static bool has_no_workers(enum server_role role) { return role == SERVER_ROLE_ALONE || role == SERVER_ROLE_SENDER; }
+
 static void add_settings(struct paths *settings, const char *const list[]) {
     for (; list != NULL && *list != NULL; list++)
         paths_add(settings, *list);
@@ -121,7 +123,7 @@ static status list_settings(struct paths *settings, const struct task *task, con
     add_settings(settings, of_all_roles);
     paths_add(settings, "ident_file=/dev/null");
     paths_add(settings, STR_FORMAT("cluster_name=%s upgrade", config->member));
-    if (role == SERVER_ROLE_ALONE) /* under pg_upgrade, 17.0 to 17.5 reject any other value */
+    if (has_no_workers(role)) /* under pg_upgrade, 17.0 to 17.5 reject any other value */
         paths_add(settings, "max_slot_wal_keep_size=-1");
     else if (config->postgresql.slot_keep_bytes > 0)
         paths_add(settings, STR_FORMAT("max_slot_wal_keep_size=%lluMB", keep_mb));
@@ -137,20 +139,20 @@ static status list_settings(struct paths *settings, const struct task *task, con
     if (pg_has(server->major, PG_ORIGINS_SETTING))
         raise_setting(settings, live, "max_active_replication_origins", 10, UPGRADED_ORIGINS);
     if (pg_has(server->major, PG_LOGIN_TRIGGERS) &&
-        role == SERVER_ROLE_ALONE) /* a login trigger would write when pg_upgrade logs in */
+        has_no_workers(role)) /* a login trigger would write when pg_upgrade logs in */
         paths_add(settings, "event_triggers=off");
-    if (role != SERVER_ROLE_ALONE)
+    if (!has_no_workers(role))
         add_settings(settings, listens ? of_primary : of_standby);
     if (listens)
         add_workers(settings, server, live);
-    return role == SERVER_ROLE_ALONE || listens ? OK : add_minimums(settings, server, error);
+    return has_no_workers(role) || listens ? OK : add_minimums(settings, server, error);
 }
 
 /* The result borrows `hba_file` and `settings`. */
 static struct private_server describe_server(const struct task *task, const struct pg_server *server,
                                              enum server_role role, const char *hba_file,
                                              const struct paths *settings) {
-    bool listens = role == SERVER_ROLE_PRIMARY;
+    bool listens = role == SERVER_ROLE_PRIMARY || role == SERVER_ROLE_SENDER;
     return (struct private_server){.programs = server->programs,
                                    .data_directory = server->data_directory,
                                    .socket_directory = server->socket_directory,
@@ -160,7 +162,7 @@ static struct private_server describe_server(const struct task *task, const stru
                                    .settings_count = settings->count,
                                    .listen_addresses = listens ? task->config->postgresql.listen_addresses : NULL,
                                    .has_tls = listens && task->config->replication.tls,
-                                   .has_no_workers = role == SERVER_ROLE_ALONE,
+                                   .has_no_workers = has_no_workers(role),
                                    .is_detached = true};
 }
 

@@ -9,7 +9,8 @@ enum server_role {
     SERVER_ROLE_ALONE,        /* see SIDE_ALONE */
     SERVER_ROLE_PRIMARY,      /* see SIDE_PRIMARY */
     SERVER_ROLE_STANDBY_SIDE, /* it streams from the keeper's side */
-    SERVER_ROLE_REPLAYER      /* it replays what is put into its pg_wal, and is as SIDE_ALONE after its promotion */
+    SERVER_ROLE_REPLAYER,     /* it replays what is put into its pg_wal, and is as SIDE_ALONE after its promotion */
+    SERVER_ROLE_SENDER        /* as SIDE_ALONE, but the other members can reach its port */
 };
 
 /* Starts it, unless it runs in this role. It is promoted if it is a standby, and the role is that of a primary.

@@ -1,5 +1,5 @@
 /* An upgrade in place. The copy replays all WAL of the primary up to its clean stop, and pg_upgrade then runs on the
- * copy. The live data directory is only read. */
+ * copy. The standbys get the result as a delta (standby_in_place.c). The live data directory is only read. */
 #include <stdlib.h>
 #include <unistd.h>
 
@@ -8,10 +8,11 @@
 #include "base/path.h"
 #include "base/platform/subtree.h"
 #include "base/str.h"
-#include "base/time.h"
 #include "pgctl/host/datadir.h"
 #include "pgctl/host/side_files.h"
 #include "upgrade/check/survey.h"
+#include "upgrade/delta/offer.h"
+#include "upgrade/delta/pack.h"
 #include "upgrade/side/convert.h"
 #include "upgrade/side/replay.h"
 #include "upgrade/side/server.h"
@@ -21,55 +22,21 @@
 #include "upgrade/subscribers/subscribers.h"
 #include "upgrade/tasks/physical.h"
 
-#define LOOK_MS        100
-#define LEVEL_LOOK_MS  1000
-#define QUICK_LOOK_US  10000
-#define LEVEL_SEGMENTS 2     /* the copy gets the newest segment only when that is complete */
-#define STALL_MS       60000 /* the copy has all WAL, but replays none of it */
+#define LOOK_MS       100
+#define LEVEL_LOOK_MS 1000
+#define QUICK_LOOK_US 10000
 
 /* ---- while clients are served ---- */
 
-static status catch_up(struct replay *replay, bool *ret_is_level, struct error *error) {
-    uint64_t position;
-    if (replay_fetch(replay, false, error) != OK ||
-        server_launch(replay->task, &replay->copy, SERVER_ROLE_REPLAYER, NULL, error) != OK)
-        return FAILED;
-    *ret_is_level = false;
-    if (server_look(&replay->copy) == SERVER_STATE_STARTS)
-        return OK;
-    if (replay_ask_position(replay, &position, error) != OK)
-        return task_break(replay->task);
-    replay->task->report.lag_bytes = replay->flushed > position ? replay->flushed - position : 0;
-    *ret_is_level = replay->task->report.lag_bytes <= LEVEL_SEGMENTS * replay->segment_size;
-    return OK;
-}
-
 status in_place_build(struct task *task, struct error *error) {
     return side_copy(task, error) == OK && convert_create(task, error) == OK ? settings_try(task, error) : FAILED;
-}
-
-/* A copy that has ended by itself would mostly do so again, so it is made again. */
-static status feed_once(struct replay *replay, bool has_started, struct error *error) {
-    struct task *task = replay->task;
-    bool is_level;
-    if (has_started && server_look(&replay->copy) == SERVER_STATE_DOWN) {
-        (void)server_explain_end(&replay->copy, error);
-        return task_break(task);
-    }
-    if (catch_up(replay, &is_level, error) != OK)
-        return FAILED;
-    if (is_level != (task->report.state == TASK_READY) || !has_started || !is_level) {
-        snprintf(task->report.step, sizeof task->report.step, "%s", is_level ? "" : "replaying WAL");
-        task_tell(task, is_level ? TASK_READY : TASK_RUNS);
-    }
-    return OK;
 }
 
 status in_place_feed(struct task *task, struct error *error) {
     struct replay replay;
     status result = replay_open(&replay, task, error);
     for (bool has_started = false; result == OK; has_started = true) {
-        result = feed_once(&replay, has_started, error);
+        result = replay_keep_level(&replay, has_started, error);
         task_wait(task, result != OK ? 0 : task->report.state == TASK_READY ? LEVEL_LOOK_MS : LOOK_MS);
     }
     replay_close(&replay);
@@ -95,7 +62,8 @@ static status await_stop(struct replay *replay, struct error *error) {
     struct task *task = replay->task;
     bool is_level;
     if (refuse_prepared(&task->live, error) != OK || survey_repeat_shared(task, &task->live, error) != OK ||
-        settings_try(task, error) != OK || catch_up(replay, &is_level, error) != OK || users_close(task, error) != OK)
+        settings_try(task, error) != OK || replay_catch_up(replay, &is_level, error) != OK ||
+        users_close(task, error) != OK)
         return FAILED;
     snprintf(task->report.step, sizeof task->report.step, "waiting for PostgreSQL %u to stop", task->live.major);
     task_tell(task, TASK_CLOSED);
@@ -119,26 +87,6 @@ static status read_live_end(struct task *task, Position *ret_end, struct error *
         if (result == OK || is_down)
             return result;
     }
-}
-
-static status replay_to_end(struct replay *replay, Position end, struct error *error) {
-    uint64_t position = 0, before = 0;
-    task_step(replay->task, "replaying the last WAL");
-    if (end.timeline != replay->timeline)
-        return error_set(error, "the primary has restarted since it was copied");
-    if (replay_deliver(replay, end.lsn, error) != OK ||
-        server_start(replay->task, &replay->copy, SERVER_ROLE_REPLAYER, NULL, error) != OK)
-        return FAILED;
-    for (nsec moved = time_now(); position < end.lsn && msec_between(moved, time_now()) < STALL_MS; before = position) {
-        usleep(QUICK_LOOK_US);
-        if (replay_ask_position(replay, &position, error) != OK)
-            return FAILED;
-        moved = position != before ? time_now() : moved;
-    }
-    if (position == end.lsn)
-        return OK;
-    return error_set(error, "the copy has replayed up to %s, but the primary has stopped at %s",
-                     lsn_text(position, (char[LSN_TEXT_MAX]){""}), lsn_text(end.lsn, (char[LSN_TEXT_MAX]){""}));
 }
 
 static status promote_copy(struct replay *replay, struct error *error) {
@@ -176,14 +124,32 @@ static status copy_unlogged(const struct replay *replay, const char *path, unsig
     return OK;
 }
 
-static status complete_copy(struct replay *replay, Position end, struct error *error) {
+/* `shared` is NULL if no standby converts a copy. */
+static status complete_copy(struct replay *replay, Position end, struct shared_files *shared, struct error *error) {
     struct task *task = replay->task;
-    if (replay_to_end(replay, end, error) != OK || promote_copy(replay, error) != OK ||
+    if (replay_to_end(replay, end, error) != OK ||
+        (shared != NULL && pack_note_shared(shared, &replay->copy, error) != OK) || promote_copy(replay, error) != OK ||
         survey_repeat_shared(task, &replay->copy, error) != OK || users_record(task, &replay->copy, error) != OK ||
         server_stop(task, &replay->copy, true, error) != OK)
         return FAILED;
     task_step(task, "copying unlogged tables");
     return copy_unlogged(replay, "base", 1, error) == OK ? copy_unlogged(replay, "pg_tblspc", 3, error) : FAILED;
+}
+
+/* The delta is written before the side starts, so that every later change reaches the standbys as WAL. */
+static status make_side(struct replay *replay, Position end, struct error *error) {
+    struct task *task = replay->task;
+    struct shared_files shared = {0};
+    bool has_standbys = task->order.needed > 0;
+    bool is_converted = complete_copy(replay, end, has_standbys ? &shared : NULL, error) == OK &&
+                        convert_files(task, error) == OK &&
+                        (!has_standbys || pack_write(task, &shared, end, error) == OK);
+    pack_free_shared(&shared);
+    if (!is_converted || convert_drop_copy(task, error) != OK ||
+        (has_standbys ? offer_begin(task, error) : side_start(task, SIDE_ALONE, error)) != OK ||
+        convert_refresh(task, error) != OK || users_restore(task, error) != OK)
+        return FAILED;
+    return has_standbys ? offer_await_holders(task, error) : OK;
 }
 
 static status prove_still_stopped(struct task *task, Position end, struct error *error) {
@@ -199,9 +165,8 @@ status in_place_switch(struct task *task, struct error *error) {
     Position end;
     status result = replay_open(&replay, task, error) == OK ? await_stop(&replay, error) : FAILED;
     replay_close(&replay);
-    if (result != OK || read_live_end(task, &end, error) != OK || complete_copy(&replay, end, error) != OK ||
-        convert_upgrade(task, error) != OK || users_restore(task, error) != OK || side_finish(task, error) != OK ||
-        prove_still_stopped(task, end, error) != OK)
+    if (result != OK || read_live_end(task, &end, error) != OK || make_side(&replay, end, error) != OK ||
+        side_finish(task, error) != OK || prove_still_stopped(task, end, error) != OK)
         return FAILED;
     return side_write_mark(task->config, task->order.copy, error);
 }

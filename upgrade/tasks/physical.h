@@ -7,7 +7,10 @@ status in_place_build(struct task *task, struct error *error) must_check;
 status in_place_feed(struct task *task, struct error *error) must_check;
 status in_place_switch(struct task *task, struct error *error) must_check;
 
-/* follow.c */
+/* standby_in_place.c */
+status standby_in_place_run(struct task *task, struct error *error) must_check;
+
+/* standby_side.c */
 status standby_side_run(struct task *task, struct error *error) must_check;
 
 /* keep.c */

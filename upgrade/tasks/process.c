@@ -52,7 +52,7 @@ static status run_task(struct task *task, struct error *error) {
     case TASK_SWITCH:
         return link_switch(task, error);
     case TASK_FOLLOW:
-        return standby_side_run(task, error);
+        return order->in_place ? standby_in_place_run(task, error) : standby_side_run(task, error);
     case TASK_KEEP:
         return side_keep(task, error);
     case TASK_REMOVE:

@@ -2,7 +2,6 @@
 import contextlib
 import re
 import shutil
-import subprocess
 
 import pytest
 
@@ -136,7 +135,7 @@ def test_the_old_version_opens_again_after_each_failure(make_upgrading, gates): 
 
 
 @pytest.mark.limit(360)
-def test_standbys_are_cloned_and_only_the_primary_keeps_the_old_data(make_upgrading, gates):  # noqa: F811
+def test_only_the_primary_keeps_the_old_data(make_upgrading, gates):  # noqa: F811
     cluster = make_upgrading(3, logical=False, durability="strict", postgresql=gates.settings)
     primary, ledger = cluster.primary(), cluster.ledger()
     cluster.upgrade(NEW, "--in-place")
@@ -149,17 +148,15 @@ def test_standbys_are_cloned_and_only_the_primary_keeps_the_old_data(make_upgrad
     cluster.check_ledger(ledger)
 
 
-def lose_keeper_before_a_clone(cluster, gates):  # noqa: F811
-    keeper = cluster.primary()
-    (gates.directory / "pg_upgrade").touch()
-    words = ["upgrade", str(NEW), "--in-place", "--port", str(cluster.side_port), "--yes"]
-    with subprocess.Popen(keeper.command("ttorch", "--config", keeper.config, *words), cwd=cluster.directory) as command:
-        try:
-            cluster.wait((gates.directory / "pg_upgrade.waits").exists, 120, "pg_upgrade waits")
-        finally:
-            command.kill()  # it would wait for the standbys
-    (keeper.side / "data" / "unreadable").touch(mode=0)  # so that every clone fails
-    (gates.directory / "pg_upgrade").unlink()
+def lose_keeper_before_a_clone(cluster):
+    """The standbys lose their converted copies just before the exchange."""
+    keeper, standbys = cluster.primary(), cluster.standbys()
+    with keeper.points.hold("upgrade: stopping the copy") as point:
+        cluster.begin_in_place(point)
+        for standby in standbys:
+            cluster.wait((standby.side / "mark").exists, 30, "the copy is converted")
+            (standby.side / "mark").unlink()
+        (keeper.side / "data" / "unreadable").touch(mode=0)  # so that every clone fails
     cluster.wait_upgrade(lambda state: state["is_switched"] and state["open"], "the new version is open")
     keeper.kill_everything()
 
@@ -170,7 +167,7 @@ def test_a_standby_has_the_way_back_if_the_primary_is_lost_before_a_clone(make_u
     keeper = cluster.primary()
     standbys = [member for member in cluster.members if member is not keeper]
     keeper.query("CREATE TABLE kept AS SELECT generate_series(1, 1000) AS n")
-    lose_keeper_before_a_clone(cluster, gates)
+    lose_keeper_before_a_clone(cluster)
 
     cluster.wait(lambda: "ttorch upgrade back --accept-loss" in standbys[0].ttorch("status", check=False).stdout, 60,
                  "status names the way back")
@@ -188,7 +185,7 @@ def test_the_last_member_starts_anew_from_its_old_data(make_upgrading, gates):  
     cluster = make_upgrading(2, logical=False, postgresql=gates.settings)
     keeper, (survivor,) = cluster.primary(), cluster.standbys()
     keeper.query("CREATE TABLE kept AS SELECT generate_series(1, 1000) AS n")
-    lose_keeper_before_a_clone(cluster, gates)
+    lose_keeper_before_a_clone(cluster)
     cluster.wait(lambda: "docs/UPGRADE.md" in survivor.ttorch("recover", "--yes", check=False).stderr, 60, "recover names the page")
 
     survivor.stop()

@@ -86,6 +86,15 @@ class Upgrading(Cluster):
         member = member or next(member for member in self.members if member.runs())
         return member.ttorch("upgrade", *words, "--yes", timeout=STEP_SECONDS, check=check)
 
+    def begin_in_place(self, point):
+        """Begins an upgrade in place, and leaves it to the daemons once they have reached the point."""
+        member, words = self.primary(), ["upgrade", str(self.new), "--in-place", "--port", str(self.side_port), "--yes"]
+        with subprocess.Popen(member.command("ttorch", "--config", member.config, *words), cwd=self.directory) as command:
+            try:
+                point.wait(STEP_SECONDS)
+            finally:
+                command.kill()
+
     def upgrade_state(self):
         """GET /v1/upgrade of a member that is in touch with the majority; None if there is none."""
         states = (member.upgrade_state() for member in self.members if member.runs())

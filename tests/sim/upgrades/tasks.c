@@ -3,7 +3,8 @@
 #include "tests/sim/upgrades/upgrades.h"
 
 #define LOOKS_EVERY     msec(100)
-#define HURRIES_EVERY   msec(10) /* in a switch */
+#define HURRIES_EVERY   msec(10)   /* in a switch */
+#define HOLDERS_WAIT    msec(1000) /* after pg_upgrade */
 #define SIDE_WAL_MAX    (WORLD_WAL - 150)
 #define FAILS_PER_MILLE 20
 
@@ -166,6 +167,22 @@ static TaskState follow(const struct work *work) {
     return TASK_READY;
 }
 
+/* The member's own copy becomes a side only after pg_upgrade, and only if its live server has all of the old WAL. */
+static TaskState convert_own_copy(const struct work *work) {
+    int keeper = host_named(work->world, work->order->keeper.name);
+    if (!work->side->exists)
+        facts_changed(work->world, work->host);
+    work->side->exists = true;
+    if (work->order->stage != STAGE_STOPPED || keeper < 0)
+        return work->live->server == SERVER_STANDBY && work->live->source >= 0 ? TASK_READY : TASK_RUNS;
+    const struct modelled_member *from = &work->world->members[keeper];
+    if (!from->task.converts || work->world->now < from->task.busy_until || from->side.mark != work->order->copy)
+        return work->report->state;
+    if (work->side->mark != work->order->copy && (work->live->length < from->side.next || is_unlucky(work->world)))
+        return fail(work, TASK_FAILED, "its copy lacks the last WAL");
+    return follow(work);
+}
+
 /* ---- the switch ---- */
 
 static bool find_holders(const struct work *work) {
@@ -210,10 +227,15 @@ static TaskState prove_the_end(const struct work *work) {
 
 static TaskState convert(const struct work *work) {
     struct modelled_task *task = &work->world->members[work->host].task;
-    if (!work->live->shut_down || !take_commits(work, work->live->length) || is_unlucky(work->world))
+    if (!work->live->shut_down || !take_commits(work, work->live->length) ||
+        (!task->converts && is_unlucky(work->world)))
         return fail(work, TASK_FAILED, "pg_upgrade has failed");
-    if (task->converts)
+    if (task->converts && find_holders(work))
         return stop_side(work);
+    if (task->converts)
+        return work->world->now < task->busy_until + HOLDERS_WAIT
+                   ? TASK_CLOSED
+                   : fail(work, TASK_FAILED, "too few standbys have converted their copies");
     task->converts = true;
     task->busy_until = work->world->now + draw_time(work->world, msec(4000) / work->world->plan.hurry);
     return TASK_CLOSED;
@@ -263,7 +285,7 @@ static TaskState take_step(const struct work *work) {
         return work->world->members[work->host].postgres.disk_full > 0 ? fail(work, TASK_BROKEN, "its slot is lost")
                                                                        : feed(work);
     case TASK_FOLLOW:
-        return follow(work);
+        return work->order->in_place ? convert_own_copy(work) : follow(work);
     case TASK_COMPARE:
         return compare(work);
     case TASK_SWITCH:

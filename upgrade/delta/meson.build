@@ -1,0 +1,1 @@
+upgrade_sources += files('offer.c', 'pack.c', 'unpack.c')
