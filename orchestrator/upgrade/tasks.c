@@ -59,7 +59,8 @@ static UpgradeTask find_task(const struct core *core) {
     if (upgrade_is_linked(upgrade) && upgrade->keeper.member == core->self)
         return find_keepers_task(core);
     bool keeper_runs = upgrade_is_linked(upgrade) && upgrade->phase != UPGRADE_BUILDING && !upgrade->is_orphaned;
-    if (keeper_runs && !upgrade->in_place && !upgrade->request.accepts_loss)
+    if (keeper_runs && !upgrade->request.accepts_loss &&
+        switching_needs_side_of(core, topology_member(&core->topology, core->self)))
         return TASK_FOLLOW;
     return is_current(core) ? TASK_KEEP : TASK_NONE;
 }
@@ -77,7 +78,7 @@ static void fill_members(const struct core *core, struct task_order *order) {
         memcpy(other->name, member->name, sizeof other->name);
         memcpy(other->host, member->postgres_host, sizeof other->host);
         other->can_hold = member_is_full(member) && !member->leaves && !member_is_remote(topology, member);
-        if (other->can_hold && !order->in_place && !order->accepts_loss)
+        if (other->can_hold && !order->accepts_loss && switching_needs_side_of(core, member))
             order->needed = rule_newest(topology)->needed > 1 ? rule_newest(topology)->needed : 1;
     }
     if (keeper == NULL)

@@ -7,12 +7,12 @@
 #include <fcntl.h>
 #include <stdlib.h>
 #include <sys/stat.h>
-#include <time.h>
 
 #include "base/file.h"
 #include "base/panic.h"
 #include "base/str.h"
 #include "postgres/files/control.h"
+#include "postgres/files/names.h"
 #include "upgrade/delta/format.h"
 #include "upgrade/side/server.h"
 
@@ -30,6 +30,7 @@ struct packing {
     const struct pg_server *server;
     struct shared_files *shared;
     FILE *out;
+    time_t checkpoint_s; /* by the file system's clock */
     status (*visit)(struct packing *packing, const char *path, const struct stat *info, struct error *error);
 };
 
@@ -86,7 +87,7 @@ static status note_file(struct packing *packing, const char *path, const struct 
     struct timespec times[2] = {{.tv_nsec = UTIME_OMIT}, info->st_mtim};
     if (!S_ISREG(info->st_mode))
         return OK;
-    if (times[1].tv_sec + COARSEST_TIME_S >= time(NULL)) {
+    if (times[1].tv_sec + COARSEST_TIME_S >= packing->checkpoint_s) {
         times[1].tv_sec -= COARSEST_TIME_S;
         if (utimensat(AT_FDCWD, WHOLE_PATH(packing, path), times, 0) != 0)
             return fail_on("set the time of", WHOLE_PATH(packing, path), error);
@@ -104,8 +105,11 @@ static status note_file(struct packing *packing, const char *path, const struct 
 /* The checkpoint writes the replayed pages, which would otherwise count as later changes. */
 status pack_note_shared(struct shared_files *shared, const struct pg_server *copy, struct error *error) {
     struct packing packing = {.server = copy, .shared = shared, .visit = note_file};
-    if (server_ask(copy, "CHECKPOINT", NULL, error) != OK || visit_tree(&packing, "./base", error) != OK ||
-        visit_tree(&packing, "./pg_tblspc", error) != OK)
+    struct stat control;
+    if (server_ask(copy, "CHECKPOINT", NULL, error) != OK)
+        return FAILED;
+    packing.checkpoint_s = stat(WHOLE_PATH(&packing, PG_CONTROL_FILE), &control) == 0 ? control.st_mtime : 0;
+    if (visit_tree(&packing, "./base", error) != OK || visit_tree(&packing, "./pg_tblspc", error) != OK)
         return FAILED;
     qsort(shared->list, shared->count, sizeof *shared->list, compare_inodes);
     return OK;
