@@ -11,12 +11,13 @@
 #include "upgrade/check/overview.h"
 
 /* The estimates assume a modest host. */
-#define COPIED_BYTES_PER_MS (100 * 1024)
-#define CONVERSION_MS       5000
-#define DATABASE_MS         1000 /* of the conversion, for each database, */
-#define RELATION_MS         4    /* and for each table, index or sequence */
-#define SWITCH_MS           1000
-#define SEQUENCES_PER_MS    8
+#define COPIED_BYTES_PER_MS  (100 * 1024)
+#define CONVERSION_MS        5000
+#define DATABASE_MS          1000        /* of the conversion, for each database, */
+#define RELATION_MS          4           /* and for each table, index or sequence */
+#define INDEXED_BYTES_PER_MS (10 * 1024) /* of the table, for an index that is rebuilt */
+#define SWITCH_MS            1000
+#define SEQUENCES_PER_MS     8
 
 /* ---- this host's look at the databases ---- */
 
@@ -108,13 +109,13 @@ static void add_members(json_t *plan, const json_t *upgrade, const struct look *
 
 /* ---- what will happen ---- */
 
-static void add_estimates(json_t *plan, const struct overview *overview, bool in_place, bool is_strict) {
+static void add_estimates(json_t *plan, const struct overview *overview, bool in_place) {
     uint64_t copy_ms = overview->data_bytes / COPIED_BYTES_PER_MS;
-    uint64_t conversion_ms = CONVERSION_MS + overview->databases * DATABASE_MS + overview->relations * RELATION_MS;
+    uint64_t conversion_ms = CONVERSION_MS + overview->databases * DATABASE_MS + overview->relations * RELATION_MS +
+                             overview->reindexed_bytes / INDEXED_BYTES_PER_MS;
     uint64_t clone_ms = json_array_size(json_object_get(plan, "hosts")) > 1 ? copy_ms : 0;
-    uint64_t build_ms = in_place ? copy_ms + SWITCH_MS : copy_ms + conversion_ms + clone_ms;
-    uint64_t pause_ms =
-        SWITCH_MS + (in_place ? conversion_ms + (is_strict ? clone_ms : 0) : overview->sequences / SEQUENCES_PER_MS);
+    uint64_t build_ms = copy_ms + clone_ms + (in_place ? SWITCH_MS : conversion_ms);
+    uint64_t pause_ms = SWITCH_MS + (in_place ? conversion_ms : overview->sequences / SEQUENCES_PER_MS);
     json_object_set_new(plan, "data_bytes", json_integer((json_int_t)overview->data_bytes));
     json_object_set_new(plan, "estimated_build_ms", json_integer((json_int_t)build_ms));
     json_object_set_new(plan, "estimated_pause_ms", json_integer((json_int_t)pause_ms));
@@ -136,15 +137,24 @@ static void add_notes_of_members(json_t *notes, const struct cluster_status *clu
     }
 }
 
+static bool has_local_standby(const struct cluster_status *cluster) {
+    unsigned count = 0;
+    for (const struct member_status *member = cluster->members; member < cluster->members_end; member++)
+        count += holds_data(member) && !member->observer && !status_is_remote(cluster, member);
+    return count > 1;
+}
+
 static void add_notes(json_t *plan, const struct cluster_status *cluster, const json_t *upgrade) {
     json_t *notes = json_array();
     const json_t *restarts = json_object_get(plan, "restarts");
     bool has_standbys = json_array_size(json_object_get(plan, "hosts")) > 1;
     long long from = number_of(upgrade, "from_major");
     if (flag_of(plan, "in_place")) {
-        if (has_standbys)
-            ADD_NOTE(notes, "The standbys are cloned again after the switch. Until then, none can take over, and "
-                            "commits that need one wait.");
+        if (has_local_standby(cluster))
+            ADD_NOTE(notes, "The standbys convert their own copies, unless a member has ttorch 0.4: then commits are "
+                            "on one disk until a standby is cloned.");
+        else if (has_standbys)
+            ADD_NOTE(notes, "The other members are cloned after the switch. Until then, commits are on one disk.");
         ADD_NOTE(notes,
                  "%s keeps the data of PostgreSQL %lld until \"ttorch upgrade finish\". Going back loses all commits "
                  "since the switch.",
@@ -190,7 +200,7 @@ json_t *upgrade_plan_make(const struct cluster_status *cluster, const json_t *up
                              warnings, "left_out", left_out);
     add_members(plan, upgrade, &look);
     if (has_looked)
-        add_estimates(plan, &look.overview, in_place, strcmp(cluster->durability, "strict") == 0);
+        add_estimates(plan, &look.overview, in_place);
     add_notes(plan, cluster, upgrade);
     json_decref(look.of_host);
     json_decref(look.of_databases);

@@ -7,7 +7,8 @@
  *          live version. Otherwise it is a primary of the other version, and gets the changes by logical replication.
  * FEED     The keeper. It keeps its side running and following, and is READY while that lacks little. It never ends.
  * FOLLOW   Every other member. Its side is a standby of the keeper's side, and is cloned unless it has the mark of
- *          `copy`. It is READY while that streams and lacks little. It never ends.
+ *          `copy`. It is READY while that streams and lacks little. It never ends. With `in_place` it is READY while a
+ *          copy of its own live server lacks little, and makes the side of that copy after pg_upgrade.
  * COMPARE  The keeper. It copies what logical replication leaves out, and fails if both sides differ.
  * SWITCH   The keeper. It is READY when clients may be stopped. At STAGE_HIDDEN it ends their sessions, completes the
  *          side, and is CLOSED. At STAGE_STOPPED it proves that the live server has committed nothing since. DONE

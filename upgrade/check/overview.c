@@ -9,6 +9,7 @@
 #include "upgrade/check/overview.sql.h"
 #include "upgrade/check/room.h"
 #include "upgrade/check/survey.h"
+#include "upgrade/side/refresh.h"
 
 #define SAMPLE_LEAST msec(200)
 #define RATE_MOST    1000 /* transactions in a second; one apply worker has managed twice as many on two cores */
@@ -33,6 +34,26 @@ static status count_objects(struct overview *overview, struct databases *databas
         overview->sequences += row_number(counts, 0, "sequences");
         overview->is_logical = row_bool(counts, 0, "is_logical");
         PQclear(counts);
+    }
+    return OK;
+}
+
+/* Only a running server of the new version could tell its ICU. */
+static status list_rebuilt_indexes(struct overview *overview, const struct task *task, struct databases *databases,
+                                   json_t *findings, struct error *error) {
+    EACH_DATABASE(database, databases) {
+        PGresult *indexes = refresh_list_indexes(task, database->live, false, error);
+        if (indexes == NULL)
+            return FAILED;
+        json_t *names = json_array();
+        for (int i = 0; i < PQntuples(indexes); i++) {
+            json_array_append_new(names, finding_string(row_text(indexes, i, "name")));
+            overview->reindexed_bytes += row_number(indexes, i, "table_bytes");
+        }
+        PQclear(indexes);
+        findings_add_objects(
+            findings, FINDING_WARNING, "rebuilt_indexes", "indexes that are rebuilt during the pause", database->name,
+            names, "The estimate includes these indexes. A new version with another ICU library rebuilds more.");
     }
     return OK;
 }
@@ -95,7 +116,8 @@ static status look(struct overview *overview, const struct task *task, struct da
         return FAILED;
     overview->data_bytes = room_measure_data(task->live.data_directory);
     check_kept_wal(task, overview->data_bytes, of_databases);
-    return task->order.in_place ? OK : check_load(shared, before, began, of_databases, error);
+    return task->order.in_place ? list_rebuilt_indexes(overview, task, databases, of_databases, error)
+                                : check_load(shared, before, began, of_databases, error);
 }
 
 status overview_make(struct overview *ret_overview, const struct task *task, enum rule_choice choice, json_t *of_host,

@@ -7,6 +7,7 @@ struct overview {
     bool is_logical;     /* wal_level */
     uint64_t data_bytes; /* without the WAL */
     uint64_t databases, relations, sequences;
+    uint64_t reindexed_bytes; /* in place: the size of its table for each index that is rebuilt */
 };
 
 /* Prepares a task that no ttorchd has ordered, for the data that this host has now. */

@@ -56,7 +56,7 @@ static status check_free(const struct task *task, struct error *error) {
 void side_port_check(const struct task *task, json_t *findings) {
     const struct task_order *order = &task->order;
     struct error error;
-    if (order->in_place)
+    if (order->in_place && order->needed == 0)
         return;
     status result = order->is_keeper ? check_free(task, &error)
                                      : check_reach(order->keeper.name, order->keeper.host, order->keeper.port, &error);

@@ -1,4 +1,6 @@
 """An upgrade rebuilds only the indexes that can depend on the version's rules for text."""
+import json
+
 from upgrading import make_upgrading  # noqa: F401
 
 KEPT = ["(n) WHERE gone IS NULL", "((n + 1)) WHERE n > 0 AND NOT flag", "(word) WHERE state IN ('new', 'open')", "(n) WHERE mood = 'good'",
@@ -18,6 +20,9 @@ def test_only_indexes_that_can_depend_on_text_rules_are_rebuilt(make_upgrading):
     def read_files():
         return {shape: member.query(f"SELECT pg_relation_filenode('index_{i}')") for i, shape in enumerate(shapes)}
 
+    plan = json.loads(cluster.upgrade(18, "--in-place", "--check", "--json"))
+    listed, = (warning["objects"] for warning in plan["warnings"] if warning["topic"] == "rebuilt_indexes")
+    assert listed == [f"public.index_{shapes.index(shape)}" for shape in REBUILT]
     before = read_files()
     cluster.upgrade(18, "--in-place")
     cluster.wait_major(18)
