@@ -101,6 +101,7 @@ struct operation {
                                 * data directory may have afterwards; 0 = there is no epoch yet */
     Position answer;           /* VERIFY in a sealed epoch: what `upstream` has answered to the seal */
     bool moves;                /* STOP: the next primary is at another site */
+    bool upgrades_in_place;    /* STOP: a standby cannot get the last WAL later */
     bool doubts;               /* DETACH: its upstream may have written WAL of its own, so the data is doubted */
     bool leaves_slot;          /* CLONE: it must not advance this member's slot, for which subscribers wait */
     bool keeps_old;            /* CLONE, REPLACE: the old data directory may have commits of its own, and stays */

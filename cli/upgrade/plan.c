@@ -140,7 +140,7 @@ static void add_notes_of_members(json_t *notes, const struct cluster_status *clu
 static bool has_local_standby(const struct cluster_status *cluster) {
     unsigned count = 0;
     for (const struct member_status *member = cluster->members; member < cluster->members_end; member++)
-        count += holds_data(member) && !member->observer && !status_is_remote(cluster, member);
+        count += holds_data(member) && strcmp(member->duty, "observer") != 0 && !status_is_remote(cluster, member);
     return count > 1;
 }
 

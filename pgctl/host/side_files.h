@@ -16,6 +16,7 @@
 #include "pgctl/host/tablespaces.h"
 
 #define SIDE_DATA "data"
+#define SIDE_COPY "copy" /* the data directory that has the live version, and that pg_upgrade reads */
 
 /* Returns the path of `name` in the upgrade directory; "" names the upgrade directory itself. */
 const char *side_path(const struct config *config, const char *name, char ret_path[static PATH_MAX]);

@@ -224,6 +224,7 @@ static void clear_side(struct pgctl *pgctl) {
     if (op_need_ok(pgctl, side_write_mark(pgctl->config, 0, &error), &error) == FAILED)
         return;
     side_list_data(pgctl->config, SIDE_DATA, &paths);
+    side_list_data(pgctl->config, SIDE_COPY, &paths); /* the clone needs its room */
     memcpy(argv + 3, paths.list, paths.count * sizeof *argv);
     op_spawn(pgctl, argv, NULL);
     paths_free(&paths);

@@ -75,6 +75,7 @@ enum { STOP_SENDERS, STOP_SIGNAL, STOP_WAIT };
 #define ARCHIVER_MS        3000 /* from the last record on: an archive_command that works ends in that time */
 #define SENDER_IDLE_MS     400  /* a standby that lives takes WAL, or asks again for lost packets, more often */
 #define FAR_SENDER_IDLE_MS 2000
+#define UPGRADE_IDLE_MS    10000 /* an upgrade in place fails if the standbys lack the last record */
 
 /* So that the last checkpoint removes no WAL. PostgreSQL loads this before it sees the signal to stop. If the file
  * cannot be written, PostgreSQL is stopped all the same. */
@@ -181,6 +182,8 @@ static void repeat_signals(struct pgctl *pgctl) {
 
 /* In a move, the last records can be on the link for a while, although their sender reads nothing any more. */
 static nsec sender_patience(const struct pgctl *pgctl) {
+    if (pgctl->op.operation.upgrades_in_place)
+        return msec(UPGRADE_IDLE_MS);
     return msec(pgctl->op.operation.moves ? FAR_SENDER_IDLE_MS : SENDER_IDLE_MS);
 }
 

@@ -7,6 +7,6 @@
 status unpack_read_header(const struct task *task, PGconn *source, struct delta_header *ret_header,
                           struct error *error) must_check;
 /* Fails unless the copy has stopped cleanly at the header's checkpoint. With OK, the side is on disk, without a mark.
- * The copy shares its files with the side, and must never start again. */
+ * The copy shares its files with the side, and must not start while the side exists. */
 status unpack_side(struct task *task, PGconn *source, const struct delta_header *header,
                    struct error *error) must_check;

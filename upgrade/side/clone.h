@@ -1,9 +1,8 @@
 /* Fills the home with pg_basebackup, and empties it. Tablespaces and a separate WAL directory get places of their own
  * beside those of the live data directory, as those of every clone do (pgctl/host/tablespaces.h). */
 #pragma once
+#include "pgctl/host/side_files.h"
 #include "upgrade/task.h"
-
-#define SIDE_COPY "copy" /* the data directory in the home that has the live version, and that pg_upgrade reads */
 
 /* It has the socket of the side, because both never run at once. */
 void clone_find_copy(const struct task *task, struct pg_server *ret_copy);

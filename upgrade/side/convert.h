@@ -1,4 +1,4 @@
-/* Makes the side of the copy (SIDE_COPY in upgrade/side/clone.h) with pg_upgrade. These functions only read
+/* Makes the side of the copy (SIDE_COPY in pgctl/host/side_files.h) with pg_upgrade. These functions only read
  * `task->live`, which can be a standby. */
 #pragma once
 #include "upgrade/task.h"

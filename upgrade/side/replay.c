@@ -7,6 +7,7 @@
 
 #include "base/directory.h"
 #include "base/file.h"
+#include "base/path.h"
 #include "base/str.h"
 #include "base/time.h"
 #include "pgctl/host/datadir.h"
@@ -108,6 +109,10 @@ status replay_make_copy(struct task *task, struct error *error) {
     return result == OK ? search_copy(task, error) : FAILED;
 }
 
+status replay_forget_copy(const struct task *task, struct error *error) {
+    return path_remove(RECEIPT(task), error) == OK ? file_sync_directory(RECEIPT(task), error) : FAILED;
+}
+
 /* ---- its WAL ---- */
 
 status replay_open(struct replay *ret_replay, struct task *task, struct error *error) {
@@ -175,8 +180,8 @@ static status look_at_primary(struct replay *replay, uint64_t *ret_kept, struct 
     PGresult *row = db_ask(replay->live, REPLAY_POSITIONS_SQL, NULL, error);
     if (row == NULL)
         return FAILED;
-    replay->is_cut_off = row_is_null(row, 0, "timeline");
-    bool is_same = replay->is_cut_off || row_number(row, 0, "timeline") == replay->timeline;
+    replay->is_behind = row_is_null(row, 0, "timeline") || row_bool(row, 0, "lags");
+    bool is_same = row_is_null(row, 0, "timeline") || row_number(row, 0, "timeline") == replay->timeline;
     replay->flushed = row_number(row, 0, "flushed");
     *ret_kept = row_number(row, 0, "kept");
     PQclear(row);
@@ -226,7 +231,7 @@ status replay_catch_up(struct replay *replay, bool *ret_is_level, struct error *
     if (replay_ask_position(replay, &position, error) != OK)
         return task_break(replay->task);
     replay->task->report.lag_bytes = replay->flushed > position ? replay->flushed - position : 0;
-    *ret_is_level = !replay->is_cut_off && replay->task->report.lag_bytes <= LEVEL_SEGMENTS * replay->segment_size;
+    *ret_is_level = !replay->is_behind && replay->task->report.lag_bytes <= LEVEL_SEGMENTS * replay->segment_size;
     return OK;
 }
 
@@ -242,9 +247,9 @@ status replay_keep_level(struct replay *replay, bool has_started, struct error *
         return FAILED;
     if (is_level != (task->report.state == TASK_READY) || !has_started || !is_level) {
         snprintf(task->report.step, sizeof task->report.step, "%s",
-                 is_level             ? ""
-                 : replay->is_cut_off ? "waiting for the standby to stream"
-                                      : "replaying WAL");
+                 is_level            ? ""
+                 : replay->is_behind ? "waiting for the standby to catch up"
+                                     : "replaying WAL");
         task_tell(task, is_level ? TASK_READY : TASK_RUNS);
     }
     return OK;

@@ -13,12 +13,14 @@ struct replay {
     uint64_t segment_size;
     uint64_t delivered; /* the copy has the WAL up to here */
     uint64_t flushed;   /* the primary had written so much at the last look */
-    bool is_cut_off;    /* the live server is a standby that does not stream */
+    bool is_behind;     /* the live server is a standby that lags, or does not stream */
     PGconn *live;
 };
 
 /* Empties the home, and copies the primary. The copy is not started. */
 status replay_make_copy(struct task *task, struct error *error) must_check;
+/* Call it before the copy is removed, so that no later task opens a part of the copy. */
+status replay_forget_copy(const struct task *task, struct error *error) must_check;
 
 /* The following functions call task_break if this copy cannot continue. Call replay_close after a failure, too. */
 status replay_open(struct replay *ret_replay, struct task *task, struct error *error) must_check;

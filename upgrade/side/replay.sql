@@ -11,6 +11,7 @@ SELECT CASE
            WHEN pg_is_in_recovery() THEN (SELECT received_tli FROM pg_stat_wal_receiver WHERE status = 'streaming')
            ELSE ('x' || left(pg_walfile_name(pg_current_wal_flush_lsn()), 8))::bit(32)::int
        END AS timeline,
+       EXISTS (SELECT FROM pg_stat_wal_receiver WHERE latest_end_lsn - flushed_lsn > 2 << 20) AS lags,
        (
            SELECT restart_lsn - '0/0'
            FROM pg_replication_slots

@@ -32,10 +32,8 @@ static status open_copy(struct replay *replay, struct task *task, struct error *
         *error = (struct error){""};
         is_open = side_copy(task, error) == OK && replay_open(replay, task, error) == OK;
     }
-    if (!is_open || check_again(task, error) != OK || convert_create(task, error) != OK ||
-        settings_try(task, error) != OK)
-        return FAILED;
-    return side_remove_data(task->config, SIDE_DATA, error);
+    return is_open && check_again(task, error) == OK && convert_create(task, error) == OK ? settings_try(task, error)
+                                                                                          : FAILED;
 }
 
 static status replay_until_switch(struct replay *replay, struct error *error) {
@@ -102,13 +100,16 @@ static status complete_copy(struct replay *replay, const struct delta_header *he
     return server_stop(task, &replay->copy, true, error);
 }
 
-/* The mark precedes the first start, because the keeper counts each side that streams. */
+/* The mark precedes the first start, because the keeper counts each side that streams. After a lost connection, the
+ * next attempt uses the same copy. */
 static status convert_own_copy(struct replay *replay, PGconn *source, struct error *error) {
     struct task *task = replay->task;
     struct delta_header header;
     if (unpack_read_header(task, source, &header, error) != OK || complete_copy(replay, &header, error) != OK ||
-        side_remove_data(task->config, SIDE_DATA, error) != OK || unpack_side(task, source, &header, error) != OK ||
-        convert_drop_copy(task, error) != OK || datadir_make_standby(task->side.data_directory, error) != OK ||
+        unpack_side(task, source, &header, error) != OK)
+        return PQstatus(source) == CONNECTION_OK ? task_break(task) : FAILED;
+    if (replay_forget_copy(task, error) != OK || convert_drop_copy(task, error) != OK ||
+        datadir_make_standby(task->side.data_directory, error) != OK ||
         side_note_standby(task->config, task->order.copy, error) != OK)
         return task_break(task);
     return side_write_mark(task->config, task->order.copy, error);
@@ -142,7 +143,8 @@ status standby_in_place_run(struct task *task, struct error *error) {
         return FAILED;
     if (mark == task->order.copy)
         return stream_from_source(task, error);
-    bool is_level = open_copy(&replay, task, error) == OK && replay_until_switch(&replay, error) == OK;
+    bool is_level = open_copy(&replay, task, error) == OK && side_remove_data(task->config, SIDE_DATA, error) == OK &&
+                    replay_until_switch(&replay, error) == OK;
     PGconn *source = is_level ? await_source(&replay, error) : NULL;
     status result = source != NULL ? convert_own_copy(&replay, source, error) : FAILED;
     replay_close(&replay);

@@ -20,7 +20,7 @@ def test_only_indexes_that_can_depend_on_text_rules_are_rebuilt(make_upgrading):
     def read_files():
         return {shape: member.query(f"SELECT pg_relation_filenode('index_{i}')") for i, shape in enumerate(shapes)}
 
-    plan = json.loads(cluster.upgrade(18, "--in-place", "--check", "--json"))
+    plan = json.loads(cluster.upgrade(18, "--in-place", "--check", "--json"))["plan"]
     listed, = (warning["objects"] for warning in plan["warnings"] if warning["topic"] == "rebuilt_indexes")
     assert listed == [f"public.index_{shapes.index(shape)}" for shape in REBUILT]
     before = read_files()
