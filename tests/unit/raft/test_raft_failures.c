@@ -68,7 +68,7 @@ static _Noreturn void live(void) {
     for (unsigned i = 0; i < NODES; i++)
         if (node_open(i, &error) == FAILED)
             end(error.text);
-    for (unsigned term = 0; term < 2; term++) {
+    for (unsigned term = 0; term < 2 || told->committed <= COMMANDS; term++) {
         propose_many();
         consensus_transfer(leading(), NULL);
     }
