@@ -10,7 +10,7 @@ pgctl_sources = files(
   'op/transactions.c', 'op/unblock.c', 'op/wal_digest.c',
   'rehearsal/checkup.c', 'rehearsal/differences.c', 'rehearsal/layout.c', 'rehearsal/needs_search.c', 'rehearsal/needs_try.c',
   'rehearsal/published.c', 'rehearsal/readable.c', 'rehearsal/rehearse.c', 'rehearsal/rehearse_checks.c', 'rehearsal/replaced.c',
-  'rehearsal/serving.c', 'rehearsal/sort_digest.c', 'rehearsal/trial.c', 'rehearsal/trial_server.c', 'rehearsal/trial_words.c',
+  'rehearsal/serving.c', 'rehearsal/trial.c', 'rehearsal/trial_server.c', 'rehearsal/trial_words.c',
   'repair/exclusive.c', 'repair/fallback.c', 'repair/fetched_wal.c', 'repair/forked_wal.c', 'repair/leftovers.c', 'repair/mend.c',
   'repair/reserve.c', 'repair/running_copy.c', 'repair/seek.c', 'repair/server_log.c', 'repair/unlogged.c',
   'settings/altered.c', 'settings/archiving.c', 'settings/cluster_settings.c', 'settings/editions.c', 'settings/handed_down.c',

@@ -11,10 +11,10 @@
 #include "base/platform/packages.h"
 #include "base/str.h"
 #include "config/libraries.h"
+#include "net/md5.h"
 #include "net/row.h"
 #include "pgctl/rehearsal/needs_try.sql.h"
 #include "pgctl/rehearsal/serving.h"
-#include "pgctl/rehearsal/sort_digest.h"
 #include "pgctl/state/internal.h"
 #include "postgres/files/features.h"
 
@@ -254,9 +254,9 @@ static void on_tried(void *user, const PGresult *result, const struct error *err
         snprintf(tried->fault, sizeof tried->fault, "%.120s", words != NULL ? words + 3 : error->text);
         tried->is_known = true;
     } else if (result != NULL && PQntuples(result) == 1) {
-        if (is_sort_order(&tried->need))
-            snprintf(tried->state, sizeof tried->state, "%s %s", row_text(result, 0, "version"),
-                     sort_digest_compute(row_text(result, 0, "words")).text);
+        if (is_sort_order(&tried->need)) /* older releases compare this digest; in FIPS mode, SQL has no md5() */
+            snprintf(tried->state, sizeof tried->state, "%s %.16s", row_text(result, 0, "version"),
+                     md5_compute(row_text(result, 0, "words")).text);
         else
             snprintf(tried->state, sizeof tried->state, "%s", row_text(result, 0, ONLY_COLUMN));
         snprintf(tried->fault, sizeof tried->fault, "%.120s",
