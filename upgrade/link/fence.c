@@ -1,4 +1,4 @@
-/* The layout of the records that this reads is the same in PostgreSQL 14 to 18, except for one flag. */
+/* The layout of the records that this reads is the same in PostgreSQL 14 to 19, except for one flag. */
 #include "upgrade/link/fence.h"
 
 #include <inttypes.h>
