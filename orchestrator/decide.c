@@ -721,7 +721,9 @@ static bool decide_end_intent(struct core *core, struct actions *actions) {
     const Intent *intent = &core->topology.intent;
     if (intent->kind == INTENT_NONE)
         return false;
-    if (core->coordinator.intent_number != intent->number) {
+    /* The preparation of a switch in place has its own limit, and must not use up the time for the stop. */
+    bool prepares = switching_more_stop_ms(core) > 0 && !core->topology.sealed && !switching_may_drain(core);
+    if (core->coordinator.intent_number != intent->number || prepares) {
         core->coordinator.intent_number = intent->number;
         core->coordinator.intent_since = core->now;
     }

@@ -14,6 +14,7 @@
 #define UNHEARD_WAIT    msec(2000)             /* for a member that may have the furthest side, or is the keeper */
 #define SETTING_WAIT    msec(30000)            /* for the members to find that wal_level needs a restart */
 #define PREPARATION_MAX msec(15000)            /* for the keeper's task before a switch */
+#define RECHECK_MAX     msec(1800000)          /* the same in place, where it checks changed schemas again */
 #define LATE_MAX_MS     (30 * UINT64_C(60000)) /* as for jobs */
 
 #define EACH_MEMBER(member, topology)                                                                              \
@@ -326,10 +327,11 @@ static bool decide_switching(struct core *core, struct actions *actions) {
         return call_off(core, actions, "the primary has failed during the switch");
     if (core->topology.intent.number != upgrade->turn)
         return call_off(core, actions, "the primary was not ready to stop in time");
-    if ((report == NULL || report->state == TASK_RUNS) && !has_keeper_closed(core) &&
-        phase_has_lasted(core, PREPARATION_MAX))
+    nsec limit = report != NULL && upgrade->in_place && !upgrade->request.accepts_loss ? RECHECK_MAX : PREPARATION_MAX;
+    if ((report == NULL || report->state == TASK_RUNS) && !has_keeper_closed(core) && phase_has_lasted(core, limit))
         return call_off(core, actions,
-                        STR_FORMAT("%s was not ready within 15 s: %s", keepers_name(core),
+                        STR_FORMAT("%s was not ready within %u s: %s", keepers_name(core),
+                                   (unsigned)(limit / NSEC_PER_SEC),
                                    report != NULL ? report->step : "it does not answer"));
     return false;
 }

@@ -92,18 +92,15 @@ status check_later_ddl(struct task *task, struct error *error) {
         return FAILED;
     status result = receipt_make(&receipt, task, &databases, error);
     bool has_changed = result == OK && !receipt_is_stored(task, &receipt);
-    if (has_changed) {
-        task_tell(task, TASK_RUNS);
+    if (has_changed)
         result = survey_repeat_with_schemas(task, &databases, error);
-    }
     databases_close(&databases);
     if (result != OK || !has_changed)
         return result;
     /* The receipt is missing as long as the side is not empty, so the next task repairs an interrupted check. */
-    if (receipt_remove(task, error) != OK || convert_create(task, error) != OK)
+    if (receipt_remove(task, error) != OK || convert_create(task, error) != OK ||
+        empty_cluster_try_upgrade(task, error) != OK)
         return FAILED;
-    if (empty_cluster_try_upgrade(task, error) != OK)
-        return task_break(task);
     return convert_create(task, error) == OK ? receipt_store(task, &receipt, error) : FAILED;
 }
 

@@ -10,6 +10,7 @@
 #include "base/str.h"
 #include "pgctl/host/datadir.h"
 #include "pgctl/host/side_files.h"
+#include "upgrade/check/check.h"
 #include "upgrade/check/survey.h"
 #include "upgrade/delta/offer.h"
 #include "upgrade/delta/pack.h"
@@ -57,13 +58,22 @@ static status refuse_prepared(const struct pg_server *server, struct error *erro
                           plural(count));
 }
 
+/* The copy gets no WAL during the checks, and must not make up for that in the pause. */
+static status await_level(struct replay *replay, struct error *error) {
+    for (bool is_level; replay_catch_up(replay, &is_level, error) == OK; task_wait(replay->task, LOOK_MS)) {
+        if (is_level)
+            return OK;
+        task_step(replay->task, "replaying WAL");
+    }
+    return FAILED;
+}
+
 /* The primary ends the session when it stops, so only an order tells how to continue. */
 static status await_stop(struct replay *replay, struct error *error) {
     struct task *task = replay->task;
-    bool is_level;
-    if (refuse_prepared(&task->live, error) != OK || survey_repeat_shared(task, &task->live, error) != OK ||
-        settings_try(task, error) != OK || replay_catch_up(replay, &is_level, error) != OK ||
-        users_close(task, error) != OK)
+    if (check_later_ddl(task, error) != OK || refuse_prepared(&task->live, error) != OK ||
+        survey_repeat_shared(task, &task->live, error) != OK || settings_try(task, error) != OK ||
+        await_level(replay, error) != OK || users_close(task, error) != OK)
         return FAILED;
     snprintf(task->report.step, sizeof task->report.step, "waiting for PostgreSQL %u to stop", task->live.major);
     task_tell(task, TASK_CLOSED);

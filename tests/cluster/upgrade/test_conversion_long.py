@@ -126,3 +126,21 @@ def test_the_restore_accepts_what_pg_upgrade_accepts(make_upgrading, old, new): 
         member.query("ALTER TABLE notes VALIDATE CONSTRAINT given")
     member.query("ALTER DATABASE template1 SET default_transaction_read_only = on")
     cluster.upgrade(new, "--check")
+
+
+@pytest.mark.limit(480)
+def test_in_place_checks_later_ddl_before_the_primary_stops(make_upgrading):  # noqa: F811
+    cluster = make_upgrading(1, old=15, new=17)
+    member = cluster["m1"]
+    started = member.postmaster()
+    cluster.upgrade(17, "--in-place", "--at", "+1h")
+    member.query(MONITOR)
+    assert "could not create VIEW monitor" in cluster.upgrade("switch", check=False).stderr
+    cluster.wait_phase("none")
+    assert member.postmaster() == started
+
+    member.query("DROP VIEW monitor")
+    cluster.upgrade(17, "--in-place", "--at", "+1h")
+    member.query("CREATE TABLE later AS SELECT 1 AS n")
+    cluster.upgrade("switch")
+    assert (member.major(), member.query("TABLE later")) == (17, 1)
