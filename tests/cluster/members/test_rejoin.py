@@ -356,9 +356,11 @@ def test_old_directory(trio, ledger):
     member.kill_daemon(restart=False)
     shutil.rmtree(raft(member))
     copy.rename(raft(member))
+    rejoins = f"{member} rejoins with an empty Raft log"
+    before = trio.primary().log().count(rejoins)
     member.start()
-    wait_lost(trio, member, "older than")
-    member.ttorch("rejoin", "--yes")
+    trio.wait(lambda: "older than" in member.log(), 20, f"{member} notices its old directory")
+    trio.wait(lambda: trio.primary().log().count(rejoins) > before, 30, f"{member} rejoins by itself")
     trio.wait_redundant(60)
     trio.check_ledger(ledger)
 
