@@ -3,6 +3,8 @@ executable('ttorchd-next', daemon_sources, orchestrator_sources, model_sources, 
            c_args: ['-DNEXT_PROTOCOL', '-U_FORTIFY_SOURCE', '-w'], override_options: ['optimization=0', 'debug=false'])
 # Runs the steps of upgrade/carry/ for tests/cluster/upgrade/test_carry.py.
 executable('carrier', 'cluster/upgrade/carrier.c', dependencies: upgrade_dep)
+# Only for the compiler's warnings: test_lacking_hosts.py builds a library for each cluster's directory.
+static_library('lacks', 'cluster/platforms/lacks.c')
 subdir('hooks')
 subdir('sim')
 subdir('unit')

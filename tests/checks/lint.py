@@ -107,9 +107,9 @@ def check_tidy(sources, scratch):
 def check_shell(sources):
     """The files in tools/ share their variables, so shellcheck reads them as parts of ./dev."""
     alone = [name for name in sources.shell if not name.startswith("tools/")]
-    parts = ["--check-sourced", "-x", "dev"] if alone != sources.shell else []
+    parts = ["--check-sourced", "dev"] if alone != sources.shell else []
     return [complaint for names in (alone, parts) if names
-            for complaint in run("shellcheck", "-e", "SC2016,SC2064", *names, cwd=sources.root)]
+            for complaint in run("shellcheck", "-x", "-e", "SC2016,SC2064", *names, cwd=sources.root)]
 
 
 def check_types(sources, scratch):

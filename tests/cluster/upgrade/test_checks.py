@@ -109,7 +109,6 @@ def test_checks_and_plan(make_upgrading):  # noqa: F811
     assert by_topic(in_place["warnings"])["predefined_roles"]["objects"] == ["REVOKE pg_read_all_settings FROM pg_monitor"]
     assert by_topic(in_place["warnings"])["languages"]["objects"] == ["sql"]
 
-
     # Only pg_upgrade knows of this one.
     for _, _, _, remedy in ALWAYS_REFUSED:
         member.query(remedy)
