@@ -17,6 +17,7 @@ ALLOWED = (
     (r"^lint/lint::clang-format: ", shutil.which("clang-format-14") is None, "Debian 12 has that version"),
     (r"/test_exclusive_backups\.py::.*: only PostgreSQL 14 ", True, OTHER_VERSION),
     (r"/test_newer_versions\.py::.*: needs PostgreSQL 1[78]$", True, OTHER_VERSION),
+    (r"/test_(newer_versions|to_19)\.py::.*: needs PostgreSQL 19$", True, "./dev test release runs it, and so does --postgres 19"),
     (r"/test_pressure\.py::.*: PostgreSQL 14 cannot check itself", True, "later versions run it"),
     (r"/test_slots\.py::.*: before PostgreSQL 1[57], ", True, OTHER_VERSION),
     (r"/upgrade/.*: (both versions have|from 16 on|older versions have no) ",
