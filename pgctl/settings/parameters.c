@@ -43,7 +43,7 @@ static bool ask_postgres(const struct config *config, char *ret_text, size_t siz
         return false;
     const char *program = STR_FORMAT("%s/postgres", config->postgresql.bin_directory);
     const char *file = STR_FORMAT("config_file=/proc/self/fd/%d", fd);
-    int code = subprocess_ask((const char *const[]){program, "-D", "/", "-C", "data_directory", "-c", file, NULL},
+    int code = subprocess_ask((const char *const[]){program, "-C", "data_directory", "-D", "/", "-c", file, NULL},
                               STREAM_KEPT, ret_text, size, NULL);
     close(fd);
     return code != 0;

@@ -162,18 +162,9 @@ static int ask_postgres(const char *text, const struct rejected *rejected, const
     fputs("\ndata_directory = '/'\nhba_file = '/dev/null'\nident_file = '/dev/null'\n", file);
     fflush(file);
     const char *program = STR_FORMAT("%s/postgres", programs), *option = STR_FORMAT("config_file=/proc/self/fd/%d", fd);
-    const char *const argv[] = {program,
-                                "-D",
-                                "/",
-                                "-C",
-                                "data_directory",
-                                "-c",
-                                option,
-                                "-c",
-                                "lc_messages=C",
-                                "-c",
-                                "log_min_messages=warning",
-                                NULL};
+    /* PostgreSQL accepts root only if -C comes first, and 19 needs -D. */
+    const char *const argv[] = {program,         "-C", "data_directory",           "-D", "/", "-c", option, "-c",
+                                "lc_messages=C", "-c", "log_min_messages=warning", NULL};
     int code = subprocess_ask(argv, STREAM_KEPT, ret_output, OUTPUT_MAX, error);
     fclose(file);
     return code;
