@@ -70,8 +70,8 @@ static void judge_subscribers(const char *rows) {
     PQclear(found);
 }
 
-#define NO_SLOT    "~|~|~|~|~|~|~|~|~|~|~|~|logical"
-#define SLOT(name) name "|t|pgoutput|shop|~|100|100|7|f|0|false|false|logical"
+#define NO_SLOT    "~|~|~|~|~|~|~|~|~|~|~|~|t"
+#define SLOT(name) name "|t|pgoutput|shop|~|100|100|7|f|0|false|false|t"
 
 static void test_each_logical_slot_is_made(void **state) {
     (void)state;

@@ -10,8 +10,9 @@
 #define SHARED    "pg_db_role_setting"
 #define SHOP      "database|shop|1 1|16384"
 #define COLLATION "FROM pg_collation WHERE oid = 100"
-#define ICU                              \
-    "icu\tde\t16384\t100\t153.120 abc\t" \
+/* The digest is that of the words "abc". */
+#define ICU                                           \
+    "icu\tde\t16384\t100\t153.120 900150983cd24fb0\t" \
     "the database shop\n"
 #define LIBRARY                               \
     "library\t/nonexistent/gis\t16384\t0\t\t" \
@@ -42,8 +43,8 @@ static void check(const char *rows) {
 
 static void sort_as(const char *state) {
     check(SHOP);
-    answer(COLLATION, "SELECT sorted");
-    answer("=SELECT sorted", state);
+    answer(COLLATION, "SELECT 1 AS version, 2 AS words");
+    answer("=SELECT 1 AS version, 2 AS words", state);
 }
 
 /* No round begins while a standby replays its WAL for a failover, however long that takes. */
@@ -54,7 +55,7 @@ static void test_a_failover_waits_for_the_first_result(void **state) {
     sort_as(NULL);
     assert_true(pgctl->facts.sort_unchecked);
     assert_int_equal(pgctl->facts.problems.count, 0);
-    sort_as("153.128 def");
+    sort_as("153.128|def");
     assert_false(pgctl->facts.sort_unchecked);
     assert_true(problem("sort_order")->barred);
 }
@@ -67,7 +68,7 @@ static void test_a_check_that_keeps_failing_is_reported(void **state) {
     answer(SHARED, NULL);
     assert_false(pgctl->facts.sort_unchecked);
     assert_true(problem("sort_unknown")->barred);
-    sort_as("153.120 abc");
+    sort_as("153.120|abc");
     assert_int_equal(pgctl->facts.problems.count, 0);
 }
 

@@ -11,7 +11,7 @@
 #define SNAPSHOT "pg_logical/snapshots/0-64.snap"
 
 /* The copy restarts at 100, is confirmed up to 200, and needs the catalog from transaction 7 on. */
-#define SERVER        "|logical|900|300|16777216"
+#define SERVER        "|t|900|300|16777216"
 #define COPY(lost)    "feed|t|pgoutput|shop|~|100|200|7|" lost "|0|false|false" SERVER "|5|f|~|t"
 #define TWO_PHASE     "feed|t|pgoutput|shop|~|100|200|7|f|0|true|true" SERVER "|5|t|~|t"
 #define WITHOUT_SLOTS "~|~|~|~|~|~|~|~|~|~|~|~" SERVER "|~|~|~|t"
