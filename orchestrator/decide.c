@@ -722,7 +722,7 @@ static bool decide_end_intent(struct core *core, struct actions *actions) {
     if (intent->kind == INTENT_NONE)
         return false;
     /* The preparation of a switch in place has its own limit, and must not use up the time for the stop. */
-    bool prepares = switching_more_stop_ms(core) > 0 && !core->topology.sealed && !switching_may_drain(core);
+    bool prepares = switching_is_in_place(core) && !core->topology.sealed && !switching_may_drain(core);
     if (core->coordinator.intent_number != intent->number || prepares) {
         core->coordinator.intent_number = intent->number;
         core->coordinator.intent_since = core->now;

@@ -14,4 +14,4 @@ void steps_print_switch(const struct upgrade_order *order, const json_t *state);
 
 /* Every plan that leads to a switch has this line. */
 #define STEPS_FAULT_WARNING \
-    "A fault or a cancellation during the switch can empty unlogged tables and lose replication slots.\n"
+    "If the primary crashes or is replaced during the switch, unlogged tables are emptied, and slots can be lost.\n"

@@ -318,6 +318,21 @@ static bool has_keeper_closed(const struct core *core) {
     return is_in_state(last, TASK_CLOSED) || is_in_state(last, TASK_DONE);
 }
 
+/* Commits wait for the last standby during a switchover, so a long preparation must not outlast that standby. */
+static bool are_all_sides_lost(const struct core *core) {
+    const Upgrade *upgrade = &core->history.upgrade;
+    bool has_standbys = false;
+    EACH_MEMBER(member, &core->topology) {
+        if (member->id == upgrade->keeper.member || !switching_needs_side_of(core, member))
+            continue;
+        if (core_has_heard(core, member->id, HEARD_AGE_SELDOM) &&
+            !task_has_failed(upgrade_report(upgrade, core_observation(core, member->id), TASK_FOLLOW)))
+            return false;
+        has_standbys = true;
+    }
+    return has_standbys;
+}
+
 static bool decide_switching(struct core *core, struct actions *actions) {
     const Upgrade *upgrade = &core->history.upgrade;
     const TaskReport *report = keepers_report(core, TASK_SWITCH);
@@ -327,7 +342,10 @@ static bool decide_switching(struct core *core, struct actions *actions) {
         return call_off(core, actions, "the primary has failed during the switch");
     if (core->topology.intent.number != upgrade->turn)
         return call_off(core, actions, "the primary was not ready to stop in time");
-    nsec limit = report != NULL && upgrade->in_place && !upgrade->request.accepts_loss ? RECHECK_MAX : PREPARATION_MAX;
+    bool rechecks = switching_is_in_place(core) && is_in_state(report, TASK_RUNS);
+    if (rechecks && phase_has_lasted(core, UNHEARD_WAIT) && are_all_sides_lost(core))
+        return call_off(core, actions, "no standby can convert its copy any more");
+    nsec limit = rechecks ? RECHECK_MAX : PREPARATION_MAX;
     if ((report == NULL || report->state == TASK_RUNS) && !has_keeper_closed(core) && phase_has_lasted(core, limit))
         return call_off(core, actions,
                         STR_FORMAT("%s was not ready within %u s: %s", keepers_name(core),

@@ -9,7 +9,7 @@
 #include "orchestrator/state/drain.h"
 
 #define PROOF_DEADLINE msec(15000) /* from the beginning of the stop; pg_upgrade has no limit */
-#define IN_PLACE_STOP  230000      /* ms, which makes 4 min with the usual limit */
+#define SLOW_STOP_MS   230000      /* which makes 4 min with the usual limit */
 #define EXCHANGE_WAIT  msec(1000)  /* from the seal; then a standby prepares for a failover */
 
 static bool is_switching(const struct core *core) {
@@ -54,10 +54,17 @@ struct next_op switching_op_to_stop(const struct core *core) {
     return core->facts.hidden ? no_op() : next_op(OP_HIDE, "the other version gets the last commits");
 }
 
-/* Only the last checkpoint writes unlogged tables, and a kill would empty them. The default method has to keep its
- * pause short. */
+bool switching_is_in_place(const struct core *core) {
+    return is_switching(core) && core->history.upgrade.in_place && !is_lossy(core);
+}
+
+/* Only the last checkpoint writes unlogged tables, and a kill would empty them. Without such tables, the default method
+ * keeps its pause short. */
 uint32_t switching_more_stop_ms(const struct core *core) {
-    return is_switching(core) && core->history.upgrade.in_place && !is_lossy(core) ? IN_PLACE_STOP : 0;
+    if (!is_switching(core) || is_lossy(core))
+        return 0;
+    bool has_unlogged = core_observation(core, core->history.upgrade.keeper.member)->unlogged[0] != '\0';
+    return core->history.upgrade.in_place || has_unlogged ? SLOW_STOP_MS : 0;
 }
 
 void switching_begins(struct core *core) {
@@ -113,7 +120,8 @@ static const char *find_obstacle(struct core *core, char *buffer) {
     if (core->facts.server == SERVER_STANDBY)
         return "PostgreSQL was started again during the switch";
     if (upgrading->stopped_at != 0)
-        return !upgrade->in_place && core_due(core, upgrading->stopped_at + PROOF_DEADLINE)
+        return !upgrade->in_place &&
+                       core_due(core, upgrading->stopped_at + PROOF_DEADLINE + msec(switching_more_stop_ms(core)))
                    ? "PostgreSQL did not stop in time"
                    : NULL;
     if (!core->topology.open || core->primary.relinquished_epoch == core->topology.epoch ||

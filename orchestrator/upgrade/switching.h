@@ -15,6 +15,8 @@ bool switching_is_given_up(const struct core *core);
 bool switching_may_drain(const struct core *core);
 /* As the primary of any switchover, after the drain. */
 struct next_op switching_op_to_stop(const struct core *core);
+/* A switch that runs pg_upgrade is in progress. */
+bool switching_is_in_place(const struct core *core);
 /* How much longer than in a switchover the primary's stop may take. */
 uint32_t switching_more_stop_ms(const struct core *core);
 void switching_begins(struct core *core); /* an operation */

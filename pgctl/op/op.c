@@ -562,16 +562,6 @@ void op_control_read(struct pgctl *pgctl, const struct child_result *result) {
     minimums_read(&pgctl->minimums, damaged ? "" : result->output);
 }
 
-/* pg_control still says how the server ended: only a start changes that. */
-static status keep_unlogged(struct pgctl *pgctl, struct error *error) {
-    const char *data_directory = pgctl->config->postgresql.data_directory;
-    struct control control;
-    if (!pgctl->op.operation.keep_unlogged || control_read(&control, data_directory, NULL) == FAILED ||
-        control.state != CONTROL_SHUT_DOWN)
-        return OK;
-    return unlogged_set_aside(data_directory, error);
-}
-
 unsigned op_add_settings(const struct pgctl *pgctl, const char *argv[], unsigned count, char raised[MINIMUMS][64]) {
     unsigned raises = minimums_against_auto(raised, &pgctl->minimums, pgctl->config->postgresql.data_directory);
     for (unsigned i = 0; i < raises; i++) {
@@ -603,10 +593,11 @@ status op_start_server(struct pgctl *pgctl, const struct pgconf *pgconf) {
     if (pgctl->op.operation.kind != OP_PROMOTE) /* PROMOTE starts the same server again */
         pgctl->hidden = pgctl->op.operation.hidden;
     pgctl->clients.log.was_hidden |= pgctl->hidden;
+    bool keeps_unlogged = pgctl->op.operation.keep_unlogged && unlogged_are_intact(data);
     if (port_is_free(pgctl->config->postgresql.listen_addresses, pgctl->config->postgresql.port,
                      pgctl->config->postgresql.socket_directory, pgctl->config->postgresql.bin_directory,
                      &error) == OK &&
-        op_prepare_start(pgctl, &error) == OK && keep_unlogged(pgctl, &error) == OK &&
+        op_prepare_start(pgctl, &error) == OK && (!keeps_unlogged || unlogged_set_aside(data, &error) == OK) &&
         guard_start(pgctl->guard, argv, &error) == OK)
         return OK;
     op_failed(pgctl, &error);

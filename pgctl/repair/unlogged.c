@@ -12,6 +12,7 @@
 #include "base/file.h"
 #include "base/platform/layout.h"
 #include "base/str.h"
+#include "postgres/files/control.h"
 
 #define MARK  "ttorch.unlogged"
 #define FORK  "_init"
@@ -91,6 +92,14 @@ static status visit(const char *data_directory, const struct work *work, struct 
     if (visit_below(STR_FORMAT("%s/base", data_directory), in_base, work, error) == FAILED)
         return FAILED;
     return visit_below(STR_FORMAT("%s/pg_tblspc", data_directory), in_tablespaces, work, error);
+}
+
+bool unlogged_are_intact(const char *data_directory) {
+    struct control control;
+    if (control_read(&control, data_directory, NULL) != OK)
+        return false;
+    bool is_standby = control.state == CONTROL_IN_ARCHIVE_RECOVERY || control.state == CONTROL_SHUT_DOWN_IN_RECOVERY;
+    return control.state == CONTROL_SHUT_DOWN || (is_standby && file_exists(STR_FORMAT("%s/" MARK, data_directory)));
 }
 
 status unlogged_set_aside(const char *data_directory, struct error *error) {

@@ -2,12 +2,17 @@
  * each start of ttorch's is one. It knows them by their init forks, the empty copies (12345_init). So after a clean
  * shutdown these are set aside (12345_init.ttorch), and are back as soon as the server is promoted.
  *
- * A file in the data directory, the mark, says that they are aside. Each start first puts them back: so after a crash
- * PostgreSQL empties the tables, as it should. */
+ * A file in the data directory, the mark, says that they are aside. Each start first puts them back: so after a
+ * primary's crash PostgreSQL empties the tables, as it should. */
 #pragma once
+#include <stdbool.h>
+
 #include "base/error.h"
 
-/* The server is down, and was shut down cleanly as a primary. */
+/* The server is down. Returns true if it stopped cleanly as a primary, and has since run only as a standby of nobody.
+ */
+bool unlogged_are_intact(const char *data_directory);
+/* Only for tables that are intact. */
 status unlogged_set_aside(const char *data_directory, struct error *error) must_check;
 /* Does nothing without the mark. */
 status unlogged_put_back(const char *data_directory, struct error *error) must_check;

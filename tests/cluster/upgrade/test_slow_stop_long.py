@@ -1,5 +1,5 @@
 """Large unlogged tables can make the last checkpoint last longer than a switchover would wait."""
-import os
+import fcntl
 import re
 import signal
 import time
@@ -14,19 +14,22 @@ SLOW_SECONDS = 35  # more than the limits for a stop and for a switchover
 
 
 @pytest.mark.limit(360)
-def test_an_upgrade_in_place_waits_for_a_slow_stop(make_upgrading):  # noqa: F811
-    cluster = make_upgrading(3, logical=False)
+@pytest.mark.parametrize("words", [["--in-place"], ["--switch", "--within", "20s"]], ids=["in place", "default"])
+def test_a_switch_waits_for_a_slow_stop(make_upgrading, words):  # noqa: F811
+    cluster = make_upgrading(3)
     primary = cluster.primary()
     primary.query("CREATE UNLOGGED TABLE scratch AS SELECT generate_series(1, 300000) AS n")
-    checkpointer = primary.query("SELECT pid FROM pg_stat_activity WHERE backend_type = 'checkpointer'")
-    control = primary.pgdata / "global/pg_control"
-    with ThreadPoolExecutor() as threads:
-        upgrade = threads.submit(cluster.upgrade, NEW, "--in-place")
-        while control.read_bytes()[16] != 3 and not upgrade.done():  # "shutting down", which lasts only milliseconds
-            pass
-        os.kill(checkpointer, signal.SIGSTOP)
-        time.sleep(SLOW_SECONDS)
-        os.kill(checkpointer, signal.SIGCONT)
+    cluster.wait(lambda: "scratch" in str(primary.status()), 120, "ttorchd knows the table")
+    with ThreadPoolExecutor() as threads, primary.points.hold("stop: signal") as stop:
+        upgrade = threads.submit(cluster.upgrade, NEW, *words)
+        stop.wait(120)
+        if "--in-place" in words:  # the default method has just committed by itself
+            primary.query("SELECT pg_current_xact_id()")
+        with (primary.pgdata / "pg_xact/0000").open("rb") as commits:  # the last checkpoint writes this file, and waits for the lease
+            fcntl.fcntl(commits, fcntl.F_SETSIG, signal.SIGURG)  # which is ignored, unlike SIGIO
+            fcntl.fcntl(commits, fcntl.F_SETLEASE, fcntl.F_RDLCK)
+            stop.release()
+            time.sleep(SLOW_SECONDS)
         upgrade.result()
     assert int(re.findall(r"stop done in (\d+) ms", primary.log())[-1]) > 1000 * SLOW_SECONDS
     assert (cluster.primary(), primary.major(), primary.query("SELECT count(*) FROM scratch")) == (primary, NEW, 300000)
