@@ -90,7 +90,7 @@ const struct op_steps hide_steps = {steps_of_hide, HIDE_SESSION, 5000};
 enum { EXCHANGE_LOCK, EXCHANGE_SWAP, EXCHANGE_CLEAR };
 
 #define LOCK_AGAIN_MS 1
-#define OPENING_MS    2000 /* clients wait for the next primary, so no rehearsal competes with it */
+#define OPENING_MS    2000 /* clients wait for the next primary, so no routine check competes with it */
 
 static const char *live_path(const struct pgctl *pgctl) { return pgctl->config->postgresql.data_directory; }
 
@@ -150,7 +150,7 @@ static void finish(struct pgctl *pgctl) {
     pgctl->clients.log.was_hidden = true;
     pgctl->own_files.saved = (struct own_file){.inode = 0};
     pgctl->rehearsal.programs = 0;
-    pgctl->rehearsal.not_before = time_now() + msec(OPENING_MS);
+    pgctl->rehearsal.not_before = pgctl->op.hurries_until = time_now() + msec(OPENING_MS);
     pgctl->rehearsal.outdated.count = pgctl->rehearsal.differences.count = 0;
     diverged_forget(pgctl);
     subscribers_cancel_install(pgctl);

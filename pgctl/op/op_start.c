@@ -31,6 +31,7 @@
 #include "pgctl/repair/server_log.h"
 #include "pgctl/state/internal.h"
 #include "postgres/files/controldata.h"
+#include "postgres/files/pid_file.h"
 
 struct start_state {
     unsigned asked;           /* parameters that this step has asked PostgreSQL's program for */
@@ -62,6 +63,7 @@ enum {
 #define LACKS_WAL "its data directory needs more WAL than it has, as after a restore, and no member sends it"
 #define WAS_RESET "its WAL was reset, or has wal_level = minimal: end any pause, then run ttorch reclone %s"
 
+#define SHORT_START_MS  500
 #define LOOKS_ALONE     100 /* some 6 seconds, see op_try_again */
 #define LOOKS_STREAMING 300 /* it found no upstream: there may be another one by now */
 #define LOCKED_OUT      "PostgreSQL rejects ttorchd's role"
@@ -190,7 +192,19 @@ static void start_wanted_known(struct pgctl *pgctl, const struct child_result *r
 
 /* ---- it starts ---- */
 
-static void start_wait(struct pgctl *pgctl) { op_ask_anew(pgctl, "SELECT pg_is_in_recovery()"); }
+/* Each login that PostgreSQL refuses costs a process, and slows the start. While clients wait, this first watches
+ * postmaster.pid. The probe then logs in at the same time as this step. */
+static void start_wait(struct pgctl *pgctl) {
+    if (pgctl->op.looks == 0 && time_now() < pgctl->op.hurries_until) {
+        bool is_starting = pid_file_read(pgctl->config->postgresql.data_directory).state <= PID_FILE_STARTING;
+        if (is_starting && msec_between(pgctl->op.step_since, time_now()) < SHORT_START_MS) {
+            op_again(pgctl, 2);
+            return;
+        }
+        pgctl_look_soon(pgctl);
+    }
+    op_ask_anew(pgctl, "SELECT pg_is_in_recovery()");
+}
 
 /* Of the process that replays: does it do nothing? While it works, it computes (R), or waits for a disk (D). */
 struct replayer {

@@ -241,8 +241,7 @@ static void subscribers_parameters(FILE *out, const struct pgconf *pgconf) {
     if (pgconf->copies == COPY_NONE)
         return;
     fputs(pgconf->copies == COPY_BY_TTORCH ? BY_TTORCH : BY_THEM, out);
-    if (!pgconf->decodes_on_demand)
-        conf_print(out, "wal_level", "logical");
+    conf_print(out, "wal_level", "logical");
     if (!pgconf->primary)
         conf_print(out, "hot_standby_feedback", "on");
     if (pgconf->copies == COPY_BY_POSTGRESQL && pgconf->primary)

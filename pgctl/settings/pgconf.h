@@ -32,7 +32,6 @@ struct pgconf {
     bool by_main;                /* the server was started with PGCONF_MAIN */
     bool has_trigger_file;       /* PostgreSQL still has that parameter; files_write_pgconf fills it in */
     bool keeps_logical;          /* wal_level is logical for an upgrade; files_write_pgconf fills it in */
-    bool decodes_on_demand;      /* logical slots do not need wal_level = logical; the same */
     bool raises_origins;         /* to UPGRADED_ORIGINS; the same */
     char primary_conninfo[1024]; /* empty = a standby of nobody */
     char primary_slot_name[64];

@@ -95,7 +95,6 @@ status files_write_pgconf(struct pgctl *pgctl, struct error *error) {
     pgctl->pgconf.keeps_logical = pgctl->keeps_logical = files_keep_logical(pgctl);
     pgctl->pgconf.rejected = &pgctl->editions.of_document;
     pgctl->pgconf.has_trigger_file = pg_has(pgctl->version->major, PG_TRIGGER_FILE);
-    pgctl->pgconf.decodes_on_demand = pg_has(pgctl->version->major, PG_DECODING_ON_DEMAND);
     pgctl->pgconf.raises_origins = pg_has(pgctl->version->major, PG_ORIGINS_SETTING) && pgctl->editions.major != 0;
     if (pgconf_write(&pgctl->pgconf, &pgctl->minimums, pgctl->pgconf_path, pgctl->config, error) == FAILED)
         return FAILED;

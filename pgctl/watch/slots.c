@@ -20,6 +20,7 @@
 #include "pgctl/watch/oldest_wal.h"
 #include "pgctl/watch/rehearse_reach.h"
 #include "pgctl/watch/slots.sql.h"
+#include "postgres/files/features.h"
 #include "postgres/files/names.h"
 
 #define RETRY_MS      1000 /* after a round in which something failed */
@@ -298,9 +299,11 @@ static void ask_restart(struct pgctl *pgctl) {
     PGconn *connection = session_connection(pgctl->slots.session);
     const char *directory = pgctl->config->postgresql.socket_directory;
     const char *keeps_logical = pgctl->keeps_logical ? "true" : "false";
+    bool decodes_on_demand = pg_has(pgctl->version->major, PG_DECODING_ON_DEMAND) && pgctl->pgconf.copies != COPY_NONE;
     char *literal = PQescapeLiteral(connection, directory, strlen(directory));
-    sql_owned char *sql = SLOTS_PENDING_RESTART_SQL(minimum_name(0), minimum_name(1), minimum_name(2), minimum_name(3),
-                                                    minimum_name(4), keeps_logical, literal != NULL ? literal : "''");
+    sql_owned char *sql = SLOTS_PENDING_RESTART_SQL(
+        minimum_name(0), minimum_name(1), minimum_name(2), minimum_name(3), minimum_name(4), keeps_logical,
+        decodes_on_demand ? "true" : "false", literal != NULL ? literal : "''");
     PQfreemem(literal);
     pgctl->slots.check_restart = pgctl->slots.recheck_restart; /* a reload before the answer sets it, too */
     pgctl->slots.recheck_restart = false;
@@ -451,6 +454,10 @@ static void round_begin(struct pgctl *pgctl) {
         keeper->login_made = keeper->checkpointed = false;
     if (!keeper->known || !pgctl->probe.answered || !pgctl_server_running(pgctl))
         return; /* slots_look_soon is called when that changes */
+    if (!is_primary(pgctl) && time_now() < pgctl->rehearsal.not_before) { /* clients wait for an upgrade's switch */
+        uv_timer_start(&keeper->tick, tick, RETRY_MS, 0);
+        return;
+    }
     point_reach("slots", "begin");
     watch_slots(pgctl);
     session_ask(keeper->session, SLOTS_OF_MEMBERS_SQL, STATEMENT_MS, slots_read, pgctl);

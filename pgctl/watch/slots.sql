@@ -169,12 +169,13 @@ WHERE rolname = :literal
 
 -- name: pending_restart
 -- Lists settings that need a restart. The first query sets pending_restart, also before the signal arrives.
--- fill: name1 name2 name3 name4 name5 keeps_logical sockets
+-- fill: name1 name2 name3 name4 name5 keeps_logical decodes_on_demand sockets
 \set name1 max_connections
 \set name2 max_worker_processes
 \set name3 max_wal_senders
 \set name4 max_prepared_transactions
 \set name5 max_locks_per_transaction
+\set decodes_on_demand false
 \set keeps_logical false
 \set KEPT_FOR_PREPARED '(name = ''max_prepared_transactions'' AND EXISTS (SELECT FROM pg_prepared_xacts))'
 \set sockets '''/run/postgresql'''
@@ -194,6 +195,12 @@ SELECT name,
 FROM pg_settings s
 WHERE pending_restart
   AND NOT (name = 'wal_level' AND :keeps_logical)
+  -- ttorch sets logical for readers that test this setting. The slots do not need it, so only a user's line counts.
+  AND NOT (
+      name = 'wal_level'
+      AND :decodes_on_demand
+      AND (SELECT count(*) FROM pg_file_settings f WHERE lower(f.name) = s.name AND f.setting = 'logical') = 1
+  )
   AND (source = 'configuration file' OR s.name IN (SELECT lower(name) FROM pg_file_settings))
   AND NOT (
       source = 'override'

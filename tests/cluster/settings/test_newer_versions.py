@@ -114,7 +114,7 @@ def test_the_first_logical_slot_needs_no_restart(make_cluster):
     cluster.wait_redundant(60)
     new.query("INSERT INTO orders VALUES (4712)")
     assert re.findall(r"number\[integer\]:(\d+)", new.query(changes)) == ["4711", "4712"]
-    assert new.query("SHOW wal_level") == "replica"
+    assert (new.query("SHOW wal_level"), old.query("SHOW wal_level")) == ("replica", "logical")
 
 
 @since(19)
