@@ -135,7 +135,7 @@ static void check_control(struct datadir *datadir, const char *path, const struc
     if (control_read(&control, path, NULL) == FAILED) {
         if (!is_unreadable(datadir, path, PG_CONTROL_FILE))
             refuse(datadir, path, "has no readable global/pg_control");
-    } else if (control.version != version->control_version)
+    } else if (control.version / 100 != version->control_version / 100) /* a pre-release has other last digits */
         refuse(datadir, path, "has a global/pg_control of another version");
     else
         datadir->system_identifier = control.system_identifier;

@@ -1,5 +1,6 @@
 #include "pgctl/host/room.h"
 
+#include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
 #include <stdio.h>
@@ -63,8 +64,9 @@ void log_shorten(const char *path, off_t most) {
         return;
     if (fstat(fd, &log) == 0 && log.st_blocks * 512 > most && log.st_size > most) {
         off_t old = (log.st_size - most / 2) / log.st_blksize * log.st_blksize;
-        if (fallocate(fd, FALLOC_FL_COLLAPSE_RANGE, 0, old) != 0)
-            (void)!fallocate(fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, 0, old);
+        if (fallocate(fd, FALLOC_FL_COLLAPSE_RANGE, 0, old) != 0 &&
+            fallocate(fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, 0, old) != 0 && errno == EOPNOTSUPP)
+            (void)!ftruncate(fd, 0); /* some network file systems can do neither */
     }
     close(fd);
 }

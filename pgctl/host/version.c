@@ -12,7 +12,7 @@
 static const struct version versions[] = {
     /* major, control, logical_minor, dump_minor, greedy_minor */
     {14, 1300, 13, 0, 18}, {15, 1300, 8, 0, 13}, {16, 1300, 4, 5, 9},
-    {17, 1700, 0, 0, 5},   {18, 1800, 0, 0, 0},  {19, 1905, 0, 0, 0},
+    {17, 1700, 0, 0, 5},   {18, 1800, 0, 0, 0},  {19, 1900, 0, 0, 0},
 };
 
 const struct version *version_find(unsigned major) {
