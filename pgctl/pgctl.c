@@ -144,7 +144,7 @@ static status read_state(struct pgctl *pgctl, struct error *error) {
 }
 
 static status prepare(struct pgctl *pgctl, struct config *config, struct error *error) {
-    /* The data directory chooses the programs. pgctl_look_at_data reports a failure, and tries again. */
+    /* editions_load reads the data directory's version. If this fails, pgctl_look_at_data reports it, and retries. */
     (void)!swap_recover(config->postgresql.data_directory, NULL);
     if (editions_load(pgctl, config, error) == FAILED)
         return FAILED;

@@ -17,7 +17,7 @@ static void write_settings(struct pgctl *pgctl) {
         op_enter(pgctl, EVICT_LOOK);
 }
 
-/* The last session gets time to end, because the next session might not be in the way at all. */
+/* Waits for the terminated session to exit, so that the next look does not blame another session. */
 static void wait_for_session(struct pgctl *pgctl) {
     if (pgctl->op.looks++ == 0)
         op_again(pgctl, SESSION_END_MS);

@@ -19,7 +19,7 @@ struct fence {
     } * files; /* of the statistics; free it */
 };
 
-/* Clients are being served. Afterwards the live sessions use no parallel workers, which a hidden primary cannot start.
+/* Call it before the pause. Afterwards the live sessions use no parallel workers, which a hidden primary cannot start.
  */
 status fence_prepare(struct fence *fence, struct databases *databases, struct error *error) must_check;
 /* Ends the sessions of all others, also of those that are still logging in, but no WAL sender. */
