@@ -61,6 +61,9 @@ status programs_find_major(const struct config *config, unsigned major, char *re
         return OK;
     (void)error_set(error, "PostgreSQL %u is not installed%s%s", major, unsafe.text[0] != '\0' ? ", or " : "",
                     unsafe.text);
+    if (variables_in_container())
+        return error_hint(error, "Use an image that has both versions: build it with --build-arg UPGRADE_TO=%u.",
+                          major);
     return error_hint(error, "Add its directory to postgresql.other_bin_directories, or install it: %s",
                       packages_install_server(major).text);
 }

@@ -36,8 +36,7 @@ static bool is_level(const struct view *view, const Member *member, UpgradeTask 
     return report != NULL && report->task == task && report->state == TASK_READY;
 }
 
-/* With a full member of release 0.4, the standbys of an upgrade in place build no sides. */
-static bool has_older_member(const struct view *view) {
+bool progress_has_older_member(const struct view *view) {
     for (unsigned i = 0; i < view->topology->members_count; i++) {
         const Member *member = &view->topology->members[i];
         const Observation *seen = view_observation(view, member->id);
@@ -56,7 +55,7 @@ static const Member *find_laggard(const struct view *view) {
     for (unsigned i = 0; i < view->topology->members_count; i++) {
         const Member *member = &view->topology->members[i];
         bool holds = upgrade_may_keep(view->topology, member);
-        bool is_cloned = view->history->upgrade.in_place && (!holds || has_older_member(view));
+        bool is_cloned = view->history->upgrade.in_place && (!holds || progress_has_older_member(view));
         if (is_cloned || member == keeper || !upgrade_includes(member))
             continue;
         if (is_level(view, member, TASK_FOLLOW))
@@ -201,6 +200,12 @@ static void say_finishing(const struct view *view, char *text) {
         say_step(view, view_primary(view), text);
 }
 
+static void say_checking(const struct view *view, char *text) {
+    SAY("the members check their hosts for PostgreSQL %u", view->history->upgrade.to_major);
+    if (!task_has_failed(progress_report(view, view_primary(view))))
+        say_step(view, view_primary(view), text);
+}
+
 const char *progress_text(const struct view *view, char text[static PROGRESS_TEXT_MAX]) {
     const Upgrade *upgrade = &view->history->upgrade;
     const char *keeper = find_keeper(view) != NULL ? find_keeper(view)->name : "a removed member";
@@ -217,7 +222,7 @@ const char *progress_text(const struct view *view, char text[static PROGRESS_TEX
         SAY("the data of PostgreSQL %u on %s is not available, but %s has a standby's copy of it", side, keeper,
             progress_substitute(view)->name);
     else if (upgrade->phase == UPGRADE_CHECKING)
-        SAY("the members check their hosts for PostgreSQL %u", upgrade->to_major);
+        say_checking(view, text);
     else if (upgrade->phase == UPGRADE_RESTARTING && upgrade->has_restarted)
         SAY("the members restart with wal_level = logical");
     else if (upgrade->phase == UPGRADE_RESTARTING)

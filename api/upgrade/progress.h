@@ -18,6 +18,8 @@ const Member *progress_substitute(const struct view *view);
 /* There is such a member, and none that answers has data of the new version. */
 bool progress_has_only_old_data(const struct view *view);
 
+/* With a full member of release 0.4, the standbys of an upgrade in place build no sides. */
+bool progress_has_older_member(const struct view *view);
 /* The side is level on the keeper and on the standbys, so a switch could begin. */
 bool progress_is_ready(const struct view *view);
 /* A primary of the live version accepts writes. */

@@ -105,6 +105,7 @@ static json_t *upgrade_object(const struct view *view) {
     json_object_set_new(json, "lease_ended", json_boolean(view->lease_ended));
     json_object_set_new(json, "switching", json_boolean(progress_is_switching(view)));
     json_object_set_new(json, "needs_any_member", json_boolean(progress_substitute(view) != NULL));
+    json_object_set_new(json, "has_older_member", json_boolean(progress_has_older_member(view)));
     json_object_update_new(json, recorded_object(view));
     return json;
 }

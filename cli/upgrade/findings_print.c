@@ -83,7 +83,7 @@ void findings_print_warnings(const json_t *findings) {
     const json_t *group;
     const char *key;
     if (json_object_size(groups) > 0)
-        puts("\nWarnings (--check --json lists all objects and remedies):");
+        puts("Warnings (--check --json lists all objects and remedies):");
     json_object_foreach(groups, key, group) {
         print_warning(group);
         if (json_object_size(groups) <= REMEDIES_MAX)
@@ -94,7 +94,7 @@ void findings_print_warnings(const json_t *findings) {
 void findings_print_left_out(const json_t *findings) {
     json_auto_t *groups = group_by_rule(findings);
     const json_t *group;
-    const char *key, *before = "  - The switch also carries these, which can lengthen the pause:";
+    const char *key, *before = "  - Carried in the pause:";
     json_object_foreach(groups, key, group) {
         printf("%s %s", before, text_of(json_array_get(group, 0), "summary"));
         before = ",";

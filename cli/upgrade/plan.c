@@ -150,9 +150,8 @@ static void add_notes(json_t *plan, const struct cluster_status *cluster, const 
     bool has_standbys = json_array_size(json_object_get(plan, "hosts")) > 1;
     long long from = number_of(upgrade, "from_major");
     if (flag_of(plan, "in_place")) {
-        if (has_local_standby(cluster))
-            ADD_NOTE(notes, "The standbys convert their own copies, unless a member has ttorch 0.4: then commits are "
-                            "on one disk until a standby is cloned.");
+        if (has_local_standby(cluster) && json_is_false(json_object_get(upgrade, "has_older_member")))
+            ADD_NOTE(notes, "The standbys convert their own copies, and the new version opens with them.");
         else if (has_standbys)
             ADD_NOTE(notes, "The other members are cloned after the switch. Until then, commits are on one disk.");
         ADD_NOTE(notes,
@@ -164,16 +163,12 @@ static void add_notes(json_t *plan, const struct cluster_status *cluster, const 
             ADD_NOTE(notes,
                      "First, each PostgreSQL %s for wal_level = logical and pending settings. That interrupts writes.",
                      json_is_true(restarts) ? "restarts" : "may have to restart");
-        ADD_NOTE(notes, "DDL, including GRANT and new partitions, is rejected until \"ttorch upgrade finish\". Create "
-                        "no database.");
-        ADD_NOTE(notes,
-                 "While PostgreSQL %lld follows the new version after the switch, \"ttorch upgrade back\" keeps all "
-                 "commits.",
-                 from);
+        ADD_NOTE(notes, "DDL, also GRANT, fails until \"ttorch upgrade finish\". Create no database.");
+        ADD_NOTE(notes, "\"ttorch upgrade back\" keeps all commits while %lld follows the new version.", from);
     }
     if (has_standbys)
         ADD_NOTE(notes, "If the primary changes before the switch, the copy begins again.");
-    ADD_NOTE(notes, "The checks do not know all that pg_upgrade loses: see \"What is not kept\" in UPGRADE.md.");
+    ADD_NOTE(notes, "The checks can miss losses: see \"What is not kept\" in UPGRADE.md.");
     add_notes_of_members(notes, cluster, flag_of(plan, "in_place"));
     json_object_set_new(plan, "notes", notes);
 }
@@ -245,8 +240,7 @@ static void print_needs(const json_t *plan) {
     print_disk(json_object_get(plan, "hosts"));
     if (!flag_of(plan, "surveyed"))
         return;
-    printf("  Time   an estimated %s to build the copy of %s, while clients are served; --rehearse measures the "
-           "conversion\n",
+    printf("  Time   an estimated %s to copy %s, while clients are served\n",
            word_estimate(number_of(plan, "estimated_build_ms"), one),
            text_bytes((uint64_t)number_of(plan, "data_bytes"), other));
     printf("  Pause  an estimated %s without %s at the switch\n",

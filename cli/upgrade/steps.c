@@ -235,6 +235,8 @@ static const char *plan_finish(const json_t *state, char *plan, size_t size) {
             plan, size,
             "The data of %lld has the commits that \"ttorch upgrade back --accept-loss\" gave up. This deletes them.\n",
             side);
+    if (!flag_of(state, "in_place"))
+        str_append(plan, size, "If you have changed the owners of functions for the checks, change them back.\n");
     if (is_switched)
         str_append(plan, size,
                    "After that, \"ttorch upgrade back\" is not possible.\n"

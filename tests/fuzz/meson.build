@@ -16,6 +16,7 @@ fuzz_targets = {
   'source': [files('../../move_in/address.c', '../../model/follow/source.c'), [cli_dep]],
   'rejected': [files('../../pgctl/settings/rejected.c'), [pgctl_dep]],
   'wal': [files('../../postgres/files/wal_end.c', '../../upgrade/side/wal_scan.c'), [model_dep]],
+  'delta': [files('../../upgrade/delta/unpack.c'), [base_dep, net_dep, pq_dep, model_dep]],
   'state': [[model_sources, ttorch_pb], [base_dep, nanopb_dep]],
 }
 fuzz_arguments = ['-fsanitize=fuzzer,address,undefined', '-fno-sanitize-recover=all']

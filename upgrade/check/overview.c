@@ -5,11 +5,13 @@
 #include "base/platform/layout.h"
 #include "base/time.h"
 #include "pgctl/settings/archiving.h"
+#include "postgres/files/features.h"
 #include "upgrade/check/installed.h"
 #include "upgrade/check/overview.sql.h"
 #include "upgrade/check/room.h"
 #include "upgrade/check/survey.h"
 #include "upgrade/side/refresh.h"
+#include "upgrade/side/settings.h"
 
 #define SAMPLE_LEAST msec(200)
 #define RATE_MOST    1000 /* transactions in a second; one apply worker has managed twice as many on two cores */
@@ -104,6 +106,19 @@ static void check_kept_wal(const struct task *task, uint64_t data_bytes, json_t 
         findings_add(findings, FINDING_WARNING, "slot_keep", &warning);
 }
 
+static void check_lock_limit(const struct task *task, json_t *findings) {
+    struct error warning;
+    bool is_halved = pg_has(task->side.major, PG_DOUBLED_LOCKS) && !pg_has(task->live.major, PG_DOUBLED_LOCKS);
+    unsigned limit = is_halved ? settings_find_users_lock_limit(task) : 0;
+    if (limit == 0)
+        return;
+    error_set(&warning, "your max_locks_per_transaction of %u holds half as many locks from PostgreSQL 19 on", limit);
+    error_hint(&warning,
+               "Unless you have doubled it already, first run: ttorch config set max_locks_per_transaction=%u",
+               2 * limit);
+    findings_add(findings, FINDING_WARNING, "lock_limit", &warning);
+}
+
 static status look(struct overview *overview, const struct task *task, struct databases *databases,
                    enum rule_choice choice, json_t *of_host, json_t *of_databases, struct error *error) {
     PGconn *shared = survey_shared_session(databases);
@@ -116,6 +131,7 @@ static status look(struct overview *overview, const struct task *task, struct da
         return FAILED;
     overview->data_bytes = room_measure_data(task->live.data_directory);
     check_kept_wal(task, overview->data_bytes, of_databases);
+    check_lock_limit(task, of_databases);
     return task->order.in_place ? list_rebuilt_indexes(overview, task, databases, of_databases, error)
                                 : check_load(shared, before, began, of_databases, error);
 }

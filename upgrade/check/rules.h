@@ -17,8 +17,9 @@ struct survey_rule {
     unsigned least_major;                 /* of the new version */
     const char *sql;                      /* for the names */
     const char *what, *remedy;
-    bool takes_major; /* the query's parameter is the new version */
-    bool is_repeated; /* before each switch, because users can break it although DDL is rejected */
+    bool takes_major;  /* the query's parameter is the new version */
+    bool takes_method; /* the query's parameter is true for --in-place */
+    bool is_repeated;  /* before each switch, because users can break it although DDL is rejected */
 };
 
 extern const struct survey_rule survey_rules[];

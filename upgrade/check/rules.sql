@@ -549,6 +549,64 @@ WHERE NOT is_operator
       ELSE proowner NOT IN (TABLE super)
   END;
 
+-- name: unqualified_names
+-- Functions of indexes or constraints need a search_path, and an upgrade calls them without one.
+--
+-- The checks must not run users' code, so this searches the bodies for names that only a user's schema has. The
+-- warning search_path lists all other functions. In place, only the rebuilding of indexes calls a function.
+\set in_place false
+WITH bodies AS MATERIALIZED (
+    SELECT p.oid, pronamespace, regexp_replace(lower(prosrc), '-{2}.*$', '', 'gn') AS body
+    FROM pg_proc p
+    JOIN pg_language l ON l.oid = prolang
+    WHERE p.oid >= 16384
+      AND lanname IN ('sql', 'plpgsql')
+      AND NOT EXISTS (SELECT FROM unnest(proconfig) s WHERE s ~ '^search_path=')
+      AND EXISTS (
+          SELECT
+          FROM pg_depend
+          WHERE (refclassid, refobjid) = (p.tableoid, p.oid)
+            AND (classid = 'pg_class'::regclass OR classid = 'pg_constraint'::regclass AND NOT :'in_place'::bool)
+      )
+), used AS (
+    SELECT oid, pronamespace, kind, m[1] AS word
+    FROM bodies,
+         (
+             VALUES ('function', '(?<![.[:alnum:]_])([[:alnum:]_]+)[[:space:]]*[(]'),
+                    ('type', '(?:::|[[:<:]](?:from|join)[[:space:]]+)([[:alnum:]_]+)(?![.[:alnum:]_])'),
+                    ('search', '[(][[:space:]]*''([[:alnum:]_]+)''')
+         ) AS patterns (kind, pattern),
+         regexp_matches(body, pattern, 'g') m
+), found AS (
+    -- Of the schemas that have a name, the function's own one is the most likely.
+    SELECT DISTINCT ON (used.oid, kind, word) used.oid, schema_id::regnamespace::text AS place
+    FROM used
+    JOIN (
+        SELECT 'function', proname::text, pronamespace FROM pg_proc
+        UNION ALL
+        SELECT 'type', typname, typnamespace FROM pg_type
+        UNION ALL
+        SELECT 'search', dictname, dictnamespace FROM pg_ts_dict
+        UNION ALL
+        SELECT 'search', cfgname, cfgnamespace FROM pg_ts_config
+    ) AS objects (kind, word, schema_id) USING (kind, word)
+    WHERE NOT pg_is_other_temp_schema(schema_id)
+    ORDER BY used.oid, kind, word, schema_id <> 'pg_catalog'::regnamespace, schema_id <> pronamespace, schema_id
+)
+SELECT p.oid::regprocedure::text,
+       format(
+           'ALTER FUNCTION %s SET search_path = %s;', p.oid::regprocedure,
+           concat_ws(
+               ', ', nullif(pronamespace::regnamespace::text, 'public'),
+               string_agg(DISTINCT place, ', ') FILTER (WHERE place NOT IN (pronamespace::regnamespace::text, 'public')),
+               'public, pg_temp'
+           )
+       ) AS sql_before
+FROM found
+JOIN pg_proc p USING (oid)
+WHERE place NOT IN ('pg_catalog', 'information_schema')
+GROUP BY p.oid, pronamespace;
+
 -- name: apply_timeout
 -- A timeout could keep the copy from applying a large transaction.
 --

@@ -5,3 +5,17 @@
 
 /* The keeper checks that it is free. Each other member checks that no firewall hides it. Adds to `findings`. */
 void side_port_check(const struct task *task, json_t *findings);
+
+/* That check cannot tell a closed port from a firewall that rejects connections. In place, the side listens only once
+ * the primary has stopped. So until the switch, the keeper's task listens instead, and each standby connects once. */
+#define SIDE_PORT_SOCKETS_MAX 16
+
+struct side_port {
+    unsigned count;
+    int sockets[SIDE_PORT_SOCKETS_MAX]; /* they stay open until the task ends */
+};
+
+/* Call it repeatedly on the keeper. It closes each connection at once. */
+void side_port_answer(struct side_port *port, const struct task *task);
+/* Fails if this standby cannot connect within some seconds. */
+status side_port_await(struct task *task, struct error *error) must_check;

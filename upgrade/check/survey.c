@@ -72,8 +72,10 @@ static status apply_rule(const struct task *task, const struct survey_rule *rule
     enum finding_level level = find_level(task, rule);
     if (level == FINDING_NONE || task->order.side_major < rule->least_major)
         return OK;
-    const char *major = STR_FORMAT("%u", task->order.side_major);
-    PGresult *rows = ask_sorted(connection, rule->sql, rule->takes_major ? DB_PARAMETERS(major) : NULL, error);
+    const char *const *parameters =
+        DB_PARAMETERS(STR_FORMAT("%u", rule->takes_major ? task->order.side_major : task->order.in_place));
+    PGresult *rows =
+        ask_sorted(connection, rule->sql, rule->takes_major || rule->takes_method ? parameters : NULL, error);
     if (rows == NULL)
         return FAILED;
     bool in_place_helps = level == FINDING_FAILURE && rule->in_place != FINDING_FAILURE;

@@ -15,7 +15,8 @@
 #define LOOK_MS         20
 #define ABSENT_MS       10000 /* without progress, while too few standbys are connected */
 #define STALL_MS        60000 /* without progress, while enough are */
-#define MORE_HOLDERS_MS 3000  /* when there are enough holders, the others get so long to avoid a clone */
+#define MORE_HOLDERS_MS 30000 /* when there are enough holders, the others get so long to avoid a clone, */
+#define MORE_STALL_MS   8000  /* unless they make no progress for so long */
 
 struct standbys {
     unsigned connected;
@@ -75,7 +76,8 @@ static status await_position(struct task *task, PGconn *side, uint64_t lsn, stru
             return FAILED;
         unsigned holders = task->report.holders_count, needed = task->order.needed;
         if (holders >= needed) {
-            if (standbys.connected == holders || msec_between(lacked_at, time_now()) >= MORE_HOLDERS_MS)
+            if (standbys.connected == holders || msec_between(lacked_at, time_now()) >= MORE_HOLDERS_MS ||
+                msec_between(standbys.moved_at, time_now()) >= MORE_STALL_MS)
                 return OK;
             continue;
         }
@@ -88,7 +90,7 @@ static status await_position(struct task *task, PGconn *side, uint64_t lsn, stru
                       task->side.port, task->config->member);
 }
 
-/* The checkpoint spares the standbys a second replay of the rebuilt indexes at their next start. With remote_apply,
+/* After this checkpoint, the standbys need not replay the rebuilt indexes again at their next start. With remote_apply,
  * they report their replay at once. */
 status offer_await_holders(struct task *task, struct error *error) {
     uint64_t lsn;

@@ -1,12 +1,10 @@
 #include "upgrade/delta/unpack.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <inttypes.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "base/directory.h"
 #include "base/path.h"
 #include "base/str.h"
 #include "postgres/files/control.h"
@@ -101,7 +99,8 @@ static status create_directory(const struct unpacking *unpacking, const char *pa
     return is_made && chmod(whole, mode) == 0 ? OK : fail_to_write(whole, error);
 }
 
-/* Two servers with the same WAL need not have the same maps, nor the same empty segments behind a relation's end. */
+/* Two servers with the same WAL need not have the same maps, nor the same empty pages and segments behind a relation's
+ * end. So the sizes of their files can differ. */
 static status link_file(const char *from, const char *to, uint64_t size, struct error *error) {
     const char *name = strrchr(from, '/');
     bool is_optional =
@@ -147,7 +146,7 @@ static status unpack_entry(struct unpacking *unpacking, const struct delta_entry
     case DELTA_END:
         return OK;
     case DELTA_DIRECTORY:
-        return create_directory(unpacking, path, entry->mode & 0750, error);
+        return create_directory(unpacking, path, S_IRWXU | (entry->mode & 0750), error);
     case DELTA_LINK:
         return link_file(STR_FORMAT("%s/%s", unpacking->copy.data_directory, old_path), whole, entry->size, error);
     case DELTA_BYTES:
@@ -155,24 +154,6 @@ static status unpack_entry(struct unpacking *unpacking, const struct delta_entry
     default:
         return reject_delta(unpacking, error);
     }
-}
-
-static status sync_file_system(const char *path, struct error *error) {
-    int fd = open(path, O_RDONLY | O_CLOEXEC);
-    status result = fd >= 0 && syncfs(fd) == 0 ? OK : fail_to_write(path, error);
-    if (fd >= 0)
-        close(fd);
-    return result;
-}
-
-/* Clients wait, and an fsync for each of thousands of small files would take much longer. */
-static status sync_side(const char *side, struct error *error) {
-    const char *links = STR_FORMAT("%s/pg_tblspc", side);
-    DIRECTORY_FOREACH(entry, links) {
-        if (sync_file_system(entry.path, error) != OK)
-            return FAILED;
-    }
-    return sync_file_system(STR_FORMAT("%s/pg_wal", side), error) == OK ? sync_file_system(side, error) : FAILED;
 }
 
 /* A restartpoint at the last record proves that the files have every replayed page. */
@@ -198,5 +179,5 @@ status unpack_side(struct task *task, PGconn *source, const struct delta_header 
         result = read_bytes(&unpacking, &entry, sizeof entry, error) == OK ? unpack_entry(&unpacking, &entry, error)
                                                                            : FAILED;
     PQclear(unpacking.part);
-    return result == OK ? sync_side(task->side.data_directory, error) : FAILED;
+    return result;
 }

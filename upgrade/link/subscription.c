@@ -203,10 +203,13 @@ status link_check_stop(struct task *task, const struct database *database, off_t
     const char *line = STR_FORMAT("%.*s", cause != NULL ? (int)strcspn(cause, "\n") : 0, cause != NULL ? cause : "");
     bool lacks_table =
         strstr(line, "logical replication target relation \"") != NULL && strstr(line, "\" does not exist") != NULL;
+    bool is_restored = strstr(line, "publication \"" UPGRADE_NAME "\" does not exist") != NULL;
     if (strstr(line, "cannot truncate a table referenced in a foreign key constraint") != NULL)
         error_set(error, "the copy could not apply a TRUNCATE in database %s", database->name);
     else if (lacks_table && (!task->order.is_switched || has_all_tables(task, database)))
         error_set(error, "the copy could not apply the rows of a new table in database %s", database->name);
+    else if (is_restored && has_all_tables(task, database))
+        error_set(error, "the copy has missed changes in database %s, as after the restore of a dump", database->name);
     else
         return OK;
     return task_break(task);

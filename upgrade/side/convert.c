@@ -15,6 +15,7 @@
 #include "pgctl/host/side_files.h"
 #include "pgctl/host/tablespaces.h"
 #include "postgres/files/features.h"
+#include "postgres/files/names.h"
 #include "postgres/log/log_cause.h"
 #include "postgres/log/log_text.h"
 #include "upgrade/side/clone.h"
@@ -26,6 +27,9 @@
 
 #define PROCESSES_MAX  8
 #define LOG_PART_BYTES 4000
+
+/* pg_upgrade analyzes the databases of the empty cluster, and then drops them. */
+#define NEW_OPTIONS "-c default_statistics_target=1 -c wal_init_zero=off"
 
 /* Begins the line in which pg_restore names the object that it could not create. The next line has the error. */
 #define FAILED_ENTRY "pg_restore: from TOC entry "
@@ -199,14 +203,14 @@ static status run_upgrade(struct task *task, const struct pg_server *copy, const
     long cores = sysconf(_SC_NPROCESSORS_ONLN);
     const char *port = STR_FORMAT("%u", task->side.port);
     struct tool upgrade = {.of = &task->side,
-                           .argv =
-                               TOOL_WORDS("pg_upgrade", "--link", "--old-bindir", copy->programs, "--new-bindir",
-                                          task->side.programs, "--old-datadir", copy->data_directory, "--new-datadir",
-                                          task->side.data_directory, "--old-port", port, "--new-port", port,
-                                          "--socketdir", task->side.socket_directory, "--username", superuser,
-                                          STR_FORMAT("--jobs=%ld", cores < 1               ? 1
-                                                                   : cores < PROCESSES_MAX ? cores
-                                                                                           : PROCESSES_MAX)),
+                           .argv = TOOL_WORDS("pg_upgrade", "--link", "--old-bindir", copy->programs, "--new-bindir",
+                                              task->side.programs, "--old-datadir", copy->data_directory,
+                                              "--new-datadir", task->side.data_directory, "--old-port", port,
+                                              "--new-port", port, "--socketdir", task->side.socket_directory,
+                                              "--username", superuser, "--no-sync", "--new-options", NEW_OPTIONS,
+                                              STR_FORMAT("--jobs=%ld", cores < 1               ? 1
+                                                                       : cores < PROCESSES_MAX ? cores
+                                                                                               : PROCESSES_MAX)),
                            .directory = side_path(task->config, "", home),
                            .line = read_steps,
                            .user = task};
@@ -219,7 +223,7 @@ static status run_upgrade(struct task *task, const struct pg_server *copy, const
 }
 
 /* Both versions have a directory in the place of each tablespace. The side keeps the place. */
-static status remove_copy(const struct task *task, const struct pg_server *copy, struct error *error) {
+static status release_tablespaces(const struct task *task, const struct pg_server *copy, struct error *error) {
     const char *links = STR_FORMAT("%s/pg_tblspc", copy->data_directory);
     char place[PATH_MAX];
     DIRECTORY_FOREACH(link, links) {
@@ -233,7 +237,7 @@ static status remove_copy(const struct task *task, const struct pg_server *copy,
         if (path_remove(link.path, error) != OK)
             return FAILED;
     }
-    return side_remove_data(task->config, SIDE_COPY, error) == OK ? clone_forget_places(task, error) : FAILED;
+    return clone_forget_places(task, error);
 }
 
 /* Returns the first superuser, to be freed; NULL after an error. `ret_icu` points into the same text. */
@@ -262,11 +266,17 @@ status convert_files(struct task *task, struct error *error) {
     return result;
 }
 
-status convert_drop_copy(struct task *task, struct error *error) {
+status convert_separate(struct task *task, struct error *error) {
     struct pg_server copy;
     clone_find_copy(task, &copy);
+    if (path_remove(STR_FORMAT("%s/" PG_CONTROL_FILE, copy.data_directory), error) != OK)
+        return FAILED;
+    return release_tablespaces(task, &copy, error) == OK ? settings_carry(task, error) : FAILED;
+}
+
+status convert_drop_copy(struct task *task, struct error *error) {
     task_step(task, "removing pg_upgrade's input");
-    return remove_copy(task, &copy, error) == OK ? settings_carry(task, error) : FAILED;
+    return side_remove_data(task->config, SIDE_COPY, error) == OK ? server_sync(&task->side, error) : FAILED;
 }
 
 status convert_refresh(struct task *task, struct error *error) {
@@ -278,8 +288,8 @@ status convert_refresh(struct task *task, struct error *error) {
 }
 
 status convert_upgrade(struct task *task, struct error *error) {
-    if (convert_files(task, error) != OK || convert_drop_copy(task, error) != OK ||
-        server_start(task, &task->side, SERVER_ROLE_ALONE, NULL, error) != OK)
+    if (convert_files(task, error) != OK || convert_separate(task, error) != OK ||
+        convert_drop_copy(task, error) != OK || server_start(task, &task->side, SERVER_ROLE_ALONE, NULL, error) != OK)
         return FAILED;
     return convert_refresh(task, error);
 }

@@ -17,8 +17,11 @@ status convert_create(struct task *task, struct error *error) must_check;
 status convert_upgrade(struct task *task, struct error *error) must_check;
 /* Both, and collects statistics. */
 status convert_copy(struct task *task, struct error *error) must_check;
-/* The steps of convert_upgrade. The second one also gives the side the users' settings. The side runs for the third. */
+/* The steps of convert_upgrade. The side runs for the last one. */
 status convert_files(struct task *task, struct error *error) must_check;
+/* Gives the side the copy's tablespaces, and the users' settings files. Afterwards only the side can start. */
+status convert_separate(struct task *task, struct error *error) must_check;
+/* Also puts the side on disk, so call it before the side gets its mark. */
 status convert_drop_copy(struct task *task, struct error *error) must_check;
 status convert_refresh(struct task *task, struct error *error) must_check;
 /* Finds the cause in the `output` of a pg_upgrade that has failed, and keeps that with its logs. Returns FAILED. */

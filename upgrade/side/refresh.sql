@@ -48,6 +48,19 @@ SELECT indexrelid::regclass AS name,
        pg_relation_size(indrelid) AS table_bytes
 FROM indexes, textless
 WHERE :'has_other_icu'::bool AND 'i' = ANY (providers)
+   -- These classes compare texts inside their values, and the index does not name those collations.
+   OR :'has_other_icu'::bool
+      AND indclass::oid[] && ARRAY(
+          SELECT c.oid
+          FROM pg_opclass c
+          JOIN pg_am a ON a.oid = opcmethod
+          JOIN pg_database d ON datname = current_database()
+          WHERE amname = 'btree'
+            AND (opcname = 'record_ops' OR opcname = 'jsonb_ops' AND to_jsonb(d) ->> 'datlocprovider' = 'i')
+      )
+   OR :'has_other_unicode'::bool
+      AND 'b' = ANY (providers)
+      AND indclass::oid[] && ARRAY(SELECT oid FROM pg_opclass WHERE opcname = 'array_ops')
    OR (
           :'has_other_unicode'::bool
           OR :'has_other_icu'::bool
@@ -61,10 +74,10 @@ WHERE :'has_other_icu'::bool AND 'i' = ANY (providers)
               WHERE regexp_replace(m[1], 'EXPR$', '') NOT IN (
                   'VAR', 'CONST', 'BOOL', 'NULLTEST', 'BOOLEANTEST', 'OP', 'DISTINCT', 'NULLIF', 'SCALARARRAYOP', 'FUNC',
                   'RELABELTYPE', 'ARRAY', 'ARRAYCOERCE', 'CASE', 'WHEN', 'CASEWHEN', 'CASETEST', 'COALESCE', 'COLLATE',
-                  'COERCEVIAIO'
+                  'COERCEVIAIO', 'MINMAX', 'SUBSCRIPTINGREF'
               )
           )
-          OR tree ~ 'COERCEVIAIO' AND EXISTS (
+          OR tree ~ 'COERCEVIAIO|MINMAX' AND EXISTS (
               SELECT
               FROM regexp_matches(tree, 'type ([0-9]+)', 'g') m
               WHERE m[1]::oid <> ALL (types || '{text, varchar, json, jsonb, text[]}'::regtype[]::oid[])
@@ -84,8 +97,10 @@ WHERE :'has_other_icu'::bool AND 'i' = ANY (providers)
                         OR proname ~ '^jsonb?_(object_field|array_element|extract_path|exists|contains|typeof)(_text)?$'
                         OR proname IN (
                             'length', 'char_length', 'octet_length', 'md5', 'left', 'right', 'substr', 'btrim',
-                            'split_part', 'text', 'varchar', 'date_trunc', 'date_part', 'extract', 'timezone'
+                            'split_part', 'text', 'varchar', 'date_trunc', 'date_part', 'extract', 'timezone',
+                            'cardinality', 'array_length', 'reverse'
                         )
+                        OR proname = 'substring' AND proargtypes[1] = 'int4'::regtype
                         OR proname IN ('lower', 'upper') AND 'b' <> ALL (providers) AND getdatabaseencoding() = 'UTF8'
                     )
               )

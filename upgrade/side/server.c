@@ -393,6 +393,25 @@ status server_ask(const struct pg_server *server, const char *sql, uint64_t *ret
     return result;
 }
 
+static status sync_file_system(const char *path, struct error *error) {
+    int fd = open(path, O_RDONLY | O_CLOEXEC);
+    status result = fd >= 0 && syncfs(fd) == 0 ? OK : error_set(error, "could not sync %s: %s", path, strerror(errno));
+    if (fd >= 0)
+        close(fd);
+    return result;
+}
+
+/* Clients can be waiting, and an fsync for each of thousands of small files would take much longer. */
+status server_sync(const struct pg_server *server, struct error *error) {
+    const char *side = server->data_directory;
+    const char *links = STR_FORMAT("%s/pg_tblspc", side);
+    DIRECTORY_FOREACH(entry, links) {
+        if (sync_file_system(entry.path, error) != OK)
+            return FAILED;
+    }
+    return sync_file_system(STR_FORMAT("%s/pg_wal", side), error) == OK ? sync_file_system(side, error) : FAILED;
+}
+
 /* ---- the files of a stopped server ---- */
 
 /* PostgreSQL removes a slot with this suffix at its start, so a crash leaves no half of one. */

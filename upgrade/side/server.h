@@ -34,6 +34,8 @@ status server_stop(const struct task *task, const struct pg_server *server, bool
 /* Runs one statement in a session of its own. `ret_number` can be NULL. */
 status server_ask(const struct pg_server *server, const char *sql, uint64_t *ret_number,
                   struct error *error) must_check;
+/* Puts all files of the server on disk. The server can run. */
+status server_sync(const struct pg_server *server, struct error *error) must_check;
 
 /* Replaces the settings in its data directory, so that pg_upgrade starts it as SIDE_ALONE. */
 status server_prepare_for_upgrade(const struct task *task, const struct pg_server *server,

@@ -20,6 +20,7 @@
 #include "upgrade/side/settings.sql.h"
 #include "upgrade/side/tool.h"
 
+#define LOCK_LIMIT    "max_locks_per_transaction"
 #define DOUBLED_LOCKS 128
 
 /* Prints the lines of `text`, which can be NULL, that contain `part`, and frees it. */
@@ -78,16 +79,19 @@ static status find_rejected(const struct pg_server *server, const char *text, st
     return OK;
 }
 
+unsigned settings_find_users_lock_limit(const struct task *task) {
+    char *users = rejected_collect(task->config, SOURCE_FILES | SOURCE_DOCUMENT | SOURCE_HOST | SOURCE_ALTERED);
+    unsigned limit = settings_number(users, LOCK_LIMIT, 0);
+    free(users);
+    return limit;
+}
+
 /* ttorch repeats the limit from pg_control in its own settings. The former default would hold half as many locks in the
  * new version, so the copy gets the new default. A value that the user has set stays. */
 static void raise_default_locks(FILE *out, const struct task *task, const struct pg_server *server, const char *live) {
-    static const char name[] = "max_locks_per_transaction";
-    if (!pg_has(server->major, PG_DOUBLED_LOCKS) || settings_number(live, name, 0) >= DOUBLED_LOCKS)
-        return;
-    char *users = rejected_collect(task->config, SOURCE_FILES | SOURCE_DOCUMENT | SOURCE_HOST | SOURCE_ALTERED);
-    if (settings_number(users, name, 0) == 0)
-        fprintf(out, "%s = %d\n", name, DOUBLED_LOCKS);
-    free(users);
+    if (pg_has(server->major, PG_DOUBLED_LOCKS) && settings_number(live, LOCK_LIMIT, 0) < DOUBLED_LOCKS &&
+        settings_find_users_lock_limit(task) == 0)
+        fprintf(out, LOCK_LIMIT " = %d\n", DOUBLED_LOCKS);
 }
 
 char *settings_flatten(const struct task *task, const struct pg_server *server, struct error *error) {

@@ -8,6 +8,8 @@
 char *settings_flatten(const struct task *task, const struct pg_server *server, struct error *error);
 /* The last number that such a text gives this parameter. */
 unsigned settings_number(const char *text, const char *name, unsigned otherwise);
+/* The max_locks_per_transaction that a user has set; 0 = none. */
+unsigned settings_find_users_lock_limit(const struct task *task);
 
 /* Gives the side the users' files (pgctl/settings/handed_down.h). It can run. The exchange does this once more. */
 status settings_carry(const struct task *task, struct error *error) must_check;

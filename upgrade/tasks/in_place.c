@@ -11,6 +11,7 @@
 #include "pgctl/host/datadir.h"
 #include "pgctl/host/side_files.h"
 #include "upgrade/check/check.h"
+#include "upgrade/check/side_port.h"
 #include "upgrade/check/survey.h"
 #include "upgrade/delta/offer.h"
 #include "upgrade/delta/pack.h"
@@ -35,8 +36,10 @@ status in_place_build(struct task *task, struct error *error) {
 
 status in_place_feed(struct task *task, struct error *error) {
     struct replay replay;
+    struct side_port port = {0};
     status result = replay_open(&replay, task, error);
     for (bool has_started = false; result == OK; has_started = true) {
+        side_port_answer(&port, task);
         result = replay_keep_level(&replay, has_started, error);
         task_wait(task, result != OK ? 0 : task->report.state == TASK_READY ? LEVEL_LOOK_MS : LOOK_MS);
     }
@@ -58,7 +61,7 @@ static status refuse_prepared(const struct pg_server *server, struct error *erro
                           plural(count));
 }
 
-/* The copy gets no WAL during the checks, and must not make up for that in the pause. */
+/* The copy gets no WAL during the checks, so it catches up before the pause. */
 static status await_level(struct replay *replay, struct error *error) {
     for (bool is_level; replay_catch_up(replay, &is_level, error) == OK; task_wait(replay->task, LOOK_MS)) {
         if (is_level)
@@ -68,12 +71,13 @@ static status await_level(struct replay *replay, struct error *error) {
     return FAILED;
 }
 
-/* The primary ends the session when it stops, so only an order tells how to continue. */
+/* The primary ends the session when it stops, so only an order tells how to continue. The sync shortens the one in
+ * the pause. */
 static status await_stop(struct replay *replay, struct error *error) {
     struct task *task = replay->task;
     if (check_later_ddl(task, error) != OK || refuse_prepared(&task->live, error) != OK ||
         survey_repeat_shared(task, &task->live, error) != OK || settings_try(task, error) != OK ||
-        await_level(replay, error) != OK || users_close(task, error) != OK)
+        server_sync(&replay->copy, error) != OK || await_level(replay, error) != OK || users_close(task, error) != OK)
         return FAILED;
     snprintf(task->report.step, sizeof task->report.step, "waiting for PostgreSQL %u to stop", task->live.major);
     task_tell(task, TASK_CLOSED);
@@ -155,9 +159,9 @@ static status make_side(struct replay *replay, Position end, struct error *error
                         convert_files(task, error) == OK &&
                         (!has_standbys || pack_write(task, &shared, end, error) == OK);
     pack_free_shared(&shared);
-    if (!is_converted || convert_drop_copy(task, error) != OK ||
+    if (!is_converted || convert_separate(task, error) != OK ||
         (has_standbys ? offer_begin(task, error) : side_start(task, SIDE_ALONE, error)) != OK ||
-        convert_refresh(task, error) != OK || users_restore(task, error) != OK)
+        convert_drop_copy(task, error) != OK || convert_refresh(task, error) != OK || users_restore(task, error) != OK)
         return FAILED;
     return has_standbys ? offer_await_holders(task, error) : OK;
 }

@@ -8,6 +8,7 @@
 #include "pgctl/settings/pgconf.h"
 #include "postgres/files/wal_end.h"
 #include "upgrade/check/check.h"
+#include "upgrade/check/side_port.h"
 #include "upgrade/delta/unpack.h"
 #include "upgrade/side/clone.h"
 #include "upgrade/side/convert.h"
@@ -74,6 +75,8 @@ static PGconn *await_source(struct replay *replay, struct error *error) {
     find_source(task, conninfo);
     side_standby_name(task, task->config->member, name);
     task_step(task, "waiting for pg_upgrade");
+    if (server_sync(&replay->copy, error) != OK) /* shortens the sync of the side */
+        return NULL;
     for (unsigned i = 0; PQping(STR_FORMAT("%s dbname=postgres", conninfo)) != PQPING_OK; i++) {
         if (i % (LOOK_MS / QUICK_LOOK_MS) == 0)
             replay_ahead(replay, &written);
@@ -101,15 +104,15 @@ static status complete_copy(struct replay *replay, const struct delta_header *he
 }
 
 /* The mark precedes the first start, because the keeper counts each side that streams. After a lost connection, the
- * next attempt uses the same copy. */
+ * next attempt uses the same copy. Clients wait, so a later task removes the rest of the copy. */
 static status convert_own_copy(struct replay *replay, PGconn *source, struct error *error) {
     struct task *task = replay->task;
     struct delta_header header;
     if (unpack_read_header(task, source, &header, error) != OK || complete_copy(replay, &header, error) != OK ||
         unpack_side(task, source, &header, error) != OK)
         return PQstatus(source) == CONNECTION_OK ? task_break(task) : FAILED;
-    if (replay_forget_copy(task, error) != OK || convert_drop_copy(task, error) != OK ||
-        datadir_make_standby(task->side.data_directory, error) != OK ||
+    if (replay_forget_copy(task, error) != OK || convert_separate(task, error) != OK ||
+        server_sync(&task->side, error) != OK || datadir_make_standby(task->side.data_directory, error) != OK ||
         side_note_standby(task->config, task->order.copy, error) != OK)
         return task_break(task);
     return side_write_mark(task->config, task->order.copy, error);
@@ -144,7 +147,7 @@ status standby_in_place_run(struct task *task, struct error *error) {
     if (mark == task->order.copy)
         return stream_from_source(task, error);
     bool is_level = open_copy(&replay, task, error) == OK && side_remove_data(task->config, SIDE_DATA, error) == OK &&
-                    replay_until_switch(&replay, error) == OK;
+                    side_port_await(task, error) == OK && replay_until_switch(&replay, error) == OK;
     PGconn *source = is_level ? await_source(&replay, error) : NULL;
     status result = source != NULL ? convert_own_copy(&replay, source, error) : FAILED;
     replay_close(&replay);

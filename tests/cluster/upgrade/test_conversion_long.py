@@ -25,6 +25,9 @@ QUEUE = """
     REVOKE ALL ON FUNCTION app.waits FROM PUBLIC;
     CREATE TABLE app.jobs (id serial PRIMARY KEY, name text, state int);
     CREATE UNIQUE INDEX ON app.jobs (name) WHERE app.waits(state);
+    RESET ROLE; CREATE EXTENSION unaccent;
+    CREATE FUNCTION plain(t text) RETURNS text IMMUTABLE LANGUAGE plpgsql AS 'BEGIN RETURN lower(unaccent(t)); END';
+    SET ROLE app; ALTER TABLE app.jobs ADD CHECK (plain(name) = name);
     ALTER TABLE app.jobs ADD CONSTRAINT named CHECK (name <> '') NOT VALID;
     CREATE FUNCTION app.mighty(int) RETURNS bool SECURITY DEFINER LANGUAGE sql AS 'SELECT true';
     CREATE TABLE app.guarded (id int PRIMARY KEY CHECK (app.mighty(id))); RESET ROLE"""
@@ -77,7 +80,7 @@ def test_an_application_survives_the_printed_remedies(make_upgrading):  # noqa: 
     done = cluster.upgrade(cluster.new, "--check", "--json", check=False)
     failures = json.loads(done.stdout)["plan"]["failures"]
     before, after = ([sql for failure in failures for sql in failure.get(field, [])] for field in ("sql_before", "sql_after_finish"))
-    assert (len(before), len(after)) == (2, 1) and all(sql in done.stderr and "mighty" not in sql for sql in before + after)
+    assert (len(before), len(after)) == (3, 1) and all(sql in done.stderr and "mighty" not in sql for sql in before + after)
     assert "drop" not in done.stderr.lower()
     member.query("DROP TABLE app.guarded;" + "".join(before))
     run_in(member, "postgres", ENQUEUE)

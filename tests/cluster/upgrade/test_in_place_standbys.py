@@ -1,4 +1,5 @@
 """In an upgrade in place, the standbys convert copies of their own, and the new version opens with them."""
+import contextlib
 import shutil
 
 import pytest
@@ -62,7 +63,7 @@ def test_a_standby_takes_over_with_the_first_commit(make_upgrading):  # noqa: F8
 
 @pytest.mark.release
 @pytest.mark.limit(360)
-@pytest.mark.parametrize("step", ["waiting for pg_upgrade", "removing pg_upgrade's input", "starting the converted copy"])
+@pytest.mark.parametrize("step", ["waiting for pg_upgrade", "fetching the new catalogs", "starting the converted copy"])
 def test_one_of_two_standbys_is_lost_in_the_switch(make_upgrading, step):  # noqa: F811
     cluster = make_upgrading(3, logical=False)
     (lost, _), ledger = cluster.standbys(), cluster.ledger()
@@ -90,3 +91,21 @@ def test_the_old_version_opens_again_if_no_standby_converts_its_copy(make_upgrad
     cluster.check_ledger(ledger)
     slots = "SELECT count(*) FROM pg_replication_slots WHERE slot_name ~ 'upgrade'"
     cluster.wait(lambda: not any(member.side.exists() or member.query(slots) for member in cluster.members), 30, "the cleanup")
+
+
+@pytest.mark.release
+@pytest.mark.limit(360)
+def test_the_primary_keeps_running_if_its_standby_is_lost_during_the_last_checks(make_upgrading):  # noqa: F811
+    cluster = make_upgrading(2, witness=True, logical=False)
+    keeper, (standby,) = cluster.primary(), cluster.standbys()
+    postmaster = keeper.postmaster()
+    with contextlib.ExitStack() as stack:
+        with standby.points.hold(f"upgrade: creating an empty cluster of PostgreSQL {NEW}") as copied:
+            cluster.begin_in_place(copied)
+            keeper.query("CREATE TABLE later ()")
+            checking = stack.enter_context(keeper.points.hold("upgrade: trying to convert the roles"))
+        checking.wait(120)
+        standby.kill_everything()
+        assert "no standby can convert" in cluster.wait_phase("none", timeout=30)["reason"]
+    keeper.query("DROP TABLE later")
+    assert keeper.postmaster() == postmaster

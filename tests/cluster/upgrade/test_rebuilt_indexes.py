@@ -4,9 +4,11 @@ import json
 from upgrading import make_upgrading  # noqa: F401
 
 KEPT = ["(n) WHERE gone IS NULL", "((n + 1)) WHERE n > 0 AND NOT flag", "(word) WHERE state IN ('new', 'open')", "(n) WHERE mood = 'good'",
-        "(((doc ->> 'id')::int))", "(coalesce(n, 0), md5(word))", "((CASE WHEN flag THEN n END))", "USING gist (n)"]
+        "(((doc ->> 'id')::int))", "(coalesce(n, 0), md5(word))", "((CASE WHEN flag THEN n END))", "USING gist (n)",
+        "(least(n, 5))", "((doc['a']))", "(substring(word, 1, 9))"]
 REBUILT = ["USING gin (to_tsvector('english', word))", "USING gin (word gin_trgm_ops)", "(own(n))", "(n) WHERE word ~* 'a'",
-           "(normalize(word))", "(nick)", "(n) WHERE nick = 'a'", "(n) WHERE ARRAY[nick] = '{a}'", "(n) WHERE greatest(nick, 'b') IS NULL"]
+           "(normalize(word))", "(nick)", "(n) WHERE nick = 'a'", "(n) WHERE ARRAY[nick] = '{a}'", "(n) WHERE greatest(nick, 'b') IS NULL",
+           "(substring(word, '[[:alpha:]]'))"]
 
 
 def test_only_indexes_that_can_depend_on_text_rules_are_rebuilt(make_upgrading):  # noqa: F811

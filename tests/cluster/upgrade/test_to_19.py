@@ -36,6 +36,29 @@ def test_there_and_back_with_backups(make_upgrading):  # noqa: F811
     assert [major for _, major in listed(cluster.primary())] == [18, 19, 18]
 
 
+@pytest.mark.release
+@pytest.mark.limit(1800)
+def test_ten_upgrades_and_their_ways_back_lose_no_row(make_upgrading):  # noqa: F811
+    cluster = make_upgrading(2, old=18, new=19, witness=True)
+    cluster.primary().ttorch("backup", "enable", "--yes", *cluster.repository(), timeout=180)
+    await_backup(cluster)
+    ledger = cluster.ledger()
+    for _ in range(10):
+        cluster.upgrade(19)
+        for word, major in ("switch", 19), ("back", 18):
+            cluster.wait_ready()
+            cluster.upgrade(word, "--within", "20s")
+            cluster.wait_major(major)
+        cluster.upgrade("finish")
+    await_backup(cluster)
+    cluster.check_ledger(ledger)
+
+
+def test_the_plan_names_a_lock_limit_that_a_user_has_set(make_upgrading):  # noqa: F811
+    cluster = make_upgrading(1, old=18, new=19, postgresql={"parameters": {"max_locks_per_transaction": "200"}})
+    assert "ttorch config set max_locks_per_transaction=400" in " ".join(cluster.upgrade(19, "--check").stdout.split())
+
+
 def test_in_place_after_the_removal_of_radius(make_upgrading):  # noqa: F811
     """PostgreSQL 19 does not start with such a rule."""
     cluster = make_upgrading(1, old=18, new=19, logical=False)
