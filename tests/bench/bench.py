@@ -23,6 +23,7 @@ import fleet  # noqa: E402
 import idle  # noqa: E402
 import lease  # noqa: E402
 import major  # noqa: E402
+import major_pause  # noqa: E402
 import peers  # noqa: E402
 import proxy  # noqa: E402
 import publishing  # noqa: E402
@@ -45,6 +46,11 @@ class Verb:
 
 ROUNDS = ("--rounds", {"type": int, "metavar": "N", "help": "how often each"})
 LEASE = ("--lease", {"default": "2s", "help": "how long a primary may go on without a majority (2s)"})
+VERSIONS_AND_TABLES = (
+    ("--from", {"type": int, "default": 15, "dest": "old", "metavar": "VERSION", "help": "of PostgreSQL (15)"}),
+    ("--to", {"type": int, "default": 17, "dest": "new", "metavar": "VERSION", "help": "tests/postgres.sh fetches it (17)"}),
+    ("--tables", {"type": int, "default": 50, "metavar": "N", "help": "small ones, each with a key and a sequence (50)"}),
+)
 
 
 def only(names, metavar):
@@ -128,16 +134,19 @@ VERBS = [
          ("--rounds", {"type": int, "default": 10, "metavar": "N", "help": "restarts of all members (10)"}),
          ("--keep-logs", {"metavar": "DIRECTORY", "type": pathlib.Path, "help": "keep what the members wrote"})),
     Verb("upgrade", "time, disk, pauses and errors of a major upgrade and its way back", major.run_upgrade,
-         ("--from", {"type": int, "default": 15, "dest": "old", "metavar": "VERSION", "help": "of PostgreSQL (15)"}),
-         ("--to", {"type": int, "default": 17, "dest": "new", "metavar": "VERSION", "help": "tests/postgres.sh fetches it (17)"}),
+         *VERSIONS_AND_TABLES,
          ("--rounds", {"type": int, "metavar": "N", "help": "upgrades, each with its way back (10); in place, without one (1)"}),
          ("--way", {"action": "append", "choices": list(major.WAYS), "help": "only the clients that come this way (all)"}),
          ("--in-place", {"action": "store_true", "help": "measure that method"}),
          ("--gigabytes", {"type": float, "default": 0.1, "metavar": "N", "help": "in pgbench's tables (0.1)"}),
-         ("--tables", {"type": int, "default": 50, "metavar": "N", "help": "small ones, each with a key and a sequence (50)"}),
          ("--rate", {"type": float, "default": 25, "metavar": "N", "help": "transactions a second of each of six clients, at most (25)"}),
          ("--no-backups", {"action": "store_true", "help": "saves the time and the disk of the repository"}),
          ("--keep-logs", {"metavar": "DIRECTORY", "type": pathlib.Path, "help": "keep what the members wrote"})),
+    Verb("switch", "the pause of a major upgrade on an idle cluster, with 1 and 14 databases", major_pause.run_switch,
+         *VERSIONS_AND_TABLES, ("--rounds", {"type": int, "default": 3, "metavar": "N", "help": "switches, each with its way back (3)"})),
+    Verb("in-place", "the pause of an upgrade in place, and that of plain pg_upgrade", major_pause.run_in_place,
+         *VERSIONS_AND_TABLES, ("--rounds", {"type": int, "default": 1, "metavar": "N", "help": "upgrades (1)"}),
+         ("--gigabytes", {"type": float, "default": 10, "metavar": "N", "help": "of data; the disk needs five times that (10)"})),
     Verb("serve", "how many may ask one ttorchd, and what that does to its lease", serve.run_serve,
          seconds_of(10, "of each load"), LEASE,
          ("--watchers", {"type": int, "default": serve.WATCHERS, "metavar": "N",
