@@ -24,14 +24,16 @@ def read_options():
     parser.add_argument("--needs", action="store_true")
     parser.add_argument("--prepared-in", type=int, default=0)
     parser.add_argument("--continue", dest="continues", action="store_true")
-    of_kind = [parser.add_argument("--postgres", choices=("14", "15", "16", "17", "18", "19"), default=""),
-               *(parser.add_argument(name, default="") for name in ("--debian", "--neighbours", "-k")),
+    parser.add_argument("--postgres", choices=("14", "15", "16", "17", "18", "19"), default="")
+    of_kind = [*(parser.add_argument(name, default="") for name in ("--debian", "--neighbours", "-k")),
                *(parser.add_argument(name, action="store_true") for name in ("--all", "--production", "--sanitize", "-x", "-s"))]
     options = parser.parse_intermixed_args()
     if options.what not in ("", *SIZES, *sizes.KINDS):
         parser.error(f'there is no size or kind "{options.what}"; use one of {", ".join((*SIZES, *sizes.KINDS))}')
     if options.what not in sizes.KINDS and (options.names or any(getattr(options, action.dest) for action in of_kind)):
         parser.error('names and these options need a kind, as in "./dev test cluster -k frozen"')
+    if options.postgres and options.what in ("", "release"):
+        parser.error(f'--postgres needs "all" or a kind, as in "./dev test all --postgres {options.postgres}"')
     if options.what in sizes.MESON_KINDS and options.k:
         parser.error(f'-k is for the tests in Python; name a program, as in "./dev test {options.what} {options.k}"')
     if options.continues and options.what not in SIZES:
@@ -41,7 +43,7 @@ def read_options():
 
 def list_groups(options, seed):
     if options.what not in sizes.KINDS:
-        return sizes.list_groups(options.what, seed)
+        return sizes.list_groups(options.what, seed, options.postgres)
     words = (*(("-k", options.k) if options.k else ()), *(("-x",) if options.x else ()), *(("-s",) if options.s else ()))
     return [sizes.Group(options.what, for_release=bool(options.all or options.k or options.names), postgres=options.postgres,
                         debian=options.debian or sizes.Group.debian, neighbours=options.neighbours, production=options.production,

@@ -96,13 +96,16 @@ def read_chosen():
     return [Group(kind, tuple(chosen), postgres=version) for (kind, version), chosen in paths.items()]
 
 
-def list_groups(size, fresh_seed):
-    """`size` is "", "all" or "release"."""
+def list_groups(size, fresh_seed, postgres=""):
+    """`size` is "", "all" or "release". With `postgres`, each case of the kinds cluster and faults runs on that version."""
     for_release, chosen = size == "release", read_chosen()
+    if postgres:
+        chosen = [group for group in chosen if group.kind not in ("cluster", "faults")]
     groups = [*(Group(kind, for_release=for_release) for kind in MESON_KINDS), *chosen]
     if size:
         groups += [*(Group("sim", names=("sim_seeds",), seed=f"{fresh_seed}{run}00000") for run in range(FRESH_RUNS)),
-                   *(Group(kind, is_rest=True, for_release=for_release) for kind in ("releases", "cluster", "faults"))]
+                   Group("releases", is_rest=True, for_release=for_release),
+                   *(Group(kind, is_rest=True, for_release=for_release, postgres=postgres) for kind in ("cluster", "faults"))]
     if size == "all":
         groups += [Group("hosts")]
     if for_release:
