@@ -14,7 +14,7 @@ import time
 import psycopg2
 import psycopg2.errors
 
-from cluster import BUILD, SOURCE, postgres_programs, user
+from cluster import BUILD, NEIGHBOURS, SOURCE, postgres_programs, user
 from limit import WaitedTooLong
 
 VOLUME = "/var/lib/postgresql/data"
@@ -91,7 +91,7 @@ class Container:
         self.installation = postgres_programs().parent if not str(postgres_programs()).startswith("/usr/") else "/usr"
 
     def environment(self, **changes):
-        variables = {"PATH": f"/test:{postgres_programs()}:/usr/sbin:/usr/bin", "LANG": "C.UTF-8", "PGDATA": VOLUME,
+        variables = {"PATH": f"/test:{NEIGHBOURS}{postgres_programs()}:/usr/sbin:/usr/bin", "LANG": "C.UTF-8", "PGDATA": VOLUME,
                      "TTORCH_CONTAINER": "1", **self.variables, **changes}
         return {name: value for name, value in variables.items() if value is not None}
 

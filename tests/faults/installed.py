@@ -41,7 +41,7 @@ esac
 # $1: the host's directory, $2: its name, $3: PostgreSQL's programs. It copies those, so that a test can update them.
 MOUNTS = f"""
 mount -t tmpfs none "$1"
-for path in /etc /var/lib; do
+for path in /etc /var/lib /usr/lib/postgresql; do
     mkdir -p "$1/upper$path" "$1/work$path"
     mount -t overlay -o "lowerdir=$path,upperdir=$1/upper$path,workdir=$1/work$path" none "$path"
 done
@@ -50,8 +50,10 @@ mkdir -p /run/systemd/system
 rm -rf /etc/ttorch /var/lib/ttorch /etc/hosts /etc/resolv.conf
 mount -t tmpfs -o size=1g,nr_inodes={INODES},mode=0755 none {DATA_DISK}
 install -d -o postgres -g postgres /run/postgresql {DATA_DISK}
-cp -a "$3" "$1/programs"
+cp -a "$3/." "$1/programs"
 mount --bind "$1/programs" "$3"
+usual=/usr/lib/postgresql/$("$3/postgres" --version | grep -oE '[0-9]+' | head -n 1)
+[ -e "$usual" ] || ln -s "$(dirname "$3")" "$usual"
 hostname "$2"
 echo ready
 exec cat

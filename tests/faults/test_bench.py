@@ -35,8 +35,8 @@ TINY = {
 # `apps` and `proxy` need a machine that does nothing else; test_bench_figures.py tests the evaluation of `apps`.
 # So does `routers`; tests/cluster/security/test_router_links.py runs its program.
 # One round of `sites` takes a minute; test_sites.py runs its hosts and routers, and test_bench_figures.py its verdict.
-# So does one of `upgrade`; tests/cluster/upgrade/ has the same steps.
-SLOW = ["apps", "proxy", "routers", "sites", "upgrade", "backup"]
+# So does one of `upgrade`, `switch` or `in-place`; tests/cluster/upgrade/ has the same steps.
+SLOW = ["apps", "proxy", "routers", "sites", "upgrade", "switch", "in-place", "backup"]
 
 
 def bench(*words, isolated=True):

@@ -13,7 +13,10 @@ mount -t tmpfs none /run; mount -t tmpfs none /var/lib; mount -t tmpfs none /opt
 mkdir /srv/upper /srv/work /opt/client /opt/ttorch
 mount -t overlay -o lowerdir=/etc,upperdir=/srv/upper,workdir=/srv/work none /etc
 rm -rf /etc/ttorch /etc/os-release; echo 'ID=rhel' >/etc/os-release
-cp -a "$PROGRAMS" /opt/pg
+cp -aH "$PROGRAMS" /opt/pg
+for path in /usr/lib/postgresql /usr/share/postgresql; do # where the copy of an unpacked Debian package expects its files
+    [ ! -d "$PROGRAMS/../../../../..$path" ] || mount --bind "$PROGRAMS/../../../../..$path" "$path"
+done
 cp "$BUILD/cli/ttorch" "$BUILD/daemon/ttorchd" "$BUILD/guard/ttorch-guard" /opt/ttorch
 for programs in /usr/lib/postgresql/*/bin; do mount -t tmpfs none "$programs"; done
 mount --bind /dev/null /usr/bin/psql

@@ -69,7 +69,8 @@ def begin(cluster):
     member.ttorch("config", "unset", f"hba={REMOVED_RULE}", "--yes")
     enable_backups(member, make_directory(cluster.directory / "repository"))
     cluster.wait(lambda: cluster.status()["backup"]["drill"], 60, "the first restore test has ended")
-    member.ttorch("config", "set", "max_prepared_transactions=5", "--yes")
+    origins = ["max_active_replication_origins=20"] if int(member.query("SHOW server_version_num")) >= 180000 else []
+    member.ttorch("config", "set", "max_prepared_transactions=5", *origins, "--yes")
     member.ttorch("restart", "--pending", "--yes", timeout=60)
     cluster.wait_redundant()
     sql_in(member, "postgres", "BEGIN", "CREATE TABLE prepared ()", "PREPARE TRANSACTION 'p'", "COMMIT PREPARED 'p'",

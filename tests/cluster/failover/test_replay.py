@@ -54,7 +54,7 @@ def test_a_report_does_not_hold_up_a_failover(make_cluster, before, reads, write
     report = read_for_long(standby, *reads)
     for statement in writes:
         old.query(statement)
-    waiting = "SELECT wait_event FROM pg_stat_activity WHERE backend_type = 'startup'"
+    waiting = "SELECT replace(wait_event, 'Cleanup', 'Pin') FROM pg_stat_activity WHERE backend_type = 'startup'"  # 19 has renamed it
 
     def is_held_up():
         if standby.query(waiting) == waits_for:

@@ -1,7 +1,6 @@
 """A PostgreSQL that runs becomes a cluster's primary, and goes on: no session notices."""
 import itertools
 import os
-import pathlib
 import shutil
 import signal
 import subprocess
@@ -163,10 +162,10 @@ def follows(primary):
 def test_programs_that_are_not_debians(make_cluster, monkeypatch):
     """Somebody has built PostgreSQL: ttorch goes on with those programs."""
     cluster = make_cluster(1)
-    member, packaged = cluster["m1"], postgres_programs().parent
+    member, packaged = cluster["m1"], postgres_programs().resolve().parent
     own = cluster.directory / "opt/lib/postgresql" / packaged.name
     shutil.copytree(packaged, own, ignore=shutil.ignore_patterns("bitcode"))
-    (cluster.directory / "opt/share").symlink_to(pathlib.Path("/usr/share"))
+    (cluster.directory / "opt/share").symlink_to(packaged.parents[2] / "share")
     monkeypatch.setenv("TTORCH_POSTGRES", str(own / "bin"))
     postmaster = in_production(member)
     if os.geteuid() == 0:

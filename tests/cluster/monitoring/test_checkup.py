@@ -15,7 +15,7 @@ pytestmark = pytest.mark.limit(300)
 
 def install_library(cluster):
     """As a package manager does, under the same name."""
-    shutil.copy(next((postgres_programs().parent / "lib").rglob("auth_delay.so")), cluster.directory / "new.so")
+    shutil.copy(next((postgres_programs().resolve().parent / "lib").rglob("auth_delay.so")), cluster.directory / "new.so")
     return (cluster.directory / "new.so").rename(cluster.directory / "updated.so")
 
 
