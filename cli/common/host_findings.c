@@ -64,7 +64,7 @@ static void check_selinux(struct host_findings *findings, const struct config *c
             add_finding(findings, &text, &remedy);
 }
 
-/* Only another kernel removes most of these limits, so doctor prints notes instead of warnings. */
+/* An operator can rarely change what the kernel's sandbox lacks, so doctor prints notes instead of warnings. */
 static void check_sandbox(struct host_findings *findings, const struct config *config) {
     char limits[ERROR_TEXT_MAX] = "";
     if (config_member_has_data(&config->members[config->self]))

@@ -94,7 +94,7 @@ void findings_print_warnings(const json_t *findings) {
 void findings_print_left_out(const json_t *findings) {
     json_auto_t *groups = group_by_rule(findings);
     const json_t *group;
-    const char *key, *before = "  - Carried in the pause:";
+    const char *key, *before = "  - The switch also copies:";
     json_object_foreach(groups, key, group) {
         printf("%s %s", before, text_of(json_array_get(group, 0), "summary"));
         before = ",";

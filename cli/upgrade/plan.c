@@ -163,12 +163,12 @@ static void add_notes(json_t *plan, const struct cluster_status *cluster, const 
             ADD_NOTE(notes,
                      "First, each PostgreSQL %s for wal_level = logical and pending settings. That interrupts writes.",
                      json_is_true(restarts) ? "restarts" : "may have to restart");
-        ADD_NOTE(notes, "DDL, also GRANT, fails until \"ttorch upgrade finish\". Create no database.");
+        ADD_NOTE(notes, "DDL and GRANT fail until \"ttorch upgrade finish\". Create no database.");
         ADD_NOTE(notes, "\"ttorch upgrade back\" keeps all commits while %lld follows the new version.", from);
     }
     if (has_standbys)
         ADD_NOTE(notes, "If the primary changes before the switch, the copy begins again.");
-    ADD_NOTE(notes, "The checks can miss losses: see \"What is not kept\" in UPGRADE.md.");
+    ADD_NOTE(notes, "pg_upgrade does not keep everything: see \"What is not kept\" in UPGRADE.md.");
     add_notes_of_members(notes, cluster, flag_of(plan, "in_place"));
     json_object_set_new(plan, "notes", notes);
 }

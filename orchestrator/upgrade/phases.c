@@ -318,7 +318,8 @@ static bool has_keeper_closed(const struct core *core) {
     return is_in_state(last, TASK_CLOSED) || is_in_state(last, TASK_DONE);
 }
 
-/* Commits wait for the last standby during a switchover, so a long preparation must not outlast that standby. */
+/* During a switchover, commits wait even for a dead last standby. So the coordinator calls the switch off when every
+ * standby is silent or has failed. */
 static bool are_all_sides_lost(const struct core *core) {
     const Upgrade *upgrade = &core->history.upgrade;
     bool has_standbys = false;

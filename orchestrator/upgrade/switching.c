@@ -58,8 +58,8 @@ bool switching_is_in_place(const struct core *core) {
     return is_switching(core) && core->history.upgrade.in_place && !is_lossy(core);
 }
 
-/* Only the last checkpoint writes unlogged tables, and a kill would empty them. Without such tables, the default method
- * keeps its pause short. */
+/* PostgreSQL writes unlogged tables only at its shutdown checkpoint, and empties them after a kill. So ttorchd waits
+ * longer for the stop if there are such tables. pg_upgrade always needs a clean stop. */
 uint32_t switching_more_stop_ms(const struct core *core) {
     if (!is_switching(core) || is_lossy(core))
         return 0;
@@ -119,11 +119,9 @@ static const char *find_obstacle(struct core *core, char *buffer) {
         return NULL;
     if (core->facts.server == SERVER_STANDBY)
         return "PostgreSQL was started again during the switch";
+    nsec stop_deadline = upgrading->stopped_at + PROOF_DEADLINE + msec(switching_more_stop_ms(core));
     if (upgrading->stopped_at != 0)
-        return !upgrade->in_place &&
-                       core_due(core, upgrading->stopped_at + PROOF_DEADLINE + msec(switching_more_stop_ms(core)))
-                   ? "PostgreSQL did not stop in time"
-                   : NULL;
+        return !upgrade->in_place && core_due(core, stop_deadline) ? "PostgreSQL did not stop in time" : NULL;
     if (!core->topology.open || core->primary.relinquished_epoch == core->topology.epoch ||
         core->facts.server == SERVER_DOWN)
         return "the primary has failed during the switch";

@@ -192,11 +192,12 @@ static void start_wanted_known(struct pgctl *pgctl, const struct child_result *r
 
 /* ---- it starts ---- */
 
-/* Each login that PostgreSQL refuses costs a process, and slows the start. While clients wait, this first watches
- * postmaster.pid. The probe then logs in at the same time as this step. */
+/* PostgreSQL forks a process for each login that it refuses, which slows its start. So while clients wait for a
+ * primary, ttorchd logs in only once postmaster.pid shows that the server is ready, or after SHORT_START_MS. */
 static void start_wait(struct pgctl *pgctl) {
     if (pgctl->op.looks == 0 && time_now() < pgctl->op.hurries_until) {
-        bool is_starting = pid_file_read(pgctl->config->postgresql.data_directory).state <= PID_FILE_STARTING;
+        enum pid_file_state seen = pid_file_read(pgctl->config->postgresql.data_directory).state;
+        bool is_starting = seen == PID_FILE_UNKNOWN || seen == PID_FILE_STARTING;
         if (is_starting && msec_between(pgctl->op.step_since, time_now()) < SHORT_START_MS) {
             op_again(pgctl, 2);
             return;

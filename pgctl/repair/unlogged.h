@@ -9,8 +9,7 @@
 
 #include "base/error.h"
 
-/* The server is down. Returns true if it stopped cleanly as a primary, and has since run only as a standby of nobody.
- */
+/* For a stopped server: true if it shut down cleanly as a primary, and has neither streamed nor been promoted since. */
 bool unlogged_are_intact(const char *data_directory);
 /* Only for tables that are intact. */
 status unlogged_set_aside(const char *data_directory, struct error *error) must_check;

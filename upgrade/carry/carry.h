@@ -6,7 +6,7 @@
 
 struct carry; /* what is known of both sides from before the pause */
 
-/* Call it before the pause. Copies all differences, so that little is left for the pause. It fails, with a remedy, if
+/* Runs before writes stop. Copies all differences, so that little is left for the pause. It fails, with a remedy, if
  * the sides differ in a way that it cannot repair, such as a new database. `databases` has both sessions, and must
  * stay open. */
 status carry_begin(struct carry **ret_carry, struct task *task, struct databases *databases,

@@ -54,8 +54,8 @@ static status check_free(const struct task *task, struct error *error) {
                           task->side.port);
 }
 
-/* Nobody listens yet, so a refusal is the good answer. A change of the primary makes another member the one that
- * listens. */
+/* No server uses the port yet, so "connection refused" counts as reachable. This checks each member that can become
+ * the primary. */
 void side_port_check(const struct task *task, json_t *findings) {
     const struct task_order *order = &task->order;
     struct error error;

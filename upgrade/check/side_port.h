@@ -6,8 +6,8 @@
 /* The keeper checks that it is free. Each other member checks that no firewall hides it. Adds to `findings`. */
 void side_port_check(const struct task *task, json_t *findings);
 
-/* That check cannot tell a closed port from a firewall that rejects connections. In place, the side listens only once
- * the primary has stopped. So until the switch, the keeper's task listens instead, and each standby connects once. */
+/* side_port_check cannot tell a closed port from a firewall that rejects connections. With --in-place, such a firewall
+ * would show only after the primary has stopped. So the keeper listens early, and each standby connects once. */
 #define SIDE_PORT_SOCKETS_MAX 16
 
 struct side_port {

@@ -19,8 +19,8 @@ struct fence {
     } * files; /* of the statistics; free it */
 };
 
-/* Call it before the pause. Afterwards the live sessions use no parallel workers, which a hidden primary cannot start.
- */
+/* Runs before writes stop. Turns parallel queries off in ttorch's sessions, because a suspended postmaster starts no
+ * workers. */
 status fence_prepare(struct fence *fence, struct databases *databases, struct error *error) must_check;
 /* Ends the sessions of all others, also of those that are still logging in, but no WAL sender. */
 status fence_end_sessions(struct task *task, PGconn *live, struct error *error) must_check;

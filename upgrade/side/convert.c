@@ -276,7 +276,7 @@ status convert_separate(struct task *task, struct error *error) {
 
 status convert_drop_copy(struct task *task, struct error *error) {
     task_step(task, "removing pg_upgrade's input");
-    return side_remove_data(task->config, SIDE_COPY, error) == OK ? server_sync(&task->side, error) : FAILED;
+    return side_remove_data(task->config, SIDE_COPY, error);
 }
 
 status convert_refresh(struct task *task, struct error *error) {
@@ -289,7 +289,8 @@ status convert_refresh(struct task *task, struct error *error) {
 
 status convert_upgrade(struct task *task, struct error *error) {
     if (convert_files(task, error) != OK || convert_separate(task, error) != OK ||
-        convert_drop_copy(task, error) != OK || server_start(task, &task->side, SERVER_ROLE_ALONE, NULL, error) != OK)
+        convert_drop_copy(task, error) != OK || server_sync(&task->side, error) != OK ||
+        server_start(task, &task->side, SERVER_ROLE_ALONE, NULL, error) != OK)
         return FAILED;
     return convert_refresh(task, error);
 }

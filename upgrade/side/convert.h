@@ -17,11 +17,11 @@ status convert_create(struct task *task, struct error *error) must_check;
 status convert_upgrade(struct task *task, struct error *error) must_check;
 /* Both, and collects statistics. */
 status convert_copy(struct task *task, struct error *error) must_check;
-/* The steps of convert_upgrade. The side runs for the last one. */
+/* The steps of convert_upgrade. None of them syncs the side, so call server_sync before the side gets its mark.
+ * convert_refresh needs a running side. */
 status convert_files(struct task *task, struct error *error) must_check;
 /* Gives the side the copy's tablespaces, and the users' settings files. Afterwards only the side can start. */
 status convert_separate(struct task *task, struct error *error) must_check;
-/* Also puts the side on disk, so call it before the side gets its mark. */
 status convert_drop_copy(struct task *task, struct error *error) must_check;
 status convert_refresh(struct task *task, struct error *error) must_check;
 /* Finds the cause in the `output` of a pg_upgrade that has failed, and keeps that with its logs. Returns FAILED. */

@@ -401,15 +401,16 @@ static status sync_file_system(const char *path, struct error *error) {
     return result;
 }
 
-/* Clients can be waiting, and an fsync for each of thousands of small files would take much longer. */
+/* Syncs whole file systems, because this can run while writes are stopped, and a cluster has thousands of files. */
 status server_sync(const struct pg_server *server, struct error *error) {
-    const char *side = server->data_directory;
-    const char *links = STR_FORMAT("%s/pg_tblspc", side);
+    const char *directory = server->data_directory;
+    const char *links = STR_FORMAT("%s/pg_tblspc", directory);
     DIRECTORY_FOREACH(entry, links) {
         if (sync_file_system(entry.path, error) != OK)
             return FAILED;
     }
-    return sync_file_system(STR_FORMAT("%s/pg_wal", side), error) == OK ? sync_file_system(side, error) : FAILED;
+    return sync_file_system(STR_FORMAT("%s/pg_wal", directory), error) == OK ? sync_file_system(directory, error)
+                                                                             : FAILED;
 }
 
 /* ---- the files of a stopped server ---- */

@@ -16,7 +16,7 @@ status users_require_movable(struct task *task, struct databases *databases, str
 status users_quiet_side(struct task *task, struct error *error) must_check;
 /* Removes from the side what a switch that was called off has left there. */
 status users_take_back(struct databases *databases, struct error *error) must_check;
-/* Call it before the pause. Prepares the side, and fails early if a user's slot or subscription cannot be moved now. */
+/* Runs before writes stop. Prepares the side, and fails early if a user's slot or subscription cannot be moved now. */
 status users_prepare(struct task *task, struct databases *databases, struct error *error) must_check;
 /* Clients wait. Ends the workers of users' subscriptions on the live server, and keeps them from starting until this
  * process ends. It assigns no transaction id. */

@@ -61,7 +61,7 @@ static status refuse_prepared(const struct pg_server *server, struct error *erro
                           plural(count));
 }
 
-/* The copy gets no WAL during the checks, so it catches up before the pause. */
+/* The copy got no WAL during the checks. This replays that WAL before writes stop. */
 static status await_level(struct replay *replay, struct error *error) {
     for (bool is_level; replay_catch_up(replay, &is_level, error) == OK; task_wait(replay->task, LOOK_MS)) {
         if (is_level)
@@ -71,8 +71,8 @@ static status await_level(struct replay *replay, struct error *error) {
     return FAILED;
 }
 
-/* The primary ends the session when it stops, so only an order tells how to continue. The sync shortens the one in
- * the pause. */
+/* The primary ends the session when it stops, so only an order tells how to continue. An early sync leaves less to
+ * write during the pause. */
 static status await_stop(struct replay *replay, struct error *error) {
     struct task *task = replay->task;
     if (check_later_ddl(task, error) != OK || refuse_prepared(&task->live, error) != OK ||
@@ -114,7 +114,7 @@ static status promote_copy(struct replay *replay, struct error *error) {
 }
 
 /* An unlogged relation has a file NUMBER_init. Its rows are in NUMBER, NUMBER.1 and so on, and its maps in NUMBER_fsm
- * and NUMBER_vm. pg_upgrade puts all of them on disk. */
+ * and NUMBER_vm. make_side syncs these files later. */
 static status copy_unlogged_of_database(const char *live, const char *copy, struct error *error) {
     DIRECTORY_FOREACH(file, live) {
         int digits = (int)strspn(file.name, "0123456789");
@@ -161,7 +161,8 @@ static status make_side(struct replay *replay, Position end, struct error *error
     pack_free_shared(&shared);
     if (!is_converted || convert_separate(task, error) != OK ||
         (has_standbys ? offer_begin(task, error) : side_start(task, SIDE_ALONE, error)) != OK ||
-        convert_drop_copy(task, error) != OK || convert_refresh(task, error) != OK || users_restore(task, error) != OK)
+        convert_drop_copy(task, error) != OK || server_sync(&task->side, error) != OK ||
+        convert_refresh(task, error) != OK || users_restore(task, error) != OK)
         return FAILED;
     return has_standbys ? offer_await_holders(task, error) : OK;
 }

@@ -36,7 +36,7 @@ static status survey_again(struct task *task, struct error *error) {
 
 static status run_task(struct task *task, struct error *error) {
     const struct task_order *order = &task->order;
-    /* These tasks take a side that does not start for damaged, and replace it. */
+    /* Without its programs the side cannot start, and these tasks would replace it as if it were damaged. */
     bool runs_side = order->task == TASK_BUILD || order->task == TASK_FEED || order->task == TASK_FOLLOW;
     if (runs_side && task->side.programs[0] == '\0' &&
         side_find_programs(task->config, task->side.major, task->side.programs, error) != OK)
