@@ -6,7 +6,7 @@ import pytest
 
 from upgrading import make_upgrading, programs  # noqa: F401
 
-pytestmark = [pytest.mark.release, pytest.mark.limit(400)]
+pytestmark = pytest.mark.limit(400)
 
 
 def switch_and_dump(cluster):
@@ -32,6 +32,7 @@ def go_back_with_all_rows(cluster):
     assert cluster["m1"].query("SELECT count(*) FROM people") == 10
 
 
+@pytest.mark.release
 @pytest.mark.parametrize("new", [17, 18])
 def test_the_way_back_is_repaired(make_upgrading, new):  # noqa: F811
     cluster = make_upgrading(1, old=15, new=new)
@@ -39,7 +40,8 @@ def test_the_way_back_is_repaired(make_upgrading, new):  # noqa: F811
     go_back_with_all_rows(cluster)
 
 
-@pytest.mark.parametrize("step", ["preparing the way back", "checking the settings for PostgreSQL 15"])
+@pytest.mark.parametrize("step", [pytest.param("preparing the way back", marks=pytest.mark.release),
+                                  "checking the settings for PostgreSQL 15"])
 def test_a_restore_after_the_comparison_calls_the_switch_off(make_upgrading, step):  # noqa: F811
     cluster = make_upgrading(1, old=15, new=18)
     dump = switch_and_dump(cluster)
