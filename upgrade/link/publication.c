@@ -9,7 +9,7 @@
 #include "pgctl/host/side_files.h"
 #include "upgrade/link/subscription.h"
 
-/* The file has the number of the copy, and the OID. */
+/* Compares the publication's OID with the OID that was recorded for this copy. The first call writes that record. */
 static status compare_with_record(const struct task *task, const struct database *database, bool *ret_is_same,
                                   struct error *error) {
     char path[PATH_MAX];
@@ -30,8 +30,8 @@ static status compare_with_record(const struct task *task, const struct database
 
 static status report_drop(const struct database *database, struct error *error) {
     return error_set_hint(error,
-                          "ttorch copies all rows again when the publication and all tables exist. To give up, run "
-                          "\"ttorch upgrade finish\".",
+                          "ttorch copies all rows again when the publication and all tables exist. To keep the running "
+                          "version and delete the other one, run \"ttorch upgrade finish\".",
                           "the upgrade's publication in database %s was dropped, as by the restore of a dump",
                           database->name);
 }

@@ -7,6 +7,7 @@
 /* The first call for a copy records the OID of each publication on the live server, and later calls fail if one
  * differs. So a call before the comparison and a call in the pause prove that no change was skipped between them. */
 status publication_check_all(const struct task *task, struct databases *databases, struct error *error) must_check;
-/* Checks one database that has no sessions, unless the login fails. BROKEN once the publication exists again, and the
- * side has as many tables: a new copy would otherwise fail, and destroy the old version's rows. */
+/* Logs in to one database, and fails if its publication was dropped. A failed login is no error. The task becomes
+ * BROKEN, which starts a new copy, only when link_has_all_tables: an earlier copy would empty the side and then fail.
+ */
 status publication_watch(struct task *task, const struct database *database, struct error *error) must_check;
