@@ -56,6 +56,7 @@ struct op {
     enum reserve_kind question_kind;
     bool reserve_first;    /* this operation asks the sessions that are kept, until that fails */
     bool question_anew;    /* it needs a new session */
+    nsec sparse_wal_until; /* see `has_sparse_wal` in pgconf.h */
     nsec hurries_until;    /* see pgctl_is_in_a_hurry */
     nsec locked_out_until; /* no new session got in lately: those that are kept are asked */
     struct child *child;

@@ -150,7 +150,7 @@ static void finish(struct pgctl *pgctl) {
     pgctl->clients.log.was_hidden = true;
     pgctl->own_files.saved = (struct own_file){.inode = 0};
     pgctl->rehearsal.programs = 0;
-    pgctl->rehearsal.not_before = pgctl->op.hurries_until = time_now() + msec(OPENING_MS);
+    pgctl->rehearsal.not_before = pgctl->op.hurries_until = pgctl->op.sparse_wal_until = time_now() + msec(OPENING_MS);
     pgctl->rehearsal.outdated.count = pgctl->rehearsal.differences.count = 0;
     diverged_forget(pgctl);
     subscribers_cancel_install(pgctl);

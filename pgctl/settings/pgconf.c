@@ -432,6 +432,8 @@ status pgconf_write(const struct pgconf *pgconf, const struct minimums *minimums
         conf_print(out, defaults[i].name, defaults[i].value);
     if (pgconf->raises_origins)
         conf_print(out, "max_active_replication_origins", STR_FORMAT("%u", UPGRADED_ORIGINS));
+    if (pgconf->has_sparse_wal) /* the first commit would wait until the standby has filled a segment with zeros */
+        conf_print(out, "wal_init_zero", "off");
     /* Each retry is a line in the log, and a reload or a promotion wakes the server anyway. */
     if (pgconf->primary_conninfo[0] == '\0' || strstr(pgconf->primary_conninfo, SOURCE_PASSWORD_FILE) != NULL)
         conf_print(out, "wal_retrieve_retry_interval", "1s");

@@ -33,6 +33,7 @@ struct pgconf {
     bool has_trigger_file;       /* PostgreSQL still has that parameter; files_write_pgconf fills it in */
     bool keeps_logical;          /* wal_level is logical for an upgrade; files_write_pgconf fills it in */
     bool raises_origins;         /* to UPGRADED_ORIGINS; the same */
+    bool has_sparse_wal;         /* wal_init_zero is off, just after a major upgrade; the same */
     char primary_conninfo[1024]; /* empty = a standby of nobody */
     char primary_slot_name[64];
     char synchronous_standby_names[VOTERS_MAX * 68 + 16]; /* empty = degraded */

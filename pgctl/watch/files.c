@@ -96,6 +96,7 @@ status files_write_pgconf(struct pgctl *pgctl, struct error *error) {
     pgctl->pgconf.rejected = &pgctl->editions.of_document;
     pgctl->pgconf.has_trigger_file = pg_has(pgctl->version->major, PG_TRIGGER_FILE);
     pgctl->pgconf.raises_origins = pg_has(pgctl->version->major, PG_ORIGINS_SETTING) && pgctl->editions.major != 0;
+    pgctl->pgconf.has_sparse_wal = !pgctl->pgconf.primary && time_now() < pgctl->op.sparse_wal_until;
     if (pgconf_write(&pgctl->pgconf, &pgctl->minimums, pgctl->pgconf_path, pgctl->config, error) == FAILED)
         return FAILED;
     pgctl->own_files.pgconf = look_at(pgctl->pgconf_path);
@@ -200,6 +201,9 @@ void files_write_due(struct pgctl *pgctl) {
     struct error error;
     if (pgctl->password_due && !pgctl_is_busy(pgctl) && write_password(pgctl, &error) == OK)
         pgctl_rehearse_soon(pgctl);
+    if (pgctl->pgconf.has_sparse_wal && time_now() >= pgctl->op.sparse_wal_until && !pgctl_is_busy(pgctl) &&
+        files_write(pgctl, &error) == FAILED)
+        return;
     if (!pgctl->files_due || pgctl_is_busy(pgctl) || files_write(pgctl, &error) == FAILED)
         return;
     pgctl_notice(pgctl, "PostgreSQL's settings could be written and loaded now");

@@ -28,7 +28,7 @@ void files_save_settings(struct pgctl *pgctl);
 status files_write_hba(struct pgctl *pgctl, struct error *error) must_check;
 /* All of them, and has them loaded if PostgreSQL runs. A round of slots.h has to follow. */
 status files_write(struct pgctl *pgctl, struct error *error) must_check;
-/* Again, if that has failed, as on a disk that was full for a moment. */
+/* Again, if that has failed, as on a disk that was full for a moment. Also ends `has_sparse_wal`. */
 void files_write_due(struct pgctl *pgctl);
 /* Has ttorch's settings come last again, after somebody has overridden them in a file. Nothing is loaded. */
 status files_put_last(struct pgctl *pgctl, struct error *error) must_check;

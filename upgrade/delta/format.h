@@ -10,6 +10,7 @@
 #define DELTA_FILE    "ttorch.delta" /* in the keeper's side, because the replication user can read only there */
 #define DELTA_VERSION 1
 #define DELTA_BLOCK   8192
+#define DELTA_BUFFER  (16 * DELTA_BLOCK) /* for stdio, whose default takes two system calls for each block */
 
 struct delta_header {
     uint32_t version;

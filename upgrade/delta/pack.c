@@ -170,12 +170,14 @@ status pack_write(struct task *task, struct shared_files *shared, Position end, 
     struct packing packing = {.server = &task->side, .shared = shared, .visit = write_entry};
     const char *path = WHOLE_PATH(&packing, DELTA_FILE);
     struct control old;
+    char buffer[DELTA_BUFFER];
     task_step(task, "packing the new catalogs for the standbys");
     if (control_read(&old, task->live.data_directory, error) != OK)
         return FAILED;
     packing.out = fopen(path, "we");
     if (packing.out == NULL)
         return fail_on("create", path, error);
+    setbuffer(packing.out, buffer, sizeof buffer);
     const struct delta_header header = {.version = DELTA_VERSION,
                                         .timeline = end.timeline,
                                         .copy = task->order.copy,

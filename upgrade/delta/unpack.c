@@ -122,10 +122,11 @@ static status read_block(struct unpacking *unpacking, char ret_block[static DELT
 
 static status write_file(struct unpacking *unpacking, const char *path, const struct delta_entry *entry,
                          struct error *error) {
-    char block[DELTA_BLOCK];
+    char block[DELTA_BLOCK], buffer[DELTA_BUFFER];
     FILE *out = fopen(path, "wxe");
     if (out == NULL)
         return fail_to_write(path, error);
+    setbuffer(out, buffer, sizeof buffer);
     status result = fchmod(fileno(out), entry->mode & 0750) == 0 ? OK : fail_to_write(path, error);
     for (uint64_t done = 0; result == OK && done < entry->size; done += DELTA_BLOCK) {
         size_t length = entry->size - done < DELTA_BLOCK ? (size_t)(entry->size - done) : DELTA_BLOCK;

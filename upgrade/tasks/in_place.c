@@ -150,7 +150,8 @@ static status complete_copy(struct replay *replay, Position end, struct shared_f
     return copy_unlogged(replay, "base", 1, error) == OK ? copy_unlogged(replay, "pg_tblspc", 3, error) : FAILED;
 }
 
-/* The delta is written before the side starts, so that every later change reaches the standbys as WAL. */
+/* The delta is written before the side starts, so that every later change reaches the standbys as WAL. Clients
+ * wait, so side_keep removes pg_upgrade's input later. */
 static status make_side(struct replay *replay, Position end, struct error *error) {
     struct task *task = replay->task;
     struct shared_files shared = {0};
@@ -161,8 +162,7 @@ static status make_side(struct replay *replay, Position end, struct error *error
     pack_free_shared(&shared);
     if (!is_converted || convert_separate(task, error) != OK ||
         (has_standbys ? offer_begin(task, error) : side_start(task, SIDE_ALONE, error)) != OK ||
-        convert_drop_copy(task, error) != OK || server_sync(&task->side, error) != OK ||
-        convert_refresh(task, error) != OK || users_restore(task, error) != OK)
+        server_sync(&task->side, error) != OK || convert_refresh(task, error) != OK || users_restore(task, error) != OK)
         return FAILED;
     return has_standbys ? offer_await_holders(task, error) : OK;
 }

@@ -6,6 +6,7 @@
 #include "upgrade/check/check.h"
 #include "upgrade/link/objects.h"
 #include "upgrade/side/clone.h"
+#include "upgrade/side/convert.h"
 #include "upgrade/side/refresh.h"
 #include "upgrade/side/server.h"
 #include "upgrade/side/settings.h"
@@ -49,10 +50,16 @@ static status stop_subscribing(struct task *task, struct error *error) {
     return result;
 }
 
+/* The hard links of pg_upgrade's input would keep the space of tables that clients drop. */
+static status drop_input(struct task *task, struct error *error) {
+    const struct task_order *order = &task->order;
+    return order->is_keeper && order->in_place && order->is_switched ? convert_drop_copy(task, error) : OK;
+}
+
 status side_keep(struct task *task, struct error *error) {
     if (stop_subscribing(task, error) != OK || stop_servers(task, error) != OK ||
         side_drop_live_slots(task, error) != OK || side_drop_copying_slots(task, error) != OK ||
-        resume_users(task, error) != OK)
+        resume_users(task, error) != OK || drop_input(task, error) != OK)
         return FAILED;
     return collect_statistics(task, error);
 }

@@ -143,6 +143,8 @@ def test_only_the_primary_keeps_the_old_data(make_upgrading, gates):  # noqa: F8
     cluster.wait(lambda: [member for member in cluster.members if member.side.exists()] == [primary], 30,
                  "the standbys remove their old data")
     cluster.wait(lambda: cluster.upgrade("status").count(" keep ") == 1, 30, "only one member is shown to keep data")
+    cluster.wait(lambda: not (primary.side / "copy").exists(), 30, "the primary removes pg_upgrade's input")
+    cluster.wait(lambda: all(member.query("SHOW wal_init_zero") == "on" for member in cluster.members), 30, "WAL is allocated again")
     cluster.upgrade("finish")
     assert not primary.side.exists()
     cluster.check_ledger(ledger)
