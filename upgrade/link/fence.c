@@ -15,7 +15,8 @@
 #include "upgrade/side/server.h"
 
 #define LOOK_MS  1
-#define LOGIN_MS 3000 /* a client that takes longer to log in, and then writes, calls the switch off */
+#define STUCK_MS 10000 /* a session that takes longer to end counts as stuck */
+#define LOGIN_MS 3000  /* a client that takes longer to log in, and then writes, calls the switch off */
 
 status fence_prepare(struct fence *fence, struct databases *databases, struct error *error) {
     fence->files = calloc(databases->count, FENCE_FILES_MAX * sizeof *fence->files);
@@ -74,6 +75,30 @@ status fence_end_sessions(struct task *task, PGconn *live, struct error *error) 
             return OK;
         wait_for_process(task, session != 0 ? "process" : "the login in process", session != 0 ? session : login);
     }
+}
+
+static status await_ended(struct task *task, PGconn *live, const char *pids, struct error *error) {
+    nsec began = time_now();
+    for (uint64_t pid;; wait_for_process(task, "process", pid)) {
+        if (db_ask_number(live, FENCE_REMAINING_SQL, DB_PARAMETERS(pids), &pid, error) != OK)
+            return FAILED;
+        if (pid == 0)
+            return OK;
+        if (msec_between(began, time_now()) > STUCK_MS)
+            return error_set_hint(error, "Upgrade again when pg_stat_activity no longer lists it.",
+                                  "the session in process %" PRIu64 " does not end, so PostgreSQL could not stop", pid);
+    }
+}
+
+status fence_end_long_statements(struct task *task, struct error *error) {
+    PGconn *live = db_connect(&task->live, "postgres", error);
+    if (live == NULL)
+        return FAILED;
+    PGresult *ended = db_ask(live, FENCE_END_LONG_STATEMENTS_SQL, DB_PARAMETERS(SESSION_NAME), error);
+    status result = ended != NULL ? await_ended(task, live, row_text(ended, 0, ONLY_COLUMN), error) : FAILED;
+    PQclear(ended);
+    PQfinish(live);
+    return result;
 }
 
 /* Only the postmaster ends parallel workers, so this ends the queue of pgctl/watch/login_queue.h early. */

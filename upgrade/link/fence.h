@@ -24,6 +24,9 @@ struct fence {
 status fence_prepare(struct fence *fence, struct databases *databases, struct error *error) must_check;
 /* Ends the sessions of all others, also of those that are still logging in, but no WAL sender. */
 status fence_end_sessions(struct task *task, PGconn *live, struct error *error) must_check;
+/* Ends the sessions with a long statement while other clients are still served. Fails if one is stuck, because the
+ * server's stop would then hang, and a kill would empty the unlogged tables. */
+status fence_end_long_statements(struct task *task, struct error *error) must_check;
 /* Waits until no transaction has written, and sets `lsn`. It fails if there is a prepared transaction. */
 status fence_raise(struct fence *fence, struct task *task, PGconn *live, struct error *error) must_check;
 /* Fails if the WAL that is on disk has a change behind the fence. `ret_last` is where its last record begins. */

@@ -35,6 +35,21 @@ WHERE CASE
     ELSE backend_type = 'client backend' AND is_in_the_way
 END;
 
+-- name: end_long_statements
+-- Ends the clients' sessions whose statement has run for over a second, and returns their processes.
+\set own_name ttorch
+SELECT coalesce(array_agg(pid) FILTER (WHERE pg_terminate_backend(pid)), '{}')
+FROM pg_stat_activity
+WHERE backend_type = 'client backend'
+  AND state = 'active'
+  AND query_start < now() - interval '1 s'
+  AND application_name NOT IN (:'own_name', 'ttorch_upgrade');
+
+-- name: remaining
+-- Returns one of these processes that still has a session.
+\set pids {1,2}
+SELECT coalesce(max(pid), 0) FROM pg_stat_activity WHERE pid = ANY (:'pids'::int[]);
+
 -- name: count_unlogged
 -- Counts the unlogged tables.
 SELECT count(*) FROM pg_class WHERE relkind = 'r' AND relpersistence = 'u';

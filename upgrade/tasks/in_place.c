@@ -15,6 +15,7 @@
 #include "upgrade/check/survey.h"
 #include "upgrade/delta/offer.h"
 #include "upgrade/delta/pack.h"
+#include "upgrade/link/fence.h"
 #include "upgrade/side/convert.h"
 #include "upgrade/side/replay.h"
 #include "upgrade/side/server.h"
@@ -77,7 +78,8 @@ static status await_stop(struct replay *replay, struct error *error) {
     struct task *task = replay->task;
     if (check_later_ddl(task, error) != OK || refuse_prepared(&task->live, error) != OK ||
         survey_repeat_shared(task, &task->live, error) != OK || settings_try(task, error) != OK ||
-        server_sync(&replay->copy, error) != OK || await_level(replay, error) != OK || users_close(task, error) != OK)
+        server_sync(&replay->copy, error) != OK || await_level(replay, error) != OK ||
+        fence_end_long_statements(task, error) != OK || users_close(task, error) != OK)
         return FAILED;
     snprintf(task->report.step, sizeof task->report.step, "waiting for PostgreSQL %u to stop", task->live.major);
     task_tell(task, TASK_CLOSED);
