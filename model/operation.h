@@ -176,6 +176,7 @@ struct drain_order {
     enum drain_phase phase;
     uint64_t serial;     /* echoed in facts.drained */
     uint32_t timeout_ms; /* an older transaction is not waited for */
+    bool awaits_poolers; /* OP_PAUSE runs; when it ends, the order comes again with the same serial */
 };
 
 /* The replication slots that pgctl keeps by itself: one for each other data member, `ttorch_<name>`, and those of

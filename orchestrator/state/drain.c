@@ -47,15 +47,21 @@ void drain_enter_phase(struct core *core, struct actions *actions, struct next_o
     struct drain *drain = &core->drain;
     bool ends_server = next.kind == OP_STOP || next.kind == OP_KILL || !server_answers(core);
     enum drain_phase phase = drain_is_announced(core) && ends_server ? DRAIN_OVER : next.drain;
-    if (phase == drain->order.phase)
+    bool awaits_poolers = phase == DRAIN_ENDS && next.kind == OP_PAUSE;
+    if (phase == drain->order.phase) {
+        if (drain->order.awaits_poolers && !awaits_poolers) {
+            drain->order.awaits_poolers = false;
+            core_action(actions, ACTION_DRAIN)->drain = drain->order;
+        }
         return;
+    }
     if (phase == DRAIN_WAITS)
         core_log(actions, false, "drain: open transactions get %u ms to finish", core->config.drain_ms);
     else if (phase == DRAIN_ENDS)
         core_log(actions, false, "drain: routers send no new clients here, and idle sessions are closed");
     else if (phase == DRAIN_NONE && drain_is_under_way(core) && !ends_server)
         core_log(actions, false, "drain: the stop is called off");
-    drain->order = (struct drain_order){phase, drain->order.serial + 1, core->config.drain_ms};
+    drain->order = (struct drain_order){phase, drain->order.serial + 1, core->config.drain_ms, awaits_poolers};
     drain->since = core->now;
     core_action(actions, ACTION_DRAIN)->drain = drain->order;
 }

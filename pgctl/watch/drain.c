@@ -22,6 +22,7 @@
 #define LONG_MS         500        /* a transaction that is so old would keep held clients waiting noticeably */
 #define ROUTERS_KNOW_MS 10         /* near routers have heard the announcement by then */
 #define SESSIONS_MS     100        /* so have all others: a later session has come past the routers */
+#define POOLERS_KNOW_MS 250        /* a PAUSE that takes longer has arrived, and waits for sessions to end */
 #define PATIENCE_MS     150        /* for sessions that were never seen between two requests */
 #define PATIENCE_LOOKS  40         /* on a busy host these take longer, */
 #define PATIENCE_MAX_MS 600        /* up to this time */
@@ -121,9 +122,24 @@ static void look(uv_timer_t *timer) {
 
 /* ---- orders ---- */
 
+/* Until PgBouncer has paused, it could give a client a session that a look has just closed. */
+static void schedule_first_look(struct drain_watch *drain) {
+    unsigned wait_ms = drain->order.awaits_poolers ? POOLERS_KNOW_MS : ROUTERS_KNOW_MS;
+    uint64_t waited_ms = msec_between(drain->since, time_now());
+    if (drain->order.phase == DRAIN_WAITS)
+        uv_timer_start(&drain->tick, look, 0, 0);
+    else if (drain->order.phase == DRAIN_ENDS && drain->looks == 0)
+        uv_timer_start(&drain->tick, look, wait_ms > waited_ms ? wait_ms - waited_ms : 0, 0);
+}
+
 /* The session of DRAIN_WAITS serves DRAIN_ENDS too, because clients would wait for a new login. */
 void drain_obey(struct pgctl *pgctl, const struct drain_order *order) {
     struct drain_watch *drain = &pgctl->drain;
+    if (drain->order.awaits_poolers && order->serial == drain->order.serial) {
+        drain->order = *order;
+        schedule_first_look(drain);
+        return;
+    }
     uv_timer_stop(&drain->tick);
     if (order->phase != DRAIN_ENDS || session_asking(drain->session))
         session_drop(drain->session);
@@ -134,8 +150,7 @@ void drain_obey(struct pgctl *pgctl, const struct drain_order *order) {
     drain->looks = 0;
     drain->sessions = UINT64_MAX;
     drain->has_told_late = drain->closes_many = false;
-    if (order->phase == DRAIN_WAITS || order->phase == DRAIN_ENDS)
-        uv_timer_start(&drain->tick, look, order->phase == DRAIN_ENDS ? ROUTERS_KNOW_MS : 0, 0);
+    schedule_first_look(drain);
 }
 
 status drain_open(struct pgctl *pgctl, struct error *error) {

@@ -139,6 +139,19 @@ static void test_poolers_and_routers_hold_clients_together(void **state) {
     assert_state(DRAIN_OVER, true, OP_STOP);
 }
 
+static void test_sessions_are_closed_after_the_poolers_have_paused(void **state) {
+    (void)state;
+    settings.poolers = true;
+    primary_drains();
+    nothing_is_left();
+    struct drain_order first = did(ACTION_DRAIN)->drain;
+    assert_true(first.awaits_poolers);
+    operation_ends((struct operation_result){0});
+    assert_state(DRAIN_ENDS, true, OP_NONE);
+    assert_false(did(ACTION_DRAIN)->drain.awaits_poolers);
+    assert_int_equal(did(ACTION_DRAIN)->drain.serial, first.serial);
+}
+
 static void test_a_switchover_that_is_given_up_releases_clients(void **state) {
     (void)state;
     primary_drains();
@@ -338,6 +351,7 @@ int main(void) {
         cmocka_unit_test(test_a_slow_checkpoint_shortens_the_drain),
         cmocka_unit_test(test_a_stopping_daemon_limits_the_drain),
         cmocka_unit_test(test_poolers_and_routers_hold_clients_together),
+        cmocka_unit_test(test_sessions_are_closed_after_the_poolers_have_paused),
         cmocka_unit_test(test_a_switchover_that_is_given_up_releases_clients),
         cmocka_unit_test(test_a_target_that_is_lost_while_it_replays),
         cmocka_unit_test(test_a_stopping_daemon_waits_for_replay),

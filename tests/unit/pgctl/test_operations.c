@@ -357,7 +357,7 @@ static bool session_has_ended(const struct host *host) {
 }
 
 static void drain(enum drain_phase phase, uint32_t timeout_ms) {
-    pgctl_thread_drain(a.pgctl, &(struct drain_order){phase, ++drain_serial, timeout_ms});
+    pgctl_thread_drain(a.pgctl, &(struct drain_order){phase, ++drain_serial, timeout_ms, false});
 }
 
 static void must_answer(PGconn *client, const char *statement) {
@@ -393,6 +393,16 @@ static void a_drain_closes_sessions_only_between_transactions(void) {
     must_answer(busy, "COMMIT");
     must_be_closed(busy);
     until(is_drained, &a, "the drain waits for no session");
+    drain(DRAIN_NONE, 0);
+}
+
+/* In session mode, PgBouncer's PAUSE ends only when the drain has closed the sessions. */
+static void a_drain_waits_a_while_for_the_poolers(void) {
+    PGconn *idle = client_of(&a);
+    nsec began = time_now();
+    pgctl_thread_drain(a.pgctl, &(struct drain_order){DRAIN_ENDS, ++drain_serial, 600000, true});
+    must_be_closed(idle);
+    assert_true(msec_between(began, time_now()) >= 200);
     drain(DRAIN_NONE, 0);
 }
 
@@ -585,6 +595,7 @@ int main(void) {
         LIFE(an_old_lock_file_is_no_obstacle),
         LIFE(an_operation_that_takes_too_long_ends),
         LIFE(a_drain_closes_sessions_only_between_transactions),
+        LIFE(a_drain_waits_a_while_for_the_poolers),
         LIFE(a_drain_spares_late_transactions_and_later_sessions),
         LIFE(a_drain_waits_between_the_two_phases_of_a_commit),
         LIFE(files_that_cannot_be_written),
