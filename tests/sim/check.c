@@ -188,6 +188,7 @@ void check_acknowledged(struct world *world, unsigned member, uint32_t content, 
 #define LOOK_EVERY     msec(50)
 #define NOTICED_AFTER  msec(4000)  /* and a lease: that the primary is gone, or hangs */
 #define CHOSEN_AFTER   msec(2000)  /* and a lease: another one, once the epoch is sealed */
+#define PROMOTED_AFTER msec(9000)  /* a promotion that hangs is given up after 8 s */
 #define RETRIED_AFTER  msec(500)   /* times the number of epochs that did not open */
 #define IN_PLACE       msec(10000) /* more: for a primary that restarts with fewer connections, as an operator wants */
 #define TARGET_AWAITED msec(5000)  /* more: for the target of a move, while the coordinator can hear it */
@@ -381,7 +382,12 @@ static const char *awaited(const struct world *world, nsec *ret_most) {
         return "for the target of a move";
     }
     if (!is_sound(world, primary) || world->members[primary].postgres.server != SERVER_PRIMARY) {
+        const struct modelled_member *chosen = &world->members[primary];
         *ret_most = lease + NOTICED_AFTER + find_added_patience(world);
+        if (daemon_runs(world, primary) && chosen->operating && chosen->operation.kind == OP_PROMOTE) {
+            *ret_most = *ret_most > PROMOTED_AFTER ? *ret_most : PROMOTED_AFTER;
+            return "that a promotion ends";
+        }
         return topology->restart_grant != 0 ? "for a daemon that restarts" : "that the loss of the primary is noticed";
     }
     *ret_most = GIVEN_UP_AFTER;
