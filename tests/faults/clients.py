@@ -50,11 +50,12 @@ class Client(Ledger):
 
     def _await_end_of_recovery(self):
         """Asks a standby in one session: a new login for each question would take a sixth of a processor."""
+        standby = self.conninfos[0]
         with contextlib.suppress(psycopg2.Error, TooSlow), \
-                contextlib.closing(psycopg2.connect(self.conninfos[0], sslmode="disable", async_=True)) as connection:
+                contextlib.closing(psycopg2.connect(standby, sslmode="disable", async_=True)) as connection:
             finish(connection, CONNECT_TIMEOUT)
             cursor = connection.cursor()
-            while True:
+            while self.conninfos[0] == standby:  # the client of a published address moves to the next primary
                 cursor.execute("SELECT pg_is_in_recovery()")
                 finish(connection, CONNECT_TIMEOUT)
                 if not cursor.fetchone()[0] or self._stop.wait(self.pause):

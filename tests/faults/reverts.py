@@ -59,12 +59,18 @@ def revert_others(survivor: Any) -> Callable[[], None] | None:
     for host in others:
         host.power_cut()
     all_of([*reverts, *(host.power_on for host in others)])()
-    cluster.wait(lambda: all(side_of(host).get("diverged") for host in cluster.voters), PATIENCE, "all voters report two histories")
+    cluster.wait(lambda: all(map(reports_two_histories, cluster.voters)), PATIENCE, "all voters report two histories")
     survivor.ttorch("recover", "--yes", timeout=PATIENCE)
     for host in others:
         cluster.wait(lambda: side_of(host).get("stop"), PATIENCE, f"{host} stops")
         host.ttorch("rejoin", "--yes", "--timeout", str(PATIENCE), timeout=2 * PATIENCE)
     return nothing
+
+
+def reports_two_histories(host: Any) -> bool:
+    """A reverted member can stop for this reason before an operator has chosen a history."""
+    side = side_of(host)
+    return bool(side.get("diverged")) or side.get("stop") == "diverged"
 
 
 def side_of(host: Any) -> dict[str, Any]:
