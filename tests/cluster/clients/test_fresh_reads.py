@@ -80,6 +80,9 @@ class Reader(Worker):
         number, on_replica, member = cursor.fetchone()
         assert number >= oldest, f"{member} shows {number}, and {oldest} was acknowledged {MAX_LAG} s before the question"
         self.on_replicas += on_replica
+        if not on_replica:  # its standby was promoted, and ttorch would send it back only after a minute
+            self.connection.close()
+            self.connection = None
 
 
 class Author(Worker):

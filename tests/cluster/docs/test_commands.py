@@ -71,7 +71,8 @@ def read_slots(cluster):
     """Stands in for the subscribers, and tells whether the slots are ready. From 17 on, an unread slot can stay unready."""
     primary = cluster.primary()
     slots = primary.get("/v1/slots")["slots"]
-    if all(len(slot["ready"]) == len(cluster.members) for slot in slots):
+    is_decoding = primary.query("SELECT count(*) FROM pg_replication_slots WHERE slot_type = 'logical'")
+    if not is_decoding or all(len(slot["ready"]) == len(cluster.members) for slot in slots):
         return True
     execute(primary, "shop", "SELECT txid_current()", "CHECKPOINT",
             "SELECT pg_replication_slot_advance(slot_name, pg_current_wal_lsn()) FROM pg_replication_slots WHERE database = 'shop'")
