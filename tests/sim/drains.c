@@ -8,6 +8,8 @@
 /* Most transactions end soon, and some never do. The stop must also come if pgctl never reports. */
 void drains_obey(struct world *world, unsigned member, const struct drain_order *order) {
     struct modelled_member *self = &world->members[member];
+    if (self->drain.run_id == self->config.run_id && self->drain.serial == order->serial)
+        return; /* the poolers have paused, and the phase continues */
     self->drain = (struct modelled_drain){self->config.run_id, order->serial, NSEC_NEVER};
     if (!drain_is_under_way(&self->core) || (!world->plan.even && chance(world, 150)))
         return;
