@@ -43,16 +43,20 @@ need() { # need PACKAGE...: installs those that are missing
     [ ${#packages[@]} = 0 ] || install "${packages[@]}"
 }
 
+default_postgres() { # prints the package of this Debian's PostgreSQL, such as postgresql-15
+    apt-cache show postgresql >/dev/null 2>&1 || quietly apt_get update
+    apt-cache depends postgresql | sed -n 's/.*Depends: \(postgresql-[0-9]*\)$/\1/p' | head -1
+}
+
 # Debian's package creates and starts a server of its own when it is installed first. We have no use for it, so it is
 # told not to; only while we install, and only here.
 install_postgres() {
     local conf=/etc/postgresql-common/createcluster.d/ttorch-setup.conf
     need_root postgresql
-    apt-cache show postgresql >/dev/null 2>&1 || quietly apt_get update
     trap "rm -f $conf" EXIT
     mkdir -p "${conf%/*}"
     echo 'create_main_cluster = false' >"$conf"
-    install "$(apt-cache depends postgresql | sed -n 's/.*Depends: \(postgresql-[0-9]*\)$/\1/p' | head -1)"
+    install "$(default_postgres)"
     rm -f "$conf"
 }
 
@@ -147,7 +151,7 @@ setup_clusters() {
 }
 setup_servers() {
     local packages
-    need systemd
+    need systemd "$(default_postgres)-pgaudit"
     mapfile -t packages < <(missing "${server_packages[@]}")
     [ ${#packages[@]} = 0 ] || install_servers "${packages[@]}"
 }

@@ -28,7 +28,7 @@ static struct recover_state *state(const struct pgctl *pgctl) { return pgctl->op
 
 enum { RECOVER_CHECK, RECOVER_RUN };
 
-#define REPAIRED "ttorchd: " /* in the output of PostgreSQL, before what was repaired */
+#define REPAIRED "ttorchd" /* with a colon, it precedes each repair in the output of PostgreSQL */
 
 bool recover_wrote_newest_timeline(const struct pgctl *pgctl) {
     struct wal_files files;
@@ -191,8 +191,8 @@ static void recover_ended(struct pgctl *pgctl, const struct child_result *result
     bool recovered = child_succeeded(result, &error) == OK;
     if ((!recovered && recover_with_more(pgctl)) || op_recovered(pgctl) == FAILED)
         return;
-    for (const char *at = result->output; (at = strstr(at, REPAIRED)) != NULL;) {
-        at += strlen(REPAIRED);
+    for (const char *at = result->output; (at = strstr(at, REPAIRED ": ")) != NULL;) {
+        at += strlen(REPAIRED ": ");
         pgctl_notice(pgctl, "no server let ttorchd in, so %.*s", (int)strcspn(at, "\n"), at);
     }
     if (recovered)
