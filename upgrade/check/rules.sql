@@ -607,16 +607,6 @@ JOIN pg_proc p USING (oid)
 WHERE place NOT IN ('pg_catalog', 'information_schema')
 GROUP BY p.oid, pronamespace;
 
--- name: unlogged_gist
--- Lists the unlogged tables with a GiST index.
---
--- The pages of such an index have numbers from a counter. From 15 on, a start as a standby resets that counter.
-SELECT DISTINCT indrelid::regclass::text
-FROM pg_index
-JOIN pg_class c ON c.oid = indexrelid
-JOIN pg_am a ON a.oid = relam
-WHERE relkind = 'i' AND relpersistence = 'u' AND amname = 'gist';
-
 -- name: apply_timeout
 -- A timeout could keep the copy from applying a large transaction.
 --

@@ -48,12 +48,28 @@ def test_a_large_rebuild_has_room_on_the_disk_and_no_limit_on_its_sort(make_upgr
     assert spare == pytest.approx(3 * member.query("SELECT pg_relation_size('large')"), rel=0.1)
 
 
-@pytest.mark.release
-def test_an_unlogged_table_with_a_gist_index_is_refused(make_upgrading):  # noqa: F811
+@pytest.mark.limit(300)
+@pytest.mark.parametrize("method", ["--switch", "--in-place"])
+def test_an_unlogged_table_with_a_gist_index_accepts_writes_afterwards(make_upgrading, method):  # noqa: F811
+    """A start as a standby resets the counter that numbers the pages of such an index. An INSERT could then loop forever."""
     cluster = make_upgrading(1)
-    cluster.primary().query("CREATE UNLOGGED TABLE places (id int PRIMARY KEY, place point); CREATE INDEX ON places USING gist (place)")
-    for method in [], ["--in-place"]:
-        done = cluster.upgrade(cluster.new, "--check", *method, check=False)
-        assert done.returncode != 0 and "public.places" in done.stdout + done.stderr
-    cluster.primary().query("ALTER TABLE places SET LOGGED")
-    cluster.upgrade(cluster.new, "--check")
+    member = cluster.primary()
+
+    def fill(rows):
+        for table in "places", "emptied":  # unlike a query, the command has a time limit
+            member.ttorch("psql", "-c", f"INSERT INTO {table} SELECT point(random(), random()) FROM generate_series(1, {rows})")
+        member.query("DELETE FROM emptied")
+        member.query("VACUUM emptied")
+        return member.query("SET enable_seqscan = off; SELECT count(*) FROM places WHERE place <@ box '(0, 0), (1, 1)'")
+
+    member.query("""CREATE UNLOGGED TABLE places (place point); CREATE INDEX ON places USING gist (place);
+                    CREATE UNLOGGED TABLE emptied (LIKE places INCLUDING INDEXES)""")
+    fill(30000)
+    cluster.upgrade(cluster.new, method)
+    cluster.wait_major(cluster.new)
+    assert fill(3000) == 33000
+    if method == "--switch":
+        cluster.wait_ready()
+        cluster.upgrade("back")
+        cluster.wait_major(cluster.old)
+        assert fill(3000) == 36000
