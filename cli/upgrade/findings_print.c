@@ -3,7 +3,9 @@
 #include "base/str.h"
 #include "client/text.h"
 
-#define REMEDIES_MAX 4 /* of warnings */
+/* With more warnings than these, the plan omits their objects, and then their remedies, so that it fits on a screen. */
+#define NAMED_MAX    2
+#define REMEDIES_MAX 4
 
 /* Returns an object that has an array of findings for each rule and member, in the order of `findings`. */
 static json_t *group_by_rule(const json_t *findings) {
@@ -59,7 +61,7 @@ void findings_print_failures(FILE *out, const char *title, const json_t *finding
     }
 }
 
-static void print_warning(const json_t *group) {
+static void print_warning(const json_t *group, bool is_brief) {
     const json_t *first = json_array_get(group, 0), *finding;
     size_t count = 0, i;
     json_array_foreach(group, i, finding) { count += json_array_size(json_object_get(finding, "objects")); }
@@ -67,14 +69,18 @@ static void print_warning(const json_t *group) {
         printf("  - %s\n", text_of(first, "text"));
         return;
     }
+    if (is_brief) {
+        printf("  - %s (%zu)\n", text_of(first, "summary"), count);
+        return;
+    }
     printf("  - %s: %s", text_of(first, "summary"),
            json_string_value(json_array_get(json_object_get(first, "objects"), 0)));
+    if (*text_of(first, "database") != '\0')
+        printf(" in database %s", text_of(first, "database"));
     if (count > 1)
-        printf(" and %zu more", count - 1);
+        printf(", and %zu more", count - 1);
     if (json_array_size(group) > 1)
-        printf(", in %zu databases", json_array_size(group));
-    else if (*text_of(first, "database") != '\0')
-        printf(", in database %s", text_of(first, "database"));
+        printf(" in %zu databases", json_array_size(group));
     putchar('\n');
 }
 
@@ -82,10 +88,11 @@ void findings_print_warnings(const json_t *findings) {
     json_auto_t *groups = group_by_rule(findings);
     const json_t *group;
     const char *key;
+    bool is_brief = json_object_size(groups) > NAMED_MAX;
     if (json_object_size(groups) > 0)
-        puts("Warnings (--check --json lists all objects and remedies):");
+        printf("Warnings%s (--check --json lists all objects and remedies):\n", is_brief ? " and counts" : "");
     json_object_foreach(groups, key, group) {
-        print_warning(group);
+        print_warning(group, is_brief);
         if (json_object_size(groups) <= REMEDIES_MAX)
             print_remedy(stdout, group);
     }

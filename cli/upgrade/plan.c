@@ -160,9 +160,8 @@ static void add_notes(json_t *plan, const struct cluster_status *cluster, const 
                  text_of(upgrade, "keeper"), from);
     } else {
         if (!json_is_false(restarts))
-            ADD_NOTE(notes,
-                     "First, each PostgreSQL %s for wal_level = logical and pending settings. That interrupts writes.",
-                     json_is_true(restarts) ? "restarts" : "may have to restart");
+            ADD_NOTE(notes, "First, restarts for wal_level and pending settings %sinterrupt writes.",
+                     json_is_true(restarts) ? "" : "may ");
         ADD_NOTE(notes, "DDL and GRANT fail until \"ttorch upgrade finish\". Create no database.");
         ADD_NOTE(notes, "\"ttorch upgrade back\" keeps all commits while %lld follows the new version.", from);
     }

@@ -110,7 +110,8 @@ def test_the_plan_for_14_databases_fits_on_a_screen(make_upgrading):  # noqa: F8
         member.query(f"CREATE DATABASE shop_{number}")
     plan = cluster.upgrade(cluster.new, "--check")
     plan = plan[plan.index("All hosts have passed"):]
-    assert len(plan.splitlines()) <= 24 and "public.notes and 13 more, in 14 databases" in plan, plan
+    assert sum(len(line) // 81 + 1 for line in plan.splitlines()) <= 24, plan
+    assert "a table without a key for each changed row (14)" in plan, plan
     assert len(list(place.iterdir())) == 1
 
 
