@@ -18,6 +18,7 @@ struct rule {
     long place;    /* in the whole list */
     size_t number; /* decides between equal places */
     bool stays;    /* it is in the list before and after the change */
+    bool rejects;  /* its method is "reject"; mark_rejections sets it */
 };
 
 struct rules {
@@ -42,12 +43,14 @@ static bool same_rule(const struct rule *a, const struct rule *b) {
            memcmp(a->line.value, b->line.value, a->line.length) == 0;
 }
 
-static bool rejects(const struct rule *rule) {
+static void mark_rejections(struct rules *rules) {
     char line[HBA_LINE_MAX];
     struct hba_field fields[HBA_FIELDS_MAX];
-    snprintf(line, sizeof line, "%.*s", (int)rule->line.length, rule->line.value);
-    unsigned count = hba_split(line, fields);
-    return count > 0 && hba_field_is(&fields[count - 1], "reject");
+    for (struct rule *rule = rules->list; rule < rules->list + rules->count; rule++) {
+        snprintf(line, sizeof line, "%.*s", (int)rule->line.length, rule->line.value);
+        unsigned count = hba_split(line, fields);
+        rule->rejects = count > 0 && hba_field_is(&fields[count - 1], "reject");
+    }
 }
 
 /* ---- the list before and after a change ---- */
@@ -138,18 +141,18 @@ static void place_new_line(const struct rules *old, struct rules *new, size_t at
             before = new->list[i].place;
             break;
         }
-        followers += !rejects(&new->list[i]);
+        followers += !new->list[i].rejects;
     }
     for (size_t j = old->count; j-- > 0;) {
         const struct rule *gone = &old->list[j];
         if (gone->stays || !same_scope(gone, rule) || gone->place <= after || gone->place >= before ||
-            rejects(gone) != rejects(rule))
+            gone->rejects != rule->rejects)
             continue;
         replaced = gone->place;
-        if (!rejects(rule) && followers-- == 0)
+        if (!rule->rejects && followers-- == 0)
             break;
     }
-    rule->place = replaced != 0 ? replaced : rejects(rule) ? after + (after % STEP == 0) : before - 1;
+    rule->place = replaced != 0 ? replaced : rule->rejects ? after + (after % STEP == 0) : before - 1;
 }
 
 static int compare_places(const void *first, const void *second) {
@@ -157,7 +160,9 @@ static int compare_places(const void *first, const void *second) {
     return a->place != b->place ? (a->place < b->place ? -1 : 1) : a->number < b->number ? -1 : a->number > b->number;
 }
 
-static void put_in_order(const struct rules *old, struct rules *new) {
+static void put_in_order(struct rules *old, struct rules *new) {
+    mark_rejections(old);
+    mark_rejections(new);
     place_old_lines(old, new);
     for (size_t i = 0; i < new->count; i++)
         if (!new->list[i].stays)
