@@ -8,12 +8,20 @@ import psycopg2
 from ports import DRILL_PORT_OFFSET, free_ports
 
 
+def _update_disk(member, check):
+    subprocess.run(["rsync", "--archive", "--delete", "--modify-window=-1", f"{member.directory}/", f"{member.directory}.disk"],
+                   check=check)
+
+
 def snapshot(*members):
+    """Like a hypervisor, it copies the disks first, and freezes the machines only for the changes. So no lease ends."""
+    for member in members:
+        _update_disk(member, check=False)  # files can vanish
     with contextlib.ExitStack() as stack:
         for member in members:
             stack.enter_context(member.frozen())
         for member in members:
-            subprocess.run(["cp", "-a", member.directory, f"{member.directory}.disk"], check=True)
+            _update_disk(member, check=True)
 
 
 def _put_disk(source, member):
