@@ -181,7 +181,8 @@ static const char *find_remedy(const struct core *core) {
 void cloning_problems(const struct core *core, struct problems *problems) {
     const struct cloning *cloning = &core->cloning;
     struct error error;
-    bool is_wanted = core->standby.must_clone || core->facts.data == DATA_EMPTY || core->facts.data == DATA_BROKEN;
+    bool is_wanted = core->standby.must_clone || core->facts.data == DATA_EMPTY || core->facts.data == DATA_BROKEN ||
+                     (core->standby.must_rewind && discard_judge(core) == DISCARD_BY_CLONE);
     if (!is_wanted || !core->synced || core->op.running || core->standby.clone.timeline != 0 ||
         core_facts_are_old(core) || ((core->topology.sealed || core->topology.epoch == 0) && !core->topology.follows))
         return;

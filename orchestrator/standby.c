@@ -381,7 +381,6 @@ static struct next_op op_to_rewind(struct core *core, const char *why) {
         return wait_for_grant(core);
     if (grant == DISCARD_GRANTED)
         return next_op(OP_REWIND, why);
-    core->standby.must_clone = true;
     return next_op(OP_CLONE, "a rewind would leave acknowledged commits on one disk only");
 }
 

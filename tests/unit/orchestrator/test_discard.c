@@ -51,6 +51,15 @@ static void test_the_last_standby_of_strict_is_cloned_from_the_primary(void **st
     assert_int_equal(operation(), OP_REPLACE);
 }
 
+static void test_it_is_rewound_if_another_standby_returns_before_the_clone(void **state) {
+    (void)state;
+    m2_has_diverged(DURABILITY_STRICT);
+    member_streams(3);
+    rule_names_m3_only();
+    proposals_are_applied();
+    assert_int_equal(operation(), OP_REWIND);
+}
+
 static void test_a_finished_clone_waits_while_another_standby_can_take_over_the_rule(void **state) {
     (void)state;
     m2_is_being_cloned();
@@ -87,6 +96,7 @@ int main(void) {
         cmocka_unit_test(test_a_rewind_waits_until_no_rule_names_the_member),
         cmocka_unit_test(test_it_waits_for_rules_that_the_primary_knows),
         cmocka_unit_test(test_the_last_standby_of_strict_is_cloned_from_the_primary),
+        cmocka_unit_test(test_it_is_rewound_if_another_standby_returns_before_the_clone),
         cmocka_unit_test(test_a_finished_clone_waits_while_another_standby_can_take_over_the_rule),
         cmocka_unit_test(test_a_seal_ends_a_clone_whose_old_data_a_rule_names),
         cmocka_unit_test(test_nothing_is_replaced_in_a_sealed_epoch),
