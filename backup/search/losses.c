@@ -118,6 +118,8 @@ static void add_loss(struct losses *losses, struct loss loss, const struct waldu
     require(losses->found != NULL);
     loss.commit_lsn = commit->lsn;
     loss.commit_us = commit->commit_us;
+    if (loss.whole_us == 0 || loss.whole_us == losses->last_us)
+        loss.whole_us = commit->commit_us - 1;
     losses->found[losses->count++] = loss;
 }
 
@@ -237,13 +239,28 @@ static bool parse_step(const struct waldump_record *record, struct loss *loss) {
     return waldump_record_is(record, "Database", "DROP") && sscanf(text, "DROP dir %*u/%u", &loss->database) == 1;
 }
 
+/* DROP DATABASE first marks its row of pg_database as invalid, in place and perhaps without a transaction id, and then
+ * deletes that row. Other transactions can commit before it does. Older minor versions set no mark. */
+static void follow_database_drop(struct losses *losses, const struct waldump_record *record) {
+    bool is_shared = record->file != 0 && record->database == 0;
+    if (is_shared && waldump_record_is(record, "Heap", "INPLACE"))
+        losses->before_mark_us = losses->last_us;
+    else if (is_shared && waldump_record_is(record, "Heap", "DELETE"))
+        losses->before_drop_us = losses->before_mark_us != 0 ? losses->before_mark_us : losses->last_us;
+    else if (waldump_record_is(record, "XLOG", "CHECKPOINT"))
+        losses->before_mark_us = 0;
+}
+
 void losses_take(struct losses *losses, const struct waldump_record *record) {
     struct loss loss;
+    follow_database_drop(losses, record);
     if (record->xid == 0)
         return;
     if (record->commit_us != 0 || record->is_abort) {
         end_transaction(losses, record);
+        losses->last_us = record->is_abort ? losses->last_us : record->commit_us;
     } else if (parse_step(record, &loss)) {
+        loss.whole_us = loss.kind == LOSS_DATABASE ? losses->before_drop_us : 0;
         add_step(losses, record->xid, loss);
     } else if (record->file >= FIRST_USER_OID && !str_starts_with(record->manager, "Heap") &&
                !waldump_record_is(record, "XLOG", "FPI_FOR_HINT")) {

@@ -18,6 +18,7 @@ struct loss {
     uint64_t rows;
     uint64_t commit_lsn;
     int64_t commit_us;
+    int64_t whole_us; /* a restore to this time, which includes the commits of that microsecond, has the data */
     uint32_t first_xid, last_xid; /* of the transaction and its subtransactions */
 };
 
@@ -31,6 +32,10 @@ struct losses {
     bool is_incomplete; /* there were too many to keep */
     void *open;         /* the transactions that have not ended */
     unsigned steps;     /* of all those */
+    int64_t last_us;    /* of the last commit */
+    int64_t
+        before_mark_us; /* the last commit before a shared catalog was changed in place; 0 = none since a checkpoint */
+    int64_t before_drop_us; /* the last commit before the newest possible DROP DATABASE began */
 };
 
 void losses_take(struct losses *losses, const struct waldump_record *record);

@@ -85,12 +85,11 @@ static void print_option(const char *option, const char *value) {
     fputs(quote, stdout);
 }
 
-/* A restore to a time includes the commits of that microsecond. A dump can be loaded only where its tables are gone, so
- * the other kinds get a server from which to copy rows. */
+/* A dump can be loaded only where its tables are gone, so the other kinds get a server from which to copy rows. */
 static void print_command(const struct entry *entry) {
     const struct named_loss *first = entry->first;
     char time[MOMENT_MAX];
-    printf("    ttorch backup restore --to-time '%s'", loss_print_time(first->loss.commit_us - 1, true, time));
+    printf("    ttorch backup restore --to-time '%s'", loss_print_time(first->loss.whole_us, true, time));
     if (first->loss.kind > LOSS_LOCK || first->database[0] == '\0' || entry->unnamed > 0 ||
         entry->named > RESTORE_TABLES_MAX || entry->lacks_schema) {
         puts(entry->lacks_schema ? " --serve  # then copy the whole schema with pg_dump --schema" : " --serve");

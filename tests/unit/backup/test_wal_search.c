@@ -97,6 +97,27 @@ static void test_many_updates_do_not_crowd_out_a_drop(void **state) {
     losses_free(&losses);
 }
 
+/* DROP DATABASE marks its row of pg_database as invalid, deletes it, and removes the files before it commits. */
+static void test_a_database_is_whole_only_before_its_drop_has_begun(void **state) {
+    static const struct waldump_record records[] = {
+        {"Transaction", "COMMIT", .xid = 6, .commit_us = 100},
+        {"Heap", "INPLACE off 4", .file = 1262},
+        {"Transaction", "COMMIT", .xid = 7, .commit_us = 200},
+        {"Heap", "DELETE off 4", .xid = 8, .file = 1262},
+        {"XLOG", "CHECKPOINT_ONLINE redo 0/1"},
+        {"Transaction", "COMMIT", .xid = 9, .commit_us = 300},
+        {"Database", "DROP dir 1663/16400", .xid = 8},
+        {"Transaction", "COMMIT", .xid = 8, .commit_us = 400},
+    };
+    struct losses losses = {.rows_min = 1, .names.major = 15};
+    (void)state;
+    for (size_t i = 0; i < sizeof records / sizeof *records; i++)
+        losses_take(&losses, &records[i]);
+    assert_int_equal(losses.count, 1);
+    assert_int_equal(losses.found[0].whole_us, 100);
+    losses_free(&losses);
+}
+
 static int make_place(void **state) {
     (void)state;
     return mkdtemp(place.directory) != NULL ? 0 : -1;
@@ -111,6 +132,7 @@ static int remove_place(void **state) {
 int main(void) {
     const struct CMUnitTest tests[] = {cmocka_unit_test(test_the_start_is_found_in_few_steps_and_never_too_late),
                                        cmocka_unit_test(test_segments_leave_the_disk_once_they_are_read),
-                                       cmocka_unit_test(test_many_updates_do_not_crowd_out_a_drop)};
+                                       cmocka_unit_test(test_many_updates_do_not_crowd_out_a_drop),
+                                       cmocka_unit_test(test_a_database_is_whole_only_before_its_drop_has_begun)};
     return cmocka_run_group_tests(tests, make_place, remove_place);
 }
