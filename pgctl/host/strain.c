@@ -4,6 +4,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/resource.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/file.h"
@@ -31,7 +33,8 @@ void strain_judge(struct strain *strain, struct strain_sample *samples, unsigned
         earlier = earlier != NULL ? earlier : &first;
         uint64_t used_ms = sample->cpu_ms - earlier->cpu_ms;
         bool has_paged = sample->faults != earlier->faults;
-        bool is_stuck = is_stopped(sample) || (sample->state == 'D' && used_ms == 0 && !has_paged && !disk_works);
+        bool is_stuck = is_stopped(sample) || sample->lacks_descriptors ||
+                        (sample->state == 'D' && used_ms == 0 && !has_paged && !disk_works);
         bool is_starved = sample->state == 'R' && used_ms < msec_between(strain->looked_at, now) / 2;
         if (is_starved || has_paged || (sample->state == 'D' && !is_stuck))
             next.strained_at = now;
@@ -59,12 +62,25 @@ static bool read_sample(pid_t pid, struct strain_sample *ret_sample) {
     return true;
 }
 
+/* A new descriptor gets the lowest free number, which must be below the limit. */
+static bool lacks_descriptors(pid_t pid) {
+    struct rlimit limit;
+    struct stat link;
+    if (prlimit(pid, RLIMIT_NOFILE, NULL, &limit) != 0)
+        return false;
+    for (rlim_t number = 0; number < limit.rlim_cur; number++)
+        if (lstat(STR_FORMAT("/proc/%d/fd/%d", (int)pid, (int)number), &link) != 0)
+            return false;
+    return true;
+}
+
 void strain_look(struct strain *strain, pid_t postmaster, bool disk_works) {
-    struct strain_sample *samples = malloc(STRAIN_PROCESSES_MAX * sizeof *samples);
+    struct strain_sample *samples = calloc(STRAIN_PROCESSES_MAX, sizeof *samples);
     if (samples == NULL)
         return;
     char *children = file_read(STR_FORMAT("/proc/%d/task/%d/children", (int)postmaster, (int)postmaster));
     unsigned count = read_sample(postmaster, samples);
+    samples[0].lacks_descriptors = count > 0 && lacks_descriptors(postmaster);
     long pid;
     for (char *at = children; at != NULL && count < STRAIN_PROCESSES_MAX && (pid = strtol(at, &at, 10)) > 0;)
         count += read_sample((pid_t)pid, samples + count);

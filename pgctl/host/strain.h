@@ -1,8 +1,9 @@
 /* Tells a slow PostgreSQL from one that hangs, by what the kernel shows of its processes.
  *
  * A server is strained if one of its processes waits for a processor, for pages of memory, or for a disk that finishes
- * other work. But the others may be waiting for a process that is stuck: one that a signal has stopped, or whose disk
- * finishes nothing. So the strain counts only up to the moment when such a process last moved. */
+ * other work. But the others may be waiting for a process that is stuck: one that a signal has stopped, one whose disk
+ * finishes nothing, or a postmaster without a free descriptor. So the strain counts only up to the moment when such a
+ * process last moved. */
 #pragma once
 #include <stdbool.h>
 #include <sys/types.h>
@@ -13,10 +14,11 @@
 
 struct strain_sample {
     pid_t pid;
-    char state;      /* as in /proc/PID/stat */
-    uint64_t cpu_ms; /* that it has used */
-    uint64_t faults; /* pages that it has read from a disk */
-    nsec moved_at;   /* filled in by strain_judge; 0 = it was stuck at each look */
+    char state;             /* as in /proc/PID/stat */
+    uint64_t cpu_ms;        /* that it has used */
+    uint64_t faults;        /* pages that it has read from a disk */
+    bool lacks_descriptors; /* it is the postmaster, and can accept no connection */
+    nsec moved_at;          /* filled in by strain_judge; 0 = it was stuck at each look */
 };
 
 struct strain {
