@@ -33,8 +33,8 @@ static inline bool member_may_take_over(const Topology *topology, const Member *
 static inline bool member_may_succeed(const Member *member) { return member_exclusion(NULL, member) == NULL; }
 /* It may take over, or will after its reclone. Commands are applied by this, as in all releases. */
 bool member_is_local_successor(const Topology *topology, const Member *member);
-/* Its disk is full, or would be as soon as it took clients. That holds also after it has freed a part of its reserve.
- */
+/* Whether the member's disk is full, or would fill as soon as it took clients. Space that it has freed from its reserve
+ * does not count. */
 bool successor_lacks_room(const Observation *seen);
 bool another_may_succeed(const Topology *topology, uint32_t except);
 /* The command that ends the exclusion. False, and "", if there is no exclusion, or no such command. */

@@ -14,8 +14,8 @@ const char *patience_find_stall(struct core *core);
 /* To be called for each event, with the state of the test write. */
 void patience_note_disk(struct core *core, enum disk_check disk);
 void patience_problems(const struct core *core, struct problems *problems);
-/* The primary is late, its tables are, this standby stores no WAL, or a killed server does not end. So this member must
- * find out whether its own disk works. */
+/* Whether this member must test its own disk. It must if the primary answers late, if its own sessions wait long for
+ * table files, if it is a standby that stores no new WAL, or if a killed server does not end. */
 bool patience_wants_disk_check(const struct core *core);
 /* To be called when a KILL begins. */
 void patience_note_kill(struct core *core);

@@ -130,7 +130,7 @@ bool access_is_closed(const struct world *world, unsigned host) {
 
 /* ---- what members and routers see ---- */
 
-/* It refuses ttorch's role. Members then seldom log in, so only a lost stream shows a closed port in time. */
+/* The trigger refuses ttorch's role. Members then seldom log in, so only a lost stream shows a closed port in time. */
 static bool has_login_trigger(const struct world *world) {
     return world->plan.only_access && faults[world->plan.faults[0].other].closes && world->plan.seed % 5 == 3;
 }
