@@ -335,12 +335,12 @@ public class Resolve {
 
 
 def test_java_follows_dns(tmp_path, limit):
-    """With the page's option it asks again after a second; by default it would after half a minute."""
-    option, = re.findall(r"`(-Dsun\S+)`", PAGES["jdbc"].text())
+    """With the manual's options it asks again after a second; by default it would after half a minute."""
+    options, = re.findall(r"`(-Dsun[^`]+)`", (SOURCE / "docs/DNS.md").read_text(encoding="utf-8"))
     hosts = tmp_path / "hosts"
     hosts.write_text("127.0.0.1 primary.db.example.org\n", encoding="utf-8")
     (tmp_path / "Resolve.java").write_text(RESOLVE, encoding="utf-8")
-    java = ["java", option, f"-Djdk.net.hosts.file={hosts}", *FAST_JAVA, "Resolve.java"]
+    java = ["java", *options.split(), f"-Djdk.net.hosts.file={hosts}", *FAST_JAVA, "Resolve.java"]
     with subprocess.Popen(java, cwd=tmp_path, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as process:
         def ask():
             process.stdin.write("\n")
