@@ -241,7 +241,7 @@ static bool parse_step(const struct waldump_record *record, struct loss *loss) {
 
 /* DROP DATABASE first marks its row of pg_database as invalid, in place and perhaps without a transaction id, and then
  * deletes that row. Other transactions can commit before it does. Older minor versions set no mark. */
-static void follow_database_drop(struct losses *losses, const struct waldump_record *record) {
+static void note_database_drop(struct losses *losses, const struct waldump_record *record) {
     bool is_shared = record->file != 0 && record->database == 0;
     if (is_shared && waldump_record_is(record, "Heap", "INPLACE"))
         losses->before_mark_us = losses->last_us;
@@ -253,7 +253,7 @@ static void follow_database_drop(struct losses *losses, const struct waldump_rec
 
 void losses_take(struct losses *losses, const struct waldump_record *record) {
     struct loss loss;
-    follow_database_drop(losses, record);
+    note_database_drop(losses, record);
     if (record->xid == 0)
         return;
     if (record->commit_us != 0 || record->is_abort) {
