@@ -195,6 +195,7 @@ struct facts {
     nsec durable_pending;   /* since when the one under way has been waiting; 0 if none */
     nsec disk_busy_at;      /* WAL was last seen to wait for our disk while that got on with other writes; 0 = never */
     nsec strained_at;       /* it was last seen to be late for lack of processors, memory or disk; 0 = never */
+    nsec progress_at;       /* an operation that takes long was last seen to make progress; 0 = never */
     nsec locked_at;         /* it was last seen to be late because ttorchd waits for a lock there; 0 = never */
     bool waits_for_data;    /* at this look, a process reads or writes a table or an index */
     bool has_stopped_process; /* when it was last late, a signal had stopped one of its processes */

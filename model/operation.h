@@ -124,7 +124,8 @@ struct operation {
     struct exchange_order exchange;
     uint16_t lineage_count; /* COMPARE, EXCHANGE */
     struct lineage_part lineage[LINEAGE_PARTS_MAX];
-    uint32_t deadline_ms;
+    uint32_t deadline_ms; /* without progress */
+    bool is_urgent;       /* clients suffer meanwhile, so deadline_ms limits its total time */
 };
 
 enum wal_within {

@@ -236,6 +236,19 @@ static void watch_confirmations(struct core *core) {
     }
 }
 
+/* A promotion, a checkpoint and a stop take longer with more data, so their limits count from the last progress. */
+static void watch_progress(struct core *core) {
+    uint32_t primary = core->topology.primary.member;
+    uint32_t mark = primary != 0 ? core_observation(core, primary)->progress_mark : 0;
+    if (mark != core->coordinator.progress_mark && mark != 0)
+        core->coordinator.progress_at = core->now;
+    core->coordinator.progress_mark = mark;
+}
+
+static bool lacks_progress_for(struct core *core, nsec since, nsec limit) {
+    return core_due(core, (core->coordinator.progress_at > since ? core->coordinator.progress_at : since) + limit);
+}
+
 /* The member has given no sign of life for a lease. The primary must have been heard after that time, or else the
  * silence may be the coordinator's own. */
 static bool standby_is_lost(const struct core *core, uint32_t member) {
@@ -326,7 +339,7 @@ static Cause find_cause_to_seal(struct core *core, char *buffer, size_t size) {
                  core_member_name(core, lost));
         return CAUSE_OTHER;
     }
-    if (!topology->open && core_due(core, core->coordinator.assigned_at + open_deadline(core)) &&
+    if (!topology->open && lacks_progress_for(core, core->coordinator.assigned_at, open_deadline(core)) &&
         !waits_for_a_clone(core)) {
         snprintf(buffer, size, "%s did not become writable within %llu s", primary,
                  (unsigned long long)(open_deadline(core) / NSEC_PER_SEC));
@@ -758,7 +771,7 @@ static bool decide_end_intent(struct core *core, struct actions *actions) {
     bool is_recovery =
         topology_epoch(&core->topology, core->topology.epoch) == NULL; /* its member may replay for long */
     nsec limit = SWITCHOVER_DEADLINE + msec(switching_more_stop_ms(core));
-    if (is_recovery || !core_due(core, core->coordinator.intent_since + limit))
+    if (is_recovery || !lacks_progress_for(core, core->coordinator.intent_since, limit))
         return false;
     Command *command = decide(core, actions, Command_end_intent_tag);
     if (command != NULL) {
@@ -937,6 +950,7 @@ void decide_step(struct core *core, struct actions *actions) {
     jobs_watch_standbys(core);
     count_unopened(core);
     watch_confirmations(core);
+    watch_progress(core);
     explain_restart(core);
     configuration_step(core, actions);
     if (core_is_paused(core)) {

@@ -347,11 +347,16 @@ static void observe_texts(struct core *core, Observation *own) {
     const struct op *op = &core->op;
     const struct facts *facts = &core->facts;
     own->making = find_making(op);
+    own->progress_mark = (uint32_t)(facts->progress_at / msec(1));
     if (op->running && op->progress[0] != '\0')
         snprintf(own->activity, sizeof own->activity, "%s", op->progress);
     else if (op->running && op->operation.kind == OP_DETACH && facts->receive_lsn > facts->position.lsn)
         snprintf(own->activity, sizeof own->activity, "detach: replaying the last %s of WAL",
                  size_text(facts->receive_lsn - facts->position.lsn, (char[SIZE_TEXT_MAX]){0}));
+    else if (op->running && facts->progress_at > op->began_at)
+        snprintf(own->activity, sizeof own->activity, "%s: it makes progress, and has taken %llu s so far",
+                 operation_kind_name(op->operation.kind),
+                 (unsigned long long)((facts->progress_at - op->began_at) / NSEC_PER_SEC));
     else if (op->running)
         snprintf(own->activity, sizeof own->activity, "%s", operation_kind_name(op->operation.kind));
     else if (core->leader && core->coordinator.why[0] != '\0')

@@ -523,7 +523,8 @@ void primary_done(struct core *core, const struct operation_result *result) {
         primary->forced_since = core->op.began_at;
     } else if (operation->kind == OP_CHECKPOINT) {
         if (primary->checkpointed_intent != core->topology.intent.number)
-            primary->prepared_since = core->op.began_at;
+            primary->prepared_since =
+                core->facts.progress_at > core->op.began_at ? core->facts.progress_at : core->op.began_at;
         primary->checkpointed_at = core->now;
         primary->checkpointed_intent = core->topology.intent.number;
     } else if (operation->kind == OP_PAUSE) {

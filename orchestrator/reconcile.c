@@ -61,7 +61,7 @@
 #define RETRY_FIRST    msec(100)
 #define RETRY_MAX      msec(5000)
 
-/* How long pgctl may take for each operation, in ms. */
+/* How long each operation may make no progress, in ms. pgctl/op/op_work.h tells what counts as progress. */
 static const uint32_t operation_deadline_ms[] = {
     [OP_INITDB] = 120000,  [OP_ADOPT] = 10000,      [OP_CLONE] = 24u * 3600 * 1000,
     [OP_REWIND] = 3600000, [OP_START] = 3600000,    [OP_STOP] = 10000,
@@ -306,6 +306,7 @@ static void fill_receivers(const struct core *core, struct rule_setting *receive
 
 static void fill_stop(const struct core *core, struct operation *operation) {
     fill_receivers(core, &operation->rule);
+    operation->is_urgent = core_is_primary(core) && primary_is_in_distress(core);
     operation->moves = core_is_primary(core) && move_target(&core->topology) != NULL;
     operation->upgrades_in_place = core_is_primary(core) && switching_is_in_place(core);
     operation->deadline_ms += core_is_primary(core) ? switching_more_stop_ms(core) : 0;
@@ -399,7 +400,8 @@ static void fill_operation(const struct core *core, struct operation *operation)
         operation->lineage_count = (uint16_t)lineage_parts(topology, topology->epoch, operation->lineage);
         break;
     case OP_CHECKPOINT:
-        if (primary_is_in_distress(core))
+        operation->is_urgent = primary_is_in_distress(core);
+        if (operation->is_urgent)
             operation->deadline_ms = URGENT_MS;
         break;
     case OP_STOP:

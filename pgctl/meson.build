@@ -4,7 +4,7 @@ pgctl_sources = files(
   'host/receiver_loop.c', 'host/room.c', 'host/side_files.c', 'host/silent_clients.c', 'host/strain.c', 'host/stranger.c',
   'host/tablespaces.c', 'host/unfinished.c', 'host/version.c', 'host/wal_trim.c', 'host/waldir.c',
   'op/conflict.c', 'op/diverged.c', 'op/hints.c', 'op/op.c', 'op/op_clone.c', 'op/op_compare.c', 'op/op_delay.c',
-  'op/op_evict.c', 'op/readers.c',
+  'op/op_evict.c', 'op/op_work.c', 'op/readers.c',
   'op/op_detach.c', 'op/op_exchange.c', 'op/op_make.c', 'op/op_programs.c', 'op/op_promote.c', 'op/op_recover.c',
   'op/op_rewind.c', 'op/op_run.c', 'op/op_start.c', 'op/op_take_back.c', 'op/op_unarchive.c', 'op/op_verify.c',
   'op/transactions.c', 'op/unblock.c', 'op/wal_digest.c',

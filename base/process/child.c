@@ -118,6 +118,8 @@ static void exited(uv_process_t *process, int64_t exit_status, int term_signal) 
     close_all(child);
 }
 
+pid_t child_pid(const struct child *child) { return child->process.pid; }
+
 void child_kill(struct child *child) {
     if (child != NULL && child->process.pid > 0 && uv_is_active((uv_handle_t *)&child->process))
         kill(-child->process.pid, SIGKILL);

@@ -41,6 +41,7 @@ struct child_config {
  * FAILED also sets errno. */
 status child_spawn(struct child **child, uv_loop_t *loop, const struct child_config *config,
                    struct error *error) must_check;
+pid_t child_pid(const struct child *child);
 /* Kills the group of the child, which may be NULL. `ended` will be called. */
 void child_kill(struct child *child);
 /* Kills the group of `*child`, if there is one, and forgets it: `*child` is NULL, and `ended` will not be called. The

@@ -362,7 +362,7 @@ struct primary {
     } overridden;                 /* commits were last found to go by other settings than the rule's */
     nsec taken_back_at;           /* the last setting of somebody else's that was taken back, and told */
     uint64_t checkpointed_intent; /* number of the intent for which we made a checkpoint */
-    nsec prepared_since;          /* the first checkpoint for that intent began */
+    nsec prepared_since;          /* the first checkpoint for that intent began, or last made progress */
     nsec checkpointed_at;         /* the last one ended */
     uint64_t paused_intent;       /* number of the intent for which we paused the poolers */
     uint32_t left_epoch;          /* it was stopped in this epoch, because it took no new clients */
@@ -409,6 +409,8 @@ struct coordinator {
     uint64_t awaited_epoch; /* this coordinator assigned it and has not seen it open; 0 = none */
     uint64_t intent_number; /* the standing intent, and since when we know it */
     nsec intent_since;
+    uint32_t progress_mark; /* the last one of the primary */
+    nsec progress_at;       /* when that has changed */
     nsec transfer_again_at;
     nsec change_again_at;                  /* a change of who takes part in Raft is under way, or failed */
     nsec full_since;                       /* the disk of the primary is full; 0 = it has room */

@@ -27,6 +27,7 @@
 #define LONG_QUESTION_MS 86400000 /* the operation's own deadline comes first */
 #define LOGIN_MS         1500     /* for a new session, if there is one that is kept */
 #define LOCKED_OUT_MS    5000     /* then a new session is tried again */
+#define WORK_LOOK_MS     1000     /* so the operations of a usual failover end before the first look */
 #define SLOW_STEP_MS     500
 #define HURRY_MS         300 /* from one step of a change of primary until the next one, or its end */
 
@@ -63,6 +64,7 @@ static void drop_work(struct pgctl *pgctl) {
     op->question = op->gist_list = NULL;
     uv_timer_stop(&op->again);
     uv_timer_stop(&op->deadline);
+    uv_timer_stop(&op->work_look);
     op->logs_to_stderr = false;
     drop_session(&op->session);
     drop_session(&op->replication);
@@ -77,6 +79,7 @@ static void drop_work(struct pgctl *pgctl) {
 static void keep_sessions(struct op *op) {
     uv_timer_stop(&op->again);
     uv_timer_stop(&op->deadline);
+    uv_timer_stop(&op->work_look);
     op->kept = true;
 }
 
@@ -166,12 +169,14 @@ void op_close(struct pgctl *pgctl) {
     drop_work(pgctl);
     uv_close((uv_handle_t *)&pgctl->op.again, NULL);
     uv_close((uv_handle_t *)&pgctl->op.deadline, NULL);
+    uv_close((uv_handle_t *)&pgctl->op.work_look, NULL);
 }
 
 void op_open(struct pgctl *pgctl) {
     uv_timer_init(pgctl->loop, &pgctl->op.again);
     uv_timer_init(pgctl->loop, &pgctl->op.deadline);
-    pgctl->op.again.data = pgctl->op.deadline.data = pgctl;
+    uv_timer_init(pgctl->loop, &pgctl->op.work_look);
+    pgctl->op.again.data = pgctl->op.deadline.data = pgctl->op.work_look.data = pgctl;
 }
 
 static void deadline_passed(uv_timer_t *timer) { op_fail(timer->data, "took too long"); }
@@ -180,6 +185,15 @@ void op_extend(struct pgctl *pgctl) {
     struct op *op = &pgctl->op;
     uv_timer_start(&op->deadline, deadline_passed,
                    op->operation.deadline_ms > 0 ? op->operation.deadline_ms : op->steps->deadline_ms, 0);
+}
+
+static void look_at_work(uv_timer_t *timer) {
+    struct pgctl *pgctl = timer->data;
+    if (!op_work_has_progressed(pgctl))
+        return;
+    op_extend(pgctl);
+    pgctl->facts.progress_at = time_now();
+    pgctl_tell_facts(pgctl);
 }
 
 void op_progress(struct pgctl *pgctl, const char *format, ...) {
@@ -445,6 +459,9 @@ void op_begin(struct pgctl *pgctl, const struct operation *operation, const stru
     op->own = calloc(1, steps->own_size + 1);
     require(op->own != NULL);
     op_extend(pgctl);
+    op->work = (struct op_work){0};
+    if (steps->workers != WORK_OF_NOBODY && !operation->is_urgent)
+        uv_timer_start(&op->work_look, look_at_work, WORK_LOOK_MS, WORK_LOOK_MS);
     uv_timer_start(&op->again, begin, 0, 0);
 }
 

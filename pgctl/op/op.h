@@ -8,6 +8,7 @@
 #include "model/operation.h"
 #include "net/session.h"
 #include "pgctl/host/datadir.h"
+#include "pgctl/op/op_work.h"
 #include "pgctl/repair/reserve.h"
 #include "pgctl/settings/pgconf.h"
 
@@ -29,8 +30,9 @@ struct step {
 struct op_steps {
     const struct step *steps;
     int first;
-    unsigned deadline_ms; /* unless the operation says otherwise */
+    unsigned deadline_ms; /* without progress, unless the operation says otherwise */
     size_t own_size;      /* see op.own */
+    unsigned workers;     /* a sum of enum op_workers */
 };
 extern const struct op_steps initdb_steps, adopt_steps, clone_steps, rewind_steps, start_steps, stop_steps, kill_steps,
     detach_steps, follow_steps, fetch_steps, promote_steps, rule_steps, checkpoint_steps, compare_steps, admit_steps,
@@ -62,6 +64,8 @@ struct op {
     struct child *child;
     uv_timer_t again;
     uv_timer_t deadline;
+    uv_timer_t work_look;
+    struct op_work work;
     struct operation_result result;
     struct operation_result cancelled; /* its end is yet to be reported; OP_NONE = none */
     void *own; /* what only this kind of operation remembers: op_steps.own_size bytes, which begin as zeros */

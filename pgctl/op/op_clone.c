@@ -397,4 +397,5 @@ static const struct step steps_of_clone[] = {
     [CLONE_TRY] = {.name = "check the source", .enter = clone_try, .ended = clone_ended, .may_fail = true},
     [CLONE_DISCARD] = {.name = "remove the old data", .enter = clone_discard, .next = CLONE_RUN},
 };
-const struct op_steps clone_steps = {steps_of_clone, CLONE_CLEAN, 24 * 3600 * 1000, sizeof(struct clone_state)};
+const struct op_steps clone_steps = {steps_of_clone, CLONE_CLEAN, 24 * 3600 * 1000, sizeof(struct clone_state),
+                                     WORK_OF_PROGRAM};

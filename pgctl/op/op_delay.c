@@ -146,7 +146,7 @@ static const struct step steps_of_trim[] = {
     [TRIM_CUT] = {.name = "cut", .enter = trim_cut},
     [TRIM_VERIFY] = {.name = "compare WAL", .enter = trim_verify, .ended = trim_verified, .may_fail = true},
 };
-const struct op_steps trim_steps = {steps_of_trim, TRIM_CONTROL, 3600000, sizeof(struct wal_trim)};
+const struct op_steps trim_steps = {steps_of_trim, TRIM_CONTROL, 3600000, sizeof(struct wal_trim), WORK_OF_PROGRAM};
 
 /* ---- DELAY: op_begin has taken the order over ---- */
 

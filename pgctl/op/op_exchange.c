@@ -257,4 +257,4 @@ static const struct step steps_of_exchange[] = {
     [EXCHANGE_SWAP] = {.name = "rename", .enter = swap},
     [EXCHANGE_CLEAR] = {.name = "move aside", .enter = clear_side, .ended = leave_place_empty},
 };
-const struct op_steps exchange_steps = {steps_of_exchange, EXCHANGE_LOCK, 3600000};
+const struct op_steps exchange_steps = {steps_of_exchange, EXCHANGE_LOCK, 3600000, .workers = WORK_OF_PROGRAM};

@@ -404,4 +404,5 @@ static const struct step steps_of_replace[] = {
                         .ended = replace_removed,
                         .may_fail = true},
 };
-const struct op_steps replace_steps = {steps_of_replace, REPLACE_EXCHANGE, 24 * 3600 * 1000};
+const struct op_steps replace_steps = {steps_of_replace, REPLACE_EXCHANGE, 24 * 3600 * 1000,
+                                       .workers = WORK_OF_PROGRAM};

@@ -451,5 +451,5 @@ static const struct step steps[] = {
                          .answered = rule_statements_seen},
     [RULE_END] = {.name = "position", .enter = rule_end, .answered = rule_ended},
 };
-const struct op_steps promote_steps = {steps, PROMOTE_CHECK, 30000, sizeof(struct promote_state)};
+const struct op_steps promote_steps = {steps, PROMOTE_CHECK, 30000, sizeof(struct promote_state), WORK_OF_STARTUP};
 const struct op_steps rule_steps = {steps, RULE_BEGIN, 30000, sizeof(struct promote_state)};

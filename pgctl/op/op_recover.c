@@ -221,4 +221,5 @@ static const struct step steps_of_recover[] = {
     [RECOVER_CHECK] = {.name = "pg_controldata", .enter = recover_check, .ended = recover_checked},
     [RECOVER_RUN] = {.name = "single-user mode", .enter = recover_run, .ended = recover_ended, .may_fail = true},
 };
-const struct op_steps recover_steps = {steps_of_recover, RECOVER_CHECK, 3600000, sizeof(struct recover_state)};
+const struct op_steps recover_steps = {steps_of_recover, RECOVER_CHECK, 3600000, sizeof(struct recover_state),
+                                       WORK_OF_PROGRAM};

@@ -419,4 +419,4 @@ static const struct step steps[] = {
                       .guard = op_watch_start},
     [REWIND_END] = {.name = "end", .enter = op_stop_server, .guard = rewind_end_seen},
 };
-const struct op_steps rewind_steps = {steps, REWIND_CHECK, 3600000, sizeof(struct rewind_state)};
+const struct op_steps rewind_steps = {steps, REWIND_CHECK, 3600000, sizeof(struct rewind_state), WORK_OF_PROGRAM};

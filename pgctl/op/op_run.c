@@ -253,7 +253,8 @@ static const struct step steps_of_stop[] = {
     [STOP_SIGNAL] = {.name = "signal", .enter = stop_signal, .guard = stop_ended},
     [STOP_WAIT] = {.name = "wait", .enter = stop_look, .guard = stop_ended},
 };
-const struct op_steps stop_steps = {steps_of_stop, STOP_SENDERS, 60000, sizeof(struct stop_state)};
+const struct op_steps stop_steps = {steps_of_stop, STOP_SENDERS, 60000, sizeof(struct stop_state),
+                                    WORK_OF_CHECKPOINTER};
 
 /* ---- KILL ---- */
 
@@ -327,4 +328,4 @@ static const struct step steps_of_checkpoint[] = {
     [CHECKPOINT_REPEAT] = {.name = "repeat", .enter = checkpoint_repeat, .answered = checkpoint_repeated},
 };
 const struct op_steps checkpoint_steps = {steps_of_checkpoint, CHECKPOINT_WRITE, 600000,
-                                          sizeof(struct checkpoint_state)};
+                                          sizeof(struct checkpoint_state), WORK_OF_CHECKPOINTER};

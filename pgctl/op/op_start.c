@@ -420,4 +420,5 @@ static const struct step steps_of_start[] = {
     [START_REACHED] = {.name = "pg_controldata", .enter = op_control, .ended = start_reached_known},
     [START_WAL] = {.name = "pg_waldump", .ended = start_wal_read, .may_fail = true},
 };
-const struct op_steps start_steps = {steps_of_start, START_PREPARE, 300000, sizeof(struct start_state)};
+const struct op_steps start_steps = {steps_of_start, START_PREPARE, 300000, sizeof(struct start_state),
+                                     WORK_OF_PROGRAM | WORK_OF_STARTUP};

@@ -88,6 +88,7 @@ unit_tests = {
   'orchestrator/test_cloning': [core_world_dep],
   'orchestrator/test_patience': [core_world_dep],
   'orchestrator/test_verdict': [core_world_dep],
+  'orchestrator/size/test_slow_work': [core_world_dep],
   'pgctl/test_receiver_loop': [pgctl_dep],
   'pgctl/test_unneeded_wal': [pgctl_dep],
   'pgctl/test_strain': [pgctl_dep],
@@ -142,6 +143,7 @@ unit_tests = {
   'backup/test_backup_remote': [backup_dep],
   'cli/test_config_file': [verbs_dep],
   'cli/test_machine': [verbs_dep],
+  'base/test_progress': [base_dep],
   'client/test_moment': [client_dep],
   'cli/test_config_order': [verbs_dep],
   'cli/test_config_verbs': [verbs_dep, declare_dependency(

@@ -1,0 +1,24 @@
+#include "pgctl/op/op_work.h"
+
+#include "pgctl/state/internal.h"
+
+static struct progress_sample take_sample(const struct pgctl *pgctl) {
+    struct progress_sample sample = {0};
+    unsigned workers = pgctl->op.steps->workers;
+    pid_t postmaster = pgctl->guard_state.postmaster_pid;
+    if ((workers & WORK_OF_PROGRAM) != 0 && pgctl->op.child != NULL)
+        progress_add_process(&sample, child_pid(pgctl->op.child));
+    if ((workers & WORK_OF_STARTUP) != 0 && postmaster > 0)
+        progress_add_children(&sample, postmaster, ": startup ");
+    if ((workers & WORK_OF_CHECKPOINTER) != 0 && postmaster > 0)
+        progress_add_children(&sample, postmaster, ": checkpointer ");
+    return sample;
+}
+
+bool op_work_has_progressed(struct pgctl *pgctl) {
+    struct op_work *work = &pgctl->op.work;
+    if (work->progress.count == 0)
+        disk_find(&work->disk, pgctl->config->postgresql.data_directory);
+    const struct progress_sample sample = take_sample(pgctl);
+    return progress_judge(&work->progress, &sample, disk_wrote(&work->disk));
+}

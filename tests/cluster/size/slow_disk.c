@@ -1,0 +1,30 @@
+/* Preloaded into PostgreSQL, so that a small database takes as long as a large one. A file in the directory SLOW_DISK
+ * turns each delay on. */
+#include <errno.h>
+#include <fcntl.h>
+#include <string.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+
+#ifndef SLOW_DISK
+#define SLOW_DISK "/nonexistent" /* the test names the directory when it compiles this */
+#endif
+#define DELAY_US 400000
+
+static void delay_if_exists(const char *path) {
+    if (access(path, F_OK) == 0)
+        usleep(DELAY_US);
+}
+
+int unlink(const char *name) {
+    if (strncmp(name, "pg_wal/0", strlen("pg_wal/0")) == 0 && access(name, F_OK) == 0)
+        delay_if_exists(SLOW_DISK "/removals");
+    return unlinkat(AT_FDCWD, name, 0);
+}
+
+/* PostgreSQL writes the title of a process over its name. */
+ssize_t pwrite(int fd, const void *buf, size_t n, off_t offset) {
+    if (strstr(program_invocation_name, ": checkpointer") != NULL)
+        delay_if_exists(SLOW_DISK "/checkpoints");
+    return syscall(SYS_pwrite64, fd, buf, n, offset);
+}

@@ -1,0 +1,63 @@
+"""A step that takes long is awaited as long as it makes progress. slow_disk.c makes the steps long."""
+import pathlib
+import subprocess
+import time
+
+import pytest
+
+from cluster import Cluster, Member
+
+pytestmark = pytest.mark.limit(300)
+
+
+class SlowMember(Member):
+    def command(self, program, *words):
+        return ["env", f"LD_PRELOAD={self.cluster.program('slow_disk.so')}", "ASAN_OPTIONS=verify_asan_link_order=0",
+                *super().command(program, *words)]
+
+
+class Slow(Cluster):
+    member_type = SlowMember
+
+    def __init__(self):
+        super().__init__(2, witness=True, postgresql={"parameters": {"bgwriter_lru_maxpages": 0, "autovacuum": "off"}})
+        subprocess.run(["gcc", "-shared", "-fPIC", "-D_GNU_SOURCE", f'-DSLOW_DISK="{self.directory}"',
+                        "-o", self.program("slow_disk.so"), pathlib.Path(__file__).with_name("slow_disk.c")], check=True)
+
+
+@pytest.fixture
+def cluster(of_file, limit):
+    cluster = of_file(Slow, Cluster.start)
+    cluster.wait_redundant(60)
+    yield cluster
+    for delay in "removals", "checkpoints":
+        (cluster.directory / delay).unlink(missing_ok=True)
+
+
+def add_spare_wal(standby, count):
+    """A promotion removes the files that lie far ahead, and does not read them."""
+    timeline = standby.cluster.primary().query("SELECT left(pg_walfile_name(pg_current_wal_lsn()), 8)")
+    for number in range(count):
+        (standby.pgdata / "pg_wal" / f"{timeline}00000009{number:08X}").touch()
+
+
+def test_a_promotion_that_removes_much_spare_wal_is_not_killed(cluster):
+    old, standby, epoch = cluster.primary(), cluster.standbys()[0], cluster.epoch()
+    add_spare_wal(standby, 40)
+    (cluster.directory / "removals").touch()
+    old.kill_everything()
+    cluster.wait(lambda: "promote: it makes progress" in standby.ttorch("status", check=False).stdout, 30, "the status shows it")
+    assert cluster.wait_new_primary(old, 60) is standby
+    assert cluster.epoch() == epoch + 1 and "promote failed" not in standby.log()
+    old.start()
+
+
+def test_a_switchover_waits_for_its_checkpoint(cluster):
+    old, standby = cluster.primary(), cluster.standbys()[0]
+    old.query("CREATE TABLE pages (number int) WITH (fillfactor = 10)")
+    old.query("CHECKPOINT")
+    old.query("INSERT INTO pages SELECT generate_series(1, 1800)")  # about 80 pages
+    (cluster.directory / "checkpoints").touch()
+    began = time.monotonic()
+    old.ttorch("switchover", "--yes", "--timeout", "120", timeout=130)
+    assert time.monotonic() - began > 30 and cluster.primary() is standby

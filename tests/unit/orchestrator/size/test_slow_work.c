@@ -1,0 +1,58 @@
+/* The coordinator waits while the primary's operation makes progress, and no longer. */
+#include "tests/unit/core_world.h"
+
+static int all_is_well(void **state) {
+    (void)state;
+    witness_coordinates();
+    primary_is_heard();
+    member_streams(2);
+    member_streams(3);
+    return 0;
+}
+
+static void member_works(uint32_t id, unsigned seconds) {
+    for (unsigned i = 0; i < seconds; i++) {
+        says[id].progress_mark++;
+        member_is_heard(id);
+        time_passes(1000);
+    }
+}
+
+static void test_a_slow_promotion_keeps_its_epoch(void **state) {
+    (void)state;
+    epoch_is_sealed();
+    epoch_is_assigned(2);
+    member_works(2, 100);
+    time_passes(8000);
+    assert_null(proposed(Command_seal_tag));
+    time_passes(2000);
+    assert_non_null(proposed(Command_seal_tag));
+}
+
+static void test_the_work_of_a_standby_does_not_count(void **state) {
+    (void)state;
+    epoch_is_sealed();
+    epoch_is_assigned(2);
+    member_works(3, 11);
+    assert_non_null(proposed(Command_seal_tag));
+}
+
+static void test_a_slow_checkpoint_keeps_its_switchover(void **state) {
+    (void)state;
+    replicated.topology.intent = (Intent){.kind = INTENT_SWITCHOVER, .from = 1, .to = 2, .epoch = 3, .number = 40};
+    snapshot_comes();
+    member_works(1, 100);
+    time_passes(28000);
+    assert_null(proposed(Command_end_intent_tag));
+    time_passes(2000);
+    assert_non_null(proposed(Command_end_intent_tag));
+}
+
+int main(void) {
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup(test_a_slow_promotion_keeps_its_epoch, all_is_well),
+        cmocka_unit_test_setup(test_the_work_of_a_standby_does_not_count, all_is_well),
+        cmocka_unit_test_setup(test_a_slow_checkpoint_keeps_its_switchover, all_is_well),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
