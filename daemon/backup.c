@@ -155,7 +155,7 @@ static char *make_text(struct daemon *daemon, const Backup *backup) {
         put_default(out, settings, "repo1-retention-full-type", "time");
         put_default(out, settings, "repo1-retention-full", STR_FORMAT("%u", retention.number));
     }
-    put_default(out, settings, "compress-type", "lz4");
+    put_default(out, settings, "compress-type", BACKUP_COMPRESSION);
     put_default(out, settings, "repo1-bundle", "y"); /* an object store needs long for each small file */
     put_default(out, settings, "start-fast", "y");
     put_default(out, settings, "log-level-file", "off");

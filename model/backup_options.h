@@ -8,6 +8,7 @@
 
 #define BACKUP_SETTINGS_MAX (sizeof((Backup *)0)->settings.bytes)
 #define BACKUP_CIPHER       "aes-256-cbc"
+#define BACKUP_COMPRESSION  "lz4" /* unless the user sets compress-type */
 #define KEEP_DAYS_MAX       3660
 #define ARCHIVE_NOOP        "/bin/true" /* archive_command of a cluster that has no archive */
 #define RETENTION_ALL_FULLS 9999999     /* pgBackRest's way to keep everything */

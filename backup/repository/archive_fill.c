@@ -112,7 +112,7 @@ static status remove_archived(const struct lineage *lineage, const char *name, c
  * Two members that push one segment share a temporary file. The slower one still writes after the faster one has
  * renamed it, and then fails. So this reads the segment back after a failed push, too. */
 static status push_copy(const struct filling *filling, const char *copy, struct error *error) {
-    const char *const options[] = {"--no-archive-async", "--reset-archive-push-queue-max", copy, NULL};
+    const char *const options[] = {"--reset-archive-push-queue-max", copy, NULL};
     const char *name = strrchr(copy, '/') + 1;
     char checksum[SHA1_TEXT_MAX];
     if (hash_segment(copy, filling->segment_size, checksum, error) != OK)

@@ -92,19 +92,24 @@ static status visit_file(const char *path, entry_visit *visit, void *user, struc
     return result;
 }
 
-static bool is_of_repository(const struct entry *entry) { return str_starts_with(entry->name, "repo"); }
+/* The other settings are ttorch's own, or name a path or a program of one host. */
+static bool is_accepted(const struct entry *entry) {
+    return str_starts_with(entry->name, "repo") ||
+           STR_IS_ONE_OF(entry->name, "process-max", "compress-type", "compress-level", "archive-async");
+}
 
 /* No message has the value, or a line without a name: either can be a key. */
 static status refuse_entry(const struct entry *entry, struct error *error) {
     if (entry->value == NULL)
         return error_set(error, "%s, line %u: expected NAME=VALUE", entry->path, entry->number);
     error_set(error, "%s, line %u: \"%s\" is no setting of the repository", entry->path, entry->number, entry->name);
-    return error_hint(error, "The name of such a setting begins with \"repo1-\", as in repo1-cipher-pass=PASSPHRASE.");
+    return error_hint(error, "The name of such a setting begins with \"repo1-\", as in repo1-cipher-pass=PASSPHRASE. "
+                             "You can also set process-max, compress-type, compress-level and archive-async.");
 }
 
 static status add_entry(struct backup_settings *settings, const struct entry *entry, struct error *error) {
     char line[sizeof settings->lines];
-    if (entry->value == NULL || !is_of_repository(entry))
+    if (entry->value == NULL || !is_accepted(entry))
         return refuse_entry(entry, error);
     snprintf(line, sizeof line, "%s=%s", entry->name, entry->value);
     return add_line(settings, line, strlen(line), error);
@@ -121,7 +126,7 @@ static status visit_ours(void *user, const struct entry *entry, struct error *er
     struct backup_settings *settings = user;
     if (entry->name[0] == '\0')
         return OK;
-    if (entry->value == NULL || !is_of_repository(entry))
+    if (entry->value == NULL || !is_accepted(entry))
         return refuse_entry(entry, error);
     const char *value = entry->value;
     size_t length = strlen(value);
@@ -250,7 +255,7 @@ static status visit_theirs(void *user, const struct entry *entry, struct error *
         takeover->knows_expiry = true;
         takeover->expires = strcmp(entry->value, "y") == 0;
     }
-    if (!is_of_repository(entry))
+    if (!is_accepted(entry))
         return backup_misses_encryption(STR_FORMAT("%s=", entry->name)) ? refuse_entry(entry, error) : OK;
     return backup_option(takeover->taken, entry->name) == NULL ? add_entry(takeover->settings, entry, error) : OK;
 }

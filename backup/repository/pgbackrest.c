@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "base/file.h"
+#include "base/machine.h"
 #include "base/names.h"
 #include "base/path.h"
 #include "base/platform/layout.h"
@@ -18,16 +19,18 @@
 #include "client/cluster_status.h"
 #include "client/text.h"
 #include "model/backup_access.h"
+#include "model/backup_options.h"
 #include "model/backup_remedy.h"
 #include "net/sql.h"
 #include "postgres/files/wal_names.h"
 #include "postgres/programs/run.h"
 
-#define INFO_MAX     (256 << 20) /* each backup lists those that it refers to; unused memory costs nothing */
-#define SETS_MAX     65536
-#define OPTIONS_MAX  96 /* a restore has one for each tablespace */
-#define WARNINGS_MAX 10
-#define FIRST_LINE   "# Written by ttorchd for the backups of "
+#define INFO_MAX      (256 << 20) /* each backup lists those that it refers to; unused memory costs nothing */
+#define SETS_MAX      65536
+#define OPTIONS_MAX   96 /* a restore has one for each tablespace */
+#define WARNINGS_MAX  10
+#define PROCESSES_MAX 128 /* each one keeps buffers and a connection to the repository */
+#define FIRST_LINE    "# Written by ttorchd for the backups of "
 
 static void print_complaint(void *user, const char *line, const char *hint) {
     (void)user;
@@ -88,6 +91,8 @@ status backups_open(struct backups *ret_backups, const char *settings_file, stru
         error_hint(error, "Run \"ttorch backup enable --repository DIR\" first.");
     }
     ret_backups->is_read_only = text != NULL && backup_file_is_read_only(text);
+    const char *process_max = text != NULL ? backup_option(text, "process-max") : NULL;
+    ret_backups->process_max = process_max != NULL ? (unsigned)strtoul(process_max, NULL, 10) : 0;
     free(text);
     if (result != OK)
         backups_close(ret_backups);
@@ -131,6 +136,25 @@ static status tell(const char *command, const char *output, struct error *error)
     return remedy != NULL ? error_hint(error, "%s", remedy) : FAILED;
 }
 
+unsigned backups_count_processes(const struct backups *backups, enum backups_load load) {
+    unsigned processors = machine_count_processors(), set = backups->process_max;
+    unsigned share = load == LOAD_RESTORE ? processors : processors / (load == LOAD_BESIDE_PRIMARY ? 8 : 4);
+    unsigned least = load == LOAD_BESIDE_PRIMARY ? 1 : 2;
+    if (set != 0 && (load != LOAD_RESTORE || set > share))
+        return set;
+    return share < least ? least : share > PROCESSES_MAX ? PROCESSES_MAX : share;
+}
+
+/* From 2.60 on, one page with a wrong checksum stops a restore or an expiry by default. ttorch judges damage itself. */
+static bool stops_at_damaged_page(const char *command) {
+    char output[64];
+    unsigned major, minor;
+    struct error error;
+    return STR_IS_ONE_OF(command, "restore", "expire") &&
+           run_and_read((const char *const[]){"pgbackrest", "version", NULL}, output, sizeof output, &error) == OK &&
+           sscanf(output, "pgBackRest %u.%u", &major, &minor) == 2 && (major > 2 || minor >= 60);
+}
+
 status backups_read(const struct backups *backups, const char *command, const char *const options[], char *output,
                     size_t size, struct error *error) {
     bool is_read = strcmp(command, "info") == 0 || str_starts_with(command, "repo-"); /* nothing but the answer */
@@ -141,6 +165,10 @@ status backups_read(const struct backups *backups, const char *command, const ch
     unsigned count = 5;
     if (!str_starts_with(command, "repo-")) /* for those, the option is internal */
         argv[count++] = stanza;
+    if (stops_at_damaged_page(command))
+        argv[count++] = "--no-checksum-page-error";
+    if (strcmp(command, "archive-push") == 0) /* an asynchronous one takes only what PostgreSQL has marked as ready */
+        argv[count++] = "--no-archive-async";
     for (unsigned i = 0; options[i] != NULL && count + 1 < OPTIONS_MAX; i++)
         argv[count++] = options[i];
     if ((is_read ? run_and_read_all : run_and_read_end)(argv, output, size, error) == OK)
@@ -202,7 +230,9 @@ static status check_names(const char *settings, struct error *error) {
     char name[96], output[16384];
     for (const char *at = settings; *at != '\0'; at += strcspn(at, "\n") + 1) {
         snprintf(name, sizeof name, "%.*s", (int)strcspn(at, "=\n"), at);
-        const char *const argv[] = {"pgbackrest", "--config=/dev/null", "help", "backup", name, NULL};
+        const char *const argv[] = {"pgbackrest", "--config=/dev/null",
+                                    "help",       strcmp(name, "archive-async") == 0 ? "archive-push" : "backup",
+                                    name,         NULL};
         if (run_and_read_all(argv, output, sizeof output, error) == OK || output[0] == '\0') /* it is not installed */
             continue;
         if (strcmp(name, "repo1-sftp-host") == 0)
@@ -212,6 +242,21 @@ static status check_names(const char *settings, struct error *error) {
         return error_hint(error, "Correct the name. \"pgbackrest help backup\" lists them.");
     }
     return OK;
+}
+
+/* `info` does not read the options for processes and compression. With a wrong one, no WAL would be archived. */
+static status check_values(const struct backups *tried, const char *settings, struct error *error) {
+    char output[16384];
+    const char *compression =
+        backup_option(settings, "compress-type") == NULL ? "--compress-type=" BACKUP_COMPRESSION : NULL;
+    const char *const argv[] = {
+        "pgbackrest", STR_FORMAT("--config=%s", tried->settings), "help", "archive-push", "process-max", compression,
+        NULL};
+    if (run_and_read_all(argv, output, sizeof output, error) == OK || strstr(output, "ERROR: ") == NULL)
+        return OK;
+    const char *complaint = text_after(output, "]: ");
+    error_set(error, "pgBackRest refuses a setting: %.*s", (int)strcspn(complaint, "\n"), complaint);
+    return error_hint(error, "Correct the value. \"pgbackrest help archive-push NAME\" describes a setting.");
 }
 
 /* The stanza's entry of `pgbackrest info`, which the caller frees. `option` can be NULL. */
@@ -259,6 +304,8 @@ status backups_try(const char *settings_file, const char *stanza, const char *se
         result = check_names(settings, error);
     if (result == OK)
         result = backups_info(&tried, ret_info, error);
+    if (result == OK)
+        result = check_values(&tried, settings, error);
     if (result == OK) {
         find_other(&tried, ret_other);
         look(&tried, *ret_info, user);

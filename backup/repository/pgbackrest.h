@@ -14,7 +14,8 @@ struct backups {
     char stanza[NAME_MAX_LENGTH + 1];
     uid_t user; /* of ttorchd */
     gid_t group;
-    bool is_read_only; /* the repository belongs to another cluster */
+    bool is_read_only;    /* the repository belongs to another cluster */
+    unsigned process_max; /* as the user has set it; 0 = not set */
 };
 
 /* Reads the settings file of this host's member. The caller frees the result. NULL: a complaint is on stderr. */
@@ -33,6 +34,13 @@ struct client backups_client(const struct backups *backups);
  * different directories can run together. */
 #define BACKUPS_LOCK_OPTION(backups, directory) \
     STR_FORMAT("--lock-path=%s/pgbackrest/%s", (backups)->config->data_directory, strrchr(directory, '/') + 1)
+
+/* Who else needs this host's processors meanwhile. */
+enum backups_load { LOAD_BESIDE_PRIMARY, LOAD_BESIDE_STANDBY, LOAD_RESTORE };
+/* The value for --process-max. A restore uses all processors, because somebody waits for it. Routine work leaves most
+ * of them to the queries, unless the user has set process-max. */
+unsigned backups_count_processes(const struct backups *backups, enum backups_load load);
+#define BACKUPS_PROCESS_OPTION(backups, load) STR_FORMAT("--process-max=%u", backups_count_processes(backups, load))
 
 /* Runs `pgbackrest COMMAND OPTIONS...`; `options` ends with NULL. The error has what it complained of. */
 status backups_run(const struct backups *backups, const char *command, const char *const options[],

@@ -39,15 +39,16 @@ static void remove_lock(const char *directory) {
 static status fetch_files(struct restored *restored, const struct restore_plan *plan, struct error *error) {
     enum { FIXED = 9 };
     struct disks_map map = {0};
-    const char *options[FIXED + DISKS_MAX + 1] = {STR_FORMAT("--pg1-path=%s", restored->directory),
-                                                  STR_FORMAT("--tablespace-map-all=%s", restored->tablespaces),
-                                                  "--process-max=2",
-                                                  STR_FORMAT("--set=%s", plan->label),
-                                                  "--type=default",
-                                                  "--target-timeline=current",
-                                                  "--no-link-all",
-                                                  "--no-delta",
-                                                  BACKUPS_LOCK_OPTION(restored->backups, restored->directory)};
+    const char *options[FIXED + DISKS_MAX + 1] = {
+        STR_FORMAT("--pg1-path=%s", restored->directory),
+        STR_FORMAT("--tablespace-map-all=%s", restored->tablespaces),
+        BACKUPS_PROCESS_OPTION(restored->backups, plan->target.is_test ? LOAD_BESIDE_STANDBY : LOAD_RESTORE),
+        STR_FORMAT("--set=%s", plan->label),
+        "--type=default",
+        "--target-timeline=current",
+        "--no-link-all",
+        "--no-delta",
+        BACKUPS_LOCK_OPTION(restored->backups, restored->directory)};
     if (!plan->has_one_disk)
         disks_take(&map, restored->backups, plan->label, plan->lineage->is_foreign, plan->new_timeline != 0,
                    restored->tablespaces);

@@ -112,7 +112,7 @@ static status restore(const struct backups *backups, const char *primary, struct
     const char *const options[] = {STR_FORMAT("--pg1-path=%s", fresh),
                                    STR_FORMAT("--set=%s", chosen.label),
                                    "--type=none",
-                                   "--process-max=2",
+                                   BACKUPS_PROCESS_OPTION(backups, LOAD_RESTORE),
                                    BACKUPS_LOCK_OPTION(backups, fresh),
                                    NULL};
     if (backups_run(backups, "restore", options, error) != OK)

@@ -121,7 +121,7 @@ static status make_backup_with(const struct backups *backups, const struct clust
     options[count++] = needs_full || strcmp(kind, "full") == 0 ? "--type=full" : "--type=incr";
     options[count++] = BY_CONTENT;
     options[count++] = FIRST_REPOSITORY;
-    options[count++] = is_standby ? "--process-max=2" : "--process-max=1";
+    options[count++] = BACKUPS_PROCESS_OPTION(backups, is_standby ? LOAD_BESIDE_STANDBY : LOAD_BESIDE_PRIMARY);
     options[count++] = NO_EXPIRY;
     return run_backup(backups, options, error);
 }

@@ -7,10 +7,10 @@
 
 #include "backup/repository/backup_primary.h"
 #include "base/file.h"
+#include "base/machine.h"
 #include "base/str.h"
 #include "cli/common/cli.h"
 #include "cli/config/config_request.h"
-#include "cli/config/machine.h"
 #include "cli/config/tune.sql.h"
 #include "client/config_lines.h"
 #include "net/row.h"

@@ -142,7 +142,7 @@ unit_tests = {
   'backup/test_backup_versions': [backup_dep],
   'backup/test_backup_remote': [backup_dep],
   'cli/test_config_file': [verbs_dep],
-  'cli/test_machine': [verbs_dep],
+  'base/test_machine': [base_dep],
   'base/test_progress': [base_dep],
   'client/test_moment': [client_dep],
   'cli/test_config_order': [verbs_dep],

@@ -17,5 +17,7 @@ enum disk_kind { DISK_KIND_UNKNOWN, DISK_KIND_SOLID, DISK_KIND_ROTATING };
 struct machine machine_read(void);
 /* Lowers it to what that process may use, by its control groups (v1 and v2) and its set of processors. */
 void machine_limit(struct machine *machine, const char *root, pid_t pid);
+/* How many processors this process may use. */
+unsigned machine_count_processors(void);
 /* Virtual disks claim to rotate whatever is below them, so their kind is unknown. */
 enum disk_kind machine_find_disk(const char *root, dev_t device);

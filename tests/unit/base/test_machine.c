@@ -10,8 +10,8 @@
 #include <stdlib.h>
 #include <sys/sysmacros.h>
 
+#include "base/machine.h"
 #include "base/str.h"
-#include "cli/config/machine.h"
 
 #define NO_PROCESS INT_MAX
 #define GB         (UINT64_C(1) << 30)

@@ -1,4 +1,4 @@
-#include "cli/config/machine.h"
+#include "base/machine.h"
 
 #include <sched.h>
 #include <stdlib.h>
@@ -102,4 +102,10 @@ static enum disk_kind find_kind(const char *root, const char *link) {
 
 enum disk_kind machine_find_disk(const char *root, dev_t device) {
     return find_kind(root, STR_FORMAT("%s/sys/dev/block/%u:%u", root, major(device), minor(device)));
+}
+
+unsigned machine_count_processors(void) {
+    struct machine machine = machine_read();
+    machine_limit(&machine, "", getpid());
+    return machine.processors;
 }
