@@ -4,12 +4,12 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/file.h>
 #include <sys/stat.h>
-#include <sys/statvfs.h>
 #include <unistd.h>
 
 #include "base/file.h"
@@ -27,6 +27,7 @@
 #include "model/backup_options.h"
 #include "model/codec.h"
 #include "orchestrator/backup.h"
+#include "orchestrator/data/archive_queue.h"
 #include "orchestrator/data/checksums.h"
 #include "worker/worker.h"
 
@@ -34,7 +35,6 @@
 #define FIRST_LINE      "# Written by ttorchd for the backups of "
 #define OWN_ARCHIVE     "# PostgreSQL archives by a command of its own\n"
 #define GAPS_MAX        6 /* each gap in a row doubles the time to the next check, and so to the next backup */
-#define QUEUE_MIN_MB    256
 #define CHECK_ALL_EVERY msec(300000)
 #define FIRST_CHECK     msec(2000)   /* of an epoch: by then the standbys stream, and can fill a gap */
 #define GAP_PATIENCE    msec(10000)  /* for a check that refutes the gap which a promotion has suspected */
@@ -129,24 +129,12 @@ static void put_default(FILE *out, const char *settings, const char *name, const
         fprintf(out, "%s=%s\n", name, value);
 }
 
-/* When half of the free disk is full of WAL that the repository does not take, pgBackRest gives that up: the primary
- * must not stop for it. */
-static unsigned long long queue_max_mb(const char *data_directory) {
-    struct statvfs disk;
-    if (statvfs(STR_FORMAT("%s/pg_wal", data_directory), &disk) != 0)
-        return 0;
-    unsigned long long half_mb = (unsigned long long)disk.f_bavail * disk.f_frsize >> 21;
-    return half_mb > QUEUE_MIN_MB ? half_mb : QUEUE_MIN_MB;
-}
-
 static char *make_text(struct daemon *daemon, const Backup *backup) {
     const struct config *config = daemon->config;
     char settings[sizeof backup->settings.bytes + 1], *text = NULL;
     size_t length;
     FILE *out = open_memstream(&text, &length);
     require(out != NULL);
-    if (daemon->backup.queue_max_mb == 0)
-        daemon->backup.queue_max_mb = queue_max_mb(config->postgresql.data_directory);
     backup_settings_text(backup, settings);
     fprintf(out, FIRST_LINE "%s\n%s%s[global]\n", backup->stanza, backup->own_archive ? OWN_ARCHIVE : "",
             backup_is_read_only(backup) ? BACKUP_READ_ONLY_LINE : "");
@@ -160,7 +148,9 @@ static char *make_text(struct daemon *daemon, const Backup *backup) {
     put_default(out, settings, "start-fast", "y");
     put_default(out, settings, "log-level-file", "off");
     put_default(out, settings, "lock-path", STR_FORMAT("%s/pgbackrest", config->data_directory));
-    put_default(out, settings, "archive-push-queue-max", STR_FORMAT("%lluMiB", daemon->backup.queue_max_mb));
+    if (backup_option_is(settings, "archive-async", "y"))
+        fprintf(out, "spool-path=%s/pgbackrest-spool\n", config->data_directory);
+    fprintf(out, "archive-push-queue-max=%" PRIu64 "MiB\n", daemon->backup.queue_max_mb);
     fprintf(out, "%s\n[%s]\npg1-path=%s\npg1-port=%u\npg1-socket-path=%s\npg1-user=%s\n", settings, backup->stanza,
             config->postgresql.data_directory, config->postgresql.port, config->postgresql.socket_directory,
             config->postgresql.superuser);
@@ -176,6 +166,19 @@ static bool loses_passphrase(const char *before, const char *now) {
     return old != NULL && (kept == NULL || strncmp(old, kept, strcspn(old, "\n") + 1) != 0);
 }
 
+/* A new limit is no change of the settings, so it cancels no backup. */
+static void adjust_queue_limit(struct daemon *daemon, const char *path) {
+    const Backup *backup = &daemon->core.history.backup;
+    uint64_t former_mb = daemon->backup.queue_max_mb;
+    daemon->backup.queue_max_mb = archive_queue_choose_mb(&daemon->core.facts, former_mb);
+    if (daemon->backup.queue_max_mb == former_mb || backup->settings.size == 0)
+        return;
+    char *text = make_text(daemon, backup);
+    if (file_write(path, 0600, text, NULL) != OK)
+        daemon->backup.queue_max_mb = former_mb; /* the next tick tries again */
+    free(text);
+}
+
 static bool take_settings(struct daemon *daemon) {
     const Backup *backup = &daemon->core.history.backup;
     const char *path = STR_FORMAT(SETTINGS_FILE, daemon->config->data_directory);
@@ -186,6 +189,8 @@ static bool take_settings(struct daemon *daemon) {
         return false; /* the file is not the cause */
     if (unread != 0)
         log_warning("could not read %s: %s", path, strerror(unread));
+    if (daemon->backup.queue_max_mb == 0)
+        daemon->backup.queue_max_mb = archive_queue_choose_mb(&daemon->core.facts, 0);
     char *now = backup->settings.size > 0 ? make_text(daemon, backup) : NULL;
     bool was_copy = mark_is_set(daemon->config, MARK_COPY);
     if (mark_set(daemon->config, MARK_COPY, backup_is_of_copy(backup), &error) != OK)
@@ -199,6 +204,7 @@ static bool take_settings(struct daemon *daemon) {
         log_error("%s", error.text);
     free(before);
     free(now);
+    adjust_queue_limit(daemon, path);
     return changed || is_archive_unknown || was_copy != mark_is_set(daemon->config, MARK_COPY);
 }
 
@@ -354,7 +360,7 @@ bool backup_has_found_gap(const struct daemon *daemon) {
     bool has_later_backup = daemon->core.history.backup.last.began_index > daemon->core.topology.assign_index;
     bool is_unrefuted = !has_later_backup && gap->epoch == daemon->core.topology.epoch &&
                         gap->epoch != daemon->backup.settled_epoch && time_now() >= gap->since + GAP_PATIENCE;
-    return backup_loses_wal(&daemon->core, (uint64_t)daemon->backup.queue_max_mb << 20) ||
+    return backup_loses_wal(&daemon->core, daemon->backup.queue_max_mb << 20) ||
            ((daemon->backup.check.has_found_gap || is_unrefuted) && backup_promises_wal(&daemon->core));
 }
 

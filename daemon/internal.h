@@ -108,7 +108,7 @@ struct daemon {
         uint64_t asked, drill_asked; /* as in Backup, at the last look */
         uint32_t every_s;
         uint32_t epoch; /* in which the last one began, or a later one */
-        unsigned long long queue_max_mb;
+        uint64_t queue_max_mb;
         unsigned gaps;          /* that the checks have found in a row */
         uint32_t checked_epoch; /* the last one in which a check has ended */
         uint32_t settled_epoch; /* the last one in which a check has passed, or a gap was recorded */

@@ -94,6 +94,7 @@ struct facts {
 
     struct room room;
     DataSizes sizes;
+    uint64_t wal_left;      /* free bytes on the disk of the WAL; 0 = unknown */
     uint64_t wal_disk_left; /* 0 = the WAL has no disk of its own */
     struct running_copy {   /* an earlier daemon has begun this clone, and it can go on */
         uint32_t epoch;     /* 0 = there is none */

@@ -39,6 +39,7 @@ static void look_at_wal(struct pgctl *pgctl) {
     space->wal_is_short = wal.size != 0 && wal.left < clamp(wal.size / 10, SHORT_MIN, SHORT_MAX) + expected;
     space->wal_is_very_short = wal.left < clamp(wal.size / 20, SHORT_MIN, SHORT_MAX / 2) + expected;
     space->wal = wal;
+    pgctl->facts.wal_left = wal.size != 0 ? wal.left + 1 : 0;
     pgctl->facts.wal_disk_left = wal.size != 0 && wal.device != room_of(data_of(pgctl)).device ? wal.left + 1 : 0;
     space->looked_at = time_now();
     if (held_wal_wants_round(pgctl, taken))

@@ -89,6 +89,7 @@ unit_tests = {
   'orchestrator/test_patience': [core_world_dep],
   'orchestrator/test_verdict': [core_world_dep],
   'orchestrator/size/test_slow_work': [core_world_dep],
+  'orchestrator/size/test_archive_queue': [core_world_dep],
   'pgctl/test_receiver_loop': [pgctl_dep],
   'pgctl/test_unneeded_wal': [pgctl_dep],
   'pgctl/test_strain': [pgctl_dep],
