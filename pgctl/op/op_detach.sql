@@ -10,7 +10,7 @@ SELECT pg_is_in_recovery() AS in_recovery,
        current_setting('primary_conninfo') = '' AND current_setting('restore_command') = '' AS is_alone,
        :mistake AS mistake,
        (
-           SELECT min(substr(name, 9)) FROM pg_ls_waldir() WHERE name ~ '^[0-9A-F]{24}$'
+           SELECT min(substr(name, 9)) FROM pg_ls_dir('pg_wal') name WHERE name ~ '^[0-9A-F]{24}$'
        ) AS oldest_segment,
        pg_size_bytes(current_setting('wal_segment_size')) AS segment_size;
 

@@ -19,6 +19,11 @@
 
 static void search_next(struct pgctl *pgctl);
 
+/* A first search, and one that somebody waits for, is outside of the budget. */
+static bool is_routine(const struct pgctl *pgctl, const struct served_database *database) {
+    return database->searched_at != 0 && pgctl->rehearsal.rounds > 0;
+}
+
 /* ---- one database ---- */
 
 static void take_findings(struct served_database *database, const PGresult *result) {
@@ -59,6 +64,8 @@ static void on_searched(void *user, const PGresult *result, const struct error *
         take_findings(database, result);
         memcpy(database->searched_changes, database->changes, sizeof database->changes);
     }
+    if (is_routine(pgctl, database))
+        search_budget_spend(&serving->budget, pgctl->rehearsal.session);
     database->searched_at = time_now();
     session_free(pgctl->rehearsal.session);
     pgctl->rehearsal.session = NULL;
@@ -143,7 +150,7 @@ static void search_next(struct pgctl *pgctl) {
     struct serving *serving = &rehearsal->serving;
     const struct served_database *next = find_due(pgctl);
     bool has_time = serving->searches++ < ROUND_LEAST || time_now() < serving->searches_began + ROUND_TIME;
-    if (next != NULL && has_time)
+    if (next != NULL && has_time && (!is_routine(pgctl, next) || search_budget_allows(&serving->budget)))
         rehearsal->session = pgctl_session_in(pgctl, next->name);
     if (next == NULL || rehearsal->session == NULL) {
         serving->is_behind = next != NULL && next->searched_at == 0;

@@ -12,6 +12,7 @@
 #include "base/time.h"
 #include "config/needs.h"
 #include "model/problem.h"
+#include "pgctl/state/search_budget.h"
 
 /* For SQL: a "name=value", as in setconfig, that is a NEED_SETTING. It has no character that needs quoting. */
 #define HOST_SETTING "'^(timezone|timezone_abbreviations|lc_monetary|lc_numeric|lc_time)=[A-Za-z0-9_./@+-]+$'"
@@ -45,7 +46,8 @@ struct serving {
     char library_path[1024];
     struct tried_need *tried;
     unsigned tried_count;
-    unsigned at;           /* the database that is searched, or the need that is tried */
+    unsigned at; /* the database that is searched, or the need that is tried */
+    struct search_budget budget;
     unsigned searches;     /* of this round */
     nsec searches_began;   /* the same */
     bool is_behind;        /* a database has never been searched */

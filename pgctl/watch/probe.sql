@@ -120,7 +120,7 @@ SELECT :SQL_WRITE;
 COMMIT;
 SELECT pg_current_wal_flush_lsn() - '0/0' AS flushed,
        (
-           SELECT min(substr(name, 9)) FROM pg_ls_waldir() WHERE name ~ '^[0-9A-F]{24}$'
+           SELECT min(substr(name, 9)) FROM pg_ls_dir('pg_wal') name WHERE name ~ '^[0-9A-F]{24}$'
        ) AS oldest_segment,
        pg_size_bytes(current_setting('wal_segment_size')) AS segment_size,
        pg_snapshot_xmax(pg_current_snapshot())::text AS transactions;

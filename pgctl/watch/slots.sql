@@ -23,7 +23,7 @@ SELECT slot_name AS name,
        AND restart_lsn IS NOT NULL
        AND coalesce(current_setting('idle_replication_slot_timeout', true), '0') <> '0' AS expires,
        (
-           SELECT min(substr(name, 9)) FROM pg_ls_waldir() WHERE name ~ '^[0-9A-F]{24}$'
+           SELECT min(substr(name, 9)) FROM pg_ls_dir('pg_wal') name WHERE name ~ '^[0-9A-F]{24}$'
        ) AS oldest_segment,
        pg_size_bytes(current_setting('wal_segment_size')) AS segment_size,
        (SELECT redo_lsn - '0/0' FROM pg_control_checkpoint()) AS redo,

@@ -67,7 +67,9 @@ static void read_finding(struct finding *finding, const PGresult *result, const 
 static void on_searched(void *user, const PGresult *result, const struct error *error) {
     struct pgctl *pgctl = user;
     struct unwaited *unwaited = &pgctl->unwaited;
-    struct searched_database *database = &unwaited->databases[unwaited->at++];
+    struct searched_database *database = &unwaited->databases[unwaited->at];
+    if (database->searched_at != 0)
+        search_budget_spend(&unwaited->budget, unwaited->session);
     if (result == NULL && !database->has_failed)
         pgctl_notice(pgctl, "could not search the database %s for commits that do not wait: %s", database->name,
                      error->text);
@@ -92,12 +94,22 @@ static bool is_due(const struct searched_database *database) {
     return database->searched_at == 0 || time_now() >= database->searched_at + pause;
 }
 
+/* The one that has waited longest; NULL = none is due. */
+static const struct searched_database *find_due(const struct unwaited *unwaited) {
+    const struct searched_database *next = NULL;
+    for (unsigned i = 0; i < unwaited->count; i++)
+        if ((next == NULL || unwaited->databases[i].searched_at < next->searched_at) && is_due(&unwaited->databases[i]))
+            next = &unwaited->databases[i];
+    return next;
+}
+
 static void search_next(struct pgctl *pgctl) {
     struct unwaited *unwaited = &pgctl->unwaited;
-    while (unwaited->at < unwaited->count && !is_due(&unwaited->databases[unwaited->at]))
-        unwaited->at++;
-    if (unwaited->at < unwaited->count)
-        unwaited->session = pgctl_session_in(pgctl, unwaited->databases[unwaited->at].name);
+    const struct searched_database *next = find_due(unwaited);
+    if (next == NULL || (next->searched_at != 0 && !search_budget_allows(&unwaited->budget)))
+        return;
+    unwaited->at = (unsigned)(next - unwaited->databases);
+    unwaited->session = pgctl_session_in(pgctl, next->name);
     if (unwaited->session != NULL)
         session_ask(unwaited->session, UNWAITED_DATABASE_SQL, SEARCH_MS, on_searched, pgctl);
 }
@@ -121,7 +133,6 @@ static void list_databases(struct unwaited *unwaited, const PGresult *found) {
     free(unwaited->databases);
     unwaited->databases = list;
     unwaited->count = count;
-    unwaited->at = 0;
 }
 
 /* ---- what all databases share ---- */

@@ -6,6 +6,7 @@
 
 #include "base/time.h"
 #include "model/facts.h"
+#include "pgctl/state/search_budget.h"
 
 struct pgctl;
 struct session;
@@ -28,6 +29,7 @@ struct unwaited {
         bool has_failed;                    /* the last search */
         struct finding functions, unlogged;
     } * databases;
+    struct search_budget budget;
     char settings[REASON_MAX_LENGTH + 1]; /* found in the shared catalogs: "role app, subscription feed in shop" */
     char remedy[REASON_MAX_LENGTH + 1];   /* for the first of them */
     char waiting_subscriptions[100];      /* those that wait for standbys */
