@@ -9,7 +9,8 @@
 
 #include "base/str.h"
 
-#define FILE_OVERHEAD (256u << 10) /* XFS wants some dozen free blocks before it creates a file */
+#define FILE_OVERHEAD (256u << 10)        /* XFS wants some dozen free blocks before it creates a file */
+#define PIECE_BYTES   (UINT64_C(1) << 20) /* btrfs frees only whole extents, so the file has one for each piece */
 
 static char offered[3][PATH_MAX];
 
@@ -25,7 +26,9 @@ void disk_reserve_grow(const char *path, uint64_t bytes) {
     int fd = disk_reserve_size(path) < bytes ? open(path, O_WRONLY | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600) : -1;
     if (fd < 0)
         return;
-    (void)!fallocate(fd, 0, 0, (off_t)bytes);
+    for (uint64_t at = 0; at < bytes; at += PIECE_BYTES)
+        if (fallocate(fd, 0, (off_t)at, (off_t)(bytes - at < PIECE_BYTES ? bytes - at : PIECE_BYTES)) != 0)
+            break;
     close(fd);
 }
 
@@ -35,8 +38,9 @@ uint64_t disk_reserve_spend(const char *path, uint64_t free_bytes, uint64_t kept
     if (size <= kept_bytes || statvfs(path, &disk) != 0 || (uint64_t)disk.f_bavail * disk.f_frsize >= free_bytes)
         return 0;
     uint64_t lacking = free_bytes - (uint64_t)disk.f_bavail * disk.f_frsize;
-    uint64_t spent = lacking < size - kept_bytes ? lacking : size - kept_bytes;
-    return truncate(path, (off_t)(size - spent)) == 0 ? spent : 0;
+    uint64_t left = lacking < size ? (size - lacking) / PIECE_BYTES * PIECE_BYTES : 0;
+    left = left > kept_bytes ? left : kept_bytes;
+    return truncate(path, (off_t)left) == 0 ? size - left : 0;
 }
 
 void disk_reserve_offer(const char *daemon_directory, const char *data_directory) {
