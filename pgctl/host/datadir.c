@@ -231,18 +231,21 @@ status pledge_write(const char *path, uint32_t epoch, struct error *error) {
 
 /* ---- WAL ---- */
 
-static bool has_segment(const char *wal, uint64_t segment_size, uint64_t lsn) {
+static bool has_segment(const char *wal, uint64_t segment_size, uint64_t lsn, uint32_t above_timeline) {
+    uint32_t timeline;
+    uint64_t number;
     DIRECTORY_FOREACH(entry, wal) {
-        if (wal_is_segment_at(entry.name, segment_size, lsn))
+        if (wal_is_segment(entry.name, segment_size, &timeline, &number) && number == lsn / segment_size &&
+            timeline > above_timeline)
             return true;
     }
     return false;
 }
 
-uint64_t wal_ends(const char *data_directory, uint64_t lsn, uint64_t segment_size) {
+uint64_t wal_ends(const char *data_directory, uint64_t lsn, uint64_t segment_size, Position fork) {
     const char *wal = STR_FORMAT("%s/pg_wal", data_directory);
     for (uint64_t at = lsn - lsn % segment_size;; at += segment_size) {
-        if (!has_segment(wal, segment_size, at))
+        if (!has_segment(wal, segment_size, at, at + segment_size > fork.lsn ? fork.timeline : 0))
             return at > lsn ? at : lsn;
     }
 }

@@ -63,8 +63,9 @@ bool datadir_was_removed(const char *path);
 #define DATADIR_LACKS_SETTINGS \
     "has no postgresql.conf or pg_hba.conf: copy all its settings files from where they are into it"
 bool datadir_has_settings(const char *path);
-/* Up to where there is WAL without a gap from `lsn` on, of any timeline; `lsn` if there is none. */
-uint64_t wal_ends(const char *data_directory, uint64_t lsn, uint64_t segment_size);
+/* Up to where there is WAL without a gap from `lsn` on; `lsn` if there is none. From the segment of `fork` on, only
+ * later timelines count: pg_rewind keeps the diverged file of that segment. */
+uint64_t wal_ends(const char *data_directory, uint64_t lsn, uint64_t segment_size, Position fork);
 
 /* Labels the directory at `path` as that of `member`. The system identifier comes from its control file. The label is
  * on disk when this returns. */

@@ -25,10 +25,11 @@ static uint32_t horizon(const char *text) {
 
 void conflict_read(struct conflict *ret_conflict, const char *text, bool pinned) {
     *ret_conflict = (struct conflict){.horizon = pinned ? 0 : horizon(text)};
-    const char *at = strstr(text, "rel ");
+    const char *at = strstr(text, "rel: "); /* the record of a reused B-tree page has it from 16 on */
+    at = at != NULL ? at : strstr(text, "rel ");
     if (at != NULL)
-        (void)sscanf(at, "rel %" SCNu32 "/%" SCNu32 "/%" SCNu32, &ret_conflict->tablespace, &ret_conflict->database,
-                     &ret_conflict->relation);
+        (void)sscanf(at, "rel%*[: ]%" SCNu32 "/%" SCNu32 "/%" SCNu32, &ret_conflict->tablespace,
+                     &ret_conflict->database, &ret_conflict->relation);
 }
 
 /* `condition` chooses among the sessions `a`. */

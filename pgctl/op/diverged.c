@@ -19,8 +19,7 @@
 #include "pgctl/state/internal.h"
 #include "postgres/files/wal_names.h"
 
-#define SEGMENTS_MAX 1024
-#define PRUNED_MAX   32 /* in one operation; the next one goes on */
+#define SEGMENTS_MAX 1024 /* and directories to remove: the arguments of one program */
 #define LIST_NAME    "transactions.txt"
 
 /* ---- segments ---- */
@@ -34,6 +33,7 @@ struct segment {
 struct segments {
     struct segment list[SEGMENTS_MAX];
     unsigned count;
+    unsigned left_out; /* later ones, for which the list had no room */
 };
 
 /* A segment that cannot be read counts as one of them: the copy will say what is wrong with it. */
@@ -45,7 +45,7 @@ static bool segment_of(struct segment *ret_segment, const char *wal, const char 
     snprintf(segment.name, sizeof segment.name, "%.63s", name);
     if (wal_is_history(name, &segment.timeline)) {
         *ret_segment = segment;
-        return true;
+        return segment.timeline >= from.timeline; /* the newer files repeat what the older ones say */
     }
     const char *path = STR_FORMAT("%s/%s", wal, name);
     if (!wal_name_parse(name, &parsed) || *parsed.suffix != '\0' || parsed.timeline < from.timeline ||
@@ -68,15 +68,30 @@ static int in_order(const void *left, const void *right) {
     return a->timeline < b->timeline ? -1 : a->timeline > b->timeline;
 }
 
+/* A full list keeps the earliest ones, whatever the order of the directory. */
+static void add_segment(struct segments *segments, const struct segment *segment) {
+    if (segments->count < SEGMENTS_MAX) {
+        segments->list[segments->count++] = *segment;
+        return;
+    }
+    struct segment *last = segments->list;
+    for (struct segment *each = last; each < segments->list + SEGMENTS_MAX; each++)
+        last = in_order(each, last) > 0 ? each : last;
+    if (in_order(segment, last) < 0)
+        *last = *segment;
+    segments->left_out++;
+}
+
 /* History files first, then WAL from where the histories part. */
 static status segments_find(struct segments *segments, const char *wal, Position from, struct error *error) {
     const struct dirent *entry;
     DIR *directory = opendir(wal);
     if (directory == NULL)
         return error_set(error, "%s: %s", wal, strerror(errno));
-    segments->count = 0;
-    while (segments->count < SEGMENTS_MAX && (entry = readdir(directory)) != NULL)
-        segments->count += segment_of(&segments->list[segments->count], wal, entry->d_name, from);
+    segments->count = segments->left_out = 0;
+    for (struct segment segment; (entry = readdir(directory)) != NULL;)
+        if (segment_of(&segment, wal, entry->d_name, from))
+            add_segment(segments, &segment);
     closedir(directory);
     qsort(segments->list, segments->count, sizeof *segments->list, in_order);
     return OK;
@@ -134,7 +149,7 @@ static void note_timeline(struct diverged *diverged, const struct segment *segme
 static void choose(struct pgctl *pgctl, const struct segments *segments, const char *argv[]) {
     struct diverged *diverged = &pgctl->diverged;
     uint64_t bytes = 0;
-    diverged->left_out = segments->count == SEGMENTS_MAX; /* the list was cut off */
+    diverged->left_out = segments->left_out;
     for (unsigned i = 0; i < segments->count; i++) {
         const struct segment *segment = &segments->list[i];
         if (bytes + segment->size > pgctl->config->postgresql.diverged_keep_bytes) {
@@ -181,11 +196,6 @@ void diverged_sync(struct pgctl *pgctl) { op_sync_files(pgctl, pgctl->diverged.d
 
 /* ---- prune ---- */
 
-struct kept {
-    char name[64];
-    uint64_t bytes;
-};
-
 static uint64_t directory_bytes(const char *path) {
     uint64_t bytes = 0;
     struct stat at;
@@ -196,44 +206,32 @@ static uint64_t directory_bytes(const char *path) {
     return bytes;
 }
 
-/* The names begin with seconds since 1970, which all have ten digits: so the oldest comes first. */
-static int by_name(const void *left, const void *right) {
-    return strcmp(((const struct kept *)left)->name, ((const struct kept *)right)->name);
-}
+static int is_visible(const struct dirent *entry) { return entry->d_name[0] != '.'; }
 
-static unsigned kept_find(struct kept *kept, unsigned max, const char *parent) {
-    unsigned count = 0;
-    DIRECTORY_FOREACH(entry, parent) {
-        if (count == max || entry.name[0] == '.' || strlen(entry.name) >= sizeof kept->name)
-            continue;
-        snprintf(kept[count].name, sizeof kept->name, "%.63s", entry.name);
-        kept[count++].bytes = directory_bytes(entry.path);
-    }
-    qsort(kept, count, sizeof *kept, by_name);
-    return count;
-}
-
+/* The names begin with seconds since 1970, which all have ten digits: so the oldest comes first. The copy that this
+ * operation has made stays, whatever the clock has done. */
 void diverged_prune(struct pgctl *pgctl) {
-    struct kept kept[PRUNED_MAX + 1];
-    uint64_t bytes = 0;
-    unsigned words = 3, gone = 0;
-    unsigned count = kept_find(kept, PRUNED_MAX + 1, pgctl->diverged_directory);
-    const char *argv[PRUNED_MAX + 8] = {HELPER, "remove"};
-    for (unsigned i = 0; i < count; i++)
-        bytes += kept[i].bytes;
-    const char *newest = strrchr(pgctl->diverged.directory, '/') + 1;
-    for (; gone < count && bytes > pgctl->config->postgresql.diverged_keep_bytes; gone++) {
-        if (strcmp(kept[gone].name, newest) == 0)
+    const char *parent = pgctl->diverged_directory, *newest = strrchr(pgctl->diverged.directory, '/') + 1;
+    const char *argv[3 + SEGMENTS_MAX + 1] = {HELPER, "remove"};
+    struct dirent **kept = NULL;
+    int count = scandir(parent, &kept, is_visible, alphasort);
+    unsigned words = 3;
+    uint64_t bytes = directory_bytes(pgctl->diverged.directory);
+    for (int i = count - 1; i >= 0 && words < 3 + SEGMENTS_MAX; i--) {
+        if (strcmp(kept[i]->d_name, newest) == 0)
             continue;
-        bytes -= kept[gone].bytes;
-        argv[words++] = kept[gone].name;
+        bytes += directory_bytes(STR_FORMAT("%s/%s", parent, kept[i]->d_name));
+        if (bytes > pgctl->config->postgresql.diverged_keep_bytes)
+            argv[words++] = kept[i]->d_name;
     }
     if (words == 3)
         op_next(pgctl);
     else
-        op_run_program(pgctl, (struct child_config){.argv = argv,
-                                                    .directory = pgctl->diverged_directory,
-                                                    .deadline_ms = NO_DEADLINE_CALLER_CANCELS});
+        op_run_program(
+            pgctl, (struct child_config){.argv = argv, .directory = parent, .deadline_ms = NO_DEADLINE_CALLER_CANCELS});
+    for (int i = 0; i < count; i++)
+        free(kept[i]);
+    free(kept);
 }
 
 /* ---- list ---- */

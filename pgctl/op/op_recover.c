@@ -18,8 +18,8 @@
 #include "pgctl/op/op_recover.sql.h"
 #include "pgctl/watch/files.h"
 #include "postgres/files/controldata.h"
-#include "postgres/files/features.h"
 #include "postgres/files/names.h"
+#include "postgres/files/wal_end.h"
 
 struct recover_state {
     struct minimums former_minimums;
@@ -47,12 +47,14 @@ static Position replayed(const char *output) {
     return (Position){.lsn = data.minimum_lsn, .timeline = data.minimum_timeline};
 }
 
-/* Where its WAL ends at least, after it was stopped cleanly. pg_control has the beginning of the checkpoint's record.
- */
-static Position wal_end(const char *output, unsigned major) {
-    unsigned record_bytes = pg_has(major, PG_LONG_CHECKPOINT) ? 128 : 120;
+/* Where its WAL ends at least, after it was stopped cleanly. pg_control has the beginning of the checkpoint's record,
+ * and the header of a page can lie within that record. */
+static Position wal_end(const char *output, const char *data_directory) {
     struct controldata data = controldata_parse(output);
-    Position checkpoint = {.lsn = data.checkpoint_lsn + record_bytes, .timeline = data.checkpoint_timeline};
+    struct wal_end read = wal_end_read(data_directory);
+    Position checkpoint = {.lsn = data.checkpoint_lsn, .timeline = data.checkpoint_timeline};
+    if (read.timeline == checkpoint.timeline && read.lsn > checkpoint.lsn)
+        checkpoint.lsn = read.lsn;
     return position_compare(replayed(output), checkpoint) > 0 ? replayed(output) : checkpoint;
 }
 
@@ -105,7 +107,7 @@ static void prepare_run(struct pgctl *pgctl) {
 
 /* Writes ttorch's settings without the minimums: from now on pg_control has what the settings say. */
 static void recover_checked(struct pgctl *pgctl, const struct child_result *result) {
-    Position base = pgctl->op.operation.base, end = wal_end(result->output, pgctl->version->major);
+    Position base = pgctl->op.operation.base, end = wal_end(result->output, pgctl->config->postgresql.data_directory);
     char end_text[LSN_TEXT_MAX], base_text[LSN_TEXT_MAX];
     if (!pgctl->op.operation.may_fork && base.timeline != 0 &&
         (!pgctl->data.shut_down || !recover_wrote_newest_timeline(pgctl) || end.timeline != base.timeline ||

@@ -335,8 +335,8 @@ static void rewind_oldest_seen(struct pgctl *pgctl, const struct child_result *r
     bool runs = pgctl_server_running(pgctl);
     if (result->exit_status == 0 && wal_name_parse_position(result->output, &oldest) &&
         sscanf(oldest.suffix, "|%llu", &segment) == 1 &&
-        wal_ends(pgctl->config->postgresql.data_directory, state(pgctl)->recovers_from, segment) <
-            wal_name_start(oldest, segment)) {
+        wal_ends(pgctl->config->postgresql.data_directory, state(pgctl)->recovers_from, segment,
+                 state(pgctl)->diverged) < wal_name_start(oldest, segment)) {
         if (runs)
             op_enter(pgctl, REWIND_END);
         else

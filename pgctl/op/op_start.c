@@ -32,6 +32,7 @@
 #include "pgctl/repair/server_log.h"
 #include "pgctl/repair/unlogged.h"
 #include "pgctl/state/internal.h"
+#include "pgctl/subscribers/slot_files.h"
 #include "postgres/files/controldata.h"
 #include "postgres/files/gist_pages.h"
 #include "postgres/files/pid_file.h"
@@ -90,7 +91,8 @@ static void start_prepare(struct pgctl *pgctl) {
     if (pgctl->data.state != DATA_COMPLETE)
         op_refuse(pgctl, "the data directory is %s%s%s", data_state_name(pgctl->data.state),
                   pgctl->data.refused[0] != '\0' ? ": " : "", pgctl->data.refused);
-    else if (op_need_ok(pgctl, exclusive_cancel(pgctl, &error), &error) == OK) {
+    else if (op_need_ok(pgctl, exclusive_cancel(pgctl, &error), &error) == OK &&
+             op_need_ok(pgctl, slot_remove_conflict_detection(data, &error), &error) == OK) {
         leftovers_remove(pgctl); /* a clone that was given up */
         state(pgctl)->may_recover = pgctl->op.operation.may_recover && recover_wrote_newest_timeline(pgctl);
         if (pgctl->op.operation.keep_unlogged && unlogged_are_intact(data))

@@ -11,6 +11,7 @@
 #include "base/directory.h"
 #include "base/file.h"
 #include "base/panic.h"
+#include "base/path.h"
 #include "base/platform/layout.h"
 #include "base/str.h"
 #include "postgres/files/control.h"
@@ -42,16 +43,22 @@ static status put_back(const char *directory, const char *number, struct error *
     return move(directory, number, ASIDE, FORK, error);
 }
 
-/* Its files are NUMBER, NUMBER.1 and so on, NUMBER_fsm and NUMBER_vm. */
+/* A fork has the files PATH, PATH.1 and so on. The last one goes first, so that a second attempt finds the others. */
+static status remove_fork(const char *path, struct error *error) {
+    unsigned last = 0;
+    while (file_exists(STR_FORMAT("%s.%u", path, last + 1)))
+        last++;
+    for (; last > 0; last--)
+        if (path_remove(STR_FORMAT("%s.%u", path, last), error) == FAILED)
+            return FAILED;
+    return path_remove(path, error);
+}
+
 static status discard(const char *directory, const char *number, struct error *error) {
-    size_t length = strlen(number);
-    DIRECTORY_FOREACH(file, directory) {
-        if (strncmp(file.name, number, length) != 0)
-            continue;
-        const char *rest = file.name + length;
-        if ((*rest == '\0' || *rest == '.' || *rest == '_') && strcmp(rest, ASIDE) != 0 && unlink(file.path) != 0)
-            return error_set(error, "%s: %s", file.path, strerror(errno));
-    }
+    static const char *const forks[] = {"", "_fsm", "_vm"};
+    for (unsigned i = 0; i < sizeof forks / sizeof *forks; i++)
+        if (remove_fork(STR_FORMAT("%s/%s%s", directory, number, forks[i]), error) == FAILED)
+            return FAILED;
     return put_back(directory, number, error);
 }
 

@@ -117,3 +117,12 @@ uint64_t slot_read_two_phase_at(const char *data_directory, const char *slot) {
     close(fd);
     return is_read ? lsn : 0;
 }
+
+/* PostgreSQL drops a slot by the same rename, and removes such a directory when it starts. */
+status slot_remove_conflict_detection(const char *data_directory, struct error *error) {
+    const char *slots = STR_FORMAT("%s/pg_replslot", data_directory);
+    const char *slot = STR_FORMAT("%s/pg_conflict_detection", slots);
+    if (rename(slot, STR_FORMAT("%s.tmp", slot)) == 0)
+        return directory_sync(slots, error);
+    return errno == ENOENT ? OK : error_set(error, "%s: %s", slot, strerror(errno));
+}

@@ -20,6 +20,11 @@ status slot_set_mark(const char *data_directory, const char *slot, const char *m
 /* Whether there is a slot through which a subscription copies a table. */
 bool slot_copies_table(const char *data_directory);
 
+/* From 19 on, a primary can have the slot pg_conflict_detection. A standby never advances it, and sends its xmin as
+ * feedback, which stops VACUUM on the next primary. SQL cannot drop it. Call this before each start, when nobody knows
+ * yet whether the server becomes the primary again. It then creates a new slot. */
+status slot_remove_conflict_detection(const char *data_directory, struct error *error) must_check;
+
 /* Whether pg_wal has the segment with this position, of any timeline. */
 bool slot_has_wal(const char *data_directory, uint64_t lsn, uint64_t segment_size);
 

@@ -164,6 +164,7 @@ unit_tests = {
   'pgctl/test_operations': [pgctl_world_dep],
   'pgctl/test_pgctl_failures': [pgctl_failures_dep],
   'pgctl/test_next_operation': [pgctl_script_dep],
+  'pgctl/test_old_files': [pgctl_script_dep],
   'orchestrator/test_slot_gaps': [core_world_dep],
   'pgctl/test_slot_copies': [pgctl_script_dep],
   'pgctl/test_long_watch': [pgctl_script_dep],

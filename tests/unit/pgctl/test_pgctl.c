@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "base/file.h"
+#include "base/str.h"
 #include "guard/permit.h"
 #include "guard/process.h"
 #include "pgctl/state/internal.h"
@@ -405,10 +406,14 @@ static void a_crashed_primary_is_rewound(void) {
     until(is_durable, &a, "no durable write");
     old_diverged(&b, "1000000000-A", 63 << 20);
     old_diverged(&b, "1000000001-B", 1);
+    for (unsigned i = 0; i < 100; i++)
+        old_diverged(&b, STR_FORMAT("0999999%03u-A", i), 1);
     struct diverged_wal diverged = must(&b, from(OP_REWIND, &a, 0)).diverged;
     must_list(&a, &diverged, " on timeline 8\n");
     assert_false(has_diverged(&b, "1000000000-A")); /* with the new one more than diverged_keep */
     assert_true(has_diverged(&b, "1000000001-B"));
+    for (unsigned i = 0; i < 100; i++)
+        assert_false(has_diverged(&b, STR_FORMAT("0999999%03u-A", i)));
     assert_int_equal(b.facts.data, DATA_COMPLETE);
     must(&b, follow(&a, "b_7_3", 3));
     until(is_streaming, &b, "does not stream");

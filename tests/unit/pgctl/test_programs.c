@@ -233,6 +233,9 @@ static void test_conflicts(void **state) {
         {"desc: VISIBLE cutoff xid 747 flags 0x03, blkref #0: rel 1663/5/16384 fork vm blk 0",
          {5, 16384, 747, 1663},
          "age('747'::xid)"},
+        {"desc: REUSE_PAGE rel: 1663/5/16385, snapshotConflictHorizon: 3:748, isCatalogRel: F",
+         {5, 16385, 748, 1663},
+         "age('748'::xid)"},
         {"desc: DROP 16400", {0, 0, 0}, "a.backend_type = 'client backend' AND a.xact_start IS NOT NULL"},
         {"pg_waldump: error: could not find a valid record after 0/0C", {0, 0, 0}, "a.xact_start IS NOT NULL"},
     };
