@@ -85,6 +85,7 @@ struct daemon {
     struct memory {
         uint64_t index; /* of the replicated state, when it last changed */
         nsec due_at;    /* when memory is given back next */
+        bool rests;     /* it has been given back since that change */
     } memory;
     uint64_t cluster_id; /* of the new cluster, while its first command is proposed */
     uint64_t raft_ids[MEMBERS_MAX];

@@ -49,12 +49,18 @@ void memory_begin(void) {
     mallopt(M_MMAP_THRESHOLD, LARGE);
 }
 
+/* The regular login at the primary maps some megabytes of libpq and OpenSSL. */
+static bool has_just_logged_in(const struct daemon *daemon) {
+    return daemon->memory.rests && daemon->core.access.ended_at > daemon->memory.due_at - EVERY;
+}
+
 void memory_tick(struct daemon *daemon, nsec now) {
     struct memory *memory = &daemon->memory;
     if (memory->index != daemon->core.topology.index) {
         *memory = (struct memory){.index = daemon->core.topology.index, .due_at = now + REST};
-    } else if (now > memory->due_at) {
+    } else if (now > memory->due_at || has_just_logged_in(daemon)) {
         give_back();
         memory->due_at = now + EVERY;
+        memory->rests = true;
     }
 }
