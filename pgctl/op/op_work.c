@@ -2,6 +2,11 @@
 
 #include "pgctl/state/internal.h"
 
+/* A regular checkpoint goes on while a stop hangs at a session that does not end. */
+static const char *find_checkpointer_title(const struct pgctl *pgctl) {
+    return pgctl->op.operation.kind == OP_STOP ? ": checkpointer performing shutdown " : ": checkpointer ";
+}
+
 static struct progress_sample take_sample(const struct pgctl *pgctl) {
     struct progress_sample sample = {0};
     unsigned workers = pgctl->op.steps->workers;
@@ -11,7 +16,7 @@ static struct progress_sample take_sample(const struct pgctl *pgctl) {
     if ((workers & WORK_OF_STARTUP) != 0 && postmaster > 0)
         progress_add_children(&sample, postmaster, ": startup ");
     if ((workers & WORK_OF_CHECKPOINTER) != 0 && postmaster > 0)
-        progress_add_children(&sample, postmaster, ": checkpointer ");
+        progress_add_children(&sample, postmaster, find_checkpointer_title(pgctl));
     return sample;
 }
 

@@ -52,11 +52,27 @@ def test_a_promotion_that_removes_much_spare_wal_is_not_killed(cluster):
     old.start()
 
 
+def change_pages(primary, count):
+    primary.query("CREATE TABLE IF NOT EXISTS pages (number int) WITH (fillfactor = 10)")
+    primary.query("CHECKPOINT")
+    primary.query("INSERT INTO pages SELECT generate_series(1, %s)", 22 * count)
+
+
+def test_a_stop_waits_for_its_last_checkpoint(cluster):
+    primary, standby = cluster.primary(), cluster.standbys()[0]
+    change_pages(primary, 30)
+    primary.query("CHECKPOINT")
+    written = primary.query("SELECT pg_current_wal_lsn()")
+    cluster.wait(lambda: standby.query("SELECT pg_last_wal_replay_lsn() >= %s", written), 30, "the standby has replayed that")
+    (cluster.directory / "checkpoints").touch()
+    logged, began = len(standby.log()), time.monotonic()
+    primary.ttorch("restart", standby.name, "--yes", "--timeout", "120", timeout=130)
+    assert time.monotonic() - began > 10 and "stop done" in standby.log()[logged:] and "stop failed" not in standby.log()[logged:]
+
+
 def test_a_switchover_waits_for_its_checkpoint(cluster):
     old, standby = cluster.primary(), cluster.standbys()[0]
-    old.query("CREATE TABLE pages (number int) WITH (fillfactor = 10)")
-    old.query("CHECKPOINT")
-    old.query("INSERT INTO pages SELECT generate_series(1, 1800)")  # about 80 pages
+    change_pages(old, 80)
     (cluster.directory / "checkpoints").touch()
     began = time.monotonic()
     old.ttorch("switchover", "--yes", "--timeout", "120", timeout=130)
