@@ -3,7 +3,9 @@
 #include <fcntl.h>
 #include <libgen.h>
 #include <limits.h>
+#include <linux/magic.h>
 #include <sys/stat.h>
+#include <sys/statfs.h>
 #include <sys/statvfs.h>
 #include <unistd.h>
 
@@ -32,13 +34,19 @@ void disk_reserve_grow(const char *path, uint64_t bytes) {
     close(fd);
 }
 
+static bool is_on_btrfs(const char *path) {
+    struct statfs disk;
+    return statfs(path, &disk) == 0 && disk.f_type == BTRFS_SUPER_MAGIC;
+}
+
 uint64_t disk_reserve_spend(const char *path, uint64_t free_bytes, uint64_t kept_bytes) {
     struct statvfs disk;
     uint64_t size = disk_reserve_size(path);
     if (size <= kept_bytes || statvfs(path, &disk) != 0 || (uint64_t)disk.f_bavail * disk.f_frsize >= free_bytes)
         return 0;
     uint64_t lacking = free_bytes - (uint64_t)disk.f_bavail * disk.f_frsize;
-    uint64_t left = lacking < size ? (size - lacking) / PIECE_BYTES * PIECE_BYTES : 0;
+    uint64_t unit = is_on_btrfs(path) ? PIECE_BYTES : 1;
+    uint64_t left = lacking < size ? (size - lacking) / unit * unit : 0;
     left = left > kept_bytes ? left : kept_bytes;
     return truncate(path, (off_t)left) == 0 ? size - left : 0;
 }
