@@ -15,7 +15,9 @@ def streams(cluster):
 
 
 def bootstrap(make_cluster, max_loss):
-    cluster = make_cluster(3, durability="async", max_loss=max_loss, lease="1s").start()
+    """Its standbys wait for a silent primary, however long a test needs to write what they lack."""
+    cluster = make_cluster(3, durability="async", max_loss=max_loss, lease="1s",
+                           postgresql={"parameters": {"wal_receiver_timeout": "2min"}}).start()
     cluster.wait(lambda: streams(cluster), 60, "every standby streams")
     assert cluster.status()["rules"] == ["none"]
     return cluster
