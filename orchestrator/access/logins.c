@@ -90,9 +90,11 @@ static void watch_signs(struct core *core) {
     unsigned signs = count_signs(core);
     if (signs > access->signs) {
         access->doubted_at = core->now;
-        bool was_answered = access->own.result == LOGIN_REACHED && core->now >= access->ended_at + DOUBT_EVERY;
-        if (access->in_vain < IN_VAIN_MAX || was_answered)
+        nsec rested_at = access->ended_at + DOUBT_EVERY; /* each refused login is a line in PostgreSQL's log */
+        if (access->in_vain < IN_VAIN_MAX)
             ask_within(core, SIGN_DELAY);
+        else if (access->own.result == LOGIN_REACHED)
+            ask_within(core, rested_at > core->now + SIGN_DELAY ? rested_at - core->now : SIGN_DELAY);
     }
     access->signs = signs;
 }
