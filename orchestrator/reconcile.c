@@ -306,12 +306,13 @@ static void fill_receivers(const struct core *core, struct rule_setting *receive
 
 static void fill_stop(const struct core *core, struct operation *operation) {
     fill_receivers(core, &operation->rule);
-    operation->is_urgent = core_is_primary(core) && primary_is_in_distress(core);
     operation->moves = core_is_primary(core) && move_target(&core->topology) != NULL;
     operation->upgrades_in_place = core_is_primary(core) && switching_is_in_place(core);
     operation->deadline_ms += core_is_primary(core) ? switching_more_stop_ms(core) : 0;
     if (hand_stops(core) || (core->handover.stopping && !(core_is_primary(core) && handover_successor_stays(core))))
         operation->deadline_ms = LAST_STOP_MS;
+    /* A successor need not wait for a long last checkpoint, which then ends in its own time (state/lease.c). */
+    operation->is_urgent = core_is_primary(core) && operation->deadline_ms == operation_deadline_ms[OP_STOP];
 }
 
 static void fill_promotion(const struct core *core, struct operation *operation) {

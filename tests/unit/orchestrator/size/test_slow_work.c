@@ -48,11 +48,28 @@ static void test_a_slow_checkpoint_keeps_its_switchover(void **state) {
     assert_non_null(proposed(Command_end_intent_tag));
 }
 
+/* Clients wait meanwhile. After that time the successor begins, and PostgreSQL ends its last checkpoint undisturbed. */
+static void test_the_stop_for_a_switchover_has_a_total_limit(void **state) {
+    (void)state;
+    member_starts(1);
+    primary_serves();
+    member_streams(2);
+    member_streams(3);
+    replicated.topology.intent = (Intent){.kind = INTENT_SWITCHOVER, .from = 1, .to = 2, .epoch = 3, .number = 40};
+    snapshot_comes();
+    assert_int_equal(operation(), OP_CHECKPOINT);
+    assert_false(operation_begun()->is_urgent);
+    operation_is_done();
+    assert_int_equal(operation(), OP_STOP);
+    assert_true(operation_begun()->is_urgent);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup(test_a_slow_promotion_keeps_its_epoch, all_is_well),
         cmocka_unit_test_setup(test_the_work_of_a_standby_does_not_count, all_is_well),
         cmocka_unit_test_setup(test_a_slow_checkpoint_keeps_its_switchover, all_is_well),
+        cmocka_unit_test(test_the_stop_for_a_switchover_has_a_total_limit),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
