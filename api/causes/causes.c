@@ -11,6 +11,7 @@ enum scope {
     ANYWHERE,
     IN_PARTS,    /* the same, but each of the other rows needs its own remedy */
     SAME_MEMBER, /* both rows are about one member */
+    SAME_HOST,   /* the consequence is about the cluster, and has arisen on the member of the cause */
     ON_PRIMARY,  /* the cause is on the primary, or on the last one */
     ON_STANDBY,  /* the cause is on a standby that could confirm commits */
     SAME_TARGET, /* several members report one fault of another host */
@@ -36,6 +37,7 @@ static const struct rule {
      "down start clone login errors writes_fail response archive publishing clients_blocked slow_disk "
      "slow_commits " REPLICATION,
      SEVERITY_CRITICAL},
+    {"disk inodes", SAME_HOST, CRASHES_KIND, SEVERITY_CRITICAL},
     {"wraparound", SAME_MEMBER, "errors writes_fail", SEVERITY_CRITICAL},
     {"lock_queue", SAME_MEMBER,
      .consequences = "clients_blocked down response errors writes_fail slow_commits " LOGINS},
@@ -85,6 +87,8 @@ static bool is_in_scope(const struct view *view, enum scope scope, const struct 
         return cause < row && row->names_host && strcmp(cause->remedy, row->remedy) == 0;
     if (scope == SAME_MEMBER)
         return strcmp(cause->member, row->member) == 0;
+    if (scope == SAME_HOST)
+        return strcmp(cause->member, row->cause) == 0;
     if (scope == SAME_REMEDY) /* a member's rows are found in the order of cause and effect */
         return strcmp(cause->member, get_subject(row)) == 0 && strcmp(cause->remedy, row->remedy) == 0 &&
                (cause < row || row->cause[0] != '\0');

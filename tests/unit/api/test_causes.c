@@ -244,6 +244,10 @@ static void test_a_series_of_crashes_is_one_incident(void **state) {
     }
     assert_string_equal(condition_host(get_first()), "m2");
     assert_string_equal(w.messages, "+failover +failover +crashes ");
+    add_problem(M2, "disk", PROBLEM_CRITICAL, "dmesg");
+    assert_non_null(strstr(pass(10), ">crashes/"));
+    assert_string_equal(get_first()->kind, "disk");
+    w.seen[M2].problems_count = 0;
     w.view.wall_ms += 121000;
     assert_string_equal(pass(30), "");
 }
