@@ -58,6 +58,7 @@
 #define BACKUP_TRIES   5           /* a new member may not have the settings of the backups yet */
 #define LAST_STOP_MS   240000      /* for the last checkpoint, when nobody waits to take over */
 #define URGENT_MS      2000        /* for a checkpoint before a switchover, while clients suffer */
+#define URGENT_STOP_MS 5000        /* for a primary that takes no new clients, whose handover must end within 30 s */
 #define RETRY_FIRST    msec(100)
 #define RETRY_MAX      msec(5000)
 
@@ -313,6 +314,8 @@ static void fill_stop(const struct core *core, struct operation *operation) {
         operation->deadline_ms = LAST_STOP_MS;
     /* A successor need not wait for a long last checkpoint, which then ends in its own time (state/lease.c). */
     operation->is_urgent = core_is_primary(core) && operation->deadline_ms == operation_deadline_ms[OP_STOP];
+    if (operation->is_urgent && core->topology.intent.failure != LOGIN_UNKNOWN)
+        operation->deadline_ms = URGENT_STOP_MS;
 }
 
 static void fill_promotion(const struct core *core, struct operation *operation) {

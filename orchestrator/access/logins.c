@@ -90,7 +90,7 @@ static void watch_signs(struct core *core) {
     unsigned signs = count_signs(core);
     if (signs > access->signs) {
         access->doubted_at = core->now;
-        nsec rested_at = access->ended_at + DOUBT_EVERY; /* each refused login is a line in PostgreSQL's log */
+        nsec rested_at = access->ended_at + FAILING_EVERY; /* each refused login is a line in PostgreSQL's log */
         if (access->in_vain < IN_VAIN_MAX)
             ask_within(core, SIGN_DELAY);
         else if (access->own.result == LOGIN_REACHED)

@@ -39,6 +39,8 @@ test('restart_with_priority_0', sim, args: ['--seeds', '1', '--seed', '179886573
 test('disk_hangs_in_a_promotion', sim, args: ['--seeds', '1', '--seed', '1798951115100008', '--time'], suite: 'sim')
 test('rewind_after_a_short_cut', sim, args: ['--seeds', '1', '--seed', '1799029643001241', '--time'], suite: 'sim')
 test('closed_port_after_a_refused_login', sim, args: ['--seeds', '1', '--seed', '780011833', '--time'], suite: 'sim')
+test('rule_waits_for_a_refused_login', sim, args: ['--seeds', '1', '--seed', '780098073', '--time'], suite: 'sim')
+test('long_checkpoint_in_a_handover', sim, args: ['--seeds', '1', '--seed', '780091451', '--time'], suite: 'sim')
 test('sim_seeds', sim, args: ['--seeds', '2000', '--time'], suite: 'sim', timeout: 1700)
 test('episodes', sim, args: ['--seeds', '800', '--time', '--episode', 'any'], suite: 'sim', timeout: 600)
 stories = executable('stories', 'stories.c', dependencies: [world_dep, api_dep, cli_dep])
