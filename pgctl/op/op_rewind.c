@@ -24,6 +24,7 @@
 #include "base/mounted.h"
 #include "base/str.h"
 #include "model/backup_access.h"
+#include "net/row.h"
 #include "pgctl/host/custody.h"
 #include "pgctl/host/waldir.h"
 #include "pgctl/op/hints.h"
@@ -355,7 +356,7 @@ static void rewind_control_read(struct pgctl *pgctl, const struct child_result *
         op_enter(pgctl, REWIND_START);
 }
 
-static void rewind_start(struct pgctl *pgctl) { op_ask_anew(pgctl, "SELECT 1"); }
+static void rewind_start(struct pgctl *pgctl) { op_ask_anew(pgctl, OP_REWIND_IS_FLUSHED_SQL); }
 
 static void rewind_not_answering(struct pgctl *pgctl, const struct error *error) {
     if (pgctl->op.looks >= LOOKS_BEFORE_ASKING)
@@ -369,8 +370,13 @@ static void rewind_end_seen(struct pgctl *pgctl) {
         op_fail(pgctl, NO_WAL);
 }
 
+/* pg_rewind also copies WAL that the source has not flushed yet. If the source then lost power, this member would have
+ * more of its WAL than the source itself, and the source would count as reverted. */
 static void rewind_started(struct pgctl *pgctl, const PGresult *result) {
-    (void)result;
+    if (!row_bool(result, 0, "is_flushed")) {
+        rewind_not_answering(pgctl, NULL);
+        return;
+    }
     if (mark(pgctl, rewinding_unmark) == FAILED)
         return;
     diverged_tell(pgctl);

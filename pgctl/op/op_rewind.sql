@@ -41,3 +41,7 @@ END;
 SELECT min(substr(name, 9)), pg_size_bytes(current_setting('wal_segment_size'))
 FROM pg_ls_dir('pg_wal', false, false) name
 WHERE name ~ '^[0-9A-F]{24}$';
+
+-- name: is_flushed
+-- Tells whether the source has sent all WAL that this server has replayed. It sends only what it has flushed.
+SELECT coalesce(pg_last_wal_receive_lsn() >= pg_last_wal_replay_lsn(), false) AS is_flushed;

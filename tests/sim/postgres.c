@@ -925,12 +925,12 @@ static bool replace(struct world *world, unsigned member, const struct operation
     return true;
 }
 
-/* pg_rewind copies files, with all that a primary has written. */
+/* pg_rewind copies all that a primary has written, but the operation ends only when the primary has flushed that. */
 static bool end_rewind(struct world *world, unsigned member, const struct operation *operation) {
     struct modelled_postgres *to = postgres_of(world, member), *from = source_of(world, member, operation);
     if (from == NULL || to->server != SERVER_DOWN || (to->data != DATA_BROKEN && !planted(NOBROKEN)))
         return false;
-    postgres_take_wal(to, from->wal, from->length, operation->timeline);
+    postgres_take_wal(to, from->wal, from->flushed, operation->timeline);
     return true;
 }
 
