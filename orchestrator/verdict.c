@@ -197,6 +197,9 @@ static void note_hope(struct core *core, const struct tally *tally) {
         access->hopeful_at = core->now;
     if (helps || !lacks_evidence || core_due(core, access->hopeful_at + EVIDENCE_WAIT))
         core_since(core, &access->helps_since, helps);
+    /* The second view comes as much later as a login hangs. The primary was blocked meanwhile, so that time counts. */
+    if (access->helps_since == core->now && core->now < access->blocked_since + EVIDENCE_WAIT)
+        access->helps_since = access->blocked_since;
 }
 
 void verdict_step(struct core *core, struct actions *actions) {

@@ -105,7 +105,11 @@ WalVerdict wal_compare(const struct world *world, const struct modelled_postgres
     unsigned length = (unsigned)((lsn - LSN_OF(0)) / 8);
     if (length < postgres_oldest(world, a) || length < postgres_oldest(world, b))
         return WAL_UNKNOWN;
-    return wal_common_length(a, b) >= length ? WAL_SAME : WAL_DIFFERS;
+    /* A side that is filled again can get a commit at the place where the former data had it. */
+    for (unsigned i = 0; i < length; i++)
+        if (i >= a->length || i >= b->length || a->wal[i].content != b->wal[i].content)
+            return WAL_DIFFERS;
+    return WAL_SAME;
 }
 
 bool hands_were_at_work(const struct world *world) {
