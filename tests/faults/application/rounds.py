@@ -36,9 +36,12 @@ class Rounds:
         self.transcript = []  # of this round
 
     def count_failovers(self, kind, scene, epoch):
-        """Each new epoch ends all sessions, so it counts even on the same member, unless PostgreSQL can have crashed."""
+        """Each new epoch ends all sessions, so it counts even on the same member, unless PostgreSQL can have crashed.
+
+        Until such a restart has ended, the status names no primary.
+        """
         status = self.shop.wait(self.shop.status, HEALED, "a member has contact with the majority")
-        has_restarted = kind.can_crash and (status["epoch"], status["primary"]) == (epoch + 1, scene.primary.name)
+        has_restarted = kind.can_crash and status["epoch"] == epoch + 1 and status["primary"] in (scene.primary.name, None)
         return 0 if has_restarted else status["epoch"] - epoch
 
     def look(self, kind, scene, begun, epoch):
