@@ -15,16 +15,24 @@ static void disk_has(uint64_t old_gb, uint64_t free_gb) {
     proposals_are_applied();
 }
 
-/* m2 is the last standby of strict, and has diverged. The primary has 80 GB. */
+/* m2 is the last standby of strict, has diverged, and cannot be rewound. The primary has 80 GB. */
 static void m2_needs_a_clone(uint64_t old_gb, uint64_t free_gb) {
     member_starts(2);
     replicated.topology.settings.durability = DURABILITY_STRICT;
+    const Rule with_m2 = replicated.topology.rules[0];
+    replicated.topology.rules[0].standbys[0] = (DataId){3, 1};
+    replicated.topology.rules[0].standbys_count = 1;
     snapshot_comes();
     server_is_down();
     says[1].sizes = (DataSizes){.is_measured = true, .all = 80 * GB, .without_tablespaces = 80 * GB};
     primary_is_heard();
     disk_has(old_gb, free_gb);
     operation_ends((struct operation_result){.within = WITHIN_NO, .position = {3, 5000}});
+    disk_has(old_gb, free_gb);
+    assert_int_equal(operation(), OP_REWIND);
+    replicated.topology.rules[0] = with_m2;
+    snapshot_comes();
+    operation_ends((struct operation_result){.outcome = OUTCOME_REFUSED});
     disk_has(old_gb, free_gb);
 }
 
