@@ -65,6 +65,8 @@ static const char *reason_to_drop(struct pgctl *pgctl, const Slot *slot, const P
         return NULL;
     if (!is_of_kind(pgctl, slot, found, row))
         return "it is left from an earlier slot of this name";
+    if (!slot->logical && row_is_null(found, row, "restart_lsn"))
+        return "it keeps no WAL";
     if (!slot->logical) {
         bool holds_rows = !row_is_null(found, row, "xmin");
         bool new_one_has_all = row_number(found, 0, "restartpoint") <= there->restart_lsn;

@@ -5,11 +5,12 @@
 -- A standby keeps the WAL since its last restartpoint in any case, and its slots at least that: if it is promoted,
 -- whoever has to be rewound finds on it what he needs, however much was written since that checkpoint. For a member
 -- that is off, its slots keep what that member lacks, as those of the primary do.
+-- A slot that was created on a full disk has no position after a restart. It counts as lost, and so is replaced.
 \set SLOTS_OF_UPGRADE ttorch__upgrade
 SELECT slot_name AS name,
        active,
        restart_lsn - '0/0' AS restart_lsn,
-       wal_status = 'lost' AS lost,
+       wal_status = 'lost' OR (NOT active AND restart_lsn IS NULL) AS lost,
        CASE
            WHEN pg_is_in_recovery() THEN (SELECT redo_lsn FROM pg_control_checkpoint()) - '0/0'
        END AS restartpoint,
