@@ -12,7 +12,7 @@
 #define PATH_MAX_LENGTH    1023  /* longest path in a settings file */
 #define RULES_MAX          16    /* rules in force together: an epoch's own, and one per epoch before it that failed */
 #define RULE_CHANGES_MAX   4     /* of them at most these by changes inside an epoch: failed epochs must find room */
-#define EPOCHS_MAX         32    /* remembered lineage; a member older than that is rewound or cloned */
+#define EPOCHS_MAX         32    /* remembered lineage; the WAL of an older member is compared by content */
 #define JOBS_MAX           3     /* operators' jobs: one under way, one for later, and a restore */
 #define MAINTAINED_MAX     4     /* members in maintenance at a time */
 #define HISTORY_MAX        64    /* remembered events for `ttorch history` */

@@ -118,8 +118,13 @@ static bool has_fields_of_grants(const Command *command) {
     return command->which_body == Command_rule_begin_tag && command->body.rule_begin.rule.waits;
 }
 
+static bool has_consent(const Command *command) {
+    return command->which_body == Command_change_job_tag && command->body.change_job.job.may_discard;
+}
+
 status command_check(const Command *command, struct error *error) {
     if ((is_of_jobs(command) && command->version < PROTOCOL_OF_JOBS) ||
+        (has_consent(command) && command->version < PROTOCOL_OF_CONSENT) ||
         (has_fields_of_grants(command) && command->version < PROTOCOL_OF_GRANTS))
         return error_set(error, "a command of a later protocol");
     if ((*site_of(command) != '\0' || delay_is_in_command(command)) && command->version < PROTOCOL_OF_GRANTS)

@@ -402,6 +402,12 @@ static enum clone_fit find_fit(const struct planning *planning, struct error *er
                           is_last ? CLONE_OLD_IS_LAST : NULL, error);
 }
 
+bool plan_discards_first(const struct view *view, const Member *member) {
+    struct error error;
+    return find_fit(&(struct planning){.view = view, .member = member, .primary = view_primary(view)}, &error) ==
+           FITS_INSTEAD;
+}
+
 static status check_readable(const struct planning *planning, struct error *error) {
     const Observation *seen = view_last_observation(planning->view, planning->primary);
     const Problem *problem = problem_of_kind(seen->problems, seen->problems_count, "unreadable");

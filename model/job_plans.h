@@ -31,6 +31,9 @@ struct job_plan {
 /* `wish->kind` must be a kind of this release. */
 void job_plan(const struct view *view, const struct job_wish *wish, struct job_plan *ret_plan);
 
+/* Whether the plan of a reclone of this member says that its old data is removed first. */
+bool plan_discards_first(const struct view *view, const Member *member);
+
 /* The refusals that follow from the replicated state alone, which the daemon checks again when it records the job.
  * `member` and `source` are those that were named, or NULL. */
 status job_check(const Topology *topology, const History *history, JobKind kind, const Member *member,

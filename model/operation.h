@@ -118,6 +118,7 @@ struct operation {
     bool keep_unlogged;       /* START: it is the last primary, and may be the next: its unlogged tables stay */
     bool may_recover;         /* START: a RECOVER is possible. If PostgreSQL needs that, the server is down again at the
                                * end, and result.must_recover is set */
+    bool is_new_copy;         /* START: it may receive the WAL of `upstream` on `timeline` while it replays */
     bool may_fork; /* START, RECOVER: a standby that admits no session may end its recovery on a new timeline */
     struct replay_order replay; /* START, FOLLOW, DELAY */
     bool needs_proof;           /* TRIM: the WAL that stays is compared with that of `upstream` by content */

@@ -312,6 +312,11 @@ unsigned lineage_parts(const Topology *topology, uint32_t epoch, struct lineage_
     return count;
 }
 
+bool lineage_has_forgotten(const Topology *topology, uint32_t timeline) {
+    return topology->epochs_count == EPOCHS_MAX && timeline < topology->epochs[0].timeline &&
+           lineage_end(topology, topology->epoch, timeline) == 0;
+}
+
 bool lineage_contains(const Topology *topology, uint32_t epoch, Position position) {
     uint64_t end = lineage_end(topology, epoch, position.timeline);
     return end != 0 && position.lsn <= end;

@@ -11,13 +11,14 @@
 /* The newest protocol that this ttorchd knows: commands and what they mean, snapshots, and messages between members. A
  * release that adds to any of them raises the number. A cluster begins with PROTOCOL_FIRST, unless its first
  * settings need more. */
-#define PROTOCOL_FIRST     1 /* release 0.2.0 */
-#define PROTOCOL_OF_JOBS   2 /* release 0.3.0: jobs, pauses, backups, slots and the cluster's settings */
-#define PROTOCOL_OF_GRANTS 3 /* release 0.4.0: histories known by content, and granted replacement of data */
-#ifdef NEXT_PROTOCOL         /* for tests: the same source as a later release, with one more command */
-#define PROTOCOL_VERSION 4
+#define PROTOCOL_FIRST      1 /* release 0.2.0 */
+#define PROTOCOL_OF_JOBS    2 /* release 0.3.0: jobs, pauses, backups, slots and the cluster's settings */
+#define PROTOCOL_OF_GRANTS  3 /* release 0.4.0: histories known by content, and granted replacement of data */
+#define PROTOCOL_OF_CONSENT 4 /* release 0.6.0: a job records the consent to the removal of data */
+#ifdef NEXT_PROTOCOL          /* for tests: the same source as a later release, with one more command */
+#define PROTOCOL_VERSION 5
 #else
-#define PROTOCOL_VERSION 3
+#define PROTOCOL_VERSION 4
 #endif
 
 /* No daemon can have started more often. */
@@ -106,6 +107,8 @@ bool topology_is_being_taken_over(const Topology *topology);
 /* Everything up to `position` is also in the history of the primary of `epoch`. False as well if the topology no longer
  * knows that timeline. */
 bool lineage_contains(const Topology *topology, uint32_t epoch, Position position);
+/* That timeline is older than all epochs that are still recorded, so it may or may not be a part of the history. */
+bool lineage_has_forgotten(const Topology *topology, uint32_t timeline);
 /* Up to which LSN `timeline` belongs to that history: UINT64_MAX for the epoch's own, 0 if it does not belong to it or
  * is no longer known. */
 uint64_t lineage_end(const Topology *topology, uint32_t epoch, uint32_t timeline);

@@ -28,6 +28,10 @@ static bool has_passed(const struct core *core, uint64_t since_ms, uint64_t seco
     return is_in_future(core, since_ms) || core->wall_ms >= since_ms + seconds * 1000;
 }
 
+static bool is_outdated(const struct core *core) {
+    return has_passed(core, core->history.backup.last.ended_ms, 2ull * core->history.backup.every_s);
+}
+
 static bool may_work(const struct core *core) {
     return core->synced && core->topology.open && !core->topology.sealed && !core_is_released(core) &&
            core->history.backup.settings.size > 0;
@@ -197,6 +201,12 @@ bool backup_loses_wal(const struct core *core, uint64_t most_bytes) {
     return backup_promises_wal(core) && ((facts->server == SERVER_PRIMARY && !facts->archives) || is_dropped);
 }
 
+bool backup_is_recent(const struct core *core) {
+    const Backup *backup = &core->history.backup;
+    return backup->settings.size > 0 && !backup_is_read_only(backup) && !backup_has_gap(backup) &&
+           backup->version_index == 0 && backup->last.ended_ms != 0 && !is_outdated(core);
+}
+
 void backup_problems(const struct core *core, struct problems *problems) {
     const Backup *backup = &core->history.backup;
     if (core->config.is_independent && backup_is_read_only(backup))
@@ -257,7 +267,7 @@ void backup_problems(const struct core *core, struct problems *problems) {
         problem_add(problems, "backup", PROBLEM_WARNING, "ttorch backup now",
                     "the last backup has a time in the future, so its age is unknown: check the clock of %s",
                     core_member_name(core, backup->last.member));
-    else if (backup->last.ended_ms != 0 && has_passed(core, backup->last.ended_ms, 2ull * backup->every_s))
+    else if (backup->last.ended_ms != 0 && is_outdated(core))
         problem_add(problems, "backup", PROBLEM_WARNING, "ttorch backup now", "the last backup is %llu h old",
                     (unsigned long long)(core->wall_ms - backup->last.ended_ms) / 3600000);
     if (backup->version_index != 0)

@@ -2,6 +2,7 @@
 
 #include "base/str.h"
 #include "model/clone_fit.h"
+#include "orchestrator/backup.h"
 #include "orchestrator/data/checksums.h"
 #include "orchestrator/data/discard.h"
 #include "orchestrator/jobs.h"
@@ -12,7 +13,6 @@
 #define LASTING_COUNTS 3           /* so a lasting failure gets one copy from a standby, and one from the primary */
 #define MEASURED_BY    msec(5000)  /* after the start of the daemon */
 #define SPACE_RETURNS  msec(3000)  /* after a copy has failed */
-#define STREAMS_AGAIN  msec(10000) /* a standby that lacks WAL streams for a moment, too */
 #define SOURCE_AWAITED msec(15000) /* or as long as the copy has taken so far, which a new one would have to repeat */
 
 /* ---- the space ---- */
@@ -29,14 +29,23 @@ static bool keeps_old(const struct core *core) {
     return data_was_put_back(core) || (proof_is_open(core) && !knows_fork && !core->config.has_drill_data);
 }
 
+/* A reclone removes no more than its plan has said. By itself, ttorch leaves no primary with the only copy.
+ * A job of an older protocol records no consent. Its plan was made with the sizes from before its first copy. */
+static bool lacks_consent(const struct core *core) {
+    if (jobs_clone_number(core) != 0)
+        return core->topology.protocol >= PROTOCOL_OF_CONSENT ? !jobs_clone_may_discard(core)
+                                                              : core->cloning.failures > 0;
+    return core->standby.is_recloned || (!discard_has_other_standby(core) && !backup_is_recent(core));
+}
+
 static const char *why_old_stays(const struct core *core) {
     if (core->facts.data != DATA_COMPLETE)
         return NULL;
     if (keeps_old(core))
         return CLONE_OLD_HAS_COMMITS;
-    if (core->cloning.keeping_job != 0)
-        return "the old data stays until you confirm a new plan";
-    return discard_is_last_standby(core) ? CLONE_OLD_IS_LAST : NULL;
+    if (discard_is_last_standby(core))
+        return CLONE_OLD_IS_LAST;
+    return lacks_consent(core) ? "the old data stays until you confirm its removal" : NULL;
 }
 
 static bool is_more(uint64_t bytes, uint64_t before) { return bytes > before + before / 10; }
@@ -73,14 +82,8 @@ void cloning_step(struct core *core, bool is_from_backup) {
     bool has_more_space = cloning->lacked_space && !core->op.running && is_more(has, had);
     has_more_space |= cloning->was_source_full && !is_source_full(core);
     if ((job != 0 && job != cloning->job) || source != cloning->source || has_more_space)
-        *cloning = (struct cloning){.job = job,
-                                    .source = source,
-                                    .fitted_bytes = fitted,
-                                    .too_few_bytes = cloning->too_few_bytes,
-                                    .keeping_job = cloning->keeping_job};
-    core_since(core, &cloning->streams_since, cloning->keeping_job != 0 && job == 0 && core->facts.streaming);
-    if ((job != 0 && job != cloning->keeping_job) || core_has_lasted(core, cloning->streams_since, STREAMS_AGAIN))
-        cloning->keeping_job = 0;
+        *cloning = (struct cloning){
+            .job = job, .source = source, .fitted_bytes = fitted, .too_few_bytes = cloning->too_few_bytes};
     cloning->is_from_backup = is_from_backup;
 }
 
@@ -101,8 +104,6 @@ bool cloning_may_begin(struct core *core) {
         return false;
     bool discards = find_fit(core, &error) == FITS_INSTEAD;
     core->cloning.fitted_bytes = discards ? facts->sizes.fits_instead : facts->sizes.fits_beside;
-    if (!discards && jobs_clone_number(core) != 0)
-        core->cloning.keeping_job = jobs_clone_number(core);
     core->cloning.wal_disk_left = facts->wal_disk_left;
     core->standby.awaits_grant = discards && discard_judge(core) != DISCARD_GRANTED;
     return !core->standby.awaits_grant;
@@ -151,7 +152,7 @@ void cloning_ended(struct core *core, const struct operation_result *result) {
     if (result->outcome == OUTCOME_DONE) {
         cloning->failures = 0;
         cloning->lacked_space = false;
-        cloning->too_few_bytes = cloning->keeping_job = 0;
+        cloning->too_few_bytes = 0;
     } else if (result->fails_again || result->has_copied) {
         cloning->failures += result->fails_again ? LASTING_COUNTS : 1;
         cloning->lacked_space = result->lacked_space;
@@ -172,9 +173,8 @@ static const char *find_remedy(const struct core *core) {
         return "a copy also stores the WAL of its time: enlarge the disk, or restart this ttorchd at a quieter time";
     if (core->facts.data == DATA_COMPLETE && !keeps_old(core) && discard_is_last_standby(core))
         return "free space on this host; or, until the clone is done: ttorch config set durability=quorum";
-    if (core->facts.data == DATA_COMPLETE && !keeps_old(core) && cloning->keeping_job != 0)
-        return "free space on this host, or confirm the new plan of \"ttorch reclone\", which removes the old data "
-               "first";
+    if (core->facts.data == DATA_COMPLETE && !keeps_old(core) && lacks_consent(core))
+        return "free space on this host, or confirm the plan of \"ttorch reclone\", which removes the old data first";
     return "free space on this host, or enlarge its disk; the clone then begins by itself";
 }
 

@@ -479,6 +479,11 @@ uint64_t jobs_clone_number(const struct core *core) {
     return job != NULL ? job->number : 0;
 }
 
+bool jobs_clone_may_discard(const struct core *core) {
+    const Job *job = job_of(core, core->self, JOB_RECLONE);
+    return job != NULL && job->may_discard;
+}
+
 uint32_t jobs_clone_source(const struct core *core) {
     const Job *job = job_of(core, core->self, JOB_RECLONE);
     return job != NULL ? job->source : 0;

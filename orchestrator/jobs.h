@@ -23,3 +23,5 @@ bool jobs_take_down(const struct core *core, const Member *member);
 void jobs_watch_standbys(struct core *core);
 /* The number of the job that clones this member now; 0 = there is none. */
 uint64_t jobs_clone_number(const struct core *core);
+/* Whether that job records an operator's consent that the old data is removed first. */
+bool jobs_clone_may_discard(const struct core *core);

@@ -11,6 +11,7 @@
 #include "model/move.h"
 #include "model/pause.h"
 #include "orchestrator/pause.h"
+#include "orchestrator/show.h"
 #include "orchestrator/suspicion.h"
 
 /* ---- refusals ---- */
@@ -165,7 +166,16 @@ static void fill_pause(const Topology *topology, const struct event *event, cons
     }
 }
 
-void operator_fill(const struct core *core, const struct event *event, const char *who, Command *command) {
+/* An operator has confirmed the plan that this member shows now. */
+static bool is_discard_confirmed(struct core *core, const Job *job) {
+    struct view view;
+    if (job->kind != JOB_RECLONE || job->member == 0 || core->topology.protocol < PROTOCOL_OF_CONSENT)
+        return false;
+    core_show(core, core->now, &view);
+    return plan_discards_first(&view, topology_member(&core->topology, job->member));
+}
+
+void operator_fill(struct core *core, const struct event *event, const char *who, Command *command) {
     const Topology *topology = &core->topology;
     char text[JOB_TEXT_MAX];
     ChangeJob *change = &command->body.change_job;
@@ -175,6 +185,7 @@ void operator_fill(const struct core *core, const struct event *event, const cha
         change->job = event->request.job;
         change->job.member = id_named(topology, event->request.to);
         change->job.source = id_named(topology, event->request.source);
+        change->job.may_discard = is_discard_confirmed(core, &change->job);
         if (change->job.kind == JOB_SWITCHOVER && change->job.member != 0)
             move_name_site(topology, topology_member(topology, change->job.member), change->job.site);
         command_set_reason(command, "%s asked for: %s%s", who, job_text(topology, &change->job, text),

@@ -6,6 +6,6 @@
 int operator_refuses(const struct core *core, const struct event *event, struct error *ret_why);
 pb_size_t operator_body(enum request_kind kind);
 /* `who` asks. */
-void operator_fill(const struct core *core, const struct event *event, const char *who, Command *command);
+void operator_fill(struct core *core, const struct event *event, const char *who, Command *command);
 /* True if `command` does what the request is about. */
 bool operator_asked_for(const struct core *core, const Command *command);

@@ -261,10 +261,13 @@ static bool clones_from_backup(const struct core *core) {
     const Backup *backup = &core->history.backup;
     bool is_wanted = strcmp(core->config.clone_from, CLONE_FROM_BACKUP) == 0 &&
                      topology_member_named(&core->topology, CLONE_FROM_BACKUP) == NULL;
+    bool has_own_data = core->facts.data == DATA_COMPLETE &&
+                        !member_is_remote(&core->topology, topology_member(&core->topology, core->self));
+    bool is_better = has_own_data || clone_source(core) == core->topology.primary.member;
     return backup->settings.size > 0 && backup->last.ended_ms != 0 && !delay_applies(core) &&
            core->op.failures < (is_wanted ? BACKUP_TRIES : 1) && core->topology.open && !core->standby.must_rewind &&
            !proof_is_doubted(core) && !jobs_clone_us(core) && discard_judge(core) != DISCARD_BY_CLONE &&
-           (is_wanted || (core->config.clone_from[0] == '\0' && clone_source(core) == core->topology.primary.member));
+           (is_wanted || (core->config.clone_from[0] == '\0' && is_better));
 }
 
 static void fill_upstream(const struct core *core, struct operation *operation) {
@@ -395,6 +398,7 @@ static void fill_operation(const struct core *core, struct operation *operation)
         operation->keep_unlogged = topology->epoch == 0 || core_is_primary(core);
         operation->may_recover = !core->standby.has_recovered && alone_may_recover(core, &operation->base);
         operation->may_fork = alone_may_fork(core);
+        operation->is_new_copy = standby_is_new_copy(core);
         break;
     case OP_RECOVER:
         operation->may_fork = core->facts.awaits_primary && alone_may_fork(core);

@@ -69,6 +69,11 @@ static void follow_reclone_job(struct core *core) {
         standby->must_clone = standby->is_recloned = true;
 }
 
+bool standby_is_new_copy(const struct core *core) {
+    return core->standby.is_new_clone && !core->topology.sealed && primary_writes(core) && !delay_applies(core) &&
+           !topology_is_paused(&core->topology);
+}
+
 bool standby_reclone_is_cancelled(const struct core *core) {
     return core->standby.is_recloned && !jobs_still_clone_us(core) && core->facts.data == DATA_COMPLETE;
 }
@@ -198,19 +203,23 @@ static bool wal_is_gone(struct core *core) {
     const struct detached *detached = &core->standby.detached;
     uint64_t replayed = core->facts.position.lsn, received = core->facts.receive_lsn;
     uint64_t end = detached->valid ? detached->position.lsn : received > replayed ? received : replayed;
+    /* A new copy may still replay what it has received during its start. Its DETACH tells where that ends. */
+    bool may_have_more = core->standby.is_new_clone && core->standby.attached_epoch != core->topology.epoch;
     return primary_writes(core) && !core->facts.streaming && replayed != 0 && end < primary->oldest_lsn &&
-           (detached->valid || has_not_streamed_for(core, STREAMS_BY_NOW));
+           (detached->valid || (!may_have_more && has_not_streamed_for(core, STREAMS_BY_NOW)));
 }
 
 static struct next_op op_to_follow(struct core *core) {
     const Topology *topology = &core->topology;
     struct standby *standby = &core->standby;
     Position position = standby->detached.position;
-    bool needs_proof = proof_is_needed(core, position.timeline);
+    bool is_forgotten = lineage_has_forgotten(topology, position.timeline);
+    bool needs_proof = proof_is_needed(core, position.timeline) || is_forgotten;
     WalVerdict verdict;
     bool is_verified = proof_has_verdict(core, &verdict);
     if (needs_proof && !is_verified)
-        return next_op(OP_VERIFY, "its WAL may come from outside of ttorch");
+        return next_op(OP_VERIFY, is_forgotten ? "its timeline is older than the recorded epochs"
+                                               : "its WAL may come from outside of ttorch");
     bool is_within = is_verified ? verdict == WAL_SAME : lineage_contains(topology, topology->epoch, position);
     if (is_within || planted(FOLLOWCHK)) {
         standby->must_rewind = false; /* a rewind that was reported as failed has done its work */

@@ -9,6 +9,8 @@ struct next_op standby_op_as_follower(struct core *core); /* it runs, and anothe
 struct next_op standby_op_while_down(struct core *core);
 /* The job for which this member clones has ended early, so its data stays. */
 bool standby_reclone_is_cancelled(const struct core *core);
+/* A clone has made our data directory, it has not streamed yet, and the primary can send it what follows. */
+bool standby_is_new_copy(const struct core *core);
 /* It receives nothing any more, and has replayed all that it has: only then can it be promoted, or follow another
  * primary. */
 bool standby_is_detached(const struct core *core);

@@ -288,9 +288,8 @@ struct cloning {
     bool lacked_wal_space, was_source_full;
     uint64_t fitted_bytes, wal_disk_left; /* the space with which the last copy began */
     uint64_t too_few_bytes; /* so much space beside the old data was not enough for a copy; 0 = none has lacked any */
-    uint64_t keeping_job;   /* it has begun a copy beside the old data, so its plan has not announced a removal */
     bool is_from_backup;
-    nsec source_gone_since, failed_at, streams_since;
+    nsec source_gone_since, failed_at;
 };
 
 /* ---- sites/relay.c and sites/clones.c: WAL and clones cross the link to a remote site once ---- */

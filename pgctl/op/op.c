@@ -71,6 +71,7 @@ static void drop_work(struct pgctl *pgctl) {
     drop_session(&op->trial);
     drop_session(&op->lookup);
     child_cancel(&op->child);
+    incoming_end(pgctl);
     op->kept = false;
 }
 
@@ -109,6 +110,8 @@ static void end(struct pgctl *pgctl, enum operation_outcome outcome, const struc
         running_copy_end(pgctl);
         leftovers_remove(pgctl); /* no other attempt may follow */
     }
+    if (result.kind == OP_PROMOTE)
+        leftovers_remove(pgctl);
     leftovers_release_fresh(pgctl);
     pgctl_look_at_data(pgctl);
     result.ended_at = time_now();

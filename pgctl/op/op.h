@@ -8,6 +8,7 @@
 #include "model/operation.h"
 #include "net/session.h"
 #include "pgctl/host/datadir.h"
+#include "pgctl/op/incoming.h"
 #include "pgctl/op/op_work.h"
 #include "pgctl/repair/reserve.h"
 #include "pgctl/settings/pgconf.h"
@@ -73,6 +74,7 @@ struct op {
     nsec reloaded_at;                  /* when it was last told to load its settings */
     uint64_t pgconf_written_us;        /* wall clock, compared with pg_conf_load_time() only */
     unsigned looks;                    /* how often this step has looked */
+    struct incoming incoming;          /* START */
     char *gist_list;                   /* START: from unlogged_list_gist */
     bool logs_to_stderr;               /* START: it repeats a failed start, whose reason only syslog has */
     long log_offset;                   /* START: where this server's log begins */

@@ -20,6 +20,7 @@
 #include "pgctl/host/custody.h"
 #include "pgctl/op/op_promote.sql.h"
 #include "pgctl/op/unblock.h"
+#include "pgctl/repair/spare_wal.h"
 #include "pgctl/repair/unlogged.h"
 #include "pgctl/state/internal.h"
 #include "pgctl/watch/files.h"
@@ -188,8 +189,10 @@ static void promote_history(struct pgctl *pgctl) {
     else if (placeholders_write(data_directory, operation->base.timeline, operation->timeline, &error) == FAILED ||
              promote_archive(pgctl, &error) == FAILED)
         op_failed(pgctl, &error);
-    else if (write_rule(pgctl) == OK)
+    else if (write_rule(pgctl) == OK) {
+        spare_wal_set_aside(data_directory, operation->base.lsn);
         op_enter(pgctl, PROMOTE_LOAD);
+    }
 }
 
 static void promote_stop(struct pgctl *pgctl) {

@@ -13,6 +13,8 @@
  * - END: it has replayed everything, and lets nobody in. So it was killed within a transaction with more than 64
  *   subtransactions, and waits to hear how that ended.
  *
+ * A new copy with a long replay stays in WAIT until little of it is left (incoming.h).
+ *
  * For a delayed replica START is also done if it is closed (pgctl/watch/closed.h). If it is a new clone, TAIL follows
  * WAIT: PostgreSQL streams only after it has replayed the WAL that came with the clone, so that WAL gets no delay. */
 #include <stdio.h>
@@ -71,11 +73,12 @@ enum {
 #define LACKS_WAL "its data directory needs more WAL than it has, as after a restore, and no member sends it"
 #define WAS_RESET "its WAL was reset, or has wal_level = minimal: end any pause, then run ttorch reclone %s"
 
-#define SHORT_START_MS  500
-#define LOOKS_ALONE     100 /* some 6 seconds, see op_try_again */
-#define LOOKS_STREAMING 300 /* it found no upstream: there may be another one by now */
-#define LOCKED_OUT      "PostgreSQL rejects ttorchd's role"
-#define IDLE_MS         700 /* the process that replays was seen to sleep at each look for so long: it waits */
+#define SHORT_START_MS   500
+#define CATCH_UP_LOOK_MS 250 /* each look is a login */
+#define LOOKS_ALONE      100 /* some 6 seconds, see op_try_again */
+#define LOOKS_STREAMING  300 /* it found no upstream: there may be another one by now */
+#define LOCKED_OUT       "PostgreSQL rejects ttorchd's role"
+#define IDLE_MS          700 /* the process that replays was seen to sleep at each look for so long: it waits */
 
 static void start_prepare(struct pgctl *pgctl) {
     const char *data = pgctl->config->postgresql.data_directory;
@@ -94,6 +97,7 @@ static void start_prepare(struct pgctl *pgctl) {
     else if (op_need_ok(pgctl, exclusive_cancel(pgctl, &error), &error) == OK &&
              op_need_ok(pgctl, slot_remove_conflict_detection(data, &error), &error) == OK) {
         leftovers_remove(pgctl); /* a clone that was given up */
+        incoming_begin(pgctl);
         state(pgctl)->may_recover = pgctl->op.operation.may_recover && recover_wrote_newest_timeline(pgctl);
         if (pgctl->op.operation.keep_unlogged && unlogged_are_intact(data))
             state(pgctl)->gist = pgctl->op.gist_list = unlogged_list_gist(data);
@@ -225,6 +229,7 @@ static void start_wanted_known(struct pgctl *pgctl, const struct child_result *r
 /* PostgreSQL forks a process for each login that it refuses, which slows its start. So while clients wait for a
  * primary, ttorchd logs in only once postmaster.pid shows that the server is ready, or after SHORT_START_MS. */
 static void start_wait(struct pgctl *pgctl) {
+    incoming_take(pgctl);
     if (pgctl->op.looks == 0 && time_now() < pgctl->op.hurries_until) {
         enum pid_file_state seen = pid_file_read(pgctl->config->postgresql.data_directory).state;
         bool is_starting = seen == PID_FILE_UNKNOWN || seen == PID_FILE_STARTING;
@@ -234,7 +239,7 @@ static void start_wait(struct pgctl *pgctl) {
         }
         pgctl_look_soon(pgctl);
     }
-    op_ask_anew(pgctl, "SELECT pg_is_in_recovery()");
+    op_ask_anew(pgctl, OP_START_STATE_SQL);
 }
 
 /* Of the process that replays: does it do nothing? While it works, it computes (R), or waits for a disk (D). */
@@ -324,7 +329,7 @@ static void start_is_silent(struct pgctl *pgctl, const struct error *error) {
 }
 
 static void start_answers(struct pgctl *pgctl, const PGresult *result) {
-    if (!row_bool(result, 0, ONLY_COLUMN)) {
+    if (!row_bool(result, 0, "is_standby")) {
         op_refuse(pgctl, "PostgreSQL runs as a primary");
         return;
     }
@@ -332,6 +337,8 @@ static void start_answers(struct pgctl *pgctl, const PGresult *result) {
     pgctl->facts.awaits_primary = false;
     if (pgctl->replay.is_new_clone)
         op_enter(pgctl, START_TAIL);
+    else if (incoming_is_needed(pgctl, read_lsn(row_text(result, 0, "replayed"))))
+        op_again(pgctl, CATCH_UP_LOOK_MS);
     else
         op_done(pgctl);
 }

@@ -15,6 +15,7 @@
 #include "guard/process.h"
 #include "pgctl/host/waldir.h"
 #include "pgctl/repair/fetched_wal.h"
+#include "pgctl/repair/spare_wal.h"
 #include "pgctl/state/internal.h"
 
 /* ---- processes ---- */
@@ -91,6 +92,7 @@ void leftovers_removal(const struct pgctl *pgctl, struct removal *ret_removal) {
         *at++ = leftovers[i];
     fetched_wal_path(ret_removal->fetched_wal, pgctl->config->postgresql.data_directory);
     *at++ = ret_removal->fetched_wal;
+    *at++ = spare_wal_path(ret_removal->spare_wal, pgctl->config->postgresql.data_directory);
     *at = NULL;
 }
 
@@ -103,13 +105,15 @@ static void on_removed(void *user, const struct child_result *result) {
 }
 
 void leftovers_remove(struct pgctl *pgctl) {
+    char spare_wal[PATH_MAX];
     struct removal removal;
     struct child_config config = {
         .argv = removal.argv, .ended = on_removed, .user = pgctl, .deadline_ms = NO_DEADLINE_GROWS_WITH_DATA};
     struct error error;
     leftovers_release_fresh(pgctl);
     bool none = !fresh_is_ours(pgctl) && pgctl->clone_places.count == 0 && !file_exists(pgctl->old_directory) &&
-                !fetched_wal_waits(pgctl->config->postgresql.data_directory);
+                !fetched_wal_waits(pgctl->config->postgresql.data_directory) &&
+                !file_exists(spare_wal_path(spare_wal, pgctl->config->postgresql.data_directory));
     if (none || pgctl->remover != NULL)
         return;
     leftovers_removal(pgctl, &removal);

@@ -13,12 +13,12 @@ void leftovers_end(struct pgctl *pgctl);
 status leftovers_claim_fresh(const struct pgctl *pgctl, struct error *error) must_check;
 /* Gives that name up, if the directory is gone. */
 void leftovers_release_fresh(const struct pgctl *pgctl);
-/* Deletes them, with their tablespaces, in the background. */
+/* Deletes them, with their tablespaces, and the WAL that was set aside, in the background. */
 void leftovers_remove(struct pgctl *pgctl);
 /* The command line that does that, for an operation that has to wait for its end. */
 struct removal {
     struct paths tablespaces; /* to be freed */
-    char fetched_wal[PATH_MAX];
+    char fetched_wal[PATH_MAX], spare_wal[PATH_MAX];
     const char *argv[10 + 4 * TABLESPACES_MAX];
 };
 void leftovers_removal(const struct pgctl *pgctl, struct removal *ret_removal);

@@ -6,7 +6,9 @@
 -- whoever has to be rewound finds on it what he needs, however much was written since that checkpoint. For a member
 -- that is off, its slots keep what that member lacks, as those of the primary do.
 -- A slot that was created on a full disk has no position after a restart. It counts as lost, and so is replaced.
+-- A new copy receives WAL while its server does not stream yet, so that WAL sender is never an old one.
 \set SLOTS_OF_UPGRADE ttorch__upgrade
+\set PGCONF_STARTING_NAME ttorch_start
 SELECT slot_name AS name,
        active,
        restart_lsn - '0/0' AS restart_lsn,
@@ -17,7 +19,9 @@ SELECT slot_name AS name,
        (
            SELECT pid
            FROM pg_stat_activity
-           WHERE pid = active_pid AND backend_start < now() - interval '2 s'
+           WHERE pid = active_pid
+             AND backend_start < now() - interval '2 s'
+             AND application_name <> :'PGCONF_STARTING_NAME'
        ) AS old_sender,
        NOT active AND coalesce(xmin, catalog_xmin) IS NOT NULL AS holds_rows,
        NOT active

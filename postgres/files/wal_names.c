@@ -72,6 +72,6 @@ bool wal_is_known_entry(const char *name) {
     size_t digits = count_digits(name);
     return digits == WAL_TIMELINE_DIGITS + POSITION_DIGITS ||
            (digits == WAL_TIMELINE_DIGITS && str_starts_with(name + digits, ".history")) ||
-           STR_IS_ONE_OF(name, "archive_status", "summaries") || str_starts_with(name, "xlogtemp.") ||
-           str_starts_with(name, "RECOVERY");
+           STR_IS_ONE_OF(name, "archive_status", "summaries", WAL_INCOMING, WAL_SPARE) ||
+           str_starts_with(name, "xlogtemp.") || str_starts_with(name, "RECOVERY");
 }

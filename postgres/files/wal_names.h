@@ -3,6 +3,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#define WAL_INCOMING        "ttorch_incoming"        /* a directory in pg_wal; see pgctl/op/incoming.h */
+#define WAL_SPARE           "pgsql_tmp.ttorch_spare" /* see pgctl/repair/spare_wal.h; pg_rewind skips such a name */
 #define SEGMENT_NAME_MAX    25
 #define WAL_TIMELINE_DIGITS 8 /* with which the name of a segment begins */
 
@@ -36,5 +38,5 @@ bool wal_is_segment_at(const char *name, uint64_t size, uint64_t lsn);
 bool wal_is_history(const char *name, uint32_t *ret_timeline);
 /* Reads a line of a history file: the timeline that ended, and why. Returns false for a comment or an empty line. */
 bool wal_history_parse_reason(const char *line, uint32_t *ret_parent, char ret_reason[static 80]);
-/* Whether PostgreSQL creates an entry of this name in pg_wal. */
+/* Whether PostgreSQL or ttorch creates an entry of this name in pg_wal. */
 bool wal_is_known_entry(const char *name);

@@ -32,27 +32,38 @@ def archive_segment(cluster, member):
     return segment
 
 
-@pytest.mark.limit(240)
-def test_a_standby_that_is_too_far_behind_keeps_its_data(pair):
-    primary, standby = pair.primary(), pair.standbys()[0]
+def assert_the_archive_fills_the_gap(cluster):
+    primary, standby = cluster.primary(), cluster.standbys()[0]
     standby.stop()
     before = (standby.pgdata / "global" / "pg_control").stat().st_ino
     primary.query("CREATE TABLE missed AS SELECT generate_series(1, 100)")
-    first = archive_segment(pair, primary)
+    first = archive_segment(cluster, primary)
 
     def is_removed():
         """The checkpoint comes after ttorchd's last test write, so an idle primary must notice what it has removed."""
-        archive_segment(pair, primary)
+        archive_segment(cluster, primary)
         last = primary.query("SET synchronous_commit = local; SELECT txid_current()")
-        pair.wait(lambda: primary.query("SELECT txid_snapshot_xmax(txid_current_snapshot())") > last + 1, 30, "a test write")
+        cluster.wait(lambda: primary.query("SELECT txid_snapshot_xmax(txid_current_snapshot())") > last + 1, 30, "a test write")
         primary.query("CHECKPOINT")
         return not (primary.pgdata / "pg_wal" / first).exists()
 
-    pair.wait(is_removed, 90, f"the primary has removed {first}")
+    cluster.wait(is_removed, 90, f"the primary has removed {first}")
     standby.start()
-    pair.wait_redundant(60)
+    cluster.wait_redundant(60)
     assert standby.query("SELECT count(*) FROM missed") == 100
     assert "verify done" in standby.log() and (standby.pgdata / "global" / "pg_control").stat().st_ino == before
+
+
+@pytest.mark.limit(240)
+def test_a_standby_that_is_too_far_behind_keeps_its_data(pair):
+    assert_the_archive_fills_the_gap(pair)
+
+
+@pytest.mark.limit(240)
+def test_the_archive_comes_before_a_clone_from_another_standby(make_cluster):
+    cluster = make_cluster(3, postgresql={"slot_keep": "64MB", "parameters": {"autovacuum": "off"}})
+    enable_backups(cluster)
+    assert_the_archive_fills_the_gap(cluster)
 
 
 @pytest.mark.limit(240)

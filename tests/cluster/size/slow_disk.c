@@ -9,7 +9,8 @@
 #ifndef SLOW_DISK
 #define SLOW_DISK "/nonexistent" /* the test names the directory when it compiles this */
 #endif
-#define DELAY_US 400000
+#define DELAY_US        400000
+#define READS_PER_DELAY 800 /* so the replay reads 16 MB a second */
 
 static void delay_if_exists(const char *path) {
     if (access(path, F_OK) == 0)
@@ -27,4 +28,11 @@ ssize_t pwrite(int fd, const void *buf, size_t n, off_t offset) {
     if (strstr(program_invocation_name, ": checkpointer") != NULL)
         delay_if_exists(SLOW_DISK "/checkpoints");
     return syscall(SYS_pwrite64, fd, buf, n, offset);
+}
+
+ssize_t pread(int fd, void *buf, size_t nbytes, off_t offset) {
+    static unsigned reads;
+    if (strstr(program_invocation_name, ": startup") != NULL && ++reads % READS_PER_DELAY == 0)
+        delay_if_exists(SLOW_DISK "/replay");
+    return syscall(SYS_pread64, fd, buf, nbytes, offset);
 }

@@ -1,28 +1,13 @@
 """A step that takes long is awaited as long as it makes progress. slow_disk.c makes the steps long."""
-import pathlib
-import subprocess
 import time
 
 import pytest
 
-from cluster import Cluster, Member
+from cluster import Cluster
+from slow import Slow
 
 pytestmark = pytest.mark.limit(300)
-
-
-class SlowMember(Member):
-    def command(self, program, *words):
-        return ["env", f"LD_PRELOAD={self.cluster.program('slow_disk.so')}", "ASAN_OPTIONS=verify_asan_link_order=0",
-                *super().command(program, *words)]
-
-
-class Slow(Cluster):
-    member_type = SlowMember
-
-    def __init__(self):
-        super().__init__(2, witness=True, postgresql={"parameters": {"bgwriter_lru_maxpages": 0, "autovacuum": "off"}})
-        subprocess.run(["gcc", "-shared", "-fPIC", "-D_GNU_SOURCE", f'-DSLOW_DISK="{self.directory}"',
-                        "-o", self.program("slow_disk.so"), pathlib.Path(__file__).with_name("slow_disk.c")], check=True)
+SPARE = "pgsql_tmp.ttorch_spare"
 
 
 @pytest.fixture
@@ -41,9 +26,21 @@ def add_spare_wal(standby, count):
         (standby.pgdata / "pg_wal" / f"{timeline}00000009{number:08X}").touch()
 
 
+def test_spare_wal_is_removed_after_the_promotion(cluster):
+    old, standby = cluster.primary(), cluster.standbys()[0]
+    add_spare_wal(standby, 200)  # PostgreSQL would need 80 s for them
+    (cluster.directory / "removals").touch()
+    old.kill_everything()
+    assert cluster.wait_new_primary(old, 20) is standby
+    cluster.wait(lambda: not (standby.pgdata / "pg_wal" / SPARE).exists(), 30, "the spare WAL is gone")
+    assert not list((standby.pgdata / "pg_wal").glob("????????00000009*"))
+    old.start()
+
+
 def test_a_promotion_that_removes_much_spare_wal_is_not_killed(cluster):
     old, standby, epoch = cluster.primary(), cluster.standbys()[0], cluster.epoch()
     add_spare_wal(standby, 40)
+    (standby.pgdata / "pg_wal" / SPARE).touch()  # so the files cannot be set aside
     (cluster.directory / "removals").touch()
     old.kill_everything()
     cluster.wait(lambda: "promote: it makes progress" in standby.ttorch("status", check=False).stdout, 30, "the status shows it")

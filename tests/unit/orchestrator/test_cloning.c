@@ -137,9 +137,30 @@ static void rule_names_only_m3(void) {
     proposals_are_applied();
 }
 
+static void backup_has_ended(uint64_t every_s) {
+    replicated.history.backup.settings.size = 1;
+    replicated.history.backup.every_s = (uint32_t)every_s;
+    replicated.history.backup.last.ended_ms = replicated.history.backup.complete_ms = 1000000 + wall_ahead_ms;
+    snapshot_comes();
+}
+
+static void test_the_only_standby_keeps_its_data_without_a_recent_backup(void **state) {
+    (void)state;
+    m2_needs_a_clone(80, 20);
+    backup_has_ended(1);
+    wall_ahead_ms = 3000;
+    rule_names_only_m3();
+    time_passes(60000);
+    assert_int_equal(operation(), OP_NONE);
+    const Problem *problem = problem_of_kind(tells()->problems, tells()->problems_count, "clone");
+    assert_non_null(strstr(problem->text, "until you confirm"));
+    wall_ahead_ms = 0;
+}
+
 static void test_the_second_last_copy_goes_only_after_a_check_of_the_source(void **state) {
     (void)state;
     m2_needs_a_clone(80, 20);
+    backup_has_ended(86400);
     rule_names_only_m3();
     time_passes(60000);
     assert_int_equal(operation(), OP_CLONE);
@@ -186,19 +207,20 @@ static void test_wal_stays_for_an_absent_standby_that_commits_wait_for(void **st
     assert_false(is_slot_of_m2_needed());
 }
 
-static void operator_asks_for_a_clone(uint64_t number) {
+static void operator_asks_for_a_clone(uint64_t number, bool may_discard) {
     replicated.topology.jobs_count = 1;
-    replicated.topology.jobs[0] = (Job){.kind = JOB_RECLONE, .number = number, .member = 2, .now = 2, .mark = 1};
+    replicated.topology.jobs[0] =
+        (Job){.kind = JOB_RECLONE, .number = number, .member = 2, .now = 2, .mark = 1, .may_discard = may_discard};
     snapshot_comes();
     time_passes(60000);
     proposals_are_applied();
 }
 
-static void test_a_reclone_removes_no_more_than_its_plan_has_said(void **state) {
-    (void)state;
+static void reclone_runs_out_of_space(uint32_t protocol) {
     m2_needs_a_clone(10, 20);
+    replicated.topology.protocol = protocol;
     rule_names_only_m3();
-    operator_asks_for_a_clone(5);
+    operator_asks_for_a_clone(5, false);
     disk_has(80, 100);
     assert_false(operation_begun()->discards_old);
     operation_ends((struct operation_result){.outcome = OUTCOME_FAILED, .fails_again = true, .lacked_space = true});
@@ -209,8 +231,30 @@ static void test_a_reclone_removes_no_more_than_its_plan_has_said(void **state) 
     time_passes(60000);
     assert_false(operation_begun()->discards_old);
     assert_int_equal(tells()->sizes.fits_beside, 0);
-    operator_asks_for_a_clone(6);
+    operator_asks_for_a_clone(6, protocol >= PROTOCOL_OF_CONSENT);
     assert_true(operation_begun()->discards_old);
+}
+
+static void test_a_reclone_removes_no_more_than_its_plan_has_said(void **state) {
+    (void)state;
+    reclone_runs_out_of_space(PROTOCOL_OF_CONSENT);
+}
+
+static void test_a_reclone_of_an_older_protocol_removes_no_more_either(void **state) {
+    (void)state;
+    reclone_runs_out_of_space(PROTOCOL_OF_GRANTS);
+}
+
+static void test_a_reclone_without_consent_waits_if_the_disk_has_filled_since_its_plan(void **state) {
+    (void)state;
+    m2_needs_a_clone(10, 20);
+    replicated.topology.protocol = PROTOCOL_OF_CONSENT;
+    rule_names_only_m3();
+    operator_asks_for_a_clone(5, false);
+    member_streams(3);
+    disk_has(80, 20);
+    time_passes(60000);
+    assert_int_equal(operation(), OP_NONE);
 }
 
 static void test_a_waiting_reclone_is_not_for_a_member_that_still_replays_the_log(void **state) {
@@ -226,6 +270,25 @@ static void test_a_waiting_reclone_is_not_for_a_member_that_still_replays_the_lo
     assert_int_equal(operation(), OP_NONE);
 }
 
+static void test_a_standby_that_is_older_than_all_recorded_epochs_is_compared(void **state) {
+    (void)state;
+    member_starts(2);
+    Topology *topology = &replicated.topology;
+    const Epoch current = *topology_epoch(topology, topology->epoch);
+    topology->epochs_count = EPOCHS_MAX;
+    for (unsigned i = 0; i < EPOCHS_MAX; i++) {
+        topology->epochs[i] = current;
+        topology->epochs[i].epoch = topology->epoch = current.epoch + i;
+        topology->epochs[i].timeline = 40 + i;
+        topology->epochs[i].base.timeline = 39 + i;
+    }
+    topology->rules[0].epoch = topology->epoch;
+    snapshot_comes();
+    primary_is_heard();
+    standby_detaches((Position){4, 5500});
+    assert_int_equal(operation(), OP_VERIFY);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_the_old_data_stays_if_the_copy_fits_beside_it),
@@ -239,6 +302,10 @@ int main(void) {
         cmocka_unit_test(test_a_full_disk_of_the_wal_does_not_cost_the_old_data),
         cmocka_unit_test(test_wal_stays_for_an_absent_standby_that_commits_wait_for),
         cmocka_unit_test(test_a_reclone_removes_no_more_than_its_plan_has_said),
+        cmocka_unit_test(test_a_reclone_of_an_older_protocol_removes_no_more_either),
+        cmocka_unit_test(test_a_reclone_without_consent_waits_if_the_disk_has_filled_since_its_plan),
+        cmocka_unit_test(test_the_only_standby_keeps_its_data_without_a_recent_backup),
+        cmocka_unit_test(test_a_standby_that_is_older_than_all_recorded_epochs_is_compared),
         cmocka_unit_test(test_a_waiting_reclone_is_not_for_a_member_that_still_replays_the_log),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
