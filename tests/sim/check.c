@@ -292,6 +292,20 @@ static bool set_lacks_second_voter(const struct world *world, unsigned set) {
            world->topology.rules[0].voters_count == 1 && (world->needed_voters & ~set) != 0;
 }
 
+/* A member that has lost its directory has lost its vote. Raft counts that vote until a leader has removed it. */
+static bool set_lacks_lost_vote(const struct world *world, unsigned set) {
+    unsigned count = 0, known = 0, votes = 0;
+    for (unsigned i = 0; i < world->servers.count; i++) {
+        count += world->servers.list[i].votes;
+        for (unsigned j = 0; j < world->members_count && world->servers.list[i].votes; j++) {
+            bool is_its = world->members[j].config.raft_id == world->servers.list[i].raft_id;
+            known += is_its;
+            votes += is_its && set_has(set, j);
+        }
+    }
+    return world->leader < 0 && known < count && votes <= count / 2;
+}
+
 /* Just after a move, Raft still needs the old site. */
 static bool has_remote_votes(const struct world *world) {
     for (unsigned i = 0; i < world->servers.count; i++)
@@ -329,7 +343,7 @@ static bool can_serve(const struct world *world, unsigned set, unsigned voters) 
                 return false;
     }
     return (world->leader < 0 || set_has(set, (unsigned)world->leader)) && set_covers(world, set) &&
-           !set_lacks_votes(world, set) && !set_lacks_second_voter(world, set);
+           !set_lacks_votes(world, set) && !set_lacks_second_voter(world, set) && !set_lacks_lost_vote(world, set);
 }
 
 void check_served(struct world *world) { world->served_at = world->now; }

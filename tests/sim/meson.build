@@ -44,6 +44,7 @@ test('long_checkpoint_in_a_handover', sim, args: ['--seeds', '1', '--seed', '780
 test('power_cut_after_a_rewind', sim, args: ['--seeds', '1', '--seed', '780004328', '--time'], suite: 'sim')
 test('hanging_logins_and_strict', sim, args: ['--seeds', '1', '--seed', '780048034', '--time'], suite: 'sim')
 test('old_data_after_a_refill', sim, args: ['--seeds', '1', '--seed', '780115116', '--time'], suite: 'sim')
+test('lost_vote_and_lost_leader', sim, args: ['--seeds', '1', '--seed', '1799057444201070', '--time'], suite: 'sim')
 test('sim_seeds', sim, args: ['--seeds', '2000', '--time'], suite: 'sim', timeout: 1700)
 test('episodes', sim, args: ['--seeds', '800', '--time', '--episode', 'any'], suite: 'sim', timeout: 600)
 stories = executable('stories', 'stories.c', dependencies: [world_dep, api_dep, cli_dep])
