@@ -209,7 +209,7 @@ static void write_segment(unsigned number) {
 
 static void server_ends_at_once(void) {
     pgctl->guard_state.server = GUARD_RUNNING;
-    until(is_asked("=SELECT pg_is_in_recovery()"));
+    until(is_asked("AS is_standby"));
     server_changes(GUARD_DOWN);
 }
 
@@ -226,7 +226,7 @@ static void test_each_start_that_fails_gets_the_former_settings(void **state) {
         end_program("pg_controldata", 0, ""); /* it may need more connections than before */
         end_program("-C shared_buffers", 0, "999999999\n");
         pgctl->guard_state.server = GUARD_RUNNING;
-        answer("=SELECT pg_is_in_recovery()", "t");
+        answer("AS is_standby", "t|0/0");
         must_end(OUTCOME_DONE);
         assert_string_equal(pgctl->fallback.names, "shared_buffers");
     }

@@ -419,7 +419,12 @@ static void a_replaced_program_is_noticed(void **state) {
     char *const argv[] = {path, "60", NULL};
     assert_int_equal(system(command), 0);
     pid_t pid;
+    int ends[2]; /* posix_spawn returns before /proc shows the new program. The pipe closes after that. */
+    assert_int_equal(pipe2(ends, O_CLOEXEC), 0);
     assert_int_equal(posix_spawn(&pid, path, NULL, NULL, argv, NULL), 0);
+    close(ends[1]);
+    assert_int_equal(read(ends[0], name, 1), 0);
+    close(ends[0]);
     bool before = process_runs_replaced(pid, name, sizeof name);
     unlink(path);
     bool after = process_runs_replaced(pid, name, sizeof name);
