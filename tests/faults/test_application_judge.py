@@ -80,7 +80,7 @@ def test_only_the_first_finding_counts(printed, finding):
 def test_a_series_of_crashes_hides_no_other_finding():
     series = "all  critical  the primary has failed 3 times in a row\n  remedy:\n    grep\n\n"
     assert read_first_finding(series) == ""
-    assert read_first_finding(series + "m2  warning  it is slow\n  remedy:\n") == "m2  warning  it is slow"
+    assert read_first_finding(series + "m2  warning  it is\n             slow\n  remedy:\n    df\n") == "m2  warning  it is slow"
 
 
 def test_each_pass_of_a_plan_has_all_kinds():

@@ -23,8 +23,8 @@ class Look:
 def read_first_finding(printed):
     """A series of crashes is left out: the rounds before have caused it, as each round may have only one failover."""
     if re.match(r"all +critical +the primary has failed .*times in a row", printed):
-        later = re.search(r"\n\n(\S+ +(critical|warning) .*)", printed)
-        return later[1] if later else ""
+        later = re.search(r"\n\n(\S+ +(critical|warning) .*(\n {8,}.*)*)", printed)  # doctor wraps all but the first
+        return re.sub(r"\n +", " ", later[1]) if later else ""
     first = printed.partition("\n")[0] or "doctor printed nothing"
     return "" if first.startswith("No problems") else first
 
