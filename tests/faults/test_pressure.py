@@ -183,6 +183,7 @@ def test_the_only_good_page_is_not_removed_for_a_clone(fresh):
         hosts.wait(lambda: "is removed first" in str(primary.get(f"/v1/jobs/plan?kind=reclone&member={standby}")), 60, "the plan knows it")
         assert "checksum" in primary.ttorch("reclone", standby.name, "--yes", timeout=150, check=False).stderr
         hosts.wait_redundant(90)
+    hosts.wait(lambda: hosts.row(standby)["serves_readers"], 30, "the standby closes no reader's session any more")
     assert standby.query("SELECT count(*) FROM big") == 16000
 
 
@@ -198,6 +199,7 @@ def test_a_clone_replaces_data_beside_which_it_does_not_fit(fresh):
         primary.ttorch("reclone", standby.name, "--yes", timeout=150)
     assert count_copies(hosts) == copies + 1
     hosts.settle()
+    hosts.wait(lambda: hosts.row(standby)["serves_readers"], 30, "the standby closes no reader's session any more")
     assert standby.query("SELECT count(*) FROM big") == 16000
 
 
