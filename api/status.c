@@ -273,6 +273,7 @@ static void add_seen(json_t *json, const struct view_member *known, const Observ
     json_object_set_new(json, "timeline", position ? json_integer(seen->position.timeline) : json_null());
     json_object_set_new(json, "lsn", position ? json_string(lsn_json_text(seen->position.lsn, lsn)) : json_null());
     json_object_set_new(json, "activity", json_text(seen->activity));
+    json_object_set_new(json, "progress_mark", json_integer(seen->progress_mark));
     json_object_set_new(json, "trouble", json_text(trouble(seen)));
     json_object_set_new(json, "age_ms", known->heard ? json_integer((json_int_t)known->age_ms) : json_null());
     json_object_set_new(json, "server_version", json_integer(seen->server_version));

@@ -302,9 +302,11 @@ struct values {
     unsigned count;
     struct value {
         const void *target;
-        const char *text;
+        const char *name, *text;
     } list[2 * OPTIONS_MAX];
 };
+
+static struct values given_values;
 
 struct line {
     const struct program *program;
@@ -353,7 +355,7 @@ static int check_repeated(const struct line *line, const struct option *option, 
                                 option->argument);
     else if (strcmp(first->text, text) != 0)
         (void)program_complain(line->program, "warning: %s is given twice; only its last value counts", option->name);
-    *first = (struct value){option->target, text};
+    *first = (struct value){option->target, option->name, text};
     return 0;
 }
 
@@ -479,4 +481,14 @@ static int run_line(const struct program *program, char **argv, struct values *v
     return program->run();
 }
 
-int program_run(const struct program *program, char **argv) { return run_line(program, argv, &(struct values){0}); }
+int program_run(const struct program *program, char **argv) {
+    given_values.count = 0;
+    return run_line(program, argv, &given_values);
+}
+
+bool program_was_given(const char *name) {
+    for (unsigned i = 0; i < given_values.count; i++)
+        if (strcmp(given_values.list[i].name, name) == 0)
+            return true;
+    return false;
+}

@@ -66,6 +66,9 @@ struct program {
  * status. Every program knows --help, and one with verbs "help VERB". */
 int program_run(const struct program *program, char **argv);
 
+/* Whether the command line that runs has a value for this option, such as "--timeout". */
+bool program_was_given(const char *name);
+
 void program_help(const struct program *program);
 
 /* Complains on stderr of the command line: "ttorch status: ...". Returns EXIT_USAGE. */

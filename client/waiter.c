@@ -20,10 +20,18 @@ struct waiter waiter_within(nsec limit) {
 nsec waiter_deadline(const struct waiter *waiter) {
     if (waiter->timeout > TIMEOUT_S_MAX)
         return NSEC_NEVER;
-    return waiter->began + (nsec)(waiter->timeout * (double)NSEC_PER_SEC);
+    return (waiter->progress_at != 0 ? waiter->progress_at : waiter->began) +
+           (nsec)(waiter->timeout * (double)NSEC_PER_SEC);
 }
 
 bool waiter_is_late(const struct waiter *waiter) { return time_now() >= waiter_deadline(waiter); }
+
+void waiter_note_progress(struct waiter *waiter, int64_t mark) {
+    if (waiter->has_mark && mark != waiter->mark)
+        waiter->progress_at = time_now();
+    waiter->mark = mark;
+    waiter->has_mark = true;
+}
 
 void waiter_pause(nsec duration) {
     struct timespec span = {.tv_sec = (time_t)(duration / NSEC_PER_SEC), .tv_nsec = (long)(duration % NSEC_PER_SEC)};

@@ -16,7 +16,10 @@
 struct waiter {
     const struct client *client; /* only waiter_get and waiter_status need it */
     nsec began;
-    double timeout;     /* in seconds from `began` */
+    double timeout;   /* in seconds from `began`, or from `progress_at` */
+    nsec progress_at; /* 0 = none was seen */
+    int64_t mark;     /* see waiter_note_progress */
+    bool has_mark;
     nsec interval;      /* between two looks; 0 = a tenth of a second */
     nsec silence_max;   /* how long the daemon can be away; 0 = until the deadline */
     bool has_looked;    /* waiter_next pauses before the next look */
@@ -29,6 +32,8 @@ struct waiter waiter_within(nsec limit);
 
 nsec waiter_deadline(const struct waiter *waiter); /* NSEC_NEVER with WAITER_FOREVER */
 bool waiter_is_late(const struct waiter *waiter);
+/* Makes the timeout a time without progress: it begins again whenever `mark` differs from that of the last call. */
+void waiter_note_progress(struct waiter *waiter, int64_t mark);
 /* Pauses, except before the first look. Returns false if the deadline has passed then. */
 bool waiter_next(struct waiter *waiter) must_check;
 /* Returns false if the deadline has passed. Otherwise it pauses, and returns true. */

@@ -11,6 +11,7 @@
 #include "base/file.h"
 #include "base/names.h"
 #include "base/process/child.h"
+#include "base/process/progress.h"
 #include "base/str.h"
 #include "config/restore_lock.h"
 #include "daemon/internal.h"
@@ -22,8 +23,9 @@
 #include "postgres/files/names.h"
 #include "worker/worker.h"
 
-#define BACKLOG_MAX (1 << 20) /* bytes that the other host has not taken yet: then pgBackRest has to wait */
-#define LOOK_MS     10
+#define BACKLOG_MAX  (1 << 20) /* bytes that the other host has not taken yet: then pgBackRest has to wait */
+#define LOOK_MS      10
+#define WORK_LOOK_MS 1000 /* as often as progress_judge needs a sample */
 
 #define FILE_CHUNK 8192
 
@@ -31,7 +33,11 @@ struct remote {
     struct connection *connection; /* NULL: closed */
     struct child *child;           /* NULL: it has ended */
     uv_pipe_t input, output;
-    uv_timer_t wait;
+    uv_timer_t wait, work_look;
+    const struct facts *facts;
+    struct progress progress;
+    uint64_t archived_lsn; /* at the last look */
+    bool awaits_archiver;
     unsigned handles; /* not yet closed */
     bool is_tunnel;   /* the pipes are a socket of PostgreSQL, and there is no process */
     char chunk[16384];
@@ -72,6 +78,19 @@ static void on_chunk(uv_stream_t *stream, ssize_t length, const uv_buf_t *buffer
         uv_read_stop(stream);
         uv_timer_start(&remote->wait, on_wait, LOOK_MS, LOOK_MS);
     }
+}
+
+/* The other host gives up after a time of silence. An empty frame tells it that the worker makes progress. */
+static void on_work_look(uv_timer_t *timer) {
+    struct remote *remote = timer->data;
+    struct progress_sample sample = {0};
+    if (remote->child == NULL)
+        return;
+    progress_add_process(&sample, child_pid(remote->child));
+    bool has_archived = remote->awaits_archiver && remote->facts->archived.lsn != remote->archived_lsn;
+    remote->archived_lsn = remote->facts->archived.lsn;
+    if (progress_judge(&remote->progress, &sample, false) || has_archived)
+        connection_send(remote->connection, FRAME_PROGRAM, (const uint8_t *)"", 0);
 }
 
 /* ---- what it is told ---- */
@@ -117,6 +136,7 @@ static void close_remote(struct remote *remote) {
     uv_close((uv_handle_t *)&remote->input, on_handle_closed);
     uv_close((uv_handle_t *)&remote->output, on_handle_closed);
     uv_close((uv_handle_t *)&remote->wait, on_handle_closed);
+    uv_close((uv_handle_t *)&remote->work_look, on_handle_closed);
 }
 
 static void hang_up(struct connection *connection) {
@@ -165,11 +185,13 @@ static struct remote *new_remote(const struct daemon *daemon, struct connection 
     if (remote == NULL)
         return NULL;
     remote->connection = connection;
-    remote->handles = 3;
+    remote->facts = &daemon->core.facts;
+    remote->handles = 4;
     uv_pipe_init(daemon->loop, &remote->input, 0);
     uv_pipe_init(daemon->loop, &remote->output, 0);
     uv_timer_init(daemon->loop, &remote->wait);
-    remote->input.data = remote->output.data = remote->wait.data = remote;
+    uv_timer_init(daemon->loop, &remote->work_look);
+    remote->input.data = remote->output.data = remote->wait.data = remote->work_look.data = remote;
     return remote;
 }
 
@@ -211,7 +233,12 @@ static status start_pgbackrest(const struct daemon *daemon, struct connection *c
 static status start_worker(const struct daemon *daemon, struct connection *connection, const char *what,
                            struct error *error) {
     const char *const argv[] = WORKER_ARGV(WORKER_BACKUP, daemon->config->file, what);
-    return start(daemon, connection, argv, error);
+    if (start(daemon, connection, argv, error) != OK)
+        return FAILED;
+    struct remote *remote = connection->program;
+    remote->awaits_archiver = strcmp(what, "archive") == 0;
+    uv_timer_start(&remote->work_look, on_work_look, WORK_LOOK_MS, WORK_LOOK_MS);
+    return OK;
 }
 
 /* Sends a short answer, and closes the connection. */

@@ -52,10 +52,8 @@
 #define FEEDS_PER_LEASE 4 /* an observer is fresh for 7/8 of a lease: one question may stay without its answer */
 /* ttorchd cannot complete TTORCH_MEMBERS, so a former member can be the only one that its list names. The others first
  * have to look up its new address. */
-#define SLOW_CALL_MS   4500
-#define IS_STARVED     msec(120)    /* a quota alone delays the daemon by less than its period of 100 ms */
-#define LEAVE_DEADLINE msec(30000)  /* SIGTERM: after this the daemon ends, whatever is still under way */
-#define STOP_DEADLINE  msec(270000) /* but a fast stop of PostgreSQL, whose last checkpoint may take minutes */
+#define SLOW_CALL_MS 4500
+#define IS_STARVED   msec(120) /* a quota alone delays the daemon by less than its period of 100 ms */
 
 /* ---- the loop ---- */
 
@@ -540,10 +538,8 @@ static void on_watchdog(uv_timer_t *timer) {
         events_report_backup(daemon);
         events_watch_restore(daemon);
     }
-    const struct op *op = &daemon->core.op;
-    nsec patience = op->running && op->operation.kind == OP_STOP ? STOP_DEADLINE : LEAVE_DEADLINE;
-    if (daemon->stopping_since != 0 && time_now() > daemon->stopping_since + patience)
-        daemon_end(daemon, false, 1, "the handover did not finish in time");
+    if (daemon->stopping_since != 0)
+        daemon_limit_stop(daemon);
 }
 
 /* ---- one life ---- */

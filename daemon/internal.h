@@ -158,7 +158,7 @@ struct daemon {
     struct task_process *task; /* of task_runner.c; NULL = no task of an upgrade runs */
     bool response_known;       /* whether response_ms says how long PostgreSQL took to answer last */
     uint64_t response_ms;
-    nsec stopping_since;
+    nsec stopping_since; /* the request to stop, or the last progress of PostgreSQL's stop; 0 = no request */
     bool ending;
     bool rejoin_asked, recover_asked; /* by an operator, who has been answered */
     enum consensus_recovery recovery; /* with `recover_asked` */

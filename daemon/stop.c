@@ -9,6 +9,9 @@
 #include "daemon/task_runner.h"
 #include "systemd/notify.h"
 
+#define LEAVE_DEADLINE msec(30000)  /* SIGTERM: after this the daemon ends, whatever is still under way */
+#define STOP_DEADLINE  msec(270000) /* but a fast stop of PostgreSQL gets this time without progress */
+
 static void on_part_closed(void *user) {
     struct daemon *daemon = user;
     require(daemon->closing > 0);
@@ -62,6 +65,17 @@ void daemon_end(struct daemon *daemon, bool keep, int exit_status, const char *w
         pgctl_thread_close(daemon->pgctl, keep, on_part_closed, daemon);
     }
     on_part_closed(daemon);
+}
+
+void daemon_limit_stop(struct daemon *daemon) {
+    const struct core *core = &daemon->core;
+    bool stops_server = core->op.running && core->op.operation.kind == OP_STOP;
+    if (stops_server && core->facts.progress_at > daemon->stopping_since) {
+        daemon->stopping_since = core->facts.progress_at;
+        notify_extend(STOP_DEADLINE + LEAVE_DEADLINE);
+    }
+    if (time_now() > daemon->stopping_since + (stops_server ? STOP_DEADLINE : LEAVE_DEADLINE))
+        daemon_end(daemon, false, 1, "the handover did not finish in time");
 }
 
 void daemon_again(struct daemon *daemon, enum afterwards afterwards, const char *why) {

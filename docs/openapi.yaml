@@ -1053,6 +1053,7 @@ components:
         timeline: {$ref: "#/components/schemas/CountIfKnown"}
         lsn: {$ref: "#/components/schemas/TextIfAny"}
         activity: {type: string, description: "current operation; empty if none"}
+        progress_mark: {type: integer, description: "changes whenever a long operation there is seen to make progress"}
         trouble: {type: string, description: "current problem; empty if none"}
         age_ms: {type: integer, minimum: 0, nullable: true, description: "time since its last message"}
         clock_ahead_ms: {type: integer, nullable: true, description: "difference between its clock and the clock of the answering member"}

@@ -16,6 +16,10 @@ void notify_reloading(void) {
 
 void notify_stopping(void) { (void)sd_notify(0, "STOPPING=1"); }
 
+void notify_extend(nsec duration) {
+    (void)sd_notifyf(0, "EXTEND_TIMEOUT_USEC=%llu", (unsigned long long)duration / 1000);
+}
+
 void notify_watchdog(void) { (void)sd_notify(0, "WATCHDOG=1"); }
 
 nsec notify_watchdog_interval(void) {

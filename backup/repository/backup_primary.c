@@ -21,7 +21,7 @@
 #include "net/sql.h"
 #include "postgres/db.h"
 
-#define ARCHIVE_TRIES 150 /* of 100 ms each */
+#define ARCHIVER_IDLE msec(15000) /* for each file, however many wait; after an outage there can be thousands */
 
 /* ---- the repository ---- */
 
@@ -103,16 +103,12 @@ static status switch_and_wait(const struct backups *backups, PGconn *connection,
     PQclear(segment);
     sql_owned char *sql = BACKUP_PRIMARY_WAITING_SQL(STR_FORMAT("%s.ready", name));
     bool waits = true;
-    int histories = 0; /* they go first, and a restore leaves hundreds: the time counts only while none is archived */
-    for (unsigned i = 0; waits && i < ARCHIVE_TRIES; i++) {
+    for (struct waiter waiter = waiter_within(ARCHIVER_IDLE); waits && waiter_next(&waiter);) {
         PGresult *count = db_ask(connection, sql, NULL, NULL);
         waits = count != NULL && row_number(count, 0, "segments") > 0;
-        int left = waits ? (int)row_number(count, 0, "histories") : 0;
-        i = left < histories ? 0 : i;
-        histories = left;
-        PQclear(count);
         if (waits)
-            waiter_pause(msec(100));
+            waiter_note_progress(&waiter, (int64_t)row_number(count, 0, "earlier"));
+        PQclear(count);
     }
     return waits ? error_set(error, "archive_command fails, or is slow") : check_archived(backups, name, error);
 }

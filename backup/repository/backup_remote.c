@@ -13,7 +13,7 @@
 #include "net/tls.h"
 #include "worker/worker.h"
 
-#define ANSWER_S 60 /* also of a busy host */
+#define ANSWER_S 60 /* of silence, also on a busy host; its ttorchd sends empty frames while the work progresses */
 
 struct call {
     struct conversation *conversation;

@@ -27,6 +27,7 @@
 #include "cli/adopt/unused.h"
 #include "cli/common/cli.h"
 #include "cli/common/host_findings.h"
+#include "cli/common/patience.h"
 #include "client/waiter.h"
 #include "net/keys.h"
 
@@ -253,10 +254,11 @@ static bool has_no_server(const struct cluster_status *cluster, const struct mem
 }
 
 /* What this member is doing, in the words of its status. True: its PostgreSQL serves or streams, or it has none. */
-static bool look(const struct client *client, struct waiter_phase *progress) {
+static bool look(struct waiter *waiter, struct waiter_phase *progress) {
     auto_status *own = NULL;
-    if (status_get(client, &own, NULL) != OK)
+    if (status_get(waiter->client, &own, NULL) != OK)
         return false;
+    patience_renew(waiter, own, own->self);
     const struct member_status *member = status_member(own, own->self);
     const char *doing = *member->trouble != '\0' ? member->trouble : member->activity;
     bool done = own->fresh && (member_follows(member) || has_no_server(own, member) ||
@@ -355,7 +357,7 @@ int host_start(const char *settings_file, double timeout) {
     if (cli_connect_by(settings_file, &client) != OK)
         return EXIT_FAILED;
     for (unsigned looks = 1; waiter_next(&waiter); looks++) {
-        if (look(&client, &progress))
+        if (look(&waiter, &progress))
             return EXIT_DONE;
         if (looks % 10 == 0 && has_given_up(unit))
             return EXIT_FAILED;

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "cli/common/ask.h"
+#include "cli/common/patience.h"
 #include "client/jobs.h"
 #include "client/moment.h"
 #include "client/text.h"
@@ -85,6 +86,8 @@ static int await_end(const struct client *client, int64_t number, double timeout
             return print_outcome(client, number, is_pause && cluster->paused != NULL);
         }
         print_wait(cluster, &phase);
+        if (!is_pause)
+            patience_renew(&waiter, cluster, NULL);
     }
     return cli_fail("\"ttorch status\" shows the progress, and \"ttorch cancel\" stops it.",
                     "not finished after %g s; it continues in the background", timeout);

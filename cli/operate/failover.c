@@ -5,6 +5,7 @@
 #include "base/str.h"
 #include "cli/common/ask.h"
 #include "cli/common/job.h"
+#include "cli/common/patience.h"
 #include "cli/common/status_table.h"
 #include "client/jobs.h"
 #include "client/text.h"
@@ -127,12 +128,14 @@ static int fail_over(const struct client *client, const struct acceptance *accep
     if (cli_post(client, "/v1/failover", body) != EXIT_DONE)
         return EXIT_FAILED;
     auto_status *cluster = NULL;
-    while (waiter_status(&waiter, &cluster))
+    while (waiter_status(&waiter, &cluster)) {
+        patience_renew(&waiter, cluster, cluster->sealed ? NULL : cluster->primary);
         if (status_admits_clients(cluster) && cluster->epoch > epoch) {
             printf("%s is the primary since epoch %" PRId64 ", after %s; \"ttorch history\" shows what was lost\n",
                    cluster->primary, cluster->epoch, text_duration(msec_between(waiter.began, time_now()), duration));
             return EXIT_DONE;
         }
+    }
     return ask_timed_out(&waiter);
 }
 

@@ -4,6 +4,7 @@
 
 #include "base/str.h"
 #include "cli/common/ask.h"
+#include "cli/common/patience.h"
 
 #define TELLS_AFTER    msec(3000)
 #define STREAMS_WITHIN msec(15000) /* a standby that has started, and can follow */
@@ -94,6 +95,7 @@ static int wait_for_result(const struct client *client, bool starts) {
                 return cli_failed(&error);
             continue;
         }
+        patience_renew(&waiter, cluster, given.member);
         if (starts && time_now() >= tells_at && print_why_no_primary(cluster))
             tells_at = NSEC_NEVER;
         ordered_at = has_order(cluster) ? time_now() : ordered_at;

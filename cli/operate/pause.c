@@ -5,6 +5,7 @@
 #include "base/str.h"
 #include "cli/common/ask.h"
 #include "cli/common/job.h"
+#include "cli/common/patience.h"
 #include "cli/common/reach.h"
 #include "client/text.h"
 #include "model/topology.h"
@@ -224,6 +225,7 @@ static int wait_for_end(const struct client *client) {
                 return cli_failed(&error);
             continue;
         }
+        patience_renew(&waiter, cluster, cluster->primary);
         if (waits_for_failover(cluster) && cluster->sealed && cluster->paused == NULL) {
             puts("The pause has ended, and there is no primary. To see the possible loss and choose one: ttorch "
                  "failover");

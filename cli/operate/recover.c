@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "cli/common/ask.h"
+#include "cli/common/patience.h"
 #include "cli/common/status_table.h"
 #include "cli/sites/recover_side.h"
 #include "cli/sites/recover_site.h"
@@ -37,7 +38,8 @@ static int show_plan(const struct cluster_status *own) {
 static int follow(struct waiter *waiter, const char *old_id) {
     char duration[TEXT_MAX];
     auto_status *own = NULL;
-    while (waiter_status(waiter, &own))
+    while (waiter_status(waiter, &own)) {
+        patience_renew(waiter, own, own->self);
         /* The daemon first goes through its old log again, and meanwhile may name a primary that is no more. */
         if (status_admits_clients(own) && own->fresh && strcmp(own->cluster_id, old_id) != 0 &&
             own->epoch > RECOVER_JUMP && strcmp(own->primary, own->self) == 0) {
@@ -53,6 +55,7 @@ static int follow(struct waiter *waiter, const char *old_id) {
                        own->primary, (long long)own->epoch, text_duration(after_ms, duration));
             return EXIT_DONE;
         }
+    }
     fprintf(
         stderr,
         "ttorch: no primary within %g s: %s\nhint: ttorchd keeps trying. To see the progress, run \"ttorch status\".\n",

@@ -6,6 +6,7 @@
 #include "base/str.h"
 #include "cli/common/ask.h"
 #include "cli/common/job.h"
+#include "cli/common/patience.h"
 #include "cli/common/plan.h"
 #include "cli/operate/move_in.h"
 #include "client/moment.h"
@@ -100,6 +101,7 @@ static int follow_switchover(const struct client *client, struct switchover_plan
     auto_status *cluster = NULL;
     uint64_t took_ms = 0;
     while (waiter_status(&waiter, &cluster)) {
+        patience_renew(&waiter, cluster, cluster->primary);
         enum switchover_outcome outcome = switchover_outcome(plan, number, cluster);
         if (outcome != SWITCHOVER_UNDER_WAY && took_ms == 0)
             took_ms = msec_between(waiter.began, time_now());

@@ -6,6 +6,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "cli/common/patience.h"
 #include "cli/sites/rejoining.h"
 #include "client/text.h"
 #include "client/waiter.h"
@@ -47,6 +48,7 @@ static int await_primary(const struct client *client, const struct recover_optio
     auto_status *own = NULL;
     bool serves = false;
     while (waiter_status(&waiter, &own)) {
+        patience_renew(&waiter, own, NULL);
         serves = flag_of(own->side, "serves") && own->fresh && status_admits_clients(own) &&
                  flag_of(own->side, "independent") == options->independent;
         if (own->fresh && own->paused != NULL && !flag_of(own->paused, "ends"))

@@ -9,6 +9,7 @@
 #include "base/process/subprocess.h"
 #include "base/str.h"
 #include "cli/common/host_backups.h"
+#include "cli/common/patience.h"
 #include "cli/sites/rejoining.h"
 #include "client/text.h"
 #include "client/waiter.h"
@@ -243,6 +244,7 @@ static status await_primary(struct waiter *waiter, const json_t *recovery, struc
     while (waiter_status(waiter, own)) {
         if (is_recovered(*own, old_id) && status_admits_clients(*own))
             return OK;
+        patience_renew(waiter, *own, primary);
         if (strcmp(text_of(recovery_of(*own), "cluster_id"), old_id) == 0 && time_now() > waiter->began + BEGIN_WAIT)
             return error_set_hint(error, "Run \"ttorch status\" there. If nothing has changed, run this command again.",
                                   "%s has not reported that it began the recovery", primary);

@@ -238,7 +238,8 @@ static const struct step steps_of_detach[] = {
     [DETACH_RESUME] = {.name = "resume replay", .enter = detach_resume, .next = DETACH_RECEIVER},
     [DETACH_POSITION] = {.name = "position", .enter = op_identify, .answered = detach_position_known},
 };
-const struct op_steps detach_steps = {steps_of_detach, DETACH_SEEN, 60000, sizeof(struct detach_state)};
+const struct op_steps detach_steps = {steps_of_detach, DETACH_SEEN, 60000, sizeof(struct detach_state),
+                                      WORK_OF_STARTUP};
 
 /* ---- FOLLOW and FETCH ---- */
 

@@ -72,7 +72,7 @@ enum {
 };
 
 #define NO_WAL              "no member has the required old WAL any more"
-#define ARCHIVE_MS          15000 /* the cluster lacks this standby meanwhile */
+#define ARCHIVE_IDLE_MS     15000 /* without progress; the cluster lacks this standby meanwhile */
 #define LOOKS_BEFORE_ASKING 100   /* some seconds */
 
 static void rewind_check(struct pgctl *pgctl) {
@@ -383,18 +383,26 @@ static void rewind_started(struct pgctl *pgctl, const PGresult *result) {
     op_done(pgctl);
 }
 
-/* pg_rewind removes the segments that the new primary lacks, also those that this member has never archived. */
+/* pg_rewind removes the segments that the new primary lacks, also those that this member has never archived. This
+ * step is entered again whenever the program may have been idle for too long. */
 static void rewind_archive(struct pgctl *pgctl) {
     char lsn[LSN_TEXT_MAX];
     uint64_t fork = pgctl->op.operation.base.lsn, archived = pgctl->slots.wanted.archived.lsn;
     uint64_t limit = archived != 0 && archived < fork ? archived : fork;
     const char *const argv[] =
         WORKER_ARGV(WORKER_BACKUP, pgctl->config->file, STR_FORMAT(ARCHIVE_FILL "%s", lsn_text(limit, lsn)));
-    if (file_exists(STR_FORMAT("%s/pgbackrest.conf", pgctl->config->data_directory)) &&
-        archive_waits_before(pgctl->config->postgresql.data_directory, limit))
-        op_run_program(pgctl, (struct child_config){.argv = argv, .deadline_ms = ARCHIVE_MS});
-    else
+    uint64_t idle_ms = msec_between(pgctl->facts.progress_at, time_now());
+    if (pgctl->op.child != NULL && idle_ms < ARCHIVE_IDLE_MS) {
+        op_again(pgctl, ARCHIVE_IDLE_MS - (unsigned)idle_ms);
+    } else if (pgctl->op.child != NULL) {
+        child_kill(pgctl->op.child);
+    } else if (file_exists(STR_FORMAT("%s/pgbackrest.conf", pgctl->config->data_directory)) &&
+               archive_waits_before(pgctl->config->postgresql.data_directory, limit)) {
+        op_again(pgctl, ARCHIVE_IDLE_MS);
+        op_spawn(pgctl, argv, NULL);
+    } else {
         op_next(pgctl);
+    }
 }
 
 static const struct step steps[] = {

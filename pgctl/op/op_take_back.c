@@ -1,6 +1,6 @@
 /* TAKE_BACK: stops a PostgreSQL that an operator has started in the data directory during a pause.
  *
- * A fast stop ends all sessions at once. If the rest takes too long, an immediate stop follows, and then SIGKILL.
+ * A fast stop ends all sessions at once. If the rest makes no progress, an immediate stop follows, and then SIGKILL.
  * PostgreSQL recovers from both at its next start.
  *
  * The postmaster removes its lock file before it exits, and the log collector ends after it. No start is possible until
@@ -20,6 +20,20 @@ static int signal_at(unsigned look) {
     return look == 0 ? SIGINT : look == IMMEDIATE_AFTER ? SIGQUIT : look == KILL_AFTER ? SIGKILL : 0;
 }
 
+struct take_back_state {
+    nsec progress_at; /* as the facts had it at the last look */
+};
+
+/* The looks between the fast and the immediate stop count from the last progress. */
+static unsigned count_look(struct pgctl *pgctl) {
+    struct op *op = &pgctl->op;
+    struct take_back_state *state = op->own;
+    if (state->progress_at != pgctl->facts.progress_at && op->looks > 0 && op->looks <= IMMEDIATE_AFTER)
+        op->looks = 1;
+    state->progress_at = pgctl->facts.progress_at;
+    return op->looks++;
+}
+
 static void stop_stranger(struct pgctl *pgctl) {
     const struct stranger *stranger = &pgctl->stranger;
     pgctl_look_at_data(pgctl);
@@ -28,7 +42,7 @@ static void stop_stranger(struct pgctl *pgctl) {
     } else if (stranger->hand != HAND_SERVER) {
         pgctl_look_soon(pgctl);
         op_done(pgctl);
-    } else if (kill(stranger->pid, signal_at(pgctl->op.looks++)) != 0 && errno != ESRCH) {
+    } else if (kill(stranger->pid, signal_at(count_look(pgctl))) != 0 && errno != ESRCH) {
         op_fail(pgctl, "could not stop process %d: %s", (int)stranger->pid, strerror(errno));
     } else {
         op_again(pgctl, LOOK_MS);
@@ -36,4 +50,4 @@ static void stop_stranger(struct pgctl *pgctl) {
 }
 
 static const struct step steps[] = {{.name = "stop", .enter = stop_stranger}};
-const struct op_steps take_back_steps = {steps, 0, 60000};
+const struct op_steps take_back_steps = {steps, 0, 60000, sizeof(struct take_back_state), WORK_OF_CHECKPOINTER};

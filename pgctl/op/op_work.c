@@ -4,13 +4,15 @@
 
 /* A regular checkpoint goes on while a stop hangs at a session that does not end. */
 static const char *find_checkpointer_title(const struct pgctl *pgctl) {
-    return pgctl->op.operation.kind == OP_STOP ? ": checkpointer performing shutdown " : ": checkpointer ";
+    enum operation_kind kind = pgctl->op.operation.kind;
+    return kind == OP_STOP || kind == OP_TAKE_BACK ? ": checkpointer performing shutdown " : ": checkpointer ";
 }
 
 static struct progress_sample take_sample(const struct pgctl *pgctl) {
     struct progress_sample sample = {0};
     unsigned workers = pgctl->op.steps->workers;
-    pid_t postmaster = pgctl->guard_state.postmaster_pid;
+    pid_t postmaster =
+        pgctl->op.operation.kind == OP_TAKE_BACK ? pgctl->stranger.pid : pgctl->guard_state.postmaster_pid;
     if ((workers & WORK_OF_PROGRAM) != 0 && pgctl->op.child != NULL)
         progress_add_process(&sample, child_pid(pgctl->op.child));
     if ((workers & WORK_OF_STARTUP) != 0 && postmaster > 0)

@@ -12,6 +12,7 @@
 
 #define EXIT_UNKNOWN_POSTGRES 46         /* pgBackRest's VersionNotSupportedError */
 #define LAST_WAIT             msec(4000) /* by then pgctl has ended the archiver */
+#define COUNT_EVERY           msec(1000) /* a count reads the whole directory */
 #define LOOK_EVERY_MS         5
 #define NAME_SIZE             64
 #define REMEDY                                                                                                         \
@@ -69,6 +70,29 @@ static bool await_file(struct task *task, const char *name, nsec deadline) {
     return !file_exists(mark);
 }
 
+/* Counts the files that wait for the archiver, up to `last`. */
+static unsigned count_waiting(const struct task *task, const char *last) {
+    const char *marks = STR_FORMAT("%s/pg_wal/archive_status", task->live.data_directory);
+    unsigned count = 0;
+    DIRECTORY_FOREACH(entry, marks) {
+        count += strstr(entry.name, ".ready") != NULL && strncmp(entry.name, last, strlen(last)) <= 0;
+    }
+    return count;
+}
+
+static bool await_backlog(struct task *task, const char *last, nsec patience) {
+    unsigned left = count_waiting(task, last);
+    for (nsec progress_at = time_now(); !await_file(task, last, time_now() + COUNT_EVERY);) {
+        unsigned before = left;
+        left = count_waiting(task, last);
+        if (left < before)
+            progress_at = time_now();
+        else if (time_now() >= progress_at + patience)
+            return false;
+    }
+    return true;
+}
+
 status archive_await_recent(struct task *task, unsigned wait_ms, struct error *error) {
     char name[NAME_SIZE];
     uint64_t is_on;
@@ -78,7 +102,7 @@ status archive_await_recent(struct task *task, unsigned wait_ms, struct error *e
     status result = db_ask_number(live, ARCHIVE_IS_ON_SQL, NULL, &is_on, error);
     PQfinish(live);
     is_archiving = result == OK && is_on != 0;
-    if (!is_archiving || !find_waiting(task, name) || await_file(task, name, time_now() + msec(wait_ms)))
+    if (!is_archiving || !find_waiting(task, name) || await_backlog(task, name, msec(wait_ms)))
         return result;
     return error_set_hint(error, REMEDY, "the archive has not accepted %s within %u s, and would never get it", name,
                           wait_ms / 1000);

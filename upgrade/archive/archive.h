@@ -11,7 +11,8 @@ bool archive_knows_postgres(const struct config *config, const char *data_direct
 /* Fails if the cluster has backups, and this host's pgBackRest does not support the side's data directory. */
 status archive_check_program(const struct task *task, struct error *error) must_check;
 
-/* Runs before writes stop. Waits until the live server has archived the files that wait now. */
+/* Runs before writes stop. Waits until the live server has archived the files that wait now, or has archived none of
+ * them for `wait_ms`. */
 status archive_await_recent(struct task *task, unsigned wait_ms, struct error *error) must_check;
 /* After archive_await_recent, when the live server has written its last record. Waits for its archiver. */
 status archive_await_last(struct task *task, struct error *error) must_check;

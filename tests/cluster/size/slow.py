@@ -19,3 +19,9 @@ class Slow(Cluster):
         super().__init__(members, witness=members == 2, postgresql=settings)
         subprocess.run(["gcc", "-shared", "-fPIC", "-D_GNU_SOURCE", f'-DSLOW_DISK="{self.directory}"',
                         "-o", self.program("slow_disk.so"), pathlib.Path(__file__).with_name("slow_disk.c")], check=True)
+
+
+def change_pages(primary, count):
+    primary.query("CREATE TABLE IF NOT EXISTS pages (number int) WITH (fillfactor = 10)")
+    primary.query("CHECKPOINT")
+    primary.query("INSERT INTO pages SELECT generate_series(1, %s)", 22 * count)

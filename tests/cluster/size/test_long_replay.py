@@ -30,7 +30,7 @@ def test_a_new_copy_receives_wal_during_its_long_replay(of_file):
     writer.start()
     try:
         primary.ttorch("reclone", copy.name, "--yes", "--timeout", "1", check=False)
-        (cluster.directory / "replay").touch()
+        (cluster.directory / "reads").touch()
         cluster.wait(lambda: "clone done" in copy.log()[logged:], 90, "the clone is done")
         cluster.wait_redundant(120)
     finally:

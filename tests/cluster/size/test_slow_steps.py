@@ -4,7 +4,7 @@ import time
 import pytest
 
 from cluster import Cluster
-from slow import Slow
+from slow import Slow, change_pages
 
 pytestmark = pytest.mark.limit(300)
 SPARE = "pgsql_tmp.ttorch_spare"
@@ -47,12 +47,6 @@ def test_a_promotion_that_removes_much_spare_wal_is_not_killed(cluster):
     assert cluster.wait_new_primary(old, 60) is standby
     assert cluster.epoch() == epoch + 1 and "promote failed" not in standby.log()
     old.start()
-
-
-def change_pages(primary, count):
-    primary.query("CREATE TABLE IF NOT EXISTS pages (number int) WITH (fillfactor = 10)")
-    primary.query("CHECKPOINT")
-    primary.query("INSERT INTO pages SELECT generate_series(1, %s)", 22 * count)
 
 
 def test_a_stop_waits_for_its_last_checkpoint(cluster):

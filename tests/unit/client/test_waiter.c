@@ -70,6 +70,14 @@ static void test_a_lasting_phase_is_due_once(void **state) {
     assert_false(waiter_phase_is_due(&phase, "", 0));
 }
 
+static void test_only_another_mark_begins_the_time_again(void **state) {
+    (void)state;
+    int64_t looks = 0;
+    for (struct waiter waiter = waiter_within(msec(1000)); waiter_next(&waiter); looks++)
+        waiter_note_progress(&waiter, looks < 30 ? looks / 5 : 6);
+    assert_int_equal(looks, 40);
+}
+
 static void test_the_former_handler_returns(void **state) {
     (void)state;
     signal(SIGINT, SIG_IGN);
@@ -80,8 +88,10 @@ static void test_the_former_handler_returns(void **state) {
 }
 
 int main(void) {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_looks_end_at_the_deadline), cmocka_unit_test(test_the_daemon_can_be_away_for_a_while),
-        cmocka_unit_test(test_a_lasting_phase_is_due_once), cmocka_unit_test(test_the_former_handler_returns)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(test_looks_end_at_the_deadline),
+                                       cmocka_unit_test(test_the_daemon_can_be_away_for_a_while),
+                                       cmocka_unit_test(test_a_lasting_phase_is_due_once),
+                                       cmocka_unit_test(test_only_another_mark_begins_the_time_again),
+                                       cmocka_unit_test(test_the_former_handler_returns)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
