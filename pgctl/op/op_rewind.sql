@@ -44,4 +44,8 @@ WHERE name ~ '^[0-9A-F]{24}$';
 
 -- name: is_flushed
 -- Tells whether the source has sent all WAL that this server has replayed. It sends only what it has flushed.
-SELECT coalesce(pg_last_wal_receive_lsn() >= pg_last_wal_replay_lsn(), false) AS is_flushed;
+-- The received position moves only with WAL behind the replayed one. So for an idle source, the end that it reports counts.
+SELECT coalesce(
+    greatest(pg_last_wal_receive_lsn(), (SELECT latest_end_lsn FROM pg_stat_wal_receiver)) >= pg_last_wal_replay_lsn(),
+    false
+) AS is_flushed;
