@@ -107,6 +107,13 @@ bool setback_is_whole(const struct core *core, Position base) {
            position_compare(seen->position, base) == 0;
 }
 
+/* All that we have beyond the base of `next` was fetched from the writer, when that base had already been chosen. */
+static bool has_only_fetched_it(const struct core *core, const Epoch *left, const Epoch *next) {
+    const struct last_fetch *fetch = &core->standby.last_fetch;
+    return left != NULL && fetch->epoch >= next->epoch && data_id_equal(fetch->source, left->primary) &&
+           position_compare(fetch->after, next->base) <= 0;
+}
+
 bool setback_keeps_wal(struct core *core, Position left_at) {
     const Topology *topology = &core->topology;
     const Epoch *left = topology_epoch_of_timeline(topology, left_at.timeline);
@@ -115,7 +122,8 @@ bool setback_keeps_wal(struct core *core, Position left_at) {
     if (left != NULL && self->ticket != 0 && data_id_equal(left->primary, (DataId){self->id, self->held_data_id}))
         return false;
     for (const Epoch *epoch = topology->epochs; epoch < topology->epochs + topology->epochs_count; epoch++)
-        if (epoch->whole_base && epoch->epoch > topology->exchange_epoch && position_compare(epoch->base, left_at) == 0)
+        if (epoch->whole_base && epoch->epoch > topology->exchange_epoch &&
+            position_compare(epoch->base, left_at) == 0 && !has_only_fetched_it(core, left, epoch))
             core->setback.has_forgotten_wal = !planted(LATEWAL);
     return core->setback.has_forgotten_wal;
 }

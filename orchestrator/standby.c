@@ -320,8 +320,11 @@ struct next_op standby_op_when_sealed(struct core *core) {
         position_compare(detached->position, core_observation(core, source)->position) < 0 &&
         position_is_prefix(topology, detached->position, core_observation(core, source)->position) &&
         detached->position.lsn >= core_observation(core, source)->oldest_lsn &&
-        core_due(core, core->standby.fetched_at + FETCH_AGAIN))
+        core_due(core, core->standby.fetched_at + FETCH_AGAIN)) {
+        DataId data = {source, core_observation(core, source)->data_id};
+        core->standby.last_fetch = (struct last_fetch){topology->epoch, data, detached->position};
         return next_op(OP_FETCH, "a member that is not to become primary has more WAL");
+    }
     return no_op();
 }
 

@@ -235,7 +235,12 @@ struct standby {
     nsec streaming_lost_at;  /* 0 = it streams */
     bool was_adopted;        /* and does not follow yet: what its receiver's name says is from an earlier time */
     nsec fetched_at;         /* FETCH begun */
-    nsec lacks_since;        /* its replay is paused, as it has less of a parameter than the primary; 0 = not so */
+    struct last_fetch {
+        uint32_t epoch; /* whose seal it served */
+        DataId source;
+        Position after; /* where our own WAL ended */
+    } last_fetch;
+    nsec lacks_since; /* its replay is paused, as it has less of a parameter than the primary; 0 = not so */
     /* While it is down: is its WAL part of the history of `epoch`? */
     struct comparison {
         uint32_t epoch; /* 0 = not known */
