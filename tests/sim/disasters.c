@@ -57,6 +57,8 @@ static bool make_plan(const struct world *world) {
 static bool has_more_wal(const struct modelled_postgres *a, const struct modelled_postgres *b) {
     if (a->data != DATA_COMPLETE || a->data_id == 0 || a->length == 0)
         return false;
+    if (a->wal[0].content != b->wal[0].content)
+        return false; /* one has not made the switch of an upgrade yet, and positions in two systems do not compare */
     uint32_t timeline = a->wal[a->length - 1].timeline, other = b->wal[b->length - 1].timeline;
     return timeline != other ? timeline > other : a->length > b->length;
 }

@@ -12,6 +12,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "model/successor.h"
 #include "orchestrator/gate.h"
 #include "orchestrator/proof.h"
 #include "tests/sim/episodes/episodes.h"
@@ -114,14 +115,29 @@ static bool only_another_site_has_data(void) {
     return host_is_remote(world, host_of(world, world->topology.primary.member));
 }
 
+/* A member that is being recloned is never promoted automatically. */
+static bool only_recloned_members_have_data(void) {
+    bool has_any = false;
+    for (unsigned i = 0; i < world->members_count; i++) {
+        const Member *member = topology_member_named(&world->topology, world->members[i].config.name);
+        if (member == NULL || is_observer_member(world, i) || world->members[i].postgres.data != DATA_COMPLETE)
+            continue;
+        if (!member_awaits_reclone(&world->topology, member))
+            return false;
+        has_any = true;
+    }
+    return has_any;
+}
+
 /* Operators have run PostgreSQL by hand, and nobody can show which member has every commit. Or `ttorch recover` or
  * `ttorch upgrade back --accept-loss` has made a member with priority 0 the primary, and that has failed. */
 static bool waits_for_a_choice(void) {
     bool was_recovered = world->former_length != 0 && plan_has_sites(&world->plan);
     bool was_exception = (was_recovered || world->history.upgrade.was_lossy) &&
                          world->plan.priorities[host_of(world, world->topology.primary.member)] == 0;
-    return world->topology.sealed && (was_exception || only_another_site_has_data() || hands_were_at_work(world) ||
-                                      proof_first_clear_timeline(&world->topology) != 0);
+    return world->topology.sealed &&
+           (was_exception || only_another_site_has_data() || only_recloned_members_have_data() ||
+            hands_were_at_work(world) || proof_first_clear_timeline(&world->topology) != 0);
 }
 
 /* Most voters have lost their state, or a member's WAL is doubted. Only a newer protocol helps, and some member does
