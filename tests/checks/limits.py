@@ -130,7 +130,8 @@ def print_kinds(limits: list[Limit], kinds: dict[tuple[str, str], str], lists: b
         return
     for kind, count in collections.Counter(kind for kind, _ in rows).items():
         print(f"{count:5} {kind}")
-    print(f"{sum(kind != 'none' for kind, _ in rows):5} limits, {sum(limit.is_time and kind != 'none' for kind, limit in rows)} of them times")
+    real = [limit for kind, limit in rows if kind != "none"]
+    print(f"{len(real):5} limits, {sum(limit.is_time for limit in real)} of them times")
 
 
 def main(root: pathlib.Path, options: list[str]) -> int:

@@ -54,7 +54,8 @@ def test_a_rewind_saves_unarchived_wal_until_the_repository_hangs(make_pair):
     old.kill_everything()
     cluster.wait_new_primary(old, 40)
     clone.query(SEGMENT)
-    cluster.wait(lambda: is_archived(cluster, f"{cluster.epoch():08X}????????????????") and not problems(clone, "archive_gap"), 60, "it archives")
+    cluster.wait(lambda: is_archived(cluster, f"{cluster.epoch():08X}????????????????") and not problems(clone, "archive_gap"),
+                 60, "it archives")
     cluster.before_push(f'case "$*" in *{last}*) sleep 1000 ;; esac; sleep 5')
     old.start()
     cluster.wait(lambda: "rewind done" in old.log(), 60, "the rewind has given up the last segment")
