@@ -22,6 +22,6 @@ def test_a_switch_waits_while_the_archiver_makes_progress(make_upgrading):  # no
         (slow / member.query("SELECT pg_walfile_name(pg_current_wal_lsn())")).touch()
         member.query("SELECT pg_switch_wal()")
     began = time.monotonic()
-    cluster.upgrade(NEW, "--switch", "--within", "20s")
+    cluster.upgrade("switch", "--within", "20s")
     assert time.monotonic() - began > 80
     cluster.wait_major(NEW)
