@@ -32,7 +32,7 @@ struct waiter waiter_within(nsec limit);
 
 nsec waiter_deadline(const struct waiter *waiter); /* NSEC_NEVER with WAITER_FOREVER */
 bool waiter_is_late(const struct waiter *waiter);
-/* Makes the timeout a time without progress: it begins again whenever `mark` differs from that of the last call. */
+/* Restarts the timeout if `mark`, any number that changes with progress, differs from that of the last call. */
 void waiter_note_progress(struct waiter *waiter, int64_t mark);
 /* Pauses, except before the first look. Returns false if the deadline has passed then. */
 bool waiter_next(struct waiter *waiter) must_check;

@@ -20,7 +20,7 @@ bool backup_was_interrupted(const struct core *core, BackupKind kind, uint64_t b
 bool backup_loses_wal(const struct core *core, uint64_t most_bytes);
 /* On the primary: that the last backup is old, or failed, or could not be restored. */
 void backup_problems(const struct core *core, struct problems *problems);
-/* The last backup is younger than two intervals, and no gap in the archive is known behind it. */
+/* The last backup is younger than twice the time between backups, and the archive has no known gap since. */
 bool backup_is_recent(const struct core *core);
 /* This member is the primary, and the status says that a restore can reach its archived WAL. */
 bool backup_promises_wal(const struct core *core);

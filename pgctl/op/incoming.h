@@ -20,6 +20,6 @@ struct incoming {
 /* Before the first start of a data directory. Does nothing unless it is a copy with a long replay. */
 void incoming_begin(struct pgctl *pgctl);
 void incoming_take(struct pgctl *pgctl);
-/* Whether the server, which has replayed up to `replayed`, would still begin to stream too late. */
+/* Whether the receiver must go on: so much WAL is left after `replayed` that the slot could be lost meanwhile. */
 bool incoming_is_needed(const struct pgctl *pgctl, uint64_t replayed);
 void incoming_end(struct pgctl *pgctl);

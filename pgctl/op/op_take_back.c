@@ -24,7 +24,7 @@ struct take_back_state {
     nsec progress_at; /* as the facts had it at the last look */
 };
 
-/* The looks between the fast and the immediate stop count from the last progress. */
+/* Returns how often we have checked the server since its stop last made progress. signal_at() escalates by that. */
 static unsigned count_look(struct pgctl *pgctl) {
     struct op *op = &pgctl->op;
     struct take_back_state *state = op->own;
