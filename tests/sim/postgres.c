@@ -926,6 +926,20 @@ static bool replace(struct world *world, unsigned member, const struct operation
     return true;
 }
 
+/* As pgctl/op/incoming.c: during its first start, a copy gets further WAL of its own timeline. */
+static void receive_while_starting(struct world *world, unsigned member) {
+    struct modelled_postgres *to = postgres_of(world, member);
+    const struct operation *operation = &world->members[member].operation;
+    const struct modelled_postgres *from = source_of(world, member, operation);
+    if (from == NULL || to->server != SERVER_DOWN || to->data != DATA_COMPLETE || !is_prefix(to, from))
+        return;
+    if (position_of(to).timeline != operation->timeline || to->length < postgres_oldest(world, from))
+        return;
+    for (; to->length < from->flushed && from->wal[to->length].timeline == operation->timeline; to->length++)
+        to->wal[to->length] = from->wal[to->length];
+    to->flushed = to->length;
+}
+
 /* pg_rewind copies all that a primary has written, but the operation ends only when the primary has flushed that. */
 static bool end_rewind(struct world *world, unsigned member, const struct operation *operation) {
     struct modelled_postgres *to = postgres_of(world, member), *from = source_of(world, member, operation);
@@ -1345,6 +1359,8 @@ void pgctl_end(struct world *world, unsigned member) {
     if (world->now < ends) {
         if (!slow_steps_go_on(world, member, ends))
             abandon(world, member);
+        else if (self->operation.kind == OP_START && self->operation.is_new_copy && world->plan.slowness != 0)
+            receive_while_starting(world, member);
         return;
     }
     struct operation_result result = {
