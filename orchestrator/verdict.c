@@ -193,6 +193,8 @@ static void note_hope(struct core *core, const struct tally *tally) {
     bool has_two_views = tally->failing + tally->routers_blocked >= VIEWS_NEEDED;
     if (!core->topology.open)
         access->hopeful_at = 0;
+    if (!lacks_evidence && (access->verdict.outlook == OUTLOOK_LOAD || access->verdict.outlook == OUTLOOK_LOCKS))
+        access->excused_at = core->now;
     if (helps || (lacks_evidence && has_two_views && access->blocked_since == core->now))
         access->hopeful_at = core->now;
     if (helps || !lacks_evidence || core_due(core, access->hopeful_at + EVIDENCE_WAIT))
@@ -251,6 +253,10 @@ bool verdict_hand_over(struct core *core, struct actions *actions) {
     nsec patience = verdict->failure == LOGIN_HANGS ? msec(core->config.probe_timeout_ms) : 0;
     if (!core_has_lasted(core, core->access.helps_since, patience > PATIENCE ? patience : PATIENCE) ||
         verdict->successor == 0)
+        return false;
+    /* A login that began during a load or behind a lock can still fail afterwards. Its failure stands until the
+     * member's next round has ended. */
+    if (core->access.excused_at != 0 && !core_due(core, core->access.excused_at + msec(LOGIN_LIMIT_MS) + PATIENCE))
         return false;
     Command *command = core_propose(core, actions, PROPOSER_COORDINATOR, Command_set_intent_tag);
     if (command == NULL)

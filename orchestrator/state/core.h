@@ -93,6 +93,7 @@ struct access {
     /* verdict.c; a time is 0 while that is not so */
     struct access_verdict verdict;
     nsec suspected_since, blocked_since, helps_since, admits_since;
+    nsec excused_at;             /* a load or a lock last explained why logins fail */
     nsec hopeful_at;             /* a handover was last possible, or the primary was found blocked */
     unsigned handovers;          /* in a row, with no primary between them that has taken clients for long */
     LoginResult handed_over_for; /* each of them */

@@ -20,6 +20,10 @@ sim = executable('sim', 'sim.c', dependencies: world_dep, override_options: sim_
 test('planted', sim, args: ['--planted', '--seeds', '2000', '--seed', '1000'], suite: 'sim', protocol: 'tap', timeout: 1200)
 # Steps that take up to 100 times as long. In the first seed, a primary that restarts in its place starts slowly.
 test('slow_restart_in_place', sim, args: ['--seeds', '1', '--seed', '790001106', '--slow', '--time'], suite: 'sim')
+# Failed logins outlast the load that caused them.
+test('logins_after_load', sim, args: ['--seeds', '1', '--seed', '790154159', '--slow', '--time'], suite: 'sim')
+# The primary keeps less WAL than it writes while a new copy starts.
+test('slow_first_start', sim, args: ['--seeds', '1', '--seed', '790178320', '--slow', '--time'], suite: 'sim')
 test('slow_steps', sim, args: ['--seeds', '200', '--seed', '790000000', '--slow', '--time'], suite: 'sim', timeout: 300)
 # The only voter returns in the middle of a switch, after `ttorch recover` on the other member.
 test('recovered_in_a_switch', sim, args: ['--seeds', '1', '--seed', '42005466', '--upgrade', '--time'], suite: 'sim')

@@ -49,11 +49,24 @@ static void test_it_stays_if_its_own_login_hangs_too(void **state) {
     assert_null(proposed(Command_set_intent_tag));
 }
 
+/* The others' rounds can take long, so their failures may still be those of the time of the load. */
+static void test_the_wait_begins_after_the_load(void **state) {
+    (void)state;
+    member_tells_of_login(1, LOGIN_HANGS);
+    time_passes(4000);
+    member_tells_of_login(1, LOGIN_DONE);
+    time_passes(8000);
+    assert_null(proposed(Command_set_intent_tag));
+    time_passes(1500);
+    assert_non_null(proposed(Command_set_intent_tag));
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup(test_it_hands_over_while_its_own_login_works, busy_primary_is_blocked),
         cmocka_unit_test_setup(test_a_new_login_does_not_begin_the_wait_again, busy_primary_is_blocked),
         cmocka_unit_test_setup(test_it_stays_if_its_own_login_hangs_too, busy_primary_is_blocked),
+        cmocka_unit_test_setup(test_the_wait_begins_after_the_load, busy_primary_is_blocked),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
