@@ -27,6 +27,6 @@ struct hung_worker {
     uint64_t read_bytes; /* by it and its programs */
 };
 
-/* The same for a worker, which would keep all later ones from starting. `child` is NULL if none runs. `is_awaited`: an
- * operator has asked for another run since it began. */
+/* Kills a worker that makes no progress, because it would keep all later ones from starting. `child` is NULL if none
+ * runs. `is_awaited`: an operator has asked for another run since it began. */
 void hung_worker_look(const struct daemon *daemon, struct hung_worker *hung, struct child *child, bool is_awaited);

@@ -34,11 +34,16 @@ void backup_make_sections(const char *settings, struct backup_sections *ret_sect
     }
 }
 
-const char *backup_option_of_command(const char *file_text, const char *command, const char *name) {
+const char *backup_option_of_section(const char *file_text, const char *command, const char *name) {
     const char *lines = STR_FORMAT("\n[global:%s]\n%s=", command, name), *own = strstr(file_text, lines);
+    return own != NULL ? own + strlen(lines) : NULL;
+}
+
+const char *backup_option_of_command(const char *file_text, const char *command, const char *name) {
+    const char *own = backup_option_of_section(file_text, command, name);
     const char *first = backup_option(file_text, name), *sections = strstr(file_text, "\n[global:");
     if (own != NULL)
-        return own + strlen(lines);
+        return own;
     return first != NULL && (sections == NULL || first < sections) ? first : NULL;
 }
 

@@ -31,6 +31,8 @@ struct backup_sections {
 void backup_make_sections(const char *settings, struct backup_sections *ret_sections);
 /* Looks into such a file for the value that holds for `command`, as backup_option does. */
 const char *backup_option_of_command(const char *file_text, const char *command, const char *name);
+/* Returns only a value that was set for `command` alone, or NULL. */
+const char *backup_option_of_section(const char *file_text, const char *command, const char *name);
 
 /* Returns the value, which ends with its line; NULL if the option is not set. */
 const char *backup_option(const char *settings, const char *name);

@@ -84,7 +84,7 @@ static unsigned read_processes(const char *text, const char *command) {
 /* A low value for all commands is meant for backups, and must not slow a restore. */
 static unsigned read_restore_processes(const char *text) {
     unsigned set = read_processes(text, "restore");
-    bool is_own = set != 0 && strstr(text, "[global:restore]\nprocess-max=") != NULL;
+    bool is_own = set != 0 && backup_option_of_section(text, "restore", "process-max") != NULL;
     return is_own || set > machine_count_processors() ? set : 0;
 }
 

@@ -59,7 +59,7 @@ static status run_behind_archiver(const struct backups *backups, const char *pri
         if (result == OK || strstr(error->text, "was not archived before") == NULL ||
             backup_archive_all(backups, primary, &ignored) != OK)
             break;
-        /* The backlog is what pgBackRest and we have waited for. It can grow until the backup ends. */
+        /* The next try gets twice the time that the archiver has needed, because its backlog can grow meanwhile. */
         timeout_s = 2 * (timeout_s + msec_between(failed_at, time_now()) / 1000);
         timeout_s = timeout_s < ARCHIVE_TIMEOUT_S_MAX ? timeout_s : ARCHIVE_TIMEOUT_S_MAX;
     }

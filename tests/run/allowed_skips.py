@@ -20,6 +20,7 @@ ALLOWED = (
     (r"/test_newer_versions\.py::.*: needs PostgreSQL 1[78]$", True, OTHER_VERSION),
     (r"/test_(newer_versions|to_19)\.py::.*: needs PostgreSQL 19$", True, "./dev test release runs it, and so does --postgres 19"),
     (r"/test_pressure\.py::.*: PostgreSQL 14 cannot check itself", True, "later versions run it"),
+    (r"/test_rewind_wal\.py::.*: pg_rewind has --config-file from PostgreSQL 15 on", True, "later versions run it"),
     (r"/test_slots\.py::.*: before PostgreSQL 1[57], ", True, OTHER_VERSION),
     (r"/upgrade/.*: (both versions have|from 16 on|older versions have no) ",
      "TTORCH_UPGRADE_FROM" in os.environ or "TTORCH_UPGRADE_TO" in os.environ, "the default pair of versions runs it"),
