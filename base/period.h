@@ -23,6 +23,7 @@ enum period {
     PERIOD_ALERT_END,         /* a condition must be over for so long, so that one that flaps gives one alert */
     PERIOD_HEARTBEAT,         /* between two calls of alerts.heartbeat */
     PERIOD_CRASHES,           /* crashes of the primary that are no further apart are one series */
+    PERIOD_KEY_CHANGE,        /* a member can have two keys for so long before it reports that */
     PERIODS
 };
 

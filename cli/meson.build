@@ -21,6 +21,7 @@ cli_sources = files(
   'router_host/leave.c', 'router_host/local.c', 'router_host/login_test.c', 'router_host/ports.c', 'router_host/set_up.c',
   'router_host/show.c', 'router_host/variables.c',
   'setup/follow.c', 'setup/former.c', 'setup/init.c', 'setup/invite.c', 'setup/join.c', 'setup/join_settings.c', 'setup/key.c',
+  'setup/key_orders.c', 'setup/key_rotation.c',
   'setup/member.c', 'setup/platform.c', 'setup/source_setup.c', 'setup/token.c',
   'sites/recover_side.c', 'sites/recover_site.c', 'sites/rejoin_site.c', 'sites/rejoining.c',
   'upgrade/begin.c', 'upgrade/findings_print.c', 'upgrade/plan.c', 'upgrade/rehearse.c', 'upgrade/report.c', 'upgrade/steps.c',

@@ -337,6 +337,9 @@ status backup_server_take(void *user, struct connection *connection, const uint8
     }
     if (connection->program != NULL)
         return write_input(connection->program, text, length, error);
+    size_t start = strlen(KEY_ORDER_REQUEST);
+    if (length >= start && memcmp(text, KEY_ORDER_REQUEST, start) == 0)
+        return key_change_serve(user, connection, text + start, length - start, error);
     char words[HELLO_BYTES_MAX + 1];
     snprintf(words, sizeof words, "%.*s", (int)length, (const char *)text);
     return begin(user, connection, words, error);

@@ -147,7 +147,8 @@ static void drain(struct daemon *daemon) {
     enum document_news news = document_settle(daemon);
     if (news == DOCUMENT_HAS_OURS)
         reload(daemon);
-    if (news != DOCUMENT_IS_SAME) /* parameters and access rules apply also if this host's file has a mistake */
+    if (news != DOCUMENT_IS_SAME ||
+        daemon->is_password_due) /* parameters and access rules apply also if this host's file has a mistake */
         reload_pgctl(daemon);
     document_settled(daemon);
     survivors_tick(daemon);
@@ -247,6 +248,7 @@ static status open_pgctl(struct daemon *daemon, struct error *error) {
 }
 
 static void reload_pgctl(struct daemon *daemon) {
+    daemon->is_password_due = false;
     if (daemon->pgctl == NULL)
         return;
     daemon->saved_index = 0;
@@ -273,6 +275,7 @@ static void reload_keys(struct daemon *daemon) {
         return;
     }
     peers_take_keys(daemon->peers, &keys);
+    key_change_note_reload(daemon);
     tls_leave(daemon->certificate);
     daemon->certificate = keys.certificate;
 }
@@ -300,6 +303,7 @@ static status open_peers(struct daemon *daemon, struct error *error) {
     };
     if (peers_open(&daemon->peers, daemon->loop, &peers, &daemon_peers_callbacks, daemon, error) != OK)
         return FAILED;
+    key_change_note_reload(daemon);
     known_addresses_open(STR_FORMAT("%s/hosts", config->data_directory));
     daemon->has_moved = addresses_learn(config, daemon->peers);
     peers_dial_all(daemon->peers, config->join);
@@ -526,6 +530,8 @@ static void on_watchdog(uv_timer_t *timer) {
     data_age_store(daemon->config, &daemon->core);
     daemon_note_release(daemon);
     source_watch_tick(daemon);
+    if (!daemon->ending)
+        key_change_tick(daemon);
     if (!daemon->ending)
         histories_store_mark(daemon);
     if (!daemon->ending)

@@ -301,7 +301,8 @@ static void on_message(void *user, const char *from, const uint8_t *bytes, size_
     if (message_decode(&item->message, bytes, length, &error) != OK) {
         log_warning("from %s: %s", from, error.text);
         item->event.kind = EVENT_TICK;
-    } else if (catch_up_hear(daemon, from, &item->message) || checkup_hear(daemon, from, &item->message)) {
+    } else if (catch_up_hear(daemon, from, &item->message) || checkup_hear(daemon, from, &item->message) ||
+               key_change_hear(daemon, from, &item->message)) {
         item->event.kind = EVENT_TICK;
     } else if (item->message.which_body == Message_survivor_tag) {
         survivors_hear(daemon, from, &item->message.body.survivor);
@@ -374,6 +375,7 @@ static void on_facts(void *user, const struct facts *facts) {
     if (daemon->is_last_good)
         last_good_problem(&item->facts.problems, daemon->config->file);
     source_watch_problem(daemon, &item->facts.problems);
+    key_change_add_problem(daemon, &item->facts.problems);
     repository_watch_add_facts(daemon, &item->facts);
     checkup_take_facts(daemon, facts);
     if (daemon->api != NULL && !daemon->ending)

@@ -9,6 +9,7 @@
 #include "daemon/checkup.h"
 #include "daemon/hung_programs.h"
 #include "daemon/inbox.h"
+#include "daemon/key_change.h"
 #include "daemon/knocks.h"
 #include "daemon/logins.h"
 #include "model/document.h"
@@ -49,6 +50,8 @@ struct daemon {
     struct logging_in logins;
     struct catch_up catch_up;
     struct checkup checkup;
+    struct key_change key_change;
+    bool is_password_due;   /* the replication password's file was written, and pgctl does not know yet */
     uint64_t members_index; /* of the members that they know */
     bool follows_present;   /* and this was no older state of the cluster */
     struct consensus *consensus;

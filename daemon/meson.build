@@ -6,6 +6,7 @@ daemon_sources = files(
   'logins.c', 'view.c',
   'container/adoption.c', 'container/first_database.c', 'container/log_copy.c', 'container/official.c', 'container/supervisor.c',
   'container/volume.c',
+  'key_change.c', 'stored/key_files.c',
   'sites/survivors.c', 'sites/wal_reader.c',
   'stored/addresses.c', 'stored/data_age.c', 'stored/last_good.c', 'stored/late_file.c', 'stored/own_reserve.c',
   'stored/saved_settings.c', 'stored/unreplicated.c')

@@ -29,6 +29,7 @@ struct channel {
     bool open;
     char observer[NAME_MAX_LENGTH + 1];
     uint32_t invited;
+    uint8_t key[KEY_BYTES]; /* that of `keys` on which the handshake rests */
 };
 
 /* ---- who is there ---- */
@@ -67,6 +68,7 @@ static int on_identity(gnutls_session_t session, const char *identity, gnutls_da
         memcpy(ret_key->data, key.bytes, KEY_BYTES);
         snprintf(channel->observer, sizeof channel->observer, "%s", key.observer);
         channel->invited = key.invited;
+        memcpy(channel->key, channel->keys->list[i].bytes, KEY_BYTES);
         return 0;
     }
     return -1;
@@ -114,6 +116,7 @@ static bool set_credentials(struct channel *channel, bool outbound) {
         return gnutls_credentials_set(channel->session, GNUTLS_CRD_PSK, channel->server) == 0;
     }
     identity_of(key, identity);
+    memcpy(channel->key, key->bytes, KEY_BYTES);
     return gnutls_psk_allocate_client_credentials(&channel->client) == 0 &&
            gnutls_psk_set_client_credentials(channel->client, identity, &bytes, GNUTLS_PSK_KEY_RAW) == 0 &&
            gnutls_credentials_set(channel->session, GNUTLS_CRD_PSK, channel->client) == 0;
@@ -154,6 +157,7 @@ void channel_free(struct channel *channel) {
     if (channel->server != NULL)
         gnutls_psk_free_server_credentials(channel->server);
     tls_leave(channel->certificate);
+    explicit_bzero(channel->key, sizeof channel->key);
     free(channel);
 }
 
@@ -162,6 +166,18 @@ const char *channel_observer(const struct channel *channel) { return channel->ob
 uint32_t channel_invited(const struct channel *channel) { return channel->invited; }
 bool channel_may_be(const struct channel *channel, const char *name) {
     return channel->certificate == NULL || tls_peer_names(channel->session, name);
+}
+
+bool channel_uses_certificates(const struct channel *channel) { return channel->certificate != NULL; }
+
+bool channel_is_admitted(const struct channel *channel, const struct keys *keys) {
+    if (channel->certificate != NULL)
+        return keys->certificate == channel->certificate ||
+               (keys->certificate != NULL && tls_trusts_peer(keys->certificate, channel->session));
+    for (unsigned i = 0; i < keys->count; i++)
+        if (gnutls_memcmp(keys->list[i].bytes, channel->key, KEY_BYTES) == 0)
+            return true;
+    return false;
 }
 
 /* ---- talking ---- */

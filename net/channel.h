@@ -25,6 +25,9 @@ const char *channel_observer(const struct channel *channel);
 uint32_t channel_invited(const struct channel *channel);
 /* False: the other side's certificate is for somebody else. Keys name no voter. */
 bool channel_may_be(const struct channel *channel, const char *name);
+/* Whether a side that has `keys` now would still admit the other side. The dates of a certificate do not count. */
+bool channel_is_admitted(const struct channel *channel, const struct keys *keys);
+bool channel_uses_certificates(const struct channel *channel);
 
 status channel_write(struct channel *channel, const uint8_t *text, size_t length, struct error *error) must_check;
 /* Reads what has been received: `ret_length` 0 = nothing more for now. */

@@ -511,7 +511,9 @@ void connections_tick(struct connections *connections, nsec now) {
     for (struct connection *c = connections->first; c != NULL; c = c->next) {
         if (c->state == CONNECTION_CLOSING || now < c->deadline)
             continue;
-        if (c->outbound || c->refusing)
+        if (c->is_withdrawn)
+            connection_close(c, "its key or certificate is no longer accepted");
+        else if (c->outbound || c->refusing)
             connection_close(c, c->state == CONNECTION_CONNECTING ? "no answer" : "no hello");
         else
             drop(c, "no hello");

@@ -21,10 +21,12 @@ struct connection {
     struct peer *peer; /* NULL until an accepted connection has said hello */
     enum connection_state state;
     bool outbound;
-    bool has_spoken;  /* some of its bytes were read */
-    bool refusing;    /* closes once its last frame is written */
-    bool of_observer; /* a program on an observer's host has opened it */
-    void *program;    /* which peers_callbacks has started for this connection; NULL = none */
+    bool has_spoken;                  /* some of its bytes were read */
+    bool refusing;                    /* closes once its last frame is written */
+    bool of_observer;                 /* an observer, or a program on its host, is at the other end */
+    bool is_withdrawn;                /* its key or certificate is no longer accepted, so it closes at its deadline */
+    char caller[NAME_MAX_LENGTH + 1]; /* the member whose program has opened it; "" = none has */
+    void *program;                    /* which peers_callbacks has started for this connection; NULL = none */
     uv_tcp_t tcp;
     uv_connect_t connect;
     nsec deadline; /* of CONNECTING, of GREETING, and of a refusal */

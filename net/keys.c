@@ -98,6 +98,16 @@ status keys_load(struct keys *ret_keys, const char *path, struct error *error) {
     return result;
 }
 
+void keys_print(const struct keys *keys, char text[static KEYS_TEXT_MAX]) {
+    snprintf(text, KEYS_TEXT_MAX, "%s",
+             keys->list[0].observer[0] != '\0'
+                 ? "# The key of this observer of a ttorch cluster. Keep it secret.\n"
+                 : "# The key of this ttorch cluster, the same on every host that votes. Whoever has it is a member: "
+                   "keep it secret.\n");
+    for (unsigned i = 0; i < keys->count; i++)
+        key_line(&keys->list[i], text + strlen(text));
+}
+
 /* ---- making keys ---- */
 
 status key_make(struct key *ret_key, struct error *error) {
@@ -160,4 +170,11 @@ uint32_t key_mark(const struct key *key) {
     uint8_t bytes[KEY_BYTES];
     derive(key, "ttorch mark", bytes);
     return (uint32_t)bytes[0] << 24 | (uint32_t)bytes[1] << 16 | (uint32_t)bytes[2] << 8 | bytes[3];
+}
+
+const struct key *keys_find(const struct keys *keys, uint32_t mark) {
+    for (unsigned i = 0; i < keys->count; i++)
+        if (key_mark(&keys->list[i]) == mark)
+            return &keys->list[i];
+    return NULL;
 }

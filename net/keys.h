@@ -18,6 +18,9 @@ struct key {
     uint8_t bytes[KEY_BYTES];
 };
 
+/* A program's request to ttorchd that begins so continues with a KeyOrder: see model/ttorch.proto. */
+#define KEY_ORDER_REQUEST "keys "
+
 struct tls;
 
 struct keys {
@@ -48,3 +51,8 @@ uint32_t key_mark(const struct key *key);
 void key_password(const struct key *cluster, char password[static KEY_PASSWORD_MAX + 1]);
 /* As it stands in a key file, with its end of line. */
 void key_line(const struct key *key, char line[static KEY_LINE_MAX + 1]);
+/* The text of a whole key file. Wipe it after use. */
+#define KEYS_TEXT_MAX (160 + KEYS_MAX * KEY_LINE_MAX) /* a comment, and the keys */
+void keys_print(const struct keys *keys, char text[static KEYS_TEXT_MAX]);
+/* The key that has this mark; NULL if there is none. */
+const struct key *keys_find(const struct keys *keys, uint32_t mark);

@@ -10,6 +10,7 @@
 #include "base/names.h"
 #include "base/panic.h"
 #include "net/tls.h"
+#include "net/withdrawal.h"
 
 #define RECONNECT_MS          100
 #define RECONNECT_REFUSED_MS  1000
@@ -247,6 +248,7 @@ static void let_in(struct connection *connection, struct peer *peer) {
     size_t length = strlen(connection->name);
     connection_opened(connection);
     connection->peer = peer;
+    connection->of_observer = peer->address.observer;
     peer->connection = connection;
     peer->greeted = true;
     peer->round_trip_ms = connection->round_trip_ms;
@@ -362,6 +364,7 @@ static status program_received(struct connection *connection, const struct frame
         if (!is_member || peers->callbacks.program == NULL)
             return error_set(error, "a program may not connect here as \"%s\" of \"%s\"", member, cluster);
         connection->of_observer = peer->address.observer || *of_key != '\0';
+        memcpy(connection->caller, member, sizeof connection->caller);
         text += used + 1;
         length -= (size_t)used + 1;
         connection_opened(connection);
@@ -399,6 +402,8 @@ static status on_frame(struct connection *connection, const struct frame *frame,
     bool greeting = connection->state == CONNECTION_GREETING;
     if (peers->hooks == NULL)
         return error_set(error, "closing");
+    if (greeting && !withdrawal_admits(connection))
+        return error_set(error, "its key or certificate is no longer accepted");
     if (connection->channel != NULL && channel_invited(connection->channel) != 0)
         return join_received(connection, frame, error);
     if (greeting && frame->type == FRAME_HELLO)
@@ -442,7 +447,7 @@ static void on_closed(struct connection *connection, const char *why) {
     nsec retry_at = time_now() + msec(RECONNECT_MS + (unsigned)rand() % 20);
     if (self_of(peers)->observer)
         retry_at += msec(RECONNECT_OBSERVER_MS + (unsigned)rand() % 200);
-    if (peer->retry_at < retry_at)
+    if (peer->retry_at < retry_at && !connection->is_withdrawn)
         peer->retry_at = retry_at;
     if (peers->hooks != NULL)
         peers->hooks->closed(peers->hooks_user, peer, refused);
@@ -599,6 +604,7 @@ void peers_forget(struct peers *peers, const char *name) {
         return;
     if (peer->connection != NULL)
         connection_close(peer->connection, "it has left the cluster");
+    withdrawal_end_programs(&peers->connections, name);
     resolver_close(&peer->resolver);
     peers->connections.strangers_max -= peer->address.observer;
     *peer = (struct peer){.address = {.observer = true}, .index = peer->index, .peers = peers};
@@ -619,7 +625,12 @@ void peers_take_keys(struct peers *peers, const struct keys *keys) {
     peers->connections.keys = *keys;
     tls_join(keys->certificate);
     tls_leave(former);
+    withdrawal_check_keys(&peers->connections);
 }
+
+const struct keys *peers_keys(const struct peers *peers) { return &peers->connections.keys; }
+
+bool peers_have_withdrawn_link(const struct peers *peers) { return withdrawal_is_pending(&peers->connections); }
 
 /* Waits for the connections, and for the user of the hooks, who may look at `struct peer` until it leaves. */
 static void free_if_done(struct peers *peers) {

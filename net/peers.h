@@ -61,7 +61,6 @@ void peers_send(struct peers *peers, const char *name, const uint8_t *bytes, siz
 /* What is sent between these two goes to each member in one piece, which wakes it once. */
 void peers_cork(struct peers *peers);
 void peers_uncork(struct peers *peers);
-/* The key file changed: from now on, whoever connects needs one of these keys. Open connections stay. */
 /* A member of the cluster that the settings file does not list, or whose address is known better now: "" = not at all.
  * An address in the file goes first. */
 void peers_learn(struct peers *peers, const struct peer_address *address);
@@ -74,7 +73,10 @@ void peers_dial_all(struct peers *peers, bool all);
 void peers_call_twin(struct peers *peers, const struct peer_address *address);
 /* Until then, a silent connection stays open for longer: an overloaded member would be slow to make a new one. */
 void peers_allow_silence(struct peers *peers, nsec until);
+/* From now on, every connection needs one of these keys. Open ones that lack it end: see withdrawal.h. */
 void peers_take_keys(struct peers *peers, const struct keys *keys);
+const struct keys *peers_keys(const struct peers *peers);
+bool peers_have_withdrawn_link(const struct peers *peers);
 
 /* ---- for raft/ ---- */
 

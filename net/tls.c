@@ -13,6 +13,8 @@
 #define CHAIN_MAX      16 /* certificates from the server's to its CA's */
 #define EXPIRES_SOON_S (30 * 86400)
 
+#define PEER_CHAIN_MAX 16 /* GnuTLS verifies no longer chain in a handshake */
+
 struct tls {
     unsigned users;
     gnutls_certificate_credentials_t credentials;
@@ -213,6 +215,24 @@ bool tls_names(const struct tls *tls, const char *name) {
 bool tls_peer_names(void *session, const char *name) {
     unsigned count;
     return certificate_names(gnutls_certificate_get_peers(session, &count), name);
+}
+
+bool tls_trusts_peer(const struct tls *tls, void *session) {
+    gnutls_x509_crt_t chain[PEER_CHAIN_MAX];
+    gnutls_x509_trust_list_t authorities;
+    unsigned count = 0, read = 0, wrong = 0;
+    const gnutls_datum_t *certificates = gnutls_certificate_get_peers(session, &count);
+    bool is_valid = count > 0 && count <= PEER_CHAIN_MAX;
+    while (is_valid && read < count && (is_valid = gnutls_x509_crt_init(&chain[read]) == 0)) {
+        is_valid = gnutls_x509_crt_import(chain[read], &certificates[read], GNUTLS_X509_FMT_DER) == 0;
+        read++;
+    }
+    gnutls_certificate_get_trust_list(tls->credentials, &authorities);
+    is_valid = is_valid && gnutls_x509_trust_list_verify_crt(authorities, chain, count,
+                                                             GNUTLS_VERIFY_DISABLE_TIME_CHECKS, &wrong, NULL) == 0;
+    while (read > 0)
+        gnutls_x509_crt_deinit(chain[--read]);
+    return is_valid && wrong == 0;
 }
 
 struct tls *tls_join(struct tls *tls) {

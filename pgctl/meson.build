@@ -30,6 +30,6 @@ pgctl_sources = files(
   'watch/intact.c', 'watch/login.c', 'watch/override.c', 'watch/own_files.c', 'watch/pause.c', 'watch/probe.c', 'watch/rewound.c', 'watch/recount.c',
   'watch/lock_queue.c', 'watch/login_queue.c',
   'watch/refusals.c', 'watch/rehearse_reach.c', 'watch/rehearse_start.c', 'watch/slots.c', 'watch/unwaited.c',
-  'watch/wal_waits.c') + guard_client_sources
+  'watch/strangers.c', 'watch/wal_waits.c') + guard_client_sources
 pgctl_lib = static_library('pgctl', pgctl_sources, dependencies: [base_dep, model_dep, net_dep, postgres_dep, config_dep, worker_dep])
 pgctl_dep = declare_dependency(link_with: pgctl_lib, dependencies: [base_dep, model_dep, net_dep, postgres_dep, config_dep, worker_dep])

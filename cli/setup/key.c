@@ -6,23 +6,18 @@
 #include "base/file.h"
 #include "cli/adopt/host.h"
 #include "cli/common/cli.h"
+#include "cli/setup/key_rotation.h"
 #include "config/variables.h"
 #include "net/keys.h"
 
 static const char default_file[] = "/etc/ttorch/cluster.key";
 
-static const char comment[] =
-    "# The key of this ttorch cluster, the same on every host that votes. Whoever has it is a "
-    "member: keep it secret.\n";
-
 static status write_keys(const struct keys *keys, const char *path, struct error *error) {
-    char text[sizeof comment + KEYS_MAX * KEY_LINE_MAX];
+    char text[KEYS_TEXT_MAX];
     /* Who may read it: whoever could read the one that it replaces; else the user that runs ttorchd. */
     struct file_options options = file_exists(path) ? file_options_of(path) : host_file_options(0600);
     options.mode = 0600;
-    strcpy(text, comment);
-    for (unsigned i = 0; i < keys->count; i++)
-        key_line(&keys->list[i], text + strlen(text));
+    keys_print(keys, text);
     status result = file_replace(path, &options, text, error);
     explicit_bzero(text, sizeof text);
     return result == OK ? OK : error_prefix(error, "could not write the key");
@@ -34,7 +29,7 @@ static int make(const char *path) {
     struct keys keys = {.count = 1};
     struct error error;
     if (file_exists(path))
-        return cli_fail("To change the key, start with \"ttorch key --add\".", "\"%s\" already exists", path);
+        return cli_fail("To change the key, run \"ttorch key rotate\".", "\"%s\" already exists", path);
     if (key_make(&keys.list[0], &error) != OK || write_keys(&keys, path, &error) != OK)
         return cli_failed(&error);
     printf("Created %s. Copy it to every other voting host, with the same owner and mode.\n", path);
@@ -81,7 +76,8 @@ static int change(struct keys *keys, enum change what, const char *path) {
         [CHANGE_ADD] = ("Added a second key. Copy the file to every other voting host and reload ttorchd on all "
                         "hosts.\nThen run: ttorch key --swap"),
         [CHANGE_SWAP] = "The new key is in use; the old one is still accepted. Copy the file and reload as "
-                        "before.\nThen run: ttorch key --drop",
+                        "before.\nGive each observer the outputs of \"ttorch key --observer NAME\" and \"ttorch key "
+                        "--password\".\nThen run: ttorch key --drop",
         [CHANGE_DROP] =
             "Removed the old key. Copy the file and reload as before; after that, no host accepts the old key."};
     struct error error;
@@ -92,11 +88,15 @@ static int change(struct keys *keys, enum change what, const char *path) {
 }
 
 static struct {
-    const char *file, *observer;
-    bool password, add, swap, drop;
+    const char *action, *file, *observer;
+    bool password, add, swap, drop, yes;
 } given = {.file = default_file};
 
+static const char *const actions[] = {"rotate", NULL};
+
 static const struct option options[] = {
+    {"ACTION", OPTION_CHOICE, NULL, "rotate: change the key on all members", &given.action, .choices = actions},
+    {"--yes", OPTION_FLAG, NULL, "do not ask for confirmation", &given.yes, .letter = 'y', .actions = "rotate"},
     {"--file", OPTION_TEXT, "PATH", "the key file", &given.file, .likely = true},
     {"--observer", OPTION_TEXT, "NAME", "print the key of this observer, for its key file", &given.observer,
      .excludes = 1, .once = true},
@@ -110,11 +110,17 @@ static const struct option options[] = {
 static int run(void) {
     struct keys keys;
     struct error error;
+    bool changes_file = given.add || given.swap || given.drop, prints = given.password || given.observer != NULL;
+    if (given.action != NULL && (changes_file || prints || given.file != default_file))
+        return program_complain(&verb_key, "ttorch key rotate changes the key files that the members' settings name; "
+                                           "it takes only --yes and --config");
+    if (given.action != NULL)
+        return key_rotate(given.yes);
     const char *variable = variables_find(cli_settings_file(), "key_file");
     if (variable != NULL && given.file == default_file)
         return cli_fail("Name the file with --file.", "%s sets the key of this host, so ttorchd may not use %s",
                         variable, default_file);
-    if (!given.add && !given.swap && !given.drop && !given.password && given.observer == NULL)
+    if (!changes_file && !prints)
         return make(given.file);
     if (access(given.file, F_OK) != 0 && errno == ENOENT)
         return cli_fail("To create one, run \"ttorch key\". To use another file, use --file.", "\"%s\" contains no key",
@@ -133,9 +139,13 @@ static int run(void) {
 const struct program verb_key = {
     .name = "ttorch key",
     .summary = "Create or change the cluster's key, which identifies its members.",
-    .details = "Without an option it creates the key file if there is none. All voting hosts have the same file; an "
-               "observer has its own key, which is valid only for its name. docs/SECURITY.md explains how to change "
-               "the key of a running cluster.",
+    .details = "ttorch key\nttorch key rotate\n\n"
+               "Without an option it creates the key file if there is none. All voting hosts have the same file; an "
+               "observer has its own key, which is valid only for its name.\n\n"
+               "`rotate` changes the key and the replication password of a running cluster. If ttorchd must not write "
+               "the key files, run --add, --swap and --drop instead. After each, copy the file to all voting hosts, "
+               "and reload ttorchd everywhere.",
     .options = options,
+    ASKS_DAEMON,
     .run = run,
 };

@@ -144,6 +144,14 @@ static void warn_of_upgrade(const struct cluster_status *cluster, const struct m
                given.name, side);
 }
 
+/* A member that never joined has got no secret. */
+static void advise_new_key(const struct member_status *member, const char *when) {
+    if (strcmp(member->state, "invited") != 0)
+        printf("The former host of %s still has its key. Unless you trust that host or erase it, run \"ttorch key "
+               "rotate\" %s.\n",
+               member->name, when);
+}
+
 static int remove_member(const struct client *client) {
     const struct member_status *member;
     struct error error;
@@ -163,9 +171,11 @@ static int remove_member(const struct client *client) {
     if (!given.yes && !cli_confirmed())
         return EXIT_FAILED;
     int code = leave(client);
-    if (code == EXIT_DONE)
-        printf("%s was removed.\n", given.name);
-    return code;
+    if (code != EXIT_DONE)
+        return code;
+    printf("%s was removed.\n", given.name);
+    advise_new_key(member, "now");
+    return EXIT_DONE;
 }
 
 /* The new host is what the dead one was. */
@@ -196,10 +206,12 @@ static int replace(const struct client *client) {
         json_object_set_new(body, "delay_s", json_integer(number_of(member->delay, "delay_s")));
     warn_of_upgrade(own, member);
     printf("A new host becomes %s. If the old host returns, it stays inactive.%c", given.name, given.yes ? '\n' : ' ');
-    if ((given.yes || cli_confirmed()) && leave(client) == EXIT_DONE)
-        return invite(client, cli_settings_file(), body);
-    json_decref(body);
-    return EXIT_FAILED;
+    if ((!given.yes && !cli_confirmed()) || leave(client) != EXIT_DONE) {
+        json_decref(body);
+        return EXIT_FAILED;
+    }
+    advise_new_key(member, "when the new one has joined");
+    return invite(client, cli_settings_file(), body);
 }
 
 /* The replica replays at once what a lower delay no longer holds back. */

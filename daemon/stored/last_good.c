@@ -17,6 +17,8 @@
 
 /* ---- keeping copies ---- */
 
+static pthread_mutex_t writing = PTHREAD_MUTEX_INITIALIZER;
+
 static status keep_file(char **text, const char *directory, const char *setting, const char *path,
                         struct error *error) {
     char *content = path[0] != '\0' ? file_read(path) : NULL;
@@ -56,11 +58,22 @@ static void save(void *user, void *content) {
     (void)user;
     const char *directory = STR_FORMAT("%s/" DIRECTORY, config->data_directory);
     (void)mkdir(directory, 0700);
+    pthread_mutex_lock(&writing);
     char *text = variables_own_text(config->file, &ignored);
     if (text != NULL && keep_files(&text, directory, config, &ignored) == OK &&
         file_write(STR_FORMAT("%s/settings.yaml", directory), 0600, text, &ignored) == OK)
         (void)!file_write(STR_FORMAT("%s/of", directory), 0600, config->file, &ignored);
+    pthread_mutex_unlock(&writing);
     free(text);
+}
+
+void last_good_renew(const char *state_directory, const char *setting, const char *text) {
+    const char *copy = STR_FORMAT("%s/" DIRECTORY "/%s", state_directory, setting);
+    struct error ignored; /* the next start or reload keeps it */
+    pthread_mutex_lock(&writing);
+    if (file_exists(copy))
+        (void)!file_write(copy, 0600, text, &ignored);
+    pthread_mutex_unlock(&writing);
 }
 
 /* A container with a mistake exits, so that whoever starts it sees that. Its secrets stay off its volume. */

@@ -7,6 +7,8 @@
 
 /* Keeps copies below `data_directory`. Returns at once: a thread of its own writes, as the disk may hang. */
 void last_good_save(const struct config *config);
+/* Replaces the copy of the file that `setting` names, if there is one. It waits for the disk. */
+void last_good_renew(const char *state_directory, const char *setting, const char *text);
 /* For `file`, which cannot be used. FAILED: there are no copies for it. */
 status last_good_load(struct config *ret_config, const char *file) must_check;
 /* The present settings are such copies: a problem for people. */

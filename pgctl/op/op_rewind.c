@@ -35,8 +35,8 @@
 #include "pgctl/repair/fetched_wal.h"
 #include "pgctl/repair/server_log.h"
 #include "pgctl/rewind/rewind_task.h"
-#include "pgctl/settings/password.h"
 #include "pgctl/state/internal.h"
+#include "pgctl/watch/files.h"
 #include "postgres/files/control.h"
 #include "postgres/files/controldata.h"
 #include "postgres/files/features.h"
@@ -108,7 +108,7 @@ static void rewind_check(struct pgctl *pgctl) {
         op_refuse(pgctl, "the data directory is %s",
                   pgctl->data.data_id == 0 ? "not labelled as ours" : data_state_name(pgctl->data.state));
     else if (control_read(&control, pgctl->config->postgresql.data_directory, &error) == FAILED ||
-             pgconf_pgpass(pgctl->config, pgctl->pgpass_path, &error) == FAILED)
+             files_write_pgpass(pgctl, &error) == FAILED)
         op_failed(pgctl, &error);
     else if (control.state == CONTROL_SHUT_DOWN || control.state == CONTROL_SHUT_DOWN_IN_RECOVERY)
         op_enter(pgctl, REWIND_CHECKSUMS);

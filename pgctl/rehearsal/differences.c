@@ -203,7 +203,15 @@ static void take_needs(struct pgctl *pgctl, const PGresult *result) {
 static void on_theirs(void *user, const PGresult *result, const struct error *error) {
     struct pgctl *pgctl = user;
     struct rehearsal *rehearsal = &pgctl->rehearsal;
-    (void)error; /* other checks tell that nobody can log in there */
+    (void)error;
+    /* Other checks tell that a voter cannot log in there. An observer has no slots of others, and so lacks them. */
+    if (pgctl->slots.wanted.count == 0 && strcmp(session_refusal(rehearsal->session), "28P01") == 0) {
+        memset(&rehearsal->differences, 0, sizeof rehearsal->differences);
+        problem_add_at(&rehearsal->differences, "old_password", PROBLEM_CRITICAL, REMEDY_AT_PROBLEM,
+                       "put the primary's password into replication.password_file, and reload ttorchd; \"ttorch key "
+                       "--password\" prints it on a voter",
+                       "the primary rejects its replication password, so it cannot stream after the next interruption");
+    }
     if (result != NULL) {
         memset(&rehearsal->differences, 0, sizeof rehearsal->differences);
         compare_access(pgctl, result);

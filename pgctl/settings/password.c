@@ -27,7 +27,7 @@ status password_read(char *ret_password, const struct config *config, struct err
     return fits ? OK : error_set(error, "%s: the first line must be a password of 1 to 255 bytes", path);
 }
 
-status pgconf_pgpass(const struct config *config, const char *path, struct error *error) {
+status pgconf_pgpass(const struct config *config, const char *path, bool *ret_is_other, struct error *error) {
     char password[PASSWORD_MAX], line[2 * PASSWORD_MAX + 128];
     if (password_read(password, config, error) == FAILED)
         return FAILED;
@@ -39,7 +39,13 @@ status pgconf_pgpass(const struct config *config, const char *path, struct error
     }
     line[length++] = '\n';
     line[length] = '\0';
+    char *former = file_read(path);
     status result = file_write(path, 0600, line, error);
+    if (result == OK)
+        *ret_is_other = former != NULL && strcmp(former, line) != 0;
+    if (former != NULL)
+        explicit_bzero(former, strlen(former));
+    free(former);
     explicit_bzero(line, sizeof line);
     explicit_bzero(password, sizeof password);
     return result;

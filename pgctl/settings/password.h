@@ -3,8 +3,8 @@
 #include "config/config.h"
 #include "net/session.h"
 
-/* Writes the password file of libpq, at `path`. */
-status pgconf_pgpass(const struct config *config, const char *path, struct error *error) must_check;
+/* Writes the password file of libpq, at `path`. `ret_is_other`: that file had another password before. */
+status pgconf_pgpass(const struct config *config, const char *path, bool *ret_is_other, struct error *error) must_check;
 /* The password of the replication login. Wipe it after use. */
 #define PASSWORD_MAX 256
 status password_read(char *ret_password, const struct config *config, struct error *error) must_check;

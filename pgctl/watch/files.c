@@ -21,6 +21,7 @@
 #include "pgctl/space/slot_limit.h"
 #include "pgctl/state/internal.h"
 #include "pgctl/subscribers/slot_kinds.h"
+#include "pgctl/watch/strangers.h"
 #include "postgres/files/features.h"
 #include "postgres/files/names.h"
 
@@ -106,8 +107,11 @@ status files_write_pgconf(struct pgctl *pgctl, struct error *error) {
 }
 
 status files_write_pgpass(struct pgctl *pgctl, struct error *error) {
-    if (pgconf_pgpass(pgctl->config, pgctl->pgpass_path, error) == FAILED)
+    bool is_other;
+    if (pgconf_pgpass(pgctl->config, pgctl->pgpass_path, &is_other, error) == FAILED)
         return FAILED;
+    if (is_other)
+        strangers_end_soon(pgctl);
     pgctl->own_files.pgpass = look_at(pgctl->pgpass_path);
     return OK;
 }

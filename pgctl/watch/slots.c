@@ -20,6 +20,7 @@
 #include "pgctl/watch/oldest_wal.h"
 #include "pgctl/watch/rehearse_reach.h"
 #include "pgctl/watch/slots.sql.h"
+#include "pgctl/watch/strangers.h"
 #include "postgres/files/features.h"
 #include "postgres/files/names.h"
 
@@ -226,11 +227,14 @@ static void round_end(struct pgctl *pgctl, bool failed) {
     statements_forget(keeper);
     if (failed)
         keeper->login_made = false;
+    if (keeper->ends_strangers && !failed)
+        keeper->strangers_end_at = 0;
+    keeper->ends_strangers = false;
     point_reach("slots", "end");
     uv_timer_start(&keeper->tick, tick,
-                   keeper->again                       ? 0
-                   : failed || subscribers_wait(pgctl) ? RETRY_MS
-                                                       : period_ms(PERIOD_SLOTS),
+                   keeper->again                                                        ? 0
+                   : failed || subscribers_wait(pgctl) || keeper->strangers_end_at != 0 ? RETRY_MS
+                                                                                        : period_ms(PERIOD_SLOTS),
                    0);
     keeper->again = false;
 }
@@ -424,6 +428,7 @@ static void slots_read(void *user, const PGresult *result, const struct error *e
         return;
     }
     pgctl->slots.failed = false;
+    strangers_want_end(pgctl);
     want_slots(pgctl, result);
     session_ask(pgctl->slots.session, SLOTS_ACCESS_SQL, STATEMENT_MS, access_seen, pgctl);
 }
@@ -505,6 +510,17 @@ static bool same_peers(const struct slots *a, const struct slots *b) {
     return true;
 }
 
+static bool has_lost_host(const struct slots *before, const struct slots *now) {
+    for (unsigned i = 0; i < before->count; i++) {
+        unsigned k = 0;
+        while (k < now->count && strcmp(before->list[i].host, now->list[k].host) != 0)
+            k++;
+        if (k == now->count)
+            return true;
+    }
+    return false;
+}
+
 static bool any_abandoned(const struct slots *slots) {
     for (unsigned i = 0; i < slots->count; i++)
         if (slots->list[i].abandoned)
@@ -579,6 +595,8 @@ void pgctl_keep_slots(struct pgctl *pgctl, const struct slots *slots) {
     bool same_subscribers = keeper->known && keeper->wanted.subscribers_count == slots->subscribers_count &&
                             memcmp(keeper->wanted.subscribers, slots->subscribers,
                                    sizeof *slots->subscribers * slots->subscribers_count) == 0;
+    if (has_lost_host(&keeper->wanted, slots))
+        strangers_end_soon(pgctl);
     keeper->wanted = *slots;
     keeper->known = true;
     if (slots->major != 0 && slots->major != pgctl->editions.major) {

@@ -9,7 +9,7 @@
 
 struct pgctl;
 
-#define SLOTS_STATEMENTS_MAX (3 * DATA_MEMBERS_MAX + 2 * SUBSCRIBERS_MAX + 10)
+#define SLOTS_STATEMENTS_MAX (3 * DATA_MEMBERS_MAX + 2 * SUBSCRIBERS_MAX + 11)
 
 struct slots_keeper {
     struct session *session;
@@ -24,6 +24,8 @@ struct slots_keeper {
     bool login_spare;      /* what pg_rewind needs was granted in template1 */
     uint64_t access;       /* whether a new session of ttorch gets in: changes with that */
     char verifier[512];    /* of the password that it was given then */
+    nsec strangers_end_at; /* see strangers.h; 0 = nothing is due */
+    bool ends_strangers;   /* this round does that */
     bool checkpointed;     /* since it became primary */
     bool frees_wal;        /* this round ends with a checkpoint, for pgctl/space/held_wal.h */
     char restart_for[128]; /* parameters that take effect only at the next start */

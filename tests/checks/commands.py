@@ -29,6 +29,7 @@ TYPED = {  # the test that types all commands of a page, or those in its blocks 
     "OPERATIONS.md": "cluster/docs/test_commands.py",
     "OS_UPGRADE.md": "cluster/failover/test_serving.py",
     "POOLERS.md": "cluster/clients/test_poolers.py",
+    "PRODUCTION.md": "cluster/security/test_hardened.py",
     "PUBLISHING.md": "cluster/clients/test_publish.py",
     "PUBLISHING.md console": "cluster/docs/test_commands.py",
     "READ_REPLICAS.md": "cluster/docs/test_commands.py",

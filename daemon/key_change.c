@@ -1,0 +1,216 @@
+#include "daemon/key_change.h"
+
+#include <pb_decode.h>
+#include <pb_encode.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/log.h"
+#include "base/panic.h"
+#include "base/period.h"
+#include "base/str.h"
+#include "daemon/internal.h"
+#include "daemon/stored/key_files.h"
+#include "model/codec.h"
+
+static bool derives_password(const struct daemon *daemon) {
+    return daemon->pgctl != NULL && daemon->config->replication.password_file[0] == '\0';
+}
+
+static bool has_keys(const struct keys *keys, const uint32_t *marks, unsigned count) {
+    for (unsigned i = 0; i < keys->count && i < count; i++)
+        if (key_mark(&keys->list[i]) != marks[i])
+            return false;
+    return keys->count == count;
+}
+
+uint32_t key_change_own_mark(const struct daemon *daemon) {
+    const struct keys *keys = peers_keys(daemon->peers);
+    return keys->count > 0 ? key_mark(&keys->list[0]) : 0;
+}
+
+void key_change_note_reload(struct daemon *daemon) { daemon->key_change.password_mark = key_change_own_mark(daemon); }
+
+/* ---- files that were written ---- */
+
+static void take_written_files(struct daemon *daemon) {
+    struct key_change *change = &daemon->key_change;
+    struct key_files files;
+    if (!key_files_take(&files))
+        return;
+    if (files.result != OK) {
+        if (files.serial != 0 || strcmp(change->failure.text, files.error.text) != 0)
+            log_error("could not change the key or the replication password: %s", files.error.text);
+        change->failed_serial = files.serial;
+        change->failure = files.error;
+    } else if (files.keys.count > 0 && peers_keys(daemon->peers)->count > 0) {
+        peers_take_keys(daemon->peers, &files.keys);
+    }
+    if (files.result == OK && files.password[0] != '\0') {
+        change->password_mark = files.password_mark;
+        explicit_bzero(daemon->logins.password, sizeof daemon->logins.password);
+        daemon->is_password_due = true;
+        inbox_add(&daemon->inbox, EVENT_TICK);
+    }
+    explicit_bzero(&files, sizeof files);
+}
+
+static void derive_password(struct key_files *files, const struct key *key) {
+    key_password(key, files->password);
+    files->password_mark = key_mark(key);
+}
+
+static void use_password_of_primary(struct daemon *daemon) {
+    const struct core *core = &daemon->core;
+    const struct keys *keys = peers_keys(daemon->peers);
+    if (keys->count == 0 || !derives_password(daemon) || core->topology.epoch == 0)
+        return;
+    const struct key *key =
+        core_is_primary(core) ? NULL : keys_find(keys, core_observation(core, core->topology.primary.member)->key_mark);
+    struct key_files files = {0};
+    derive_password(&files, key != NULL ? key : &keys->list[0]);
+    if (files.password_mark != daemon->key_change.password_mark)
+        key_files_write(daemon->config, &files);
+    explicit_bzero(&files, sizeof files);
+}
+
+void key_change_tick(struct daemon *daemon) {
+    struct key_change *change = &daemon->key_change;
+    take_written_files(daemon);
+    use_password_of_primary(daemon);
+    if (peers_keys(daemon->peers)->count < KEYS_MAX)
+        change->has_two_since = 0;
+    else if (change->has_two_since == 0)
+        change->has_two_since = time_now();
+}
+
+void key_change_add_problem(const struct daemon *daemon, struct problems *problems) {
+    nsec since = daemon->key_change.has_two_since;
+    if (since != 0 && time_now() > since + msec(period_ms(PERIOD_KEY_CHANGE)))
+        problem_add(problems, "two_keys", PROBLEM_WARNING, "ttorch key rotate",
+                    "a change of the cluster's key is not finished, so the old key is still accepted");
+}
+
+/* ---- an order ---- */
+
+static status make_files(const struct daemon *daemon, const KeyOrder *order, struct key_files *files,
+                         struct error *error) {
+    const struct keys *keys = peers_keys(daemon->peers);
+    struct key given = {0};
+    if (keys->count == 0 || !has_keys(keys, order->expected, order->expected_count))
+        return error_set(error, "its keys have changed meanwhile, as by another \"ttorch key\"");
+    if (daemon->is_last_good)
+        return error_set(error, "its settings file is invalid; \"ttorch doctor\" says why");
+    memcpy(given.observer, keys->list[0].observer, sizeof given.observer);
+    memcpy(given.bytes, order->key.bytes, order->key.size);
+    for (unsigned i = 0; i < order->wanted_count; i++) {
+        const struct key *key = keys_find(keys, order->wanted[i]);
+        if (key == NULL && (i == 0 || key_mark(&given) != order->wanted[i]))
+            return error_set(error, "it lacks the key that it is to use");
+        files->keys.list[files->keys.count++] = key != NULL ? *key : given;
+    }
+    explicit_bzero(&given, sizeof given);
+    if (derives_password(daemon))
+        derive_password(files, &files->keys.list[0]);
+    else if (daemon->pgctl != NULL)
+        memcpy(files->password, order->password, sizeof files->password);
+    return OK;
+}
+
+static const char *name_step(const KeyOrder *order) {
+    return order->wanted_count > order->expected_count   ? "accept a new key too"
+           : order->wanted_count < order->expected_count ? "reject the other key"
+                                                         : "use the other key";
+}
+
+static status carry_out_order(struct daemon *daemon, const KeyOrder *order, const char *origin, struct error *error) {
+    struct key_change *change = &daemon->key_change;
+    struct key_files files = {.serial = order->serial};
+    take_written_files(daemon);
+    if (order->wanted_count == 0 || has_keys(peers_keys(daemon->peers), order->wanted, order->wanted_count))
+        return OK;
+    if (order->serial == change->failed_serial)
+        return error_set(error, "%s", change->failure.text);
+    status result = make_files(daemon, order, &files, error);
+    if (result == OK)
+        key_files_write(daemon->config, &files);
+    if (result == OK && order->serial != change->logged_serial)
+        log_notice("%s asks this member to %s (%s)", order->by, name_step(order), origin);
+    change->logged_serial = order->serial;
+    explicit_bzero(&files, sizeof files);
+    return result;
+}
+
+static KeyReport answer_order(struct daemon *daemon, KeyOrder *order, const char *origin) {
+    KeyReport report = {.serial = order->serial, .derives_password = derives_password(daemon)};
+    struct error error;
+    text_clean(order->by);
+    if (carry_out_order(daemon, order, origin, &error) != OK)
+        snprintf(report.refusal, sizeof report.refusal, "%.*s", (int)sizeof report.refusal - 1, error.text);
+    const struct keys *keys = peers_keys(daemon->peers);
+    for (; report.marks_count < keys->count; report.marks_count++)
+        report.marks[report.marks_count] = key_mark(&keys->list[report.marks_count]);
+    report.has_withdrawn_link = peers_have_withdrawn_link(daemon->peers);
+    return report;
+}
+
+static void send_message(struct daemon *daemon, const char *to, const Message *message) {
+    uint8_t bytes[KeyOrder_size + KeyReport_size];
+    peers_send(daemon->peers, to, bytes, message_encode(message, bytes, sizeof bytes));
+    explicit_bzero(bytes, sizeof bytes);
+}
+
+bool key_change_hear(struct daemon *daemon, const char *from, Message *message) {
+    if (message->which_body != Message_key_order_tag && message->which_body != Message_key_report_tag)
+        return false;
+    const Member *sender = topology_member_named(&daemon->core.topology, from);
+    if (sender == NULL || daemon->ending)
+        return true;
+    if (message->which_body == Message_key_report_tag) {
+        daemon->key_change.observers[member_place(sender->id)] = message->body.key_report;
+    } else if (!sender->observer && daemon->config->members[daemon->config->self].observer) {
+        KeyReport report = answer_order(daemon, &message->body.key_order, STR_FORMAT("through %s", from));
+        send_message(daemon, from, &(Message){.which_body = Message_key_report_tag, .body.key_report = report});
+        explicit_bzero(&message->body.key_order, sizeof message->body.key_order);
+    }
+    return true;
+}
+
+/* An observer's report is its last one. The command repeats its order until the serial fits. */
+static KeyReport serve_order(struct daemon *daemon, const struct connection *connection, KeyOrder *order) {
+    const Member *target = topology_member_named(&daemon->core.topology, order->member);
+    KeyReport refused = {.serial = order->serial};
+    if (daemon->ending || daemon->core.topology.cluster_id == 0)
+        return (KeyReport){0};
+    if (order->cluster_id != daemon->core.topology.cluster_id) { /* a copy has the same key and the same names */
+        snprintf(refused.refusal, sizeof refused.refusal, "another cluster answers at its address");
+        return refused;
+    }
+    if (strcmp(order->member, daemon->config->member) == 0)
+        return answer_order(daemon, order, STR_FORMAT("on %s, from %s", connection->caller, connection->name));
+    if (target == NULL || !target->observer) {
+        snprintf(refused.refusal, sizeof refused.refusal, "%s answers at its address", daemon->config->member);
+        return refused;
+    }
+    send_message(daemon, target->name, &(Message){.which_body = Message_key_order_tag, .body.key_order = *order});
+    return daemon->key_change.observers[member_place(target->id)];
+}
+
+status key_change_serve(struct daemon *daemon, struct connection *connection, const uint8_t *bytes, size_t length,
+                        struct error *error) {
+    KeyOrder order = KeyOrder_init_zero;
+    uint8_t answer[KeyReport_size];
+    pb_istream_t input = pb_istream_from_buffer(bytes, length);
+    pb_ostream_t output = pb_ostream_from_buffer(answer, sizeof answer);
+    if (connection->of_observer || connection->channel == NULL)
+        return error_set(error, "only a voter's host may change the key");
+    if (!pb_decode(&input, KeyOrder_fields, &order))
+        return error_set(error, "malformed order to change the key");
+    KeyReport report = serve_order(daemon, connection, &order);
+    explicit_bzero(&order, sizeof order);
+    bool is_encoded = pb_encode(&output, KeyReport_fields, &report);
+    require(is_encoded);
+    connection_send(connection, FRAME_PROGRAM, answer, output.bytes_written);
+    connection_refuse(connection);
+    return OK;
+}
