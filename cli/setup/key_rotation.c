@@ -25,9 +25,8 @@ static struct {
     bool changes_password;
 } rotation;
 
-#define FOR_EACH_HOLDER(holder)                                                                                      \
-    for (struct key_holder *holder = rotation.holders.list; holder < rotation.holders.list + rotation.holders.count; \
-         holder++)
+static struct key_holder *first_holder(void) { return rotation.holders.list; }
+static struct key_holder *holders_end(void) { return rotation.holders.list + rotation.holders.count; }
 
 /* ---- the members ---- */
 
@@ -71,8 +70,8 @@ static status ask_all(const struct cluster_status *cluster, unsigned patience_s,
                 add_holder(cluster, member);
     if (key_orders_send(&rotation.holders, &rotation.own, patience_s, error) != OK)
         return FAILED;
-    FOR_EACH_HOLDER(holder)
-    rotation.changes_password |= holder->report.derives_password;
+    for (struct key_holder *holder = first_holder(); holder < holders_end(); holder++)
+        rotation.changes_password |= holder->report.derives_password;
     return OK;
 }
 
@@ -91,7 +90,7 @@ static bool holds(const struct key_holder *holder, const struct key *key) {
 }
 
 static status check_all_hold(const struct key *key, struct error *error) {
-    FOR_EACH_HOLDER(holder) {
+    for (struct key_holder *holder = first_holder(); holder < holders_end(); holder++) {
         const char *name = holder->order.member;
         if (holds(holder, key))
             continue;
@@ -112,7 +111,7 @@ enum step { STEP_ADD, STEP_USE, STEP_KEEP };
 
 /* After the step, each member uses `key`. STEP_ADD gives it `added` as its second key, and STEP_KEEP leaves it none. */
 static status make_step(enum step step, const struct key *key, const struct key *added, struct error *error) {
-    FOR_EACH_HOLDER(holder) {
+    for (struct key_holder *holder = first_holder(); holder < holders_end(); holder++) {
         KeyOrder *order = &holder->order;
         struct key used = key_for(holder, key);
         order->expected_count = holder->report.marks_count;
@@ -148,7 +147,7 @@ static status keep_only(const struct key *key, struct error *error) {
     if (ask_all_again(key, error) != OK || make_step(STEP_USE, key, NULL, error) != OK ||
         ask_all_again(key, error) != OK)
         return FAILED;
-    FOR_EACH_HOLDER(holder) {
+    for (struct key_holder *holder = first_holder(); holder < holders_end(); holder++) {
         struct key used = key_for(holder, key);
         if (holder->report.marks[0] != key_mark(&used))
             return error_set(error, "%s uses the other key again, as after another \"ttorch key\"",
@@ -172,9 +171,9 @@ static status find_present_key(struct key *ret_key, struct error *error) {
 }
 
 static bool has_second_key(void) {
-    FOR_EACH_HOLDER(holder)
-    if (holder->report.marks_count > 1)
-        return true;
+    for (struct key_holder *holder = first_holder(); holder < holders_end(); holder++)
+        if (holder->report.marks_count > 1)
+            return true;
     return false;
 }
 

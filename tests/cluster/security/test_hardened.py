@@ -21,8 +21,8 @@ def connect(member, user="app", **more):
 def test_the_block_of_the_checklist(make_cluster):
     cluster = make_cluster(3, postgresql={"listen_addresses": "*"}).bootstrap()
     primary = cluster.primary()
-    for statement in "CREATE ROLE app LOGIN PASSWORD 'secret'", "CREATE ROLE other LOGIN PASSWORD 'secret'", "CREATE DATABASE shop OWNER app":
-        primary.query(statement)
+    primary.query("CREATE ROLE app LOGIN PASSWORD 'secret'; CREATE ROLE other LOGIN PASSWORD 'secret'")
+    primary.query("CREATE DATABASE shop OWNER app")
     connect(primary, "other", sslmode="disable").close()
     starts = [member.postmaster() for member in cluster.members]
 
