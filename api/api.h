@@ -3,6 +3,7 @@
  *
  * Everything runs on the caller's libuv loop. */
 #pragma once
+#include "model/authority.h"
 #include "publish/publish.h"
 
 struct api_request {
@@ -34,6 +35,7 @@ struct api_request {
         REQUEST_ROUTER,
         REQUEST_UPGRADE,
         REQUEST_FOLLOW,
+        REQUEST_AUTHORITY,
         REQUEST_DOCUMENT
     } kind;
     char by[CALLER_MAX_LENGTH + 1]; /* who asks */
@@ -59,13 +61,14 @@ struct api_request {
     uint64_t system_identifier; /* and this of the restored data; 0 = that of the cluster */
     Settings settings;          /* REQUEST_SETTINGS: a lease of 0 stays */
     bool has_durability, has_max_loss, has_failover;
-    Backup backup;           /* REQUEST_SET_BACKUP */
-    BackupRun run;           /* REQUEST_BACKUP_DONE; REQUEST_ASK_BACKUP: its kind */
-    ChangeRouter router;     /* REQUEST_ROUTER: without `was` */
-    Source follow;           /* REQUEST_FOLLOW: the step, and a new address unless its conninfo is "" */
-    ChangeUpgrade upgrade;   /* REQUEST_UPGRADE */
-    ChangeDocument document; /* REQUEST_DOCUMENT */
-    char reason[128];        /* what changes, for the history */
+    Backup backup;                    /* REQUEST_SET_BACKUP */
+    BackupRun run;                    /* REQUEST_BACKUP_DONE; REQUEST_ASK_BACKUP: its kind */
+    ChangeRouter router;              /* REQUEST_ROUTER: without `was` */
+    Source follow;                    /* REQUEST_FOLLOW: the step, and a new address unless its conninfo is "" */
+    ChangeUpgrade upgrade;            /* REQUEST_UPGRADE */
+    ChangeDocument document;          /* REQUEST_DOCUMENT */
+    char reason[128];                 /* what changes, for the history */
+    struct authority_order authority; /* REQUEST_AUTHORITY */
 };
 
 struct api_answer {

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "api/authority.h"
 #include "api/checkup.h"
 #include "api/document.h"
 #include "api/health.h"
@@ -377,6 +378,10 @@ static void serve_routers(struct routes *routes, struct http_exchange *exchange)
     answer_json(exchange, 200, routers_json(new_view(routes), routes->config));
 }
 
+static void serve_authority(struct routes *routes, struct http_exchange *exchange) {
+    answer_json(exchange, 200, authority_json(new_view(routes), routes->config));
+}
+
 static void serve_health(struct routes *routes, struct http_exchange *exchange) {
     const struct view *view = new_view(routes);
     answer_json(exchange, view->fresh ? 200 : 503, health_json(view, routes->config));
@@ -450,6 +455,8 @@ static const struct route table[] = {
     {"GET", "/v1/routers", RIGHT_READ, .serve = serve_routers}, /* with the processes that follow this member */
     {"POST", "/v1/routers/add", RIGHT_ADMIN, REQUEST_ROUTER, read_add_router},
     {"POST", "/v1/routers/remove", RIGHT_ADMIN, REQUEST_ROUTER, read_remove_router},
+    {"GET", "/v1/tls", RIGHT_READ, .serve = serve_authority}, /* the roots of the cluster's CA */
+    {"POST", "/v1/tls/change", RIGHT_ADMIN, REQUEST_AUTHORITY, read_authority_order},
     {"POST", "/v1/members/add", RIGHT_ADMIN, REQUEST_ADD_MEMBER, read_add_member}, /* a host may come under that name */
     {"POST", "/v1/members/remove", RIGHT_ADMIN, REQUEST_REMOVE_MEMBER, read_remove_member},
     {"POST", "/v1/members/set", RIGHT_ADMIN, REQUEST_SET_MEMBER, read_set_member},

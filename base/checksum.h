@@ -5,3 +5,4 @@
 
 /* Of what came before (0 to begin with) and `bytes`. */
 uint32_t crc32_update(uint32_t crc, const uint8_t *bytes, size_t length);
+uint32_t crc32_of_text(const char *text);

@@ -6,7 +6,7 @@ cli_sources = files(
   'backup/backup.c', 'backup/backup_host.c', 'backup/backup_whole.c', 'backup/loss_print.c', 'backup/repaired.c',
   'backup/restore_tables.c', 'backup/search.c', 'backup/waiting_settings.c',
   'common/ask.c', 'common/checkup.c', 'common/cli.c', 'common/hba_lines.c', 'common/host_backups.c', 'common/host_findings.c',
-  'common/incidents.c', 'common/job.c', 'common/patience.c', 'common/plan.c', 'common/reach.c', 'common/router_place.c', 'common/status_routers.c',
+  'common/incidents.c', 'common/job.c', 'common/patience.c', 'common/plan.c', 'common/reach.c', 'common/router_place.c', 'common/status_routers.c', 'common/visits.c',
   'common/status_table.c', 'common/version.c',
   'config/config.c', 'config/config_altered.c', 'config/config_change.c', 'config/config_compare.c', 'config/config_file.c',
   'config/config_foreign.c', 'config/config_hba.c', 'config/config_history.c', 'config/config_order.c', 'config/config_request.c',
@@ -22,7 +22,7 @@ cli_sources = files(
   'router_host/show.c', 'router_host/variables.c',
   'setup/follow.c', 'setup/former.c', 'setup/init.c', 'setup/invite.c', 'setup/join.c', 'setup/join_settings.c', 'setup/key.c',
   'setup/key_orders.c', 'setup/key_rotation.c',
-  'setup/member.c', 'setup/platform.c', 'setup/source_setup.c', 'setup/token.c',
+  'setup/member.c', 'setup/platform.c', 'setup/source_setup.c', 'setup/tls.c', 'setup/token.c',
   'sites/recover_side.c', 'sites/recover_site.c', 'sites/rejoin_site.c', 'sites/rejoining.c',
   'upgrade/begin.c', 'upgrade/findings_print.c', 'upgrade/plan.c', 'upgrade/rehearse.c', 'upgrade/report.c', 'upgrade/steps.c',
   'upgrade/tether.c', 'upgrade/tracking.c', 'upgrade/upgrade.c')

@@ -11,7 +11,7 @@ static const struct program *const verbs[] = {
     &verb_init, &verb_follow, &verb_join, &verb_leave, &verb_member, &verb_reclone, &verb_release, &verb_platform,
     &verb_dsn, &verb_router, &verb_slot, &verb_haproxy_config, &verb_pgbouncer_config,
     &verb_failover, &verb_recover, &verb_rejoin, &verb_replay,
-    &verb_key, &verb_token,
+    &verb_key, &verb_tls, &verb_token,
     &verb_demo, &verb_version,
     NULL};
 /* clang-format on */

@@ -11,9 +11,11 @@
 
 #include "base/names.h"
 #include "base/panic.h"
+#include "base/path.h"
 #include "base/platform/layout.h"
 #include "base/secret.h"
 #include "base/str.h"
+#include "config/client_tls.h"
 #include "config/loader.h"
 #include "net/keys.h"
 #include "net/router_token.h"
@@ -573,6 +575,21 @@ void complete(struct loader *loader) {
     complete_list(loader, false);
 }
 
+/* The published forms name a file, because no client knows the word CLUSTER_ROOT. */
+static void place_root(struct loader *loader) {
+    struct config *config = loader->config;
+    const char *slash = loader->file[0] == '/' && !loader->has_no_file ? strrchr(loader->file, '/') : NULL;
+    if (config->tls.root_file[0] == '\0')
+        path_format(config->tls.root_file, sizeof config->tls.root_file, "%s/%s-root.crt",
+                    slash != NULL ? STR_FORMAT("%.*s", (int)(slash - loader->file), loader->file)
+                                  : config->data_directory,
+                    config->cluster);
+    if (!client_options_move_root(config->publish.options, CLUSTER_ROOT, config->tls.root_file))
+        complain_of_with_hint(loader, given_path(loader, "publish.options")->value,
+                              "Set tls.root_file to a short path of letters, digits and \"-_./\".", "publish.options",
+                              "%.100s does not fit into a URL", config->tls.root_file);
+}
+
 void check(struct loader *loader) {
     const struct config *config = loader->config;
     check_members(loader);
@@ -589,5 +606,7 @@ void check(struct loader *loader) {
     check_tsig_key(loader);
     check_router_token(loader);
     check_secret_file(loader, &a_password, "pgbouncer.password_file", config->pgbouncer.password_file);
+    check_secret_file(loader, &a_password, "tls.passphrase_file", config->tls.passphrase_file);
     check_certificates(loader);
+    place_root(loader);
 }

@@ -40,6 +40,23 @@ struct client_tls client_tls_read(const char *options) {
     return tls;
 }
 
+bool client_options_put(char options[static CLIENT_TLS_MAX], const char *key, const char *value) {
+    static const char plain[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_./";
+    char *rest = STR_FORMAT("%s", options), changed[STR_FORMAT_SIZE] = "";
+    for (const char *other, *its_value; (other = client_option_next(&rest, &its_value)) != NULL;)
+        if (strcmp(other, key) != 0)
+            str_append(changed, sizeof changed, "%s=%s ", other, its_value);
+    str_append(changed, sizeof changed, "%s=%s", key, value);
+    if (strlen(changed) >= CLIENT_TLS_MAX || value[strspn(value, plain)] != '\0')
+        return false;
+    strcpy(options, changed);
+    return true;
+}
+
+bool client_options_move_root(char options[static CLIENT_TLS_MAX], const char *from, const char *to) {
+    return strcmp(client_tls_read(options).ca_file, from) != 0 || client_options_put(options, "sslrootcert", to);
+}
+
 /* Those of libpq 18: clients can have a newer one than this host. */
 static status check_name(const char *name, struct error *error) {
     static const char *const names[] = {"host",

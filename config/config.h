@@ -213,6 +213,10 @@ struct config {
     } read;
 
     char routers_token_file[PATH_MAX_LENGTH + 1]; /* "" = none */
+    struct {
+        char root_file[PATH_MAX_LENGTH + 1];
+        char passphrase_file[PATH_MAX_LENGTH + 1]; /* "" = none */
+    } tls;
 
     struct {
         struct config_poolers poolers;
@@ -309,6 +313,8 @@ extern const struct config_minimum {
 bool config_parameter_is_kept(const char *name, const char *value);
 /* PostgreSQL's certificate and key, which ttorchd makes: <data_directory>/postgresql.pem. */
 void config_certificate_path(const struct config *config, char *buffer, size_t size);
+/* The private keys of the cluster's CA, one in each line. Only full members with data have this file. */
+void config_authority_path(const struct config *config, char *buffer, size_t size);
 
 /* Takes from a reloaded file what may change while ttorchd runs, and nothing else. Calls `changed` for each setting
  * that differs; without `at_run_time` the new value waits for a restart. */

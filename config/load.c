@@ -249,3 +249,7 @@ void config_cluster_path(const struct config *config, char *buffer, size_t size)
 void config_certificate_path(const struct config *config, char *buffer, size_t size) {
     path_format(buffer, size, "%s/postgresql.pem", config->data_directory);
 }
+
+void config_authority_path(const struct config *config, char *buffer, size_t size) {
+    path_format(buffer, size, "%s/ca.keys", config->data_directory);
+}

@@ -4,6 +4,7 @@
 
 #include "base/log.h"
 #include "daemon/events.h"
+#include "daemon/issuer.h"
 #include "daemon/stop.h"
 #include "daemon/stored/unreplicated.h"
 #include "daemon/task_runner.h"
@@ -50,6 +51,7 @@ static size_t encode(const struct daemon *daemon, const Message *message, uint8_
     api_tell_others(daemon->api, &complete.body.observation);
     complete.body.observation.tells_progress = true;
     complete.body.observation.key_mark = key_change_own_mark(daemon);
+    complete.body.observation.roots_check = issuer_check_roots(daemon);
     complete.body.observation.backs_up = daemon->backup.child != NULL;
     complete.body.observation.backup_bytes = daemon->backup.hung_run.read_bytes;
     return message_encode(&complete, bytes, size);

@@ -26,6 +26,7 @@
 #include "daemon/document.h"
 #include "daemon/events.h"
 #include "daemon/histories.h"
+#include "daemon/issuer.h"
 #include "daemon/memory.h"
 #include "daemon/names.h"
 #include "daemon/routers.h"
@@ -154,6 +155,7 @@ static void drain(struct daemon *daemon) {
     survivors_tick(daemon);
     sleep_until(daemon, daemon->core.wake_at);
     source_settle(daemon);
+    issuer_settle(daemon);
     publish_changed(daemon->publish);
     catch_up_settle(daemon);
     checkup_settle(daemon);
@@ -562,6 +564,7 @@ static void start_handles(struct daemon *daemon) {
     catch_up_open(daemon);
     memset(&daemon->checkup, 0, sizeof daemon->checkup);
     routers_open(daemon, view_fill);
+    issuer_open(daemon);
     daemon->before_poll.data = daemon->after_poll.data = daemon->wake.data = daemon;
     daemon->watchdog.data = daemon->bootstrap_timer.data = daemon;
     uv_prepare_start(&daemon->before_poll, on_prepare);
@@ -601,6 +604,7 @@ static void close_handles(struct daemon *daemon) {
     logins_close(daemon);
     catch_up_close(daemon);
     routers_close(daemon);
+    issuer_close(daemon);
     close_signals(daemon);
     uv_run(daemon->loop, UV_RUN_DEFAULT);
     struct inbox_item *item;

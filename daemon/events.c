@@ -11,10 +11,12 @@
 #include "base/str.h"
 #include "config/marks.h"
 #include "config/restore_lock.h"
+#include "daemon/authority_orders.h"
 #include "daemon/backup_server.h"
 #include "daemon/document.h"
 #include "daemon/histories.h"
 #include "daemon/invite.h"
+#include "daemon/issuer.h"
 #include "daemon/left_behind.h"
 #include "daemon/propose.h"
 #include "daemon/repository_watch.h"
@@ -302,7 +304,7 @@ static void on_message(void *user, const char *from, const uint8_t *bytes, size_
         log_warning("from %s: %s", from, error.text);
         item->event.kind = EVENT_TICK;
     } else if (catch_up_hear(daemon, from, &item->message) || checkup_hear(daemon, from, &item->message) ||
-               key_change_hear(daemon, from, &item->message)) {
+               key_change_hear(daemon, from, &item->message) || issuer_hear(daemon, from, &item->message)) {
         item->event.kind = EVENT_TICK;
     } else if (item->message.which_body == Message_survivor_tag) {
         survivors_hear(daemon, from, &item->message.body.survivor);
@@ -376,6 +378,7 @@ static void on_facts(void *user, const struct facts *facts) {
         last_good_problem(&item->facts.problems, daemon->config->file);
     source_watch_problem(daemon, &item->facts.problems);
     key_change_add_problem(daemon, &item->facts.problems);
+    issuer_add_problems(daemon, &item->facts.problems);
     repository_watch_add_facts(daemon, &item->facts);
     checkup_take_facts(daemon, facts);
     if (daemon->api != NULL && !daemon->ending)
@@ -645,6 +648,8 @@ static void on_request(void *user, const struct api_request *request, api_answer
         document_request(user, request, answer, context);
     else if (request->kind == REQUEST_ROUTER)
         routers_request(user, request, answer, context);
+    else if (request->kind == REQUEST_AUTHORITY)
+        authority_take_order(user, request, answer, context);
     else if (request->kind == REQUEST_REJOIN)
         on_rejoin(user, request, answer, context);
     else

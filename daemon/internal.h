@@ -62,6 +62,7 @@ struct daemon {
     struct publish *publish;
     struct api *api;
     struct routers *routers; /* of routers.c */
+    struct issuer *issuer;   /* of issuer.c */
     uint64_t pause_serial;   /* of the operation that the PgBouncers are asked to do */
     Snapshot replica;        /* the replicated state as libraft has applied it; the core may be a few events behind */
 

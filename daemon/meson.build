@@ -4,6 +4,7 @@ daemon_sources = files(
   'events.c', 'former.c', 'histories.c', 'inbox.c', 'invite.c', 'knocks.c', 'left_behind.c', 'libraries.c', 'main.c', 'memory.c',
   'names.c', 'propose.c', 'repository_watch.c', 'routers.c', 'source.c', 'source_watch.c', 'stop.c', 'task_runner.c', 'tunnel.c',
   'logins.c', 'view.c',
+  'authority_orders.c', 'issuer.c', 'key_ring.c',
   'container/adoption.c', 'container/first_database.c', 'container/log_copy.c', 'container/official.c', 'container/supervisor.c',
   'container/volume.c',
   'key_change.c', 'stored/key_files.c',

@@ -66,6 +66,8 @@ struct router_list *routers_replica(const struct daemon *daemon) {
     return &daemon->routers->replica;
 }
 
+const struct router_census *routers_census(const struct daemon *daemon) { return &daemon->routers->census; }
+
 void routers_fill(const struct daemon *daemon, struct view *view) {
     view->routers = &daemon->routers->replica;
     view->census = &daemon->routers->census;

@@ -22,3 +22,5 @@ void routers_request(struct daemon *daemon, const struct api_request *request, a
 void routers_load_token(struct daemon *daemon);
 /* Proposes the next step that gives the cluster that token, if one is missing. Call it every second. */
 void routers_record_token(struct daemon *daemon);
+/* The routers that follow this member now. */
+const struct router_census *routers_census(const struct daemon *daemon);

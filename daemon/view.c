@@ -1,5 +1,6 @@
 #include "daemon/view.h"
 
+#include "daemon/issuer.h"
 #include <stdio.h>
 #include <string.h>
 
@@ -137,6 +138,7 @@ void view_fill(void *user, struct view *ret_view) {
                                               .waits = daemon->config->read.fallback == CONFIG_FALLBACK_WAIT};
     ret_view->certificate_trouble = daemon->expiry.text;
     ret_view->certificate_ends_s = daemon->certificate != NULL ? tls_ends_s(daemon->certificate) : 0;
+    ret_view->roots_check = issuer_check_roots(daemon);
     view_use_told_ages(ret_view);
     fill_sides(daemon, &consensus, ret_view);
     names_fill(daemon, ret_view);

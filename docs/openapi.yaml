@@ -514,6 +514,29 @@ paths:
           application/json:
             schema: {type: object, required: [name], properties: {name: {type: string}}, additionalProperties: false}
       responses: *change
+  /v1/tls:
+    get:
+      summary: "Show the cluster's own CA. The answer has no private key"
+      responses:
+        "200": {$ref: "#/components/responses/Tls"}
+  /v1/tls/change:
+    post:
+      summary: "Create the cluster's CA, or take one step of its replacement. `ttorch tls` also checks that the step locks no client out"
+      requestBody:
+        content:
+          application/json:
+            schema:
+              type: object
+              required: [step]
+              properties:
+                step: {type: string, enum: [create, restore, replace, switch, drop], description: "replace adds the root `next`; switch lets it sign; drop removes `former`"}
+                root: {type: string, description: "this and the following only with restore, as the repository's copy has them, but not encrypted"}
+                next: {type: string}
+                former: {type: string}
+                root_key: {type: string}
+                next_key: {type: string}
+              additionalProperties: false
+      responses: *change
   /v1/members/add:
     post:
       summary: "Add a member. `ttorch member add` also creates the token with which the host joins"
@@ -822,6 +845,7 @@ components:
     Readers: {description: "replicas, in the order in which to try them", content: {application/json: {schema: {$ref: "#/components/schemas/Readers"}}}}
     Slots: {description: all of them, content: {application/json: {schema: {$ref: "#/components/schemas/Slots"}}}}
     Routers: {description: all of them, content: {application/json: {schema: {$ref: "#/components/schemas/Routers"}}}}
+    Tls: {description: "the roots, and who has them", content: {application/json: {schema: {$ref: "#/components/schemas/Tls"}}}}
     Members: {description: all members, content: {application/json: {schema: {$ref: "#/components/schemas/Members"}}}}
     History: {description: "the newest entries, oldest first", content: {application/json: {schema: {$ref: "#/components/schemas/History"}}}}
     Tokens: {description: all of them, content: {application/json: {schema: {$ref: "#/components/schemas/Tokens"}}}}
@@ -1011,6 +1035,28 @@ components:
           description: "the members that a router follows, with the address of their ttorchd"
           items: {type: object, required: [name, host, port], additionalProperties: false, properties: {name: {type: string}, host: {type: string}, port: {type: integer}}}
         routers: {type: array, items: {$ref: "#/components/schemas/Router"}}
+    Tls:
+      type: object
+      required: [roots, root, next, former, root_file, certificate_file, urls_verify, has_observers, members, members_behind, routers_behind]
+      additionalProperties: false
+      properties:
+        roots: {type: string, description: "the certificates that clients must accept, as DER in base64, with a space between them; empty without a CA"}
+        root: {type: string, description: "the one that signs"}
+        next: {type: string, description: "during a replacement: the one that will sign"}
+        former: {type: string, description: "during a replacement: the one that has signed"}
+        root_file: {type: string, description: "where this member has the roots"}
+        certificate_file: {type: string, description: "where it has its certificate and key"}
+        urls_verify: {type: boolean, description: "its publish.options has sslmode=verify-full with that root_file"}
+        has_observers: {type: boolean}
+        members:
+          type: array
+          description: "those with a PostgreSQL, and the names that each certificate needs, with spaces between them"
+          items: {type: object, required: [name, names], additionalProperties: false, properties: {name: {type: string}, names: {type: string}}}
+        members_behind: {type: array, items: {type: string}, description: "members that are heard, and have not stored these roots"}
+        routers_behind:
+          type: array
+          description: "the same for the routers that follow this member"
+          items: {type: object, required: [name, host], additionalProperties: false, properties: {name: {type: string}, host: {type: string}}}
     Readers:
       type: object
       required: [cluster, fresh, fallback, readers, excluded]

@@ -33,6 +33,9 @@ enum applied apply_change_replay(Topology *topology, const struct applying *appl
 enum applied apply_add_token(Topology *topology, const struct applying *applying, struct error *why);
 enum applied apply_revoke_token(Topology *topology, const struct applying *applying, struct error *why);
 
+/* authority.c */
+enum applied apply_change_authority(Topology *topology, const struct applying *applying, struct error *why);
+
 /* apply_source.c */
 void apply_first_source(Topology *topology, const struct applying *applying); /* of a Bootstrap */
 enum applied apply_change_source(Topology *topology, const struct applying *applying, struct error *why);

@@ -3,6 +3,7 @@
 #include "model/command.h"
 
 #include "base/names.h"
+#include "model/authority.h"
 #include "model/delay/delay.h"
 #include "model/document.h"
 #include "model/follow/source.h"
@@ -175,6 +176,10 @@ status command_check(const Command *command, struct error *error) {
         return command->version >= PROTOCOL_OF_GRANTS && name_is_valid(command->body.change_router.router.name)
                    ? OK
                    : error_set(error, "no router that can be");
+    case Command_change_authority_tag:
+        return command->version >= PROTOCOL_OF_AUTHORITY && authority_exists(&command->body.change_authority)
+                   ? OK
+                   : error_set(error, "no CA that can be");
     case Command_add_member_tag:
         return delay_check(command->body.add_member.observer, command->body.add_member.delay_s, error) == OK
                    ? judge_name(command->body.add_member.name, command->body.add_member.zone, error)

@@ -8,7 +8,7 @@ ttorch_pb = custom_target('ttorch.pb',
 wide_offsets = ['-include', meson.current_source_dir() / 'wide_offsets.h']
 # Generated code keeps its own style.
 ttorch_pb_lib = static_library('ttorch_pb', ttorch_pb, dependencies: nanopb_dep, c_args: ['-w', wide_offsets])
-model_sources = files('access.c', 'topology.c', 'judge.c', 'command.c', 'codec.c', 'apply/apply.c', 'applying.c', 'apply/apply_members.c', 'apply/apply_tokens.c',
+model_sources = files('access.c', 'authority.c', 'topology.c', 'judge.c', 'command.c', 'codec.c', 'apply/apply.c', 'applying.c', 'apply/apply_members.c', 'apply/apply_tokens.c',
                       'apply/apply_backup.c', 'backup_access.c', 'backup_options.c', 'backup_remedy.c', 'apply/apply_slots.c', 'slots.c', 'operation.c', 'problem.c', 'sql_remedy.c', 'view.c',
                       'clone_fit.c', 'founding.c', 'apply/job_ends.c', 'job_plans.c', 'jobs.c', 'pause.c', 'quick.c', 'restore.c', 'routers.c', 'document.c', 'document_room.c', 'successor.c', 'forecast.c',
                       'timelines.c', 'delay/delay.c', 'apply/apply_source.c', 'follow/source.c',

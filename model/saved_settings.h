@@ -14,5 +14,8 @@
 #define SAVED_TOKEN "token"
 /* "slot NAME" */
 #define SAVED_SLOT "slot"
+/* "ca cluster_ca NUMBER HAS_OBSERVERS": the repository has a copy. The value only makes a backup due when it changes.
+ */
+#define SAVED_AUTHORITY "ca"
 /* "backup LABEL BEGAN_MS": a restore adds this line. */
 #define SAVED_BACKUP "backup"

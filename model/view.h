@@ -98,6 +98,7 @@ struct view {
     const char
         *certificate_trouble; /* of the certificate for the other members: "" = it is good for long, or there is none */
     uint64_t certificate_ends_s; /* when that certificate expires, in seconds since 1970; 0 = there is none */
+    uint32_t roots_check;        /* as in the observations of the others */
     const char *superuser;
     const char *client_options;         /* publish.options; may be NULL */
     const struct document *document;    /* the settings that all members have in common */

@@ -12,6 +12,26 @@
 #define NS_CERT_TYPE_OID    "2.16.840.1.113730.1.1"
 #define NS_CERT_TYPE_SERVER 0x40
 
+#define PEM_COLUMNS 64
+
+const char *pem_of_lines(const char *lines, char *ret_pem, size_t size) {
+    ret_pem[0] = '\0';
+    for (const char *at = lines; *at != '\0'; at += *at == ' ') {
+        str_append(ret_pem, size, PEM_CERTIFICATE_BEGIN);
+        for (size_t length; (length = strcspn(at, " ")) > 0; at += length < PEM_COLUMNS ? length : PEM_COLUMNS)
+            str_append(ret_pem, size, "%.*s\n", length < PEM_COLUMNS ? (int)length : PEM_COLUMNS, at);
+        str_append(ret_pem, size, "-----END CERTIFICATE-----\n");
+    }
+    return ret_pem;
+}
+
+void pem_to_line(const char *pem, char *ret_line, size_t size) {
+    const char *begin = strstr(pem, PEM_CERTIFICATE_BEGIN);
+    ret_line[0] = '\0';
+    for (const char *at = begin != NULL ? str_next_line(begin) : ""; *at != '\0' && *at != '-'; at = str_next_line(at))
+        str_append(ret_line, size, "%.*s", (int)strcspn(at, "\n"), at);
+}
+
 struct list {
     unsigned count;
     gnutls_x509_crt_t *items;
@@ -109,6 +129,14 @@ bool pem_covers(const char *chain, const char *host) {
     auto_list list = list_read(chain);
     return list.count > 0 &&
            (gnutls_x509_crt_check_hostname2(list.items[0], host, 0) != 0 || covers_for_libpq(list.items[0], host));
+}
+
+status pem_check_names(const char *chain, const char *names, struct error *error) {
+    char *rest = STR_FORMAT("%s", names);
+    for (const char *name; (name = strsep(&rest, " ")) != NULL;)
+        if (name[0] != '\0' && !pem_covers(chain, name))
+            return error_set(error, "is not valid for %s", name);
+    return OK;
 }
 
 /* ---- the way to the root ---- */

@@ -2,9 +2,17 @@
  * that it sends along; `authorities` is the text of a client's sslrootcert. Reads no file and no clock. */
 #pragma once
 #include <stdbool.h>
+#include <stddef.h>
 #include <stdint.h>
 
 #include "base/error.h"
+
+#define PEM_CERTIFICATE_BEGIN "-----BEGIN CERTIFICATE-----\n"
+
+/* Returns `ret_pem`, with a certificate for each word of `lines`: its DER in base64. */
+const char *pem_of_lines(const char *lines, char *ret_pem, size_t size);
+/* The opposite, for the first certificate of the text. The line is "" if there is none. */
+void pem_to_line(const char *pem, char *ret_line, size_t size);
 
 bool pem_has_certificate(const char *text);
 /* OpenSSL completes such a chain from the server's ssl_ca_file, and no other one. */
@@ -15,6 +23,8 @@ bool pem_is_served(const char *chain, const char *served);
 bool pem_key_differs(const char *chain, const char *key);
 /* Whether sslmode=verify-full accepts it for this host name or address. */
 bool pem_covers(const char *chain, const char *host);
+/* The same for all `names`, which have spaces between them. The error continues the words "the certificate". */
+status pem_check_names(const char *chain, const char *names, struct error *error) must_check;
 /* Whether it is for servers, and leads to a root among `authorities`, at any time. The error continues the words "the
  * certificate". */
 status pem_verify(const char *chain, const char *authorities, struct error *error) must_check;

@@ -63,6 +63,7 @@ status routes_check(Routes *routes, struct error *error) {
     text_clean(routes->database);
     text_clean(routes->user);
     text_clean(routes->options);
+    text_clean(routes->roots);
     return OK;
 }
 

@@ -1,6 +1,6 @@
 threads_dep = dependency('threads')
 dns_wire_sources = files('dns/zone.c', 'dns/record.c', 'dns/wire.c', 'dns/message.c', 'dns/tsig.c')
-publish_lib = static_library('publish', 'publish.c', 'json.c', 'files.c', 'opened.c', 'turns.c', 'writer.c', 'render.c', 'routing.c', 'template.c', 'template_file.c', 'hook.c',
+publish_lib = static_library('publish', 'publish.c', 'certificate_names.c', 'json.c', 'files.c', 'opened.c', 'turns.c', 'writer.c', 'render.c', 'routing.c', 'template.c', 'template_file.c', 'hook.c',
                              'pgbouncer.c', 'pgbouncer_console.c', dns_wire_sources, 'dns/addresses.c', 'dns/dns.c', 'dns/exchange.c', 'dns/limit.c',
                              'dns/names.c', 'dns/server.c', 'dns/update.c',
                              dependencies: [model_dep, routes_dep, config_dep, uv_dep, jansson_dep, gnutls_dep, threads_dep],

@@ -4,6 +4,8 @@
 #include <string.h>
 
 #include "base/names.h"
+#include "config/client_tls.h"
+#include "model/authority.h"
 #include "model/jobs.h"
 #include "model/sites.h"
 
@@ -80,6 +82,8 @@ void routing_make(const struct view *view, const struct config *config, Routes *
     COPY_TEXT(routes->database, config->publish.database);
     COPY_TEXT(routes->user, config->publish.user);
     COPY_TEXT(routes->options, config->publish.options);
+    client_options_move_root(routes->options, config->tls.root_file, CLUSTER_ROOT);
+    authority_list_roots(&view->history->authority, routes->roots);
     COPY_TEXT(routes->router_host, config->publish.router_host);
     COPY_TEXT(routes->env_primary, config->publish.env_primary);
     COPY_TEXT(routes->env_replica, config->publish.env_replica);

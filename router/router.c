@@ -55,6 +55,7 @@ static void fill_report(void *user, RouterReport *ret_report) {
              router_files_address(&router->settings->listen));
     ret_report->had_clients = sessions->had_clients;
     ret_report->is_optional = router->settings->is_optional;
+    ret_report->roots_check = router->store.roots_check;
     ret_report->run_id = router->run_id;
     ret_report->limit = sessions->limit;
     ret_report->refused = sessions->refused_at_limit + sessions->refused_without_server;

@@ -130,7 +130,7 @@ static const char *scope_of(const struct document_line *line) {
 
 static bool has_known_scope(const struct document_line *line) {
     const char *scope = scope_of(line);
-    return is_scope_of_setting(scope) || STR_IS_ONE_OF(scope, SAVED_TOKEN, SAVED_BACKUP) ||
+    return is_scope_of_setting(scope) || STR_IS_ONE_OF(scope, SAVED_TOKEN, SAVED_BACKUP, SAVED_AUTHORITY) ||
            (STR_IS_ONE_OF(scope, SAVED_HOST, SAVED_SLOT) && line->length == 0);
 }
 

@@ -9,6 +9,7 @@
 
 #include "backup/repository/archive_fill.h"
 #include "backup/repository/archive_gaps.h"
+#include "backup/repository/authority_copy.h"
 #include "backup/repository/backup_damage.h"
 #include "backup/repository/backup_expiry.h"
 #include "backup/repository/backup_plan.h"
@@ -221,6 +222,7 @@ static status make_backup(const struct client *client, const struct backups *bac
                       ? make_backup_with(backups, own, kind, options, 0, aftermath, error)
                       : make_backup_of_standby(backups, own, kind, aftermath, error);
     if (made != OK || lineage_archive(backups, own, error) != OK ||
+        authority_copy_store(backups, client, error) != OK ||
         check_newest(backups, own->primary, aftermath, error) != OK)
         return FAILED;
     expire(backups, own, aftermath);

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "backup/repository/authority_copy.h"
 #include "base/file.h"
 #include "base/panic.h"
 #include "base/path.h"
@@ -334,6 +335,24 @@ static void record_token(const struct attempt *attempt, struct saved_line *line)
                     &error);
 }
 
+/* The line is not marked as tried, so a second restore takes no CA back: the repository has only one. */
+static void record_authority(const struct attempt *attempt, struct saved_line *line) {
+    struct backups backups;
+    struct error error;
+    json_auto_t *tls = NULL;
+    status result = client_get(attempt->client, "/v1/tls", &tls, &error);
+    if (*text_of(tls, "root") != '\0') {
+        line->state = SAVED_OVERRULED;
+        return;
+    }
+    if (result == OK && (result = backups_open(&backups, attempt->own->file, &error)) == OK) {
+        result = authority_copy_restore(&backups, attempt->client, &error);
+        backups_close(&backups);
+    }
+    note_result(line, result, &error);
+    line->is_tried = false;
+}
+
 /* The backup was made while the access rules of an earlier restore waited, so it lacks them. */
 static bool was_closed(const struct saved *saved) {
     for (const struct saved_line *line = saved->lines; line < saved->end; line++)
@@ -353,6 +372,8 @@ static bool sort_line(const struct attempt *attempt, struct saved_line *line) {
     }
     if (strcmp(line->scope, SAVED_TOKEN) == 0)
         record_token(attempt, line);
+    if (strcmp(line->scope, SAVED_AUTHORITY) == 0)
+        record_authority(attempt, line);
     if (strcmp(line->scope, SAVED_HOST) == 0) {
         line->state = own_file_sets(attempt, line->name) ? SAVED_NEEDLESS : SAVED_WAITS;
         snprintf(line->why, sizeof line->why, "only the settings file of each host can set this");

@@ -98,7 +98,9 @@ static _Noreturn void become_program(const struct subprocess *subprocess, const 
     int nothing = open("/dev/null", O_RDWR | O_CLOEXEC);
     dup2(descriptor_of(subprocess->output, kept, nothing), STDOUT_FILENO);
     dup2(descriptor_of(subprocess->errors, kept, nothing), STDERR_FILENO);
-    if (subprocess->is_bound || subprocess->has_own_session || subprocess->is_detached)
+    if (subprocess->input > STDIN_FILENO)
+        dup2(subprocess->input, STDIN_FILENO);
+    else if (subprocess->is_bound || subprocess->has_own_session || subprocess->is_detached)
         dup2(nothing, STDIN_FILENO);
     if (subprocess->is_detached)
         detach(reports);

@@ -36,6 +36,7 @@ struct subprocess_failure {
 struct subprocess {
     const char *const *argv; /* ends with NULL; argv[0] is searched in PATH unless it has a slash */
     int output, errors;      /* a descriptor, STREAM_KEPT or STREAM_DROPPED */
+    int input;               /* a descriptor that replaces its input; 0 = none does */
     char *kept;              /* gets the text of the streams that are STREAM_KEPT */
     size_t kept_size;
     bool keeps_end;       /* of a longer text. Otherwise such a text ends the program, which then has failed */

@@ -21,6 +21,7 @@
 #include "config/programs.h"
 #include "config/server/conf_files.h"
 #include "model/backup_access.h"
+#include "net/pem.h"
 #include "postgres/files/conf_append.h"
 #include "postgres/files/conf_line.h"
 #include "postgres/files/names.h"
@@ -134,6 +135,10 @@ static status keep_certificate(const struct running *running, const struct confi
         return OK;
     char *text = file_read(path);
     const struct file_options options = file_options_of(path);
+    if (text != NULL && pem_own_life(text).ends_s != UINT64_MAX)
+        fputs("warning: nothing renews PostgreSQL's certificate after the release, and it expires within 90 days\n"
+              "hint: Give it one of your own CA, in ssl_cert_file and ssl_key_file.\n",
+              stderr);
     *ret_name = "server.crt"; /* pg_upgradecluster copies a file of this name */
     if (file_exists(STR_FORMAT("%s/server.crt", running->data_directory)))
         *ret_name = "server.pem"; /* somebody has put the other there since the server began to use ttorch's */

@@ -27,6 +27,7 @@ extern const struct program verb_member;
 extern const struct program verb_key;
 extern const struct program verb_platform;
 extern const struct program verb_token;
+extern const struct program verb_tls;
 extern const struct program verb_haproxy_config;
 extern const struct program verb_pgbouncer_config;
 extern const struct program verb_demo;

@@ -5,10 +5,12 @@
 #include <string.h>
 
 #include "base/silence.h"
-#include "cli/common/cli.h"
+#include "cli/common/ask.h"
 #include "cli/router_host/local.h"
 #include "client/text.h"
 #include "model/view.h"
+#include "net/certificate.h"
+#include "net/pem.h"
 
 /* libpq tries the hosts one after another: a dead one must not hold a client up for long. */
 #define CONNECT_TIMEOUT_SECONDS 3
@@ -82,7 +84,7 @@ status dsn_text(const struct cluster_status *cluster, const struct dsn *dsn, cha
 }
 
 static struct {
-    bool read, any, primary, router, members;
+    bool read, any, primary, router, members, root;
     struct dsn dsn;
 } given;
 
@@ -91,6 +93,7 @@ static const struct option options[] = {
     {"--any", OPTION_FLAG, NULL, "the first member that answers", &given.any, .excludes = 1},
     {"--primary", OPTION_FLAG, NULL, "also for roles that are read-only by default (libpq 14 or later)", &given.primary,
      .excludes = 1},
+    {"--root", OPTION_FLAG, NULL, "print the root certificate of the cluster's CA instead", &given.root, .excludes = 1},
     {"--database", OPTION_TEXT, "NAME", "database to connect to", &given.dsn.database, .likely = true},
     {"--user", OPTION_TEXT, "NAME", "role to connect as", &given.dsn.user},
     {"--router", OPTION_FLAG, NULL, "name this host's router (default: if it has one)", &given.router, .excludes = 2},
@@ -163,6 +166,20 @@ static void put_silent_last(struct cluster_status *cluster) {
             }
 }
 
+static int print_roots(const char *lines) {
+    char pem[CERTIFICATE_PEM_MAX];
+    if (lines[0] == '\0')
+        return cli_fail("Run \"ttorch tls enable\" on a member.", "the cluster has no CA of its own");
+    fputs(pem_of_lines(lines, pem, sizeof pem), stdout);
+    return EXIT_DONE;
+}
+
+static int print_roots_of_member(void) {
+    struct client client;
+    json_auto_t *tls = cli_connect(&client) == OK ? ask_json(&client, "/v1/tls") : NULL;
+    return tls != NULL ? print_roots(text_of(tls, "roots")) : EXIT_FAILED;
+}
+
 /* The router chooses the server, and holds a connection during a failover: so this has neither target_session_attrs nor
  * connect_timeout. */
 static int print_for_router(void) {
@@ -171,6 +188,8 @@ static int print_for_router(void) {
     bool runs;
     if (local_router_read_routes(&state, &runs, &error) == FAILED)
         return cli_failed(&error);
+    if (given.root)
+        return print_roots(state.routes.roots);
     const struct router_forms forms = router_files_forms(&state);
     const struct client_tls tls = client_tls_read(forms.options);
     const char *host = router_forms_host(&forms);
@@ -192,6 +211,8 @@ static int run(void) {
     struct error error;
     if (given.router || (!given.members && local_router_serves_cluster()))
         return print_for_router();
+    if (given.root)
+        return print_roots_of_member();
     auto_status *cluster = cli_status();
     if (cluster == NULL)
         return EXIT_FAILED;

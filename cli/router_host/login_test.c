@@ -7,15 +7,15 @@
 #include "base/file.h"
 #include "base/names.h"
 #include "base/str.h"
+#include "cli/common/visits.h"
 #include "cli/router_host/local.h"
+#include "net/certificate.h"
 #include "net/pem.h"
 #include "net/resolve.h"
-#include "net/served.h"
 #include "net/sql.h"
 #include "postgres/files/names.h"
 
-#define ANSWER_WITHIN_MS 5000
-#define NO_FILE          "/nonexistent"
+#define NO_FILE "/nonexistent"
 
 static unsigned faults; /* of the last test */
 
@@ -30,78 +30,6 @@ static void doubt(const char *text, const char *hint) {
 static void warn(const char *text, const char *hint) {
     faults++;
     doubt(text, hint);
-}
-
-/* ---- all servers ---- */
-
-struct visit {
-    const RouteServer *server;
-    char address[INET6_ADDRSTRLEN];
-    struct served *asking;
-    char *chain; /* its certificates; "" = it offers no TLS; NULL = it has not answered, for this reason: */
-    struct error error;
-};
-
-/* Finds the first address of `host`; or `wanted`, unless that is NULL. */
-static bool find_address(const char *host, const char *wanted, char ret_address[static INET6_ADDRSTRLEN]) {
-    struct addrinfo *list;
-    bool found = false;
-    if (getaddrinfo(host, NULL, &(struct addrinfo){.ai_socktype = SOCK_STREAM}, &list) != 0)
-        return false;
-    for (const struct addrinfo *at = list; at != NULL && !found; at = at->ai_next)
-        found = getnameinfo(at->ai_addr, at->ai_addrlen, ret_address, INET6_ADDRSTRLEN, NULL, 0, NI_NUMERICHOST) == 0 &&
-                (wanted == NULL || strcmp(ret_address, wanted) == 0);
-    freeaddrinfo(list);
-    return found;
-}
-
-static void on_served(void *user, const char *pem, const struct error *error) {
-    struct visit *visit = user;
-    visit->chain = pem != NULL ? strdup(pem) : NULL;
-    visit->error = *error;
-}
-
-static void on_deadline(uv_timer_t *timer) { uv_stop(timer->loop); }
-
-static void begin_visit(struct visit *visit, const RouteServer *server, uv_loop_t *loop) {
-    *visit = (struct visit){.server = server};
-    if (!find_address(server->host, NULL, visit->address))
-        snprintf(visit->address, sizeof visit->address, "%s", server->address);
-    if (visit->address[0] == '\0')
-        (void)error_set(&visit->error, "this host cannot resolve that name");
-    else if (served_ask(&visit->asking, loop, visit->address, (uint16_t)server->port, on_served, visit,
-                        &visit->error) == OK)
-        (void)error_set(&visit->error, "no answer within %d s", ANSWER_WITHIN_MS / 1000);
-}
-
-/* Asks all servers at once for their certificates, which needs no login. */
-static status visit_servers(const Routes *routes, struct visit *visits, struct error *error) {
-    uv_loop_t loop;
-    uv_timer_t deadline;
-    if (uv_loop_init(&loop) != 0)
-        return error_set(error, "out of file descriptors");
-    for (unsigned i = 0; i < routes->servers_count; i++)
-        begin_visit(&visits[i], &routes->servers[i], &loop);
-    uv_update_time(&loop);
-    uv_timer_init(&loop, &deadline);
-    uv_timer_start(&deadline, on_deadline, ANSWER_WITHIN_MS, 0);
-    uv_unref((uv_handle_t *)&deadline);
-    uv_run(&loop, UV_RUN_DEFAULT);
-    for (unsigned i = 0; i < routes->servers_count; i++)
-        served_cancel(&visits[i].asking);
-    uv_close((uv_handle_t *)&deadline, NULL);
-    uv_run(&loop, UV_RUN_DEFAULT);
-    uv_loop_close(&loop);
-    return OK;
-}
-
-static status check_answer(const struct visit *visit, struct error *error) {
-    const RouteServer *server = visit->server;
-    if (visit->chain != NULL)
-        return OK;
-    (void)error_set(error, "this host cannot reach PostgreSQL on %s, at %s port %u: %s", server->name, server->host,
-                    server->port, visit->error.text);
-    return error_hint(error, "If \"ttorch status\" on a member shows it as running, open that port in the firewall.");
 }
 
 /* ---- TLS ---- */
@@ -124,12 +52,15 @@ static void check_certificate(const struct visit *visit, const struct router_for
              STR_FORMAT("Compare %s with that file on a member.", tls.ca_file));
 }
 
-/* Returns the text of the clients' sslrootcert, to be freed, or NULL. */
-static char *read_authorities(const struct router_forms *forms) {
+/* Returns the text of the clients' sslrootcert, to be freed, or NULL. A router that does not run yet will write `roots`
+ * to its own file. */
+static char *read_authorities(const struct router_forms *forms, const char *roots, bool runs) {
     struct client_tls tls = client_tls_read(forms->options);
     if (!tls.checks_ca || tls.ca_file[0] != '/')
         return NULL;
-    char *text = file_read(tls.ca_file);
+    char *text = file_read(tls.ca_file), pem[CERTIFICATE_PEM_MAX];
+    if (text == NULL && !runs && roots[0] != '\0' && str_ends_with(tls.ca_file, "/" ROUTER_ROOT_FILE))
+        text = strdup(pem_of_lines(roots, pem, sizeof pem));
     if (text == NULL)
         warn(STR_FORMAT("clients verify the servers with %s, which cannot be read on this host", tls.ca_file),
              "Copy that file from a member.");
@@ -139,7 +70,7 @@ static char *read_authorities(const struct router_forms *forms) {
 static void check_host_name(const struct router_forms *forms) {
     char address[INET6_ADDRSTRLEN];
     const char *host = router_forms_host(forms);
-    if (!host_is_numeric(host) && !find_address(host, forms->address, address))
+    if (!host_is_numeric(host) && !visit_find_address(host, forms->address, address))
         warn(STR_FORMAT("the URLs name %s, which does not lead to the router on this host", host),
              STR_FORMAT("Add the line \"%s %s\" to /etc/hosts.", forms->address, host));
 }
@@ -216,16 +147,16 @@ status login_test_run(const struct router_state *state, bool runs, struct error 
     faults = 0;
     if (visit_servers(routes, visits, error) == FAILED)
         return FAILED;
-    char *authorities = read_authorities(&forms);
+    char *authorities = read_authorities(&forms, routes->roots, runs);
     check_host_name(&forms);
     for (const struct visit *visit = visits; visit < visits + routes->servers_count; visit++) {
         struct error silence;
-        if (check_answer(visit, &silence) == OK)
+        if (visit_check_answer(visit, &silence) == OK)
             check_certificate(visit, &forms, authorities);
         else if (visit->server != primary)
             warn(silence.text, silence.hint);
     }
-    status result = primary != NULL ? check_answer(&visits[primary - routes->servers], error) : OK;
+    status result = primary != NULL ? visit_check_answer(&visits[primary - routes->servers], error) : OK;
     if (primary == NULL)
         warn("the cluster has no primary at the moment, so no login was tried", "Run \"ttorch why\" on a member.");
     else if (result == OK)

@@ -228,6 +228,8 @@ static void foresee_state(struct set_up *job) {
                                        .read_port = job->settings.read_port,
                                        .has_routes = true,
                                        .routes = job->routes};
+    client_options_move_root(job->state.routes.options, CLUSTER_ROOT,
+                             STR_FORMAT("%s/" ROUTER_ROOT_FILE, job->settings.directory));
 }
 
 static status start(struct set_up *job, struct error *error) {

@@ -152,6 +152,15 @@ static void advise_new_key(const struct member_status *member, const char *when)
                member->name, when);
 }
 
+/* An older ttorchd has no CA, and no such resource. */
+static void advise_on_authority(const struct client *client, const struct member_status *member) {
+    json_auto_t *tls = NULL;
+    if (holds_data(member) && strcmp(member->state, "invited") != 0 &&
+        client_get(client, "/v1/tls", &tls, NULL) == OK && *text_of(tls, "root") != '\0')
+        printf("That host also has %s of the cluster's CA, so in that case run \"ttorch tls replace\" afterwards.\n",
+               strcmp(member->duty, "observer") == 0 ? "a certificate" : "the key");
+}
+
 static int remove_member(const struct client *client) {
     const struct member_status *member;
     struct error error;
@@ -175,6 +184,7 @@ static int remove_member(const struct client *client) {
         return code;
     printf("%s was removed.\n", given.name);
     advise_new_key(member, "now");
+    advise_on_authority(client, member);
     return EXIT_DONE;
 }
 
@@ -211,6 +221,7 @@ static int replace(const struct client *client) {
         return EXIT_FAILED;
     }
     advise_new_key(member, "when the new one has joined");
+    advise_on_authority(client, member);
     return invite(client, cli_settings_file(), body);
 }
 

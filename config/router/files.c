@@ -6,6 +6,8 @@
 #include "base/names.h"
 #include "base/str.h"
 #include "config/client_url.h"
+#include "net/certificate.h"
+#include "net/pem.h"
 
 #define LETTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789"
 
@@ -66,10 +68,17 @@ static status write_form(const char *path, void (*print)(FILE *out, const struct
     return result;
 }
 
+static status write_roots(const char *path, const char *roots, struct error *error) {
+    char pem[CERTIFICATE_PEM_MAX];
+    pem_of_lines(roots, pem, sizeof pem);
+    return roots[0] == '\0' || has_text(path, pem) ? OK : file_write(path, 0644, pem, error);
+}
+
 status router_files_write(const char *directory, const struct router_state *state, struct error *error) {
     if (!state->has_routes)
         return OK;
-    if (write_form(STR_FORMAT("%s/" ROUTER_ENV_FILE, directory), router_print_variables, state, error) == FAILED)
+    if (write_roots(STR_FORMAT("%s/" ROUTER_ROOT_FILE, directory), state->routes.roots, error) == FAILED ||
+        write_form(STR_FORMAT("%s/" ROUTER_ENV_FILE, directory), router_print_variables, state, error) == FAILED)
         return FAILED;
     return write_form(STR_FORMAT("%s/" ROUTER_SERVICE_FILE, directory), router_print_services, state, error);
 }

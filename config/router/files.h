@@ -5,6 +5,7 @@
 
 #define ROUTER_ENV_FILE     "database.env"
 #define ROUTER_SERVICE_FILE "pg_service.conf"
+#define ROUTER_ROOT_FILE    "root.crt"
 
 /* The result points into `state`. */
 struct router_forms router_files_forms(const struct router_state *state);

@@ -36,14 +36,14 @@ static json_t *make_routes(const Routes *routes) {
     for (const RouteSource *at = routes->sources; at < routes->sources + routes->sources_count; at++)
         json_array_append_new(sources,
                               json_pack("{ss ss si}", "name", at->name, "host", at->host, "port", (int)at->port));
-    return json_pack("{so ss sb sI sI sb ss so so sb so so so so so so so}", "cluster", make_text(routes->cluster_name),
-                     "cluster_id", STR_FORMAT("%" PRIx64, routes->cluster_id), "fresh", routes->fresh, "epoch",
-                     (json_int_t)routes->epoch, "index", (json_int_t)routes->index, "sealed", routes->sealed, "primary",
-                     routes->primary, "servers", servers, "sources", sources, "read_primary", routes->read_primary,
-                     "database", make_text(routes->database), "user", make_text(routes->user), "options",
-                     make_text(routes->options), "router_host", make_text(routes->router_host), "env_primary",
-                     make_text(routes->env_primary), "env_replica", make_text(routes->env_replica), "env_pool",
-                     make_text(routes->env_pool));
+    return json_pack("{so ss sb sI sI sb ss so so sb so so so so so so so so}", "cluster",
+                     make_text(routes->cluster_name), "cluster_id", STR_FORMAT("%" PRIx64, routes->cluster_id), "fresh",
+                     routes->fresh, "epoch", (json_int_t)routes->epoch, "index", (json_int_t)routes->index, "sealed",
+                     routes->sealed, "primary", routes->primary, "servers", servers, "sources", sources, "read_primary",
+                     routes->read_primary, "database", make_text(routes->database), "user", make_text(routes->user),
+                     "options", make_text(routes->options), "router_host", make_text(routes->router_host),
+                     "env_primary", make_text(routes->env_primary), "env_replica", make_text(routes->env_replica),
+                     "env_pool", make_text(routes->env_pool), "roots", make_text(routes->roots));
 }
 
 char *router_state_format(const struct router_state *state) {
@@ -123,7 +123,7 @@ static bool get_routes(Routes *routes, const json_t *object) {
            GET_TEXT(routes->options, object, "options") && GET_TEXT(routes->router_host, object, "router_host") &&
            GET_TEXT(routes->env_primary, object, "env_primary") &&
            GET_TEXT(routes->env_replica, object, "env_replica") && GET_TEXT(routes->env_pool, object, "env_pool") &&
-           routes_check(routes, NULL) == OK;
+           GET_TEXT(routes->roots, object, "roots") && routes_check(routes, NULL) == OK;
 }
 
 static bool get_state(struct router_state *state, const json_t *object) {

@@ -2,14 +2,15 @@
 
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <unistd.h>
 
 #include "base/log.h"
 
 struct late_text {
     char path[PATH_MAX_LENGTH + 16];
-    char text[FILE_CHECKED_MAX];
     bool removes;
+    char text[];
 };
 
 static void write_text(void *user, void *content) {
@@ -20,7 +21,8 @@ static void write_text(void *user, void *content) {
         (void)unlink(late->path);
         return;
     }
-    bool has_failed = file_write_checked(late->path, 0600, late->text, &error) != OK;
+    bool has_failed = (file->plain_mode != 0 ? file_write(late->path, file->plain_mode, late->text, &error)
+                                             : file_write_checked(late->path, 0600, late->text, &error)) != OK;
     if (has_failed && !file->has_warned)
         log_warning("%s: %s", file->failure, error.text);
     file->has_warned = has_failed;
@@ -29,11 +31,12 @@ static void write_text(void *user, void *content) {
 bool late_file_write(struct late_file *file, const char *path, const char *text) {
     if (file->writer.write == NULL)
         file->writer = (struct background)BACKGROUND(write_text, file);
-    struct late_text *late = malloc(sizeof *late);
+    size_t size = (text != NULL ? strlen(text) : 0) + 1;
+    struct late_text *late = malloc(sizeof *late + size);
     if (late == NULL)
         return false;
     snprintf(late->path, sizeof late->path, "%s", path);
-    snprintf(late->text, sizeof late->text, "%s", text != NULL ? text : "");
+    snprintf(late->text, size, "%s", text != NULL ? text : "");
     late->removes = text == NULL;
     return background_submit(&file->writer, late);
 }

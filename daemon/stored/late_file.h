@@ -1,4 +1,5 @@
-/* A small file with a checksum, which is written in the background. Of several failures in a row, the first is logged.
+/* A small file, by default with a checksum, which is written in the background. Of several failures in a row, the first
+ * is logged.
  */
 #pragma once
 #include "base/file.h"
@@ -6,6 +7,7 @@
 
 struct late_file {
     const char *failure; /* the warning for a write that fails: what could not be stored, and what follows */
+    mode_t plain_mode;   /* of a file that other programs read, which gets no checksum; 0 = it has one */
     struct background writer;
     bool has_warned;
 };

@@ -12,6 +12,7 @@
 #include "config/edit.h"
 #include "config/settings.h"
 #include "config/variable_values.h"
+#include "model/authority.h"
 #include "model/saved_settings.h"
 #include "net/token.h"
 
@@ -89,6 +90,9 @@ char *saved_settings_text(const struct config *config, const Topology *topology,
     print_parameters(out, "standbys", &config->postgresql.standby);
     print_own_settings(out, config);
     print_tokens(out, topology);
+    if (authority_exists(&history->authority))
+        fprintf(out, SAVED_AUTHORITY " cluster_ca %" PRIu64 " %d\n", history->authority.number,
+                authority_repository_is_shared(topology));
     for (const Slot *slot = history->slots; slot < history->slots + history->slots_count; slot++)
         if (!slot->dropped)
             fprintf(out, SAVED_SLOT " %s\n", slot->name);

@@ -620,6 +620,7 @@ static const struct command_type {
     [Command_add_slot_tag] = {apply_add_slot, .in_any_epoch = true},
     [Command_drop_slot_tag] = {apply_drop_slot, .in_any_epoch = true},
     [Command_change_router_tag] = {apply_change_router, .in_any_epoch = true},
+    [Command_change_authority_tag] = {apply_change_authority, .in_any_epoch = true},
     [Command_add_member_tag] = {apply_add_member, .in_any_epoch = true},
     [Command_leave_tag] = {apply_leave, .in_any_epoch = true},
     [Command_forget_tag] = {apply_forget, .in_any_epoch = true},

@@ -329,12 +329,12 @@ static void take_path(struct pgctl *pgctl, const char *value, char path[PATH_MAX
     snprintf(path, PATH_MAX, "%s", whole);
 }
 
-/* ttorch's own certificate never expires, and nobody renews it. */
+/* Without the cluster's CA, ttorch's own certificate never expires, and nobody renews it. */
 static bool is_of_interest(const struct pgctl *pgctl) {
     char own[PATH_MAX];
     config_certificate_path(pgctl->config, own, sizeof own);
-    return strcmp(pgctl->certificate.chain_path, own) != 0 || pgctl->config->postgresql.require_tls ||
-           client_tls_read(pgctl->config->publish.options).is_required;
+    return strcmp(pgctl->certificate.chain_path, own) != 0 || pgctl->certificate.has_root ||
+           pgctl->config->postgresql.require_tls || client_tls_read(pgctl->config->publish.options).is_required;
 }
 
 static void on_paths(void *user, const PGresult *result, const struct error *failure) {
@@ -386,6 +386,10 @@ static void tick(uv_timer_t *timer) {
     if (!pgctl_server_running(pgctl) || !pgctl->probe.answered || pgctl_is_in_a_hurry(pgctl) ||
         pgctl_server_is_untouched(pgctl) || watch->session != NULL || watch->asking != NULL)
         return;
+    if (!watch->has_root && file_exists(pgctl->config->tls.root_file)) {
+        watch->has_root = true;
+        watch->load_us = 0;
+    }
     if (watch->load_us != pgctl->probe.load_us && !waits)
         ask_server(pgctl);
     else if (watch->served != NULL || watch->failures >= TRIES_MAX)

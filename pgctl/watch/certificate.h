@@ -28,6 +28,7 @@ struct certificate_watch {
     char *served;           /* as served_answered gets it; NULL = unknown, or of no interest */
     uint64_t seen;          /* fingerprint of these files and of the clients' CA, at the last look */
     uint64_t loaded;        /* fingerprint of the files that PostgreSQL was last told to load; 0 = unknown */
+    bool has_root;          /* of the cluster's CA, in tls.root_file */
     char router_addresses[ROUTER_ADDRESSES_MAX];
     nsec judge_at;
     struct problems problems;

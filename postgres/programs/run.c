@@ -11,6 +11,7 @@
 static gid_t roots_groups[64];
 static int roots_groups_count;
 static struct subprocess_group *work_group;
+static int work_input;
 
 /* `name` is that of the user, whose other groups then count, or NULL. */
 static status become(const char *name, uid_t user, gid_t group, struct error *error) {
@@ -68,11 +69,14 @@ status run_and_read(const char *const argv[], char *ret_output, size_t size, str
 
 void run_work_in(struct subprocess_group *group) { work_group = group; }
 
+void run_work_from(int input) { work_input = input; }
+
 bool run_work_has_ended(void) { return work_group != NULL && work_group->has_ended; }
 
 static struct subprocess work(int output, char *text, size_t size, bool keeps_end) {
     return (struct subprocess){.output = output,
                                .errors = STREAM_KEPT,
+                               .input = work_input,
                                .kept = text,
                                .kept_size = size,
                                .keeps_end = keeps_end,

@@ -21,6 +21,8 @@ status run_and_read(const char *const argv[], char *ret_output, size_t size, str
 /* From now on, run_and_read_all, run_and_read_end and run_into start their programs in `group`, so that another process
  * can end them. After a call with NULL, they use no group. */
 void run_work_in(struct subprocess_group *group);
+/* From now on, their programs read from this descriptor. After a call with 0, they have no input again. */
+void run_work_from(int input);
 /* Whether that group was ended, so that another try would fail, too. */
 bool run_work_has_ended(void);
 /* For work of any duration: keeps what it prints, also on stderr. It dies with this process, however that ends. */

@@ -16,6 +16,7 @@ ADDED_BY_TTORCH = {"is_unknown", "line",
 OTHER_SOURCES = {
     "cli/adopt/patroni.c": "Patroni",
     "cli/adopt/patroni_read.c": "Patroni",
+    "backup/repository/authority_copy.c": "its own file in the repository",
     "backup/repository/backup_plan.c": "pgBackRest",
     "backup/repository/pgbackrest.c": "pgBackRest",
     "backup/repository/rival.c": "pgBackRest",

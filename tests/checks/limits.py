@@ -14,7 +14,7 @@ from typing import NamedTuple
 from includes import ARROWS
 from tap import report
 
-UNEXPLAINED_MAX = 653  # this number only falls
+UNEXPLAINED_MAX = 652  # this number only falls
 INVENTORY = pathlib.Path(__file__).with_name("limits.txt")
 
 CONSTANT = re.compile(r"^# *define +([A-Z]\w*) +(.+)|\b([A-Z][A-Z_0-9]+) = ([^,}]+)")

@@ -71,7 +71,7 @@ class Forged:
         self.term = to.status()["term"]
         identity = {1: PROTOCOL, 3: ("fixed", int(own["cluster_id"], 16)), 4: ("fixed", int(own["raft_id"], 16)),
                     5: int(own["start_count"]), 6: ("fixed", int(own["start_id"], 16))}
-        self.send(HELLO, {1: "test", 2: member.name, 4: encode(identity)})
+        self.send(HELLO, {1: "test", 2: member.name, 3: int(member.observer), 4: encode(identity)})
 
     def send(self, kind, fields):
         payload = encode(fields)

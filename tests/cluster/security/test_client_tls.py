@@ -34,7 +34,7 @@ def shell(cluster, line):
 
 
 def type_chapter(cluster, heading, part=slice(None)):
-    chapter = PAGE.split(f"\n## {heading}\n")[1].split("\n## ")[0]
+    chapter = PAGE.split(f"## {heading}\n")[1].split("\n##")[0]
     return [shell(cluster, line) for line in list(commands.commands(chapter))[part]]
 
 

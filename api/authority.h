@@ -1,0 +1,6 @@
+/* The resources of the cluster's CA. No answer has a private key. */
+#pragma once
+#include "api/requests.h"
+
+char *authority_json(const struct view *view, const struct config *config);
+request_reader read_authority_order;

@@ -1,0 +1,122 @@
+#include "backup/repository/authority_copy.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <sys/mman.h>
+#include <unistd.h>
+
+#include "backup/repository/backup_expiry.h"
+#include "base/file.h"
+#include "base/secret.h"
+#include "base/str.h"
+#include "client/text.h"
+#include "model/backup_options.h"
+#include "net/certificate.h"
+#include "postgres/programs/run.h"
+
+#define COPY_PATH(backups) STR_FORMAT("backup/%s/ttorch.ca", (backups)->stanza)
+#define PASSPHRASE_MAX     1536 /* as all settings of a repository */
+
+static const char *const fields[][2] = {{"root", "root_key"}, {"next", "next_key"}};
+
+/* `lock` is "own", "repository" or "none". `*ret_passphrase` becomes NULL for the last one, and else `buffer`. */
+static status read_passphrase(const struct backups *backups, const char *lock, char buffer[static PASSPHRASE_MAX],
+                              const char **ret_passphrase, struct error *error) {
+    const char *path = backups->config->tls.passphrase_file;
+    *ret_passphrase = strcmp(lock, "none") != 0 ? buffer : NULL;
+    if (strcmp(lock, "own") == 0)
+        return path[0] != '\0' ? secret_read(buffer, PASSPHRASE_MAX, path, error)
+                               : error_set(error, "its key needs tls.passphrase_file in this host's settings file");
+    char *settings = file_read(backups->settings);
+    if (settings == NULL)
+        return error_set(error, "could not read %s: %s", backups->settings, strerror(errno));
+    const char *value = backup_option(settings, "repo1-cipher-pass");
+    if (value != NULL)
+        snprintf(buffer, PASSPHRASE_MAX, "%.*s", (int)strcspn(value, "\n"), value);
+    else
+        *ret_passphrase = NULL;
+    free(settings);
+    return OK;
+}
+
+/* Adds the keys of the copy's roots from the lines of `keys`. */
+static status add_keys(json_t *copy, char *keys, const char *passphrase, struct error *error) {
+    char locked[AUTHORITY_LINE_MAX];
+    for (const char *key; (key = strsep(&keys, "\n")) != NULL;)
+        for (unsigned i = 0; i < sizeof fields / sizeof *fields; i++) {
+            if (!certificate_has_key(text_of(copy, fields[i][0]), key))
+                continue;
+            if (certificate_recode_key(key, NULL, passphrase, locked, error) != OK)
+                return FAILED;
+            json_object_set_new(copy, fields[i][1], json_string(locked));
+        }
+    return OK;
+}
+
+/* pgBackRest decrypts a file of this directory with another passphrase than it encrypts it with, hence --raw. */
+static status put_copy(const struct backups *backups, const json_t *copy, struct error *error) {
+    const char *const options[] = {"--raw", FIRST_REPOSITORY, COPY_PATH(backups), NULL};
+    int input = memfd_create("ttorch.ca", MFD_CLOEXEC);
+    status result = input >= 0 && json_dumpfd(copy, input, JSON_INDENT(2)) == 0 && lseek(input, 0, SEEK_SET) == 0
+                        ? OK
+                        : error_set(error, "%s", strerror(errno));
+    run_work_from(input);
+    if (result == OK)
+        result = backups_run(backups, "repo-put", options, error);
+    run_work_from(STDIN_FILENO);
+    if (input >= 0)
+        close(input);
+    return result;
+}
+
+static status store(const struct backups *backups, const json_t *tls, char *keys, struct error *error) {
+    char buffer[PASSPHRASE_MAX];
+    const char *passphrase;
+    bool has_own = backups->config->tls.passphrase_file[0] != '\0';
+    if (read_passphrase(backups, has_own ? "own" : "repository", buffer, &passphrase, error) != OK)
+        return FAILED;
+    json_auto_t *copy = json_pack("{s:s, s:s, s:s, s:s}", "root", text_of(tls, "root"), "next", text_of(tls, "next"),
+                                  "former", text_of(tls, "former"), "lock",
+                                  has_own              ? "own"
+                                  : passphrase != NULL ? "repository"
+                                                       : "none");
+    if (!has_own && flag_of(tls, "has_observers"))
+        return put_copy(backups, copy, error); /* this also removes the keys from before the first observer */
+    if (add_keys(copy, keys, passphrase, error) != OK)
+        return FAILED;
+    return *text_of(copy, "root_key") != '\0' ? put_copy(backups, copy, error) : OK;
+}
+
+status authority_copy_store(const struct backups *backups, const struct client *client, struct error *error) {
+    char path[PATH_MAX];
+    json_auto_t *tls = NULL;
+    config_authority_path(backups->config, path, sizeof path);
+    char *keys = file_read(path);
+    status result = keys != NULL ? client_get(client, "/v1/tls", &tls, error) : OK;
+    if (result == OK && *text_of(tls, "root") != '\0')
+        result = store(backups, tls, keys, error);
+    free(keys);
+    return result == OK ? OK : error_prefix(error, "could not store the cluster's CA");
+}
+
+status authority_copy_restore(const struct backups *backups, const struct client *client, struct error *error) {
+    const char *const options[] = {"--raw", FIRST_REPOSITORY, COPY_PATH(backups), NULL};
+    char text[CERTIFICATE_PEM_MAX], buffer[PASSPHRASE_MAX], key[AUTHORITY_LINE_MAX];
+    const char *passphrase;
+    if (backups_read(backups, "repo-get", options, text, sizeof text, error) != OK)
+        return FAILED;
+    json_auto_t *copy = json_loads(text, 0, NULL);
+    json_auto_t *answer = NULL;
+    if (*text_of(copy, "root_key") == '\0')
+        return error_set(error, "the repository has no key of it; create another CA with \"ttorch tls enable\"");
+    if (read_passphrase(backups, text_of(copy, "lock"), buffer, &passphrase, error) != OK)
+        return FAILED;
+    for (unsigned i = 0; i < sizeof fields / sizeof *fields && *text_of(copy, fields[i][1]) != '\0'; i++) {
+        if (certificate_recode_key(text_of(copy, fields[i][1]), passphrase, NULL, key, error) != OK)
+            return passphrase != NULL ? error_prefix(error, "the passphrase does not fit") : FAILED;
+        json_object_set_new(copy, fields[i][1], json_string(key));
+    }
+    json_object_del(copy, "lock");
+    json_object_set_new(copy, "step", json_string("restore"));
+    return client_post(client, "/v1/tls/change", copy, &answer, error);
+}
