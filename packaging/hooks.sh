@@ -17,10 +17,13 @@ control_units() {
     "$invoke" "$@"
 }
 
-# The user postgres comes with PostgreSQL, which a host can get later, or never. `ttorch init` and `ttorch join` give
-# /etc/ttorch to that user, so an upgrade must leave the directory as it is.
+# The user postgres comes with PostgreSQL, which a host can get later, or never. Earlier releases and Ansible gave /etc/ttorch to
+# that user, who could then replace router.env, which systemd reads as root. In a sticky directory, ttorchd can still replace its own files.
 prepare_host() {
     [ -d /etc/ttorch ] || mkdir -m 755 /etc/ttorch
+    if [ "$(stat -L -c %U /etc/ttorch)" = postgres ]; then
+        { chown "root:$(id -g postgres)" /etc/ttorch && chmod +t,g+rwx /etc/ttorch; } || echo "ttorch: could not give /etc/ttorch to root" >&2
+    fi
     getent group ttorch-router >/dev/null || groupadd --system ttorch-router
     getent passwd ttorch-router >/dev/null ||
         useradd --system --gid ttorch-router --no-create-home --home-dir /nonexistent --shell /usr/sbin/nologin ttorch-router

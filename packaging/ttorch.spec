@@ -36,7 +36,7 @@ finish_package
 #HOOKS#
 [ "$1" != 0 ] || reload_units
 
-# /etc/ttorch is not listed, because rpm would give it back to root at each upgrade.
+# /etc/ttorch is not listed, because rpm would reset its group and mode at each upgrade.
 %files
 %defattr(-, root, root, -)
 /usr/bin/*

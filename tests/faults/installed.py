@@ -30,8 +30,8 @@ case " $* " in
 *" is-failed "*) ! runs ;;
 *" start "*)
     runs && exit
-    install -d -o postgres -g postgres -m 0700 /var/lib/ttorch "/var/lib/ttorch/${unit#*@}"
-    install -d -o postgres -g postgres /run/ttorch "/run/ttorch/${unit#*@}"
+    install -d -o postgres -g postgres -m 0700 /var/lib/ttorch
+    install -d -o postgres -g postgres /run/ttorch
     setsid AS_USER ttorchd --config "/etc/ttorch/${unit#*@}.yaml" </dev/null >>"$JOURNAL" 2>&1 &
     echo $! >"/run/$unit.pid"
     ;;

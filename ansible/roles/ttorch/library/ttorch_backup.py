@@ -1,13 +1,14 @@
 """Runs "ttorch backup enable", unless the last run had the same arguments and nobody has changed the backups since."""
 from __future__ import annotations
 
+import contextlib
 import hashlib
 import json
 import os
-import shutil
+import pwd
 
 from ansible.module_utils.basic import AnsibleModule
-from ansible.module_utils.ttorch import BACKUP_RECORD, DIRECTORY, read_text, run_program, run_ttorch, write_temporary
+from ansible.module_utils.ttorch import BACKUP_RECORD, DIRECTORY, as_postgres, read_text, run_program, run_ttorch, write_temporary
 
 OPTIONS = ("repository", "keep", "every", "stanza")
 
@@ -15,7 +16,8 @@ OPTIONS = ("repository", "keep", "every", "stanza")
 def make_record(module: AnsibleModule) -> str:
     """Returns a hash of the arguments and of the cluster's settings for backups. So only ttorch interprets the arguments."""
     backup = json.loads(run_ttorch(module, "status", "--json"))["backup"] or {}
-    in_force = read_text(f"{module.params['state_directory']}/pgbackrest.conf") or ""
+    with as_postgres():
+        in_force = read_text(f"{module.params['state_directory']}/pgbackrest.conf") or ""
     facts = [[module.params[name] for name in (*OPTIONS, "settings")],
              [backup.get(name) for name in ("repository", "stanza", "keep_days", "every_s")],
              [line for line in in_force.splitlines() if line.startswith("repo1-")]]
@@ -23,12 +25,16 @@ def make_record(module: AnsibleModule) -> str:
 
 
 def take_new_mount(path: str) -> None:
-    """The user postgres did not exist when somebody mounted the directory. If root may not change it, ttorch says what is wrong."""
-    try:
-        if os.path.isabs(path) and os.stat(path).st_uid == 0 and set(os.listdir(path)) <= {"lost+found"}:
-            shutil.chown(path, "postgres", "postgres")
-    except OSError:
-        pass
+    """The user postgres did not exist when somebody mounted the directory. If root may not change it, ttorch says what is wrong.
+
+    The directory is checked while it is open, because that user can replace a part of its path by a link."""
+    with contextlib.suppress(OSError):
+        descriptor = os.open(path, os.O_RDONLY | os.O_DIRECTORY)
+        is_direct = os.readlink(f"/proc/self/fd/{descriptor}") == os.path.normpath(path)
+        if is_direct and os.fstat(descriptor).st_uid == 0 and set(os.listdir(descriptor)) <= {"lost+found"}:
+            user = pwd.getpwnam("postgres")
+            os.fchown(descriptor, user.pw_uid, user.pw_gid)
+        os.close(descriptor)
 
 
 def enable_backups(module: AnsibleModule) -> None:

@@ -3,26 +3,41 @@ from __future__ import annotations
 
 import base64
 import os
-import shutil
+import pwd
+import stat
 
 from ansible.module_utils.basic import AnsibleModule
-from ansible.module_utils.ttorch import DIRECTORY, KEY_FILE, SETTINGS_FILE, run_program, write_temporary
+from ansible.module_utils.ttorch import DIRECTORY, KEY_FILE, SETTINGS_FILE, open_plain, run_program, write_temporary
 
 UNIT = "ttorchd@ttorch"
 
 
-def give_to_postgres(module: AnsibleModule, path: str, mode: int) -> bool:
-    """Returns whether that is a change. ttorchd updates the list of members, so it owns the files and their directory."""
-    changed = module.set_owner_if_different(path, "postgres", False)
-    changed = module.set_group_if_different(path, "postgres", changed)
-    return module.set_mode_if_different(path, mode, changed)
+def set_access(descriptor: int, owner: int, mode: int) -> bool:
+    """Returns whether that is a change. It takes an open file, because the user postgres can replace a name by a link."""
+    group, found = pwd.getpwnam("postgres").pw_gid, os.fstat(descriptor)
+    os.fchown(descriptor, owner, group)
+    os.fchmod(descriptor, mode)
+    os.close(descriptor)
+    return (found.st_uid, found.st_gid, stat.S_IMODE(found.st_mode)) != (owner, group, mode)
+
+
+def give_to_postgres(path: str, mode: int) -> bool:
+    """Returns whether that is a change. A link, and what it leads to, stay as they are."""
+    descriptor = open_plain(path)
+    return descriptor is not None and set_access(descriptor, pwd.getpwnam("postgres").pw_uid, mode)
+
+
+def share_directory() -> bool:
+    """ttorchd replaces its own files there. The directory is sticky, so that it cannot replace root's."""
+    os.makedirs(DIRECTORY, exist_ok=True)
+    return set_access(os.open(DIRECTORY, os.O_RDONLY | os.O_DIRECTORY), 0, 0o1775)
 
 
 def write_key(module: AnsibleModule) -> bool:
     if os.path.exists(KEY_FILE):
-        return give_to_postgres(module, KEY_FILE, 0o600)
+        return give_to_postgres(KEY_FILE, 0o600)
     path = write_temporary(module, base64.b64decode(module.params["key"]).decode(), DIRECTORY)
-    give_to_postgres(module, path, 0o600)
+    give_to_postgres(path, 0o600)
     os.rename(path, KEY_FILE)
     return True
 
@@ -30,9 +45,7 @@ def write_key(module: AnsibleModule) -> bool:
 def write_settings(module: AnsibleModule, text: str) -> None:
     """A file that exists keeps its mode: an operator may have hidden it from other users."""
     path = write_temporary(module, text, DIRECTORY)
-    give_to_postgres(module, path, 0o644)
-    if os.path.exists(SETTINGS_FILE):
-        shutil.copymode(SETTINGS_FILE, path)
+    give_to_postgres(path, os.stat(SETTINGS_FILE).st_mode & 0o666 if os.path.exists(SETTINGS_FILE) else 0o644)
     check_settings(module, path)
     os.rename(path, SETTINGS_FILE)
 
@@ -61,8 +74,7 @@ def main() -> None:
     text = module.params["text"]
     changed = bool(text)
     if not module.check_mode:
-        os.makedirs(DIRECTORY, exist_ok=True)
-        changed |= give_to_postgres(module, DIRECTORY, 0o755)
+        changed |= share_directory()
         changed |= write_key(module)
         if text:
             write_settings(module, text)

@@ -1,15 +1,21 @@
 """Runs "ttorch join" if the router has a new token or other ports, or does not run. Without `member`, it only describes the router."""
 from __future__ import annotations
 
+import os
 from typing import Any
 
 from ansible.module_utils.basic import AnsibleModule
-from ansible.module_utils.ttorch import DIRECTORY, ask_ttorch, read_text, run_ttorch
+from ansible.module_utils.ttorch import DIRECTORY, ask_ttorch, open_plain, read_text, run_ttorch
 
 
 def read_variables() -> dict[str, str]:
-    """Returns the router's settings, without the prefix of their names."""
-    lines = (line.partition("=") for line in (read_text(f"{DIRECTORY}/router.env") or "").splitlines())
+    """Returns the router's settings, without the prefix of their names. They name a file that root reads, so only root's count."""
+    descriptor = open_plain(f"{DIRECTORY}/router.env")
+    if descriptor is None:
+        return {}
+    with os.fdopen(descriptor, encoding="utf-8-sig", errors="replace") as file:
+        text = file.read() if os.fstat(descriptor).st_uid == 0 else ""
+    lines = (line.partition("=") for line in text.splitlines())
     return {name.strip().removeprefix("TTORCH_ROUTER_"): value.strip().strip("\"'") for name, _, value in lines}
 
 

@@ -1,11 +1,15 @@
 """What the role's modules share. They run on the hosts, with Python 3.9 or later and no other library."""
 from __future__ import annotations
 
+import contextlib
 import json
 import os
 import pathlib
+import pwd
+import stat
 import subprocess
 import tempfile
+from collections.abc import Iterator
 from typing import Any
 
 from ansible.module_utils.basic import AnsibleModule
@@ -17,12 +21,57 @@ BACKUP_RECORD = f"{DIRECTORY}/ansible-backup.sha256"
 SILENT_STATES = ("unreachable", "unknown", "invited")
 
 
+@contextlib.contextmanager
+def as_postgres() -> Iterator[None]:
+    """That user can replace its files by links, and chooses the paths in its settings file. So root must not use them."""
+    try:
+        user = pwd.getpwnam("postgres")
+    except KeyError:
+        user = None
+    if user is None or os.geteuid() != 0:
+        yield
+        return
+    group, groups = os.getegid(), os.getgroups()
+    try:
+        os.initgroups(user.pw_name, user.pw_gid)
+        os.setegid(user.pw_gid)
+        os.seteuid(user.pw_uid)
+        yield
+    finally:
+        os.seteuid(0)
+        os.setegid(group)
+        os.setgroups(groups)
+
+
 def read_text(path: str) -> str | None:
-    """Returns None if the file does not exist."""
+    """Reads with the present rights. Returns None if the file does not exist."""
     try:
         return pathlib.Path(path).read_text(encoding="utf-8-sig", errors="replace")
     except (FileNotFoundError, NotADirectoryError):
         return None
+
+
+def open_plain(path: str) -> int | None:
+    """Opens a file of /etc/ttorch for root. Returns None if it is missing, or may be a link that the user postgres has made."""
+    try:
+        descriptor = os.open(path, os.O_RDONLY | os.O_NONBLOCK | os.O_NOFOLLOW)
+    except OSError:
+        return None
+    found = os.fstat(descriptor)
+    if stat.S_ISREG(found.st_mode) and found.st_nlink == 1:
+        return descriptor
+    os.close(descriptor)
+    return None
+
+
+def read_installed(path: str) -> str | None:
+    """Reads a file of /etc/ttorch, which can be root's. Only the user postgres follows a link. Returns None if it does not exist."""
+    descriptor = open_plain(path)
+    if descriptor is None:
+        with as_postgres():
+            return read_text(path)
+    with os.fdopen(descriptor, encoding="utf-8-sig", errors="replace") as file:
+        return file.read()
 
 
 def write_temporary(module: AnsibleModule, text: str, directory: str) -> str:

@@ -5,8 +5,7 @@
   when: not ttorch__plan.key_holder and inventory_hostname == ttorch__plan.speaker
 
 - name: Read the key
-  ansible.builtin.slurp:
-    src: /etc/ttorch/cluster.key
+  ttorch_key:
   delegate_to: "{{ ttorch__plan.key_holder or ttorch__plan.source or inventory_hostname }}"
   when: ttorch__is_member and ttorch__own.inspection.key_hashes is none and not ansible_check_mode
   register: ttorch__key
