@@ -14,6 +14,7 @@
 #include "base/checksum.h"
 #include "base/disk_reserve.h"
 #include "base/panic.h"
+#include "base/privilege.h"
 #include "base/spare_files.h"
 
 #define ANYBODY   ((uid_t)-1)
@@ -22,7 +23,8 @@
 #define READ_AHEAD 1024 /* bytes beyond the expected end of a file */
 
 static status failed(struct error *error, const char *path) {
-    return error_set(error, "%s: %s", path, strerror(errno));
+    const char *hint = errno == EACCES && privilege_is_dropped() ? PRIVILEGE_HINT : "";
+    return error_set_hint(error, hint, "%s: %s", path, strerror(errno));
 }
 
 /* ---- reading ---- */
@@ -58,13 +60,16 @@ static char *read_all(int fd, size_t *ret_bytes) {
     return NULL;
 }
 
-char *file_read_counted(const char *path, size_t *ret_bytes) {
-    int fd = open(path, O_RDONLY | O_CLOEXEC);
+char *file_read_and_close(int fd, size_t *ret_bytes) {
     if (fd < 0)
         return NULL;
     char *text = read_all(fd, ret_bytes);
     close(fd);
     return text;
+}
+
+char *file_read_counted(const char *path, size_t *ret_bytes) {
+    return file_read_and_close(open(path, O_RDONLY | O_CLOEXEC), ret_bytes);
 }
 
 char *file_read(const char *path) {
@@ -91,10 +96,13 @@ static bool write_all(int fd, const char *text) {
     return true;
 }
 
-/* The owner first: giving a file away may take bits of its mode. */
+/* The owner first: giving a file away may take bits of its mode. A file of root's becomes the user's if root's command
+ * replaces it with that user's rights. */
 static bool set_access(int fd, const struct file_options *options) {
     bool given = options->uid != ANYBODY || options->gid != ANY_GROUP;
-    return (!given || fchown(fd, options->uid, options->gid) == 0) && fchmod(fd, options->mode) == 0;
+    bool has_owner =
+        !given || fchown(fd, options->uid, options->gid) == 0 || (errno == EPERM && privilege_is_dropped());
+    return has_owner && fchmod(fd, options->mode) == 0;
 }
 
 static status give_up(const char *path, int fd, struct error *error) {

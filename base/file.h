@@ -14,6 +14,8 @@
 char *file_read(const char *path);
 /* The same, with the number of bytes. It exceeds the length of the text if the file has a zero byte. */
 char *file_read_counted(const char *path, size_t *ret_bytes);
+/* The same for an open file; `fd` can be the -1 of a failed open. */
+char *file_read_and_close(int fd, size_t *ret_bytes);
 /* The new text is on disk when this returns OK. */
 status file_write(const char *path, mode_t mode, const char *text, struct error *error) must_check;
 /* The same with a last line that is a checksum of those before; `text` has at most FILE_CHECKED_MAX bytes. */

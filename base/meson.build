@@ -2,7 +2,7 @@
 base_lib = static_library('base',
   'amount.c', 'checksum.c', 'companion.c', 'directory.c', 'disk_reserve.c', 'disk_space.c', 'environment.c',
   'error.c', 'file.c', 'log.c', 'lookalike.c',
-  'machine.c', 'mounted.c', 'names.c', 'nearest.c', 'path.c', 'period.c', 'point.c', 'priority.c', 'proc.c',
+  'machine.c', 'mounted.c', 'named.c', 'names.c', 'nearest.c', 'path.c', 'period.c', 'point.c', 'priority.c', 'privilege.c', 'proc.c',
   'program.c', 'redact.c', 'secret.c', 'spare_files.c', 'sparse.c', 'time.c', 'version.c',
   'platform/debian.c', 'platform/distribution.c', 'platform/firewalld.c', 'platform/helper.c', 'platform/lasting.c',
   'platform/layout.c', 'platform/packages.c', 'platform/platform.c', 'platform/selinux.c', 'platform/servers.c',

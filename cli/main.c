@@ -10,6 +10,7 @@
 #include "cli/common/cli.h"
 #include "config/container/defaults.h"
 #include "config/container/user.h"
+#include "config/owner.h"
 #include "tasks/table.h"
 
 /* Every user of the host can read a program's arguments. The words behind "join" have a token, and those behind "set"
@@ -47,6 +48,7 @@ int main(int argc, char **argv) {
     signal(SIGPIPE, SIG_IGN);
     signal(SIGCHLD, SIG_DFL); /* if the caller ignores it, no exit status of a program could be read */
     (void)container_stand_alone(argv);
+    config_guard_clients(config_become_owner);
     variables_take(cli_settings_file);
     container_add_defaults();
     environment_clean();

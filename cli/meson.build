@@ -11,7 +11,7 @@ cli_sources = files(
   'config/config.c', 'config/config_altered.c', 'config/config_change.c', 'config/config_compare.c', 'config/config_file.c',
   'config/config_foreign.c', 'config/config_hba.c', 'config/config_history.c', 'config/config_order.c', 'config/config_request.c',
   'config/config_sections.c', 'config/config_set.c', 'config/config_text.c', 'config/tune.c',
-  'connect/dsn.c', 'connect/haproxy_config.c', 'connect/pgbouncer_config.c', 'connect/psql.c', 'connect/psql_variables.c',
+  'connect/caller.c', 'connect/dsn.c', 'connect/haproxy_config.c', 'connect/pgbouncer_config.c', 'connect/psql.c', 'connect/psql_variables.c',
   'connect/psql_words.c', 'connect/relay.c', 'connect/router.c', 'connect/site_option.c',
   'delay/replay.c', 'delay/rescue.c',
   'inspect/alert.c', 'inspect/check.c', 'inspect/dashboard.c', 'inspect/doctor.c', 'inspect/history.c', 'inspect/history_trace.c',

@@ -2,13 +2,17 @@
 
 #include <arpa/inet.h>
 #include <errno.h>
+#include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/named.h"
 #include "base/panic.h"
 #include "base/platform/service.h"
+#include "base/str.h"
 #include "client/libcurl.h"
 #include "client/text.h"
 
@@ -35,6 +39,39 @@ static size_t on_bytes(char *bytes, size_t one, size_t length, void *user) {
     answer->text = grown;
     answer->length += length;
     return length;
+}
+
+/* ---- root's request ---- */
+
+enum { PIN_SOCKET, PIN_CA, PIN_CERT, PIN_KEY, PINS };
+
+static void pin_file(CURL *curl, CURLoption option, int fd) {
+    libcurl.easy_setopt(curl, option, STR_FORMAT("/proc/self/fd/%d", fd));
+}
+
+/* Root connects, so that ttorchd sees who asks. But the socket's path can lead to any service of root's, and the TLS
+ * files can be links. So they are opened first, and libcurl gets these descriptors. */
+static CURLcode perform(CURL *curl, const struct client *client) {
+    static const CURLoption options[PINS] = {CURLOPT_UNIX_SOCKET_PATH, CURLOPT_CAINFO, CURLOPT_SSLCERT, CURLOPT_SSLKEY};
+    const char *const paths[PINS] = {client->url[0] == '\0' ? client->socket_path : NULL, client->ca, client->cert,
+                                     client->key};
+    int pins[PINS] = {-1, -1, -1, -1};
+    struct stat socket;
+    if (!privilege_has_root())
+        return libcurl.easy_perform(curl);
+    for (unsigned i = PIN_CA; i < PINS; i++)
+        if (paths[i] != NULL)
+            pin_file(curl, options[i], pins[i] = named_open(paths[i], O_PATH | O_CLOEXEC));
+    bool is_roots = paths[PIN_SOCKET] == NULL || !privilege_is_dropped();
+    if (!is_roots && (pins[PIN_SOCKET] = open(paths[PIN_SOCKET], O_PATH | O_CLOEXEC)) >= 0 &&
+        (is_roots = fstat(pins[PIN_SOCKET], &socket) == 0 && socket.st_uid == privilege_user()))
+        pin_file(curl, options[PIN_SOCKET], pins[PIN_SOCKET]);
+    AS_ROOT_IF(is_roots);
+    CURLcode code = libcurl.easy_perform(curl);
+    for (unsigned i = 0; i < PINS; i++)
+        if (pins[i] >= 0)
+            close(pins[i]);
+    return code;
 }
 
 /* ---- asking ---- */
@@ -97,8 +134,12 @@ static status unreachable(CURL *curl, const struct client *client, CURLcode code
     if (code == CURLE_OPERATION_TIMEDOUT)
         return error_set(error, "ttorchd at %s did not answer in time", at);
     if (local && why == EACCES)
-        return error_set_hint(error, "Use sudo, or set socket.read_group in ttorchd's settings file.",
-                              "permission denied for the socket of ttorchd at %s", at);
+        return error_set_hint(
+            error,
+            privilege_is_dropped()
+                ? "Root asks as the owner of the settings file. Name ttorchd's own file with --config."
+                : "Use sudo, or set socket.read_group in ttorchd's settings file.",
+            "permission denied for the socket of ttorchd at %s", at);
     if (code == CURLE_COULDNT_CONNECT && local)
         return error_set_hint(error, service_advise_check(), "could not connect to ttorchd at %s", at);
     /* What curl says of TLS does not tell which option would help. */
@@ -158,7 +199,7 @@ static status ask(const struct client *client, const char *path, const char *bod
     }
     if (body != NULL)
         libcurl.easy_setopt(curl, CURLOPT_POSTFIELDS, body);
-    CURLcode code = libcurl.easy_perform(curl);
+    CURLcode code = perform(curl, client);
     if (catches_up && code == CURLE_OK)
         snprintf(caught_up, sizeof caught_up, "%s", address);
     *ret_http_status = 0;

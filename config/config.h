@@ -251,10 +251,6 @@ struct config {
     struct config_shared_line shared[MEMBERS_MAX * 6 + 16];
 };
 
-/* Root runs PostgreSQL's programs, too, when it checks the settings, and ttorchd may write the settings. So whoever
- * could replace the programs would become root. OK for everybody else. */
-status programs_check_owner(const char *directory, struct error *error) must_check;
-
 /* Every complaint is given to `complain` (one call a line, no newline), with its hint, "" if it has none. Returns
  * FAILED if there was any. `config` is large: allocate it on the heap. */
 typedef void config_complaint(void *user, const char *line, const char *hint);

@@ -23,7 +23,8 @@ status settings_plain(char **text, const char *const left_out[], struct error *e
 
 /* A file of UTF-16 comes as UTF-8. NULL: it cannot be read, or is no text. */
 char *settings_read(const char *path, struct error *error);
-/* The same, but it also reads a pipe, and standard input for "-". These can be read only once. */
+/* The same for a path from the command line (base/named.h). It also reads a pipe, and standard input for "-". These can
+ * be read only once. */
 char *settings_read_input(const char *path, struct error *error);
 /* Keeps owner and mode, and what a symbolic link leads to. A directory that this user may not write to is no hindrance
  * if the file itself may be written. */

@@ -16,6 +16,7 @@
 #include "config/loader.h"
 #include "config/marks.h"
 #include "config/named_files.h"
+#include "config/owner.h"
 #include "config/programs.h"
 
 static void share(struct loader *loader, const struct setting *setting, unsigned member) {
@@ -215,7 +216,20 @@ status config_load(struct config *ret_config, const char *file, config_complaint
     return load(ret_config, file, true, tell, user);
 }
 
+static void ignore(void *user, const char *line, const char *hint) { (void)user, (void)line, (void)hint; }
+
+status load_quietly(struct config *ret_config, const char *file) { return load(ret_config, file, false, ignore, NULL); }
+
+static config_guard *guard;
+
+void config_guard_clients(config_guard *with) { guard = with; }
+
 status config_load_for_client(struct config *ret_config, const char *file, config_complaint *tell, void *user) {
+    struct error error;
+    if (guard != NULL && guard(file, &error) != OK) {
+        tell(user, STR_FORMAT("%s: %s", file, error.text), error.hint);
+        return FAILED;
+    }
     if (load(ret_config, file, false, tell, user) != OK)
         return FAILED;
     const char *given = STR_FORMAT("%s", ret_config->postgresql.bin_directory);

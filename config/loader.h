@@ -118,3 +118,5 @@ status config_parse(struct config *ret_config, const char *file, const char *byt
                     config_complaint *tell, void *user) must_check;
 /* Up to FILE_BYTES_MAX + 1 bytes of a regular file. */
 status file_bytes(const char *file, char *bytes, size_t *ret_length, struct error *error) must_check;
+/* Loads the settings as config_load_for_client does, but without complaints, and with the present rights. */
+status load_quietly(struct config *ret_config, const char *file) must_check;

@@ -2,7 +2,7 @@ config_sources = files('settings.c', 'value.c', 'complaints.c', 'yaml.c', 'read.
                        'common.c', 'hba.c', 'hba_removed.c', 'tree.c', 'tree_merge.c', 'tree_write.c', 'edit.c', 'file.c', 'marks.c', 'members.c', 'peer_keys.c',
                        'client_tls.c', 'client_url.c', 'router/forms.c', 'libraries.c', 'named_files.c', 'needs.c', 'restore_lock.c',
                        'container/defaults.c', 'container/user.c', 'server/conf_files.c', 'server/join_needs.c',
-                       'reading.c', 'variable_values.c', 'variables.c')
+                       'owner.c', 'reading.c', 'variable_values.c', 'variables.c')
 config_lib = static_library('config', config_sources, dependencies: [base_dep, net_dep, postgres_dep, yaml_dep])
 config_dep = declare_dependency(link_with: config_lib, dependencies: [base_dep, net_dep, postgres_dep, yaml_dep])
 # What ttorch-router shares with `ttorch`.

@@ -3,11 +3,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/stat.h>
-#include <unistd.h>
 
 #include "base/file.h"
-#include "base/path.h"
 #include "base/platform/layout.h"
 #include "base/platform/packages.h"
 #include "base/platform/swap.h"
@@ -26,41 +23,22 @@ bool programs_find(const char *data_directory, char *ret_directory, size_t size)
            (major != 0 && layout_find_programs(0, ret_directory, size) != 0);
 }
 
-status programs_check_owner(const char *directory, struct error *error) {
-    char path[PATH_MAX_LENGTH + 16];
-    struct stat at;
-    if (geteuid() != 0)
-        return OK;
-    path_format(path, sizeof path, "%s/postgres", directory);
-    for (char *end = path + strlen(path); end != NULL && end != path; end = strrchr(path, '/')) {
-        *end = '\0';
-        if (stat(path, &at) != 0 || at.st_uid != 0 || (at.st_mode & 0022) != 0)
-            return error_set(error,
-                             "users other than root can replace PostgreSQL's programs: %.200s must belong to root, and "
-                             "only root may write to it",
-                             path);
-    }
-    return OK;
-}
-
 /* ---- by version ---- */
 
 status programs_find_major(const struct config *config, unsigned major, char *ret_directory, size_t size,
                            struct error *error) {
     char *rest = STR_FORMAT("%s,%s", config->postgresql.bin_directory, config->postgresql.other_bin_directories);
-    struct error unsafe = {""};
     for (const char *directory; (directory = strsep(&rest, ",")) != NULL;) {
         directory += strspn(directory, " ");
         if (directory[0] != '/' || !file_exists(STR_FORMAT("%s/postgres", directory)) ||
-            programs_check_owner(directory, &unsafe) != OK || layout_ask_major(directory) != major)
+            layout_ask_major(directory) != major)
             continue;
         snprintf(ret_directory, size, "%s", directory);
         return OK;
     }
     if (layout_find_programs(major, ret_directory, size) == major)
         return OK;
-    (void)error_set(error, "PostgreSQL %u is not installed%s%s", major, unsafe.text[0] != '\0' ? ", or " : "",
-                    unsafe.text);
+    (void)error_set(error, "PostgreSQL %u is not installed", major);
     if (variables_in_container())
         return error_hint(error, "Use an image that has both versions: build it with --build-arg UPGRADE_TO=%u.",
                           major);

@@ -7,16 +7,20 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/named.h"
 #include "config/edit.h"
 #include "config/loader.h"
 #include "config/text.h"
 
+#define READING (O_RDONLY | O_CLOEXEC | O_NONBLOCK | O_NOCTTY)
+
+typedef status reader(const char *path, char *bytes, size_t *ret_length, struct error *error);
+
 /* A pipe or a device is none of our files, and could block. */
-status file_bytes(const char *file, char *bytes, size_t *ret_length, struct error *error) {
+static status read_and_close(int input, char *bytes, size_t *ret_length, struct error *error) {
     struct stat info;
     size_t length = 0;
     ssize_t got = 0;
-    int input = open(file, O_RDONLY | O_CLOEXEC | O_NONBLOCK | O_NOCTTY);
     if (input < 0)
         return error_set(error, "%s", strerror(errno));
     if (fstat(input, &info) != 0 || !S_ISREG(info.st_mode)) {
@@ -31,6 +35,15 @@ status file_bytes(const char *file, char *bytes, size_t *ret_length, struct erro
         length--; /* Ctrl-Z, with which programs of DOS end a text */
     *ret_length = length;
     return result;
+}
+
+status file_bytes(const char *file, char *bytes, size_t *ret_length, struct error *error) {
+    return read_and_close(named_open(file, READING), bytes, ret_length, error);
+}
+
+/* For a path that need not come from the command line. */
+static status other_bytes(const char *path, char *bytes, size_t *ret_length, struct error *error) {
+    return read_and_close(open(path, READING), bytes, ret_length, error);
 }
 
 static void write_utf8(FILE *out, unsigned character) {
@@ -63,7 +76,7 @@ static char *from_utf16(const unsigned char *bytes, size_t length, unsigned high
 }
 
 static status stream_bytes(const char *path, char *bytes, size_t *ret_length, struct error *error) {
-    FILE *in = strcmp(path, "-") == 0 ? stdin : fopen(path, "re");
+    FILE *in = strcmp(path, "-") == 0 ? stdin : named_open_stream(path);
     if (in == NULL)
         return error_set(error, "%s", strerror(errno));
     *ret_length = fread(bytes, 1, FILE_BYTES_MAX + 1, in);
@@ -73,11 +86,10 @@ static status stream_bytes(const char *path, char *bytes, size_t *ret_length, st
     return result;
 }
 
-static char *read_text(const char *path, bool is_stream, struct error *error) {
+static char *read_text(const char *path, reader *read_bytes, struct error *error) {
     size_t length = 0;
     char *bytes = malloc(FILE_BYTES_MAX + 2), *text;
-    if (bytes == NULL || (is_stream ? stream_bytes : file_bytes)(path, bytes, &length, error) == FAILED ||
-        length > FILE_BYTES_MAX) {
+    if (bytes == NULL || read_bytes(path, bytes, &length, error) == FAILED || length > FILE_BYTES_MAX) {
         if (length > FILE_BYTES_MAX)
             (void)error_set(error, "%s has more than %d bytes", path, FILE_BYTES_MAX);
         free(bytes);
@@ -97,11 +109,12 @@ static char *read_text(const char *path, bool is_stream, struct error *error) {
     return NULL;
 }
 
-char *settings_read(const char *path, struct error *error) { return read_text(path, false, error); }
+char *settings_read(const char *path, struct error *error) { return read_text(path, other_bytes, error); }
 
 char *settings_read_input(const char *path, struct error *error) {
     struct stat info;
+    AS_NAMED(path);
     bool is_pipe = stat(path, &info) == 0 && (S_ISFIFO(info.st_mode) || S_ISSOCK(info.st_mode));
     bool is_input = strcmp(path, "-") == 0 || strcmp(path, "/dev/stdin") == 0;
-    return read_text(is_input ? "-" : path, is_input || is_pipe, error);
+    return read_text(is_input ? "-" : path, is_input || is_pipe ? stream_bytes : file_bytes, error);
 }

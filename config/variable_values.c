@@ -5,6 +5,7 @@
 
 #include "base/environment.h"
 #include "base/file.h"
+#include "base/named.h"
 #include "base/names.h"
 #include "base/str.h"
 #include "config/edit.h"
@@ -138,7 +139,10 @@ char *variable_yaml(const char *file, const struct variable *variable, struct er
 
 /* ---- with the file ---- */
 
-bool variables_or_file_exist(const char *file) { return file_exists(file) || variables_replace_file(file); }
+bool variables_or_file_exist(const char *file) {
+    AS_NAMED(file);
+    return file_exists(file) || variables_replace_file(file);
+}
 
 bool variables_stand_alone(const char *file) {
     unsigned count;
@@ -161,7 +165,7 @@ static void put_variable(char **text, const char *file, const struct variable *v
 }
 
 char *variables_own_text(const char *file, struct error *error) {
-    char *text = variables_stand_alone(file) ? strdup("") : settings_read(file, error);
+    char *text = variables_stand_alone(file) ? strdup("") : settings_read_input(file, error);
     unsigned count;
     const struct variable *list = variables_of(file, &count);
     for (unsigned i = 0; i < count && text != NULL; i++)

@@ -2,7 +2,6 @@
 #include "daemon/check.h"
 
 #include <errno.h>
-#include <grp.h>
 #include <pwd.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -13,7 +12,9 @@
 #include "base/companion.h"
 #include "base/platform/layout.h"
 #include "base/platform/service.h"
+#include "base/privilege.h"
 #include "base/str.h"
+#include "config/owner.h"
 #include "config/variable_values.h"
 #include "pgctl/pgctl.h"
 
@@ -25,21 +26,15 @@ struct checker {
 
 /* ---- who will run it ---- */
 
-status check_as_user(const struct config *config, struct error *error) {
-    struct stat data;
-    const struct passwd *user = NULL;
-    if (geteuid() != 0)
+status check_as_user(const char *file, struct error *error) {
+    if (!privilege_has_root())
         return OK;
-    if (stat(config->postgresql.data_directory, &data) == 0 && data.st_uid != 0)
-        user = getpwuid(data.st_uid);
-    if (user == NULL)
-        user = getpwnam(LAYOUT_USER);
-    if (user == NULL)
+    if (config_become_owner(file, error) != OK || privilege_leave_root(error) != OK)
+        return FAILED;
+    if (geteuid() == privilege_usual_user() && getpwnam(LAYOUT_USER) == NULL)
         return error_set(error, "PostgreSQL cannot run as root, and the user postgres does not exist; install "
                                 "PostgreSQL, or run this as the user who will run ttorchd");
-    if (initgroups(user->pw_name, user->pw_gid) != 0 || setgid(user->pw_gid) != 0 || setuid(user->pw_uid) != 0)
-        return error_set(error, "could not switch to user %s, who will run it: %s", user->pw_name, strerror(errno));
-    return OK;
+    return privilege_give_up_root() ? OK : error_set(error, "could not leave root: %s", strerror(errno));
 }
 
 const char *check_user_name(void) {

@@ -1,8 +1,10 @@
 #include "daemon/invite.h"
 
+#include <libgen.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 
 #include "base/file.h"
 #include "base/names.h"
@@ -38,6 +40,13 @@ static status copy_settings(const char *file, char *to, size_t size, struct erro
         memcpy(to, text, strlen(text) + 1);
     free(text);
     return result == OK ? OK : error_prefix(error, "%s", file);
+}
+
+/* The settings can have secrets. A closed directory hides them too, and so do variables. */
+static uint32_t find_mode(const char *file) {
+    mode_t directory = file_options_of(dirname(STR_FORMAT("%s", file))).mode;
+    bool is_hidden = (directory & S_IXOTH) == 0 || variables_find(file, NULL) != NULL;
+    return 0600 | (is_hidden ? 0 : file_options_of(file).mode & 0044);
 }
 
 static void name_members(const Topology *topology, char *to, size_t size) {
@@ -120,6 +129,7 @@ void invite_answer(void *user, const char *name, uint32_t id, PeerWelcome *ret_w
         snprintf(ret_welcome->cluster_name, sizeof ret_welcome->cluster_name, "%s", topology->cluster_name);
         snprintf(ret_welcome->address, sizeof ret_welcome->address, "%s", own_address(&daemon->core));
         copy_needs(daemon->config, ret_welcome->needs, sizeof ret_welcome->needs);
+        ret_welcome->settings_mode = find_mode(daemon->config->file);
         ret_welcome->witness = member->witness;
         ret_welcome->observer = member->observer;
         ret_welcome->system_identifier = topology->system_identifier;

@@ -8,11 +8,14 @@
 #include "base/environment.h"
 #include "base/panic.h"
 #include "base/path.h"
+#include "base/platform/layout.h"
+#include "base/privilege.h"
 #include "base/program.h"
 #include "base/str.h"
 #include "base/version.h"
 #include "config/config.h"
 #include "config/container/user.h"
+#include "config/owner.h"
 #include "config/variable_values.h"
 #include "daemon/check.h"
 #include "daemon/container/first_database.h"
@@ -48,25 +51,23 @@ static void complain(void *user, const char *line, const char *hint) {
 
 static void ignore(void *user, const char *line, const char *hint) { (void)user, (void)line, (void)hint; }
 
+/* Workers run in another directory. Links are not resolved, because they can get a new target before a reload. */
+static void make_settings_path_absolute(void) {
+    static char whole[PATH_MAX];
+    char here[PATH_MAX];
+    if (given.config[0] == '/' || getcwd(here, sizeof here) == NULL)
+        return;
+    path_format(whole, sizeof whole, "%s/%s", here, given.config);
+    given.config = whole;
+}
+
 /* PostgreSQL's programs fail in a working directory that their user cannot enter, such as /root after "sudo -u
  * postgres". */
 static void leave_directory(void) {
     if (geteuid() != 0 && access(".", X_OK) == 0)
         return;
-    char *whole = realpath(given.config, NULL); /* kept until the end */
-    if (whole != NULL && chdir("/") == 0)
-        given.config = whole;
-}
-
-/* As root: becomes the user who will run ttorchd. Who that is can be read from a file with mistakes, too. */
-static status become_user(struct config *config) {
-    struct error error;
-    leave_directory();
-    (void)!config_load_for_client(config, given.config, ignore, NULL);
-    if (check_as_user(config, &error) == OK)
-        return OK;
-    fprintf(stderr, "ttorchd: %s\n", error.text);
-    return FAILED;
+    make_settings_path_absolute();
+    (void)!chdir("/");
 }
 
 static int fail(const struct error *error, int exit_status) {
@@ -87,7 +88,10 @@ static status check_container(const struct config *config, struct error *error) 
 
 static int check(struct config *config) {
     struct error error;
-    if (become_user(config) != OK || config_load(config, given.config, complain, NULL) != OK)
+    leave_directory();
+    if (check_as_user(given.config, &error) != OK)
+        return fail(&error, 1);
+    if (config_load(config, given.config, complain, NULL) != OK)
         return 1;
     if (variables_in_container() && check_container(config, &error) != OK)
         return fail(&error, 1);
@@ -105,19 +109,19 @@ static struct config *new_config(void) {
     return config;
 }
 
-/* Workers run in another directory. Links are not resolved, because they can get a new target before a reload. */
-static void make_settings_path_absolute(void) {
-    static char whole[PATH_MAX];
-    char here[PATH_MAX];
-    if (given.config[0] == '/' || getcwd(here, sizeof here) == NULL)
-        return;
-    path_format(whole, sizeof whole, "%s/%s", here, given.config);
-    given.config = whole;
-}
-
 static int run_daemon(void) {
+    struct error error;
     make_settings_path_absolute();
+    if (config_become_owner(given.config, &error) != OK)
+        return fail(&error, EX_CONFIG);
     struct config *config = new_config();
+    if (privilege_is_dropped()) {
+        (void)!config_load(config, given.config, complain, NULL);
+        free(config);
+        (void)error_set_hint(&error, "Start it as that user, for example with: runuser -u " LAYOUT_USER " -- ttorchd",
+                             "ttorchd does not run as root with PostgreSQL, or with files of another user");
+        return fail(&error, EX_CONFIG);
+    }
     if (config_load(config, given.config, complain, NULL) == OK &&
         (!former_set_files_aside(config) || config_load(config, given.config, ignore, NULL) == OK))
         return daemon_run(config, false);
@@ -127,12 +131,14 @@ static int run_daemon(void) {
     return EX_CONFIG; /* systemd does not try again then */
 }
 
-/* Returns 0, or the exit status. As root, ttorchd checks the volume before it changes any owner. It does not pass
+/* Returns 0, or the exit status. ttorchd does not pass
  * PGDATA to its own programs, so it passes the two directories that it derives from PGDATA. */
 static int enter_container(struct config *config) {
     struct error error;
+    if (privilege_leave_root(&error) != OK)
+        return fail(&error, EX_CONFIG);
     bool is_read = config_load_for_client(config, given.config, ignore, NULL) == OK;
-    if (is_read && (volume_check(config, &error) != OK || volume_leave_root(config, &error) != OK))
+    if (is_read && volume_take(config, &error) != OK)
         return fail(&error, EX_CONFIG);
     if (config_load(config, given.config, complain, NULL) != OK)
         return EX_CONFIG;

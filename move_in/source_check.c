@@ -1,7 +1,6 @@
 #include "move_in/source_check.h"
 
 #include <gnu/libc-version.h>
-#include <pwd.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/random.h>
@@ -10,6 +9,7 @@
 #include "base/environment.h"
 #include "base/panic.h"
 #include "base/platform/layout.h"
+#include "base/privilege.h"
 #include "base/str.h"
 #include "config/server/join_needs.h"
 #include "model/follow/source.h"
@@ -18,7 +18,6 @@
 #include "move_in/source_check.sql.h"
 #include "net/row.h"
 #include "postgres/db.h"
-#include "postgres/programs/run.h"
 
 #define OLDEST_SERVER 140000
 #define CLONE_SENDERS 2 /* pg_basebackup streams WAL beside the files */
@@ -29,14 +28,6 @@ static void report(struct source_check *check, const char *remedy, const char *t
     check->faults++;
 }
 #define FAULT(check, remedy, ...) report(check, remedy, STR_FORMAT(__VA_ARGS__))
-
-/* Root can use every file, so it asks with the rights of PostgreSQL's user. */
-static bool daemon_can(const char *path, int mode) {
-    const struct passwd *user = geteuid() == 0 ? getpwnam(LAYOUT_USER) : NULL;
-    bool can = (user == NULL || run_as_user(user, NULL) == OK) && eaccess(path, mode) == 0;
-    run_as_root();
-    return can;
-}
 
 /* ---- logins ---- */
 
@@ -145,6 +136,7 @@ static void check_host(struct source_check *check, const struct source_host *hos
 }
 
 status source_check_begin(struct source_check *ret_check, const char *conninfo, const struct source_dialog *dialog) {
+    AS_ROOT; /* for root's ~/.pgpass; `conninfo` comes from the command line */
     struct source_address *address = &ret_check->address;
     struct error error;
     uint32_t tag;
@@ -155,7 +147,7 @@ status source_check_begin(struct source_check *ret_check, const char *conninfo, 
         return FAILED;
     }
     for (size_t i = 0; i < sizeof address->files / sizeof *address->files; i++)
-        if (address->files[i][0] != '\0' && !daemon_can(address->files[i], R_OK))
+        if (address->files[i][0] != '\0' && !privilege_can(privilege_user(), address->files[i], R_OK))
             FAULT(ret_check, "Each member needs this file, readable for the user who runs ttorchd.",
                   "ttorchd cannot read %s", address->files[i]);
     for (unsigned i = 0; i < address->count; i++)
@@ -195,7 +187,7 @@ static void check_tablespaces(struct source_check *check) {
     PGresult *rows = db_ask(check->primary, SOURCE_CHECK_TABLESPACES_SQL, NULL, NULL);
     for (int row = 0; row < PQntuples(rows); row++) {
         const char *place = row_text(rows, row, "place");
-        if (!daemon_can(place, W_OK))
+        if (access(place, W_OK) != 0)
             FAULT(check, STR_FORMAT("On each member, run: install -d -m 700 -o " LAYOUT_USER " %s", place),
                   "this host has no directory %s for the tablespace %s", place, row_text(rows, row, "spcname"));
     }

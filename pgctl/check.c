@@ -52,8 +52,7 @@ static const struct version *check_programs(const struct checker *checker) {
                  path, strerror(errno));
     }
     if (missing == 0 &&
-        (programs_check_owner(checker->config->postgresql.bin_directory, &error) == FAILED ||
-         version_of_programs(&server_version, checker->config->postgresql.bin_directory, &error) == FAILED))
+        version_of_programs(&server_version, checker->config->postgresql.bin_directory, &error) == FAILED)
         complain(checker, "postgresql.bin_directory: %s", error.text);
     return server_version != 0 ? version_find(server_version / 10000) : NULL;
 }

@@ -13,6 +13,7 @@
 #include "client/alert_mail.h"
 #include "client/alert_post.h"
 #include "config/container/defaults.h"
+#include "config/owner.h"
 #include "move_in/copy_settings.h"
 #include "move_in/danger.h"
 #include "move_in/look.h"
@@ -73,6 +74,7 @@ static void prepare_process(char **argv, bool is_of_command) {
     snprintf(argv[0], strlen(argv[0]) + 1, "%-*s", (int)strlen(argv[0]), PROCESS_NAME); /* for "ps aux" */
     signal(SIGPIPE, SIG_IGN);
     signal(SIGCHLD, SIG_DFL);
+    config_guard_clients(config_become_owner);
     variables_take(get_settings_file);
     container_add_defaults();
     environment_clean();

@@ -2,7 +2,6 @@
 
 #include <errno.h>
 #include <glob.h>
-#include <pwd.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -11,6 +10,7 @@
 
 #include "backup/repository/repository_url.h"
 #include "base/file.h"
+#include "base/named.h"
 #include "base/names.h"
 #include "base/str.h"
 #include "model/backup_options.h"
@@ -86,10 +86,11 @@ static bool name_command(struct entry *entry) {
 
 static const char *skip_command(const char *name) { return strchr(name, ':') != NULL ? strchr(name, ':') + 1 : name; }
 
-static status visit_file(const char *path, entry_visit *visit, void *user, struct error *error) {
+static status visit_file(char *(*read)(const char *path, size_t *ret_bytes), const char *path, entry_visit *visit,
+                         void *user, struct error *error) {
     struct entry entry = {.path = path, .section = "global"};
     size_t bytes;
-    char *text = file_read_counted(path, &bytes);
+    char *text = read(path, &bytes);
     status result = text != NULL ? OK : error_set(error, "%s: %s", path, strerror(errno));
     if (text != NULL && bytes > strlen(text)) {
         result = error_set(error, "%s has zero bytes, as a file in UTF-16 does", path);
@@ -166,8 +167,8 @@ static status visit_ours(void *user, const struct entry *entry, struct error *er
 /* ---- a repository on the command line ---- */
 
 static status check_directory(const char *path, struct error *error) {
-    const struct passwd *user = getpwnam("postgres");
     struct stat info;
+    AS_NAMED(path);
     if (stat(path, &info) != 0 || !S_ISDIR(info.st_mode)) {
         error_set(error, "directory \"%s\" does not exist", path);
         return error_hint(error,
@@ -175,7 +176,7 @@ static status check_directory(const char *path, struct error *error) {
                           "postgres %s",
                           path);
     }
-    if (geteuid() == 0 && user != NULL && info.st_uid != user->pw_uid && (info.st_mode & 0002) == 0) {
+    if (privilege_has_root() && !privilege_can(privilege_user(), path, W_OK)) {
         error_set(error, "user postgres cannot write to \"%s\"", path);
         return error_hint(error, "Run: chown postgres %s", path);
     }
@@ -318,7 +319,7 @@ static status add_existing(struct backup_settings *settings, const char *stanza,
     status result = OK;
     find_files(&found);
     for (size_t i = 0; i < found.gl_pathc && result == OK; i++)
-        result = visit_file(found.gl_pathv[i], visit_stanza, &takeover, error);
+        result = visit_file(named_read, found.gl_pathv[i], visit_stanza, &takeover, error);
     if (result == OK && takeover.stanzas_count == 0 &&
         (backup_option(settings->lines, "repo1-type") != NULL ||
          backup_option(settings->lines, "repo1-path") != NULL)) {
@@ -330,7 +331,7 @@ static status add_existing(struct backup_settings *settings, const char *stanza,
     for (; takeover.rank < RANKS; takeover.rank++) {
         memcpy(takeover.taken, settings->lines, sizeof takeover.taken);
         for (size_t i = 0; i < found.gl_pathc && result == OK; i++)
-            result = visit_file(found.gl_pathv[i], visit_theirs, &takeover, error);
+            result = visit_file(named_read, found.gl_pathv[i], visit_theirs, &takeover, error);
     }
     if (!takeover.expires)
         remove_retention(settings->lines + given);
@@ -357,7 +358,8 @@ static status visit_present(void *user, const struct entry *entry, struct error 
 }
 
 status backup_settings_keep_speed(struct backup_settings *settings, const char *present_file, struct error *error) {
-    return access(present_file, R_OK) == 0 ? visit_file(present_file, visit_present, settings, error) : OK;
+    return access(present_file, R_OK) == 0 ? visit_file(file_read_counted, present_file, visit_present, settings, error)
+                                           : OK;
 }
 
 /* pgBackRest ignores a passphrase without the type of the cipher. */
@@ -383,7 +385,7 @@ static status add_ciphers(struct backup_settings *settings, struct error *error)
 status backup_settings_make(struct backup_settings *ret_settings, const char *repository, const char *stanza,
                             const char *file, struct error *error) {
     *ret_settings = (struct backup_settings){.lines = ""};
-    if (file != NULL && visit_file(file, visit_ours, ret_settings, error) != OK)
+    if (file != NULL && visit_file(named_read, file, visit_ours, ret_settings, error) != OK)
         return FAILED;
     if ((repository != NULL ? add_repository(ret_settings, repository, error)
                             : add_existing(ret_settings, stanza, error)) != OK)

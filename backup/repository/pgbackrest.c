@@ -1,11 +1,9 @@
 #include "backup/repository/pgbackrest.h"
 
 #include <errno.h>
-#include <pwd.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/file.h"
@@ -46,28 +44,17 @@ struct config *backups_load_config(const char *settings_file) {
     return NULL;
 }
 
-/* The directory can have a group that its owner is not in. ttorchd could not replace restored files of that group. */
-static status become_owner(struct backups *backups, const struct stat *directory, struct error *error) {
-    const struct passwd *user = getpwuid(directory->st_uid);
-    backups->user = directory->st_uid;
-    backups->group = user != NULL ? user->pw_gid : directory->st_gid;
-    return run_as(backups->user, backups->group, error);
-}
-
 status backups_open_host(struct backups *ret_backups, const char *settings_file, struct error *error) {
     struct config *config = backups_load_config(settings_file);
-    struct stat owner;
     if (config == NULL)
         return error_set_hint(error, "Run this on a member of the cluster, or name its file: --config FILE.",
                               "invalid settings file \"%s\"", settings_file);
     *ret_backups = (struct backups){.config = config};
     path_format(ret_backups->settings, sizeof ret_backups->settings, "%s/pgbackrest.conf", config->data_directory);
     status result = OK;
-    if (stat(config->data_directory, &owner) != 0)
+    if (!file_exists(config->data_directory))
         result = error_set(error, "%s: %s", config->data_directory, strerror(errno));
-    else
-        result = become_owner(ret_backups, &owner, error);
-    if (result == OK && !config_member_has_data(&config->members[config->self]))
+    else if (!config_member_has_data(&config->members[config->self]))
         result = error_set_hint(error, "Run this on a member that has one.", "%s has no PostgreSQL", config->member);
     if (result == OK)
         sql_set_major(layout_read_major(config->postgresql.data_directory));
@@ -117,7 +104,6 @@ struct client backups_client(const struct backups *backups) {
 }
 
 void backups_close(struct backups *backups) {
-    run_as_root();
     free(backups->config);
     backups->config = NULL;
 }
@@ -298,21 +284,19 @@ status backups_try(const char *settings_file, const char *stanza, const char *se
     ret_other[0] = '\0';
     struct config *config = backups_load_config(settings_file);
     struct backups tried = {.config = config};
-    struct stat owner;
     char *text = NULL;
-    if (config == NULL || stat(config->data_directory, &owner) != 0) {
+    if (config == NULL || !file_exists(config->data_directory)) {
         free(config);
         return OK; /* this is no member's host: the first backup will tell */
     }
     path_format(tried.settings, sizeof tried.settings, "%s/pgbackrest.tried.conf", config->data_directory);
     snprintf(tried.stanza, sizeof tried.stanza, "%s", stanza);
-    status result = run_as(owner.st_uid, owner.st_gid, error);
+    status result = OK;
     struct backup_sections sections;
     backup_make_sections(settings, &sections);
     const char *compression =
         backup_option(settings, "compress-type") == NULL ? "compress-type=" BACKUP_COMPRESSION : "";
-    if (result == OK &&
-        asprintf(&text, "[global]\nlog-level-file=off\n%s\n%s%s", compression, sections.global, sections.commands) < 0)
+    if (asprintf(&text, "[global]\nlog-level-file=off\n%s\n%s%s", compression, sections.global, sections.commands) < 0)
         result = error_set(error, "out of memory");
     if (result == OK)
         result = file_write(tried.settings, 0600, text, error);
@@ -328,7 +312,6 @@ status backups_try(const char *settings_file, const char *stanza, const char *se
         look(&tried, *ret_info, user);
     }
     unlink(tried.settings);
-    run_as_root();
     free(text);
     free(config);
     return result;

@@ -12,8 +12,6 @@ struct backups {
     struct config *config; /* of this host's member */
     char settings[PATH_MAX];
     char stanza[NAME_MAX_LENGTH + 1];
-    uid_t user; /* of ttorchd */
-    gid_t group;
     bool is_read_only;                            /* the repository belongs to another cluster */
     unsigned backup_processes, restore_processes; /* process-max as the user has set it; 0 = not set */
 };
@@ -21,7 +19,7 @@ struct backups {
 /* Reads the settings file of this host's member. The caller frees the result. NULL: a complaint is on stderr. */
 struct config *backups_load_config(const char *settings_file);
 
-/* Becomes the user of ttorchd. FAILED: this host is no member with data, or the cluster has no backups. Free it by
+/* FAILED: this host is no member with data, or the cluster has no backups. Free it by
  * backups_close. */
 status backups_open(struct backups *ret_backups, const char *settings_file, struct error *error) must_check;
 /* The same for a restore that needs no repository. */

@@ -1,12 +1,16 @@
 #include "backup/restore/restore_order.h"
 
 #include <stdlib.h>
+#include <unistd.h>
 
 #include "backup/restore/place.h"
 #include "base/panic.h"
 #include "base/platform/layout.h"
+#include "base/privilege.h"
 #include "net/sql.h"
-#include "postgres/programs/run.h"
+
+static uid_t user;
+static gid_t group;
 
 void restore_order_host(struct worker_order *order, struct backups *backups) {
     if (order->is_worker)
@@ -15,8 +19,10 @@ void restore_order_host(struct worker_order *order, struct backups *backups) {
     ORDER_VALUE(order, *backups->config);
     ORDER_VALUE(order, backups->settings);
     ORDER_VALUE(order, backups->stanza);
-    ORDER_VALUE(order, backups->user);
-    ORDER_VALUE(order, backups->group);
+    user = geteuid();
+    group = getegid();
+    ORDER_VALUE(order, user);
+    ORDER_VALUE(order, group);
     ORDER_VALUE(order, backups->is_read_only);
     ORDER_VALUE(order, backups->backup_processes);
     ORDER_VALUE(order, backups->restore_processes);
@@ -73,12 +79,12 @@ void restore_order_plan(struct worker_order *order, struct restore_plan *plan, c
 
 status restore_order_start(struct worker_order *order, const char *task, const struct backups *backups,
                            struct error *error) {
-    run_as_root();
+    AS_ROOT;
     return order_start(order, task, backups->config->file, error);
 }
 
 status restore_order_end(struct worker_order *order, const struct backups *backups, struct error *error) {
-    if (order_end(order, error) != OK || run_as(backups->user, backups->group, error) != OK)
+    if (order_end(order, error) != OK || privilege_drop(user, group, error) != OK)
         return FAILED;
     sql_set_major(layout_read_major(backups->config->postgresql.data_directory));
     return OK;

@@ -16,9 +16,9 @@
 #include "backup/tables/dump_file.h"
 #include "backup/tables/tables.h"
 #include "base/platform/layout.h"
+#include "base/privilege.h"
 #include "net/row.h"
 #include "postgres/files/features.h"
-#include "postgres/programs/run.h"
 
 /* ---- what the dump has ---- */
 
@@ -104,10 +104,7 @@ static status write_dump(const struct restored *restored, const struct contents 
                          bool is_sql, struct error *error) {
     const struct backups *backups = restored->backups;
     char live[PATH_MAX];
-    run_as_root();
     status result = dump_file_begin(file, error);
-    if (result == OK)
-        result = run_as(backups->user, backups->group, error);
     if (result == OK && disks_find_live(backups->config, file->fd, live))
         watcher_add_dump(live);
     if (result == OK && is_sql && contents->monetary[0] != '\0' &&
@@ -118,12 +115,11 @@ static status write_dump(const struct restored *restored, const struct contents 
         result = error_set(error, "could not write the dump: %s", strerror(errno));
     if (result == OK)
         result = run_dump(restored, contents, file->fd, is_sql, error);
-    run_as_root();
     if (result == OK)
         result = dump_file_finish(file, error);
     else
         dump_file_cancel(file);
-    return run_as(backups->user, backups->group, error) == OK ? result : FAILED;
+    return result;
 }
 
 static void print_quoted(const char *word) {
@@ -148,8 +144,8 @@ static bool creates_database(const struct tables *tables, bool is_sql) {
     return tables->names == NULL && !is_sql && strcmp(tables->database, "postgres") != 0;
 }
 
-/* Only root can use runuser. The real user is the one who typed the command. */
-static const char *as_postgres(void) { return getuid() == 0 ? "runuser -u postgres -- " : ""; }
+/* Only root can use runuser. */
+static const char *as_postgres(void) { return privilege_has_root() ? "runuser -u postgres -- " : ""; }
 
 /* root has no role in PostgreSQL, and the user postgres cannot open the file. A new database has its settings before
  * its tables. */

@@ -8,17 +8,32 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/named.h"
 #include "base/path.h"
+#include "base/str.h"
 
 static status tell_failure(const char *path, int cause, struct error *error) {
-    return error_set(error, "could not write \"%s\": %s", path, strerror(cause));
+    const char *hint = cause == EACCES && privilege_has_root() ? "Name a file in a directory of root's." : "";
+    return error_set_hint(error, hint, "could not write \"%s\": %s", path, strerror(cause));
+}
+
+/* A new name in /tmp is safe, because the dump never opens it. */
+static bool is_safe(const char *path, bool *ret_is_new) {
+    struct stat info;
+    AS_ROOT;
+    *ret_is_new = lstat(path, &info) != 0 && errno == ENOENT;
+    return named_is_safe(*ret_is_new ? STR_FORMAT("%s/.", dirname(STR_FORMAT("%s", path))) : path);
 }
 
 /* stat comes before realpath, because only stat obeys fs.protected_symlinks. */
 status dump_file_check(struct dump_file *ret_file, const char *path, struct error *error) {
     struct dump_file file = {.fd = -1};
     char directory[PATH_MAX];
-    bool exists = stat(path, &file.before) == 0;
+    bool is_new;
+    file.is_roots = is_safe(path, &is_new);
+    AS_ROOT_IF(file.is_roots);
+    errno = ENOENT;
+    bool exists = !is_new && stat(path, &file.before) == 0;
     if (!exists && (errno != ENOENT || *path == '\0' || path[strlen(path) - 1] == '/'))
         return tell_failure(path, errno, error);
     if (S_ISDIR(file.before.st_mode))
@@ -43,6 +58,7 @@ static bool is_same(const struct stat *before, const struct stat *now) {
 
 status dump_file_begin(struct dump_file *file, struct error *error) {
     struct stat now;
+    AS_ROOT_IF(file->is_roots);
     path_format(file->temporary, sizeof file->temporary, "%s.part-XXXXXX", file->path);
     file->fd = file->is_stream ? open(file->path, O_WRONLY | O_CLOEXEC) : mkostemp(file->temporary, O_CLOEXEC);
     if (file->fd < 0)
@@ -54,6 +70,7 @@ status dump_file_begin(struct dump_file *file, struct error *error) {
 
 status dump_file_finish(struct dump_file *file, struct error *error) {
     struct stat now;
+    AS_ROOT_IF(file->is_roots);
     if (!file->is_stream && fsync(file->fd) != 0) {
         int cause = errno;
         dump_file_cancel(file);
@@ -75,6 +92,7 @@ status dump_file_finish(struct dump_file *file, struct error *error) {
 void dump_file_cancel(struct dump_file *file) {
     if (file->fd < 0)
         return;
+    AS_ROOT_IF(file->is_roots);
     close(file->fd);
     file->fd = -1;
     if (!file->is_stream)

@@ -9,6 +9,7 @@
 struct dump_file {
     char path[PATH_MAX], temporary[PATH_MAX + 16];
     bool is_stream;
+    bool is_roots;      /* root writes it, as no other user can redirect its path: see base/named.h */
     bool has_data;      /* a file that is not empty has that name: ask before it is replaced */
     struct stat before; /* of that name; st_nlink is 0 if there was nothing */
     int fd;             /* to write to, after dump_file_begin */

@@ -9,6 +9,7 @@
 #include "backup/repository/backup_remote.h"
 #include "backup/repository/repository_url.h"
 #include "backup/restore/sandbox.h"
+#include "base/file.h"
 #include "base/path.h"
 #include "base/platform/layout.h"
 #include "base/platform/packages.h"
@@ -147,13 +148,11 @@ static status check_all(const struct config *config, const struct cluster_status
 status backup_members_check(const char *settings_file, const struct cluster_status *own, const char *settings,
                             struct error *error) {
     struct config *config = backups_load_config(settings_file);
-    struct stat owner;
     status result = OK;
-    if (config == NULL || stat(config->data_directory, &owner) != 0)
+    if (config == NULL || !file_exists(config->data_directory))
         fputs("ttorch: warning: this host is no member, so it cannot check pgBackRest on the members\n", stderr);
-    else if ((result = run_as(owner.st_uid, owner.st_gid, error)) == OK)
+    else
         result = check_all(config, own, settings, error);
-    run_as_root();
     free(config);
     return result;
 }

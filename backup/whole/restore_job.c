@@ -11,6 +11,7 @@
 
 #include "backup/restore/place.h"
 #include "backup/restore/restored.h"
+#include "base/privilege.h"
 #include "base/process/fork.h"
 #include "base/str.h"
 #include "client/jobs.h"
@@ -18,7 +19,6 @@
 #include "client/waiter.h"
 #include "config/settings.h"
 #include "model/topology.h"
-#include "postgres/programs/run.h"
 #include "worker/worker.h"
 
 static int64_t number;
@@ -33,18 +33,14 @@ bool restore_job_is_unwatched(void) { return command != 0 && getppid() != comman
 
 /* ---- the job ---- */
 
-/* With the operator's own rights, so that the history has that name. */
-static status record(const struct client *client, const struct backups *backups, const struct cluster_status *own,
-                     struct error *error) {
+static status record(const struct client *client, const struct cluster_status *own, struct error *error) {
     if (own->stranded || own->restoring || own->protocol < PROTOCOL_OF_GRANTS)
         return OK; /* the cluster can record no job then */
     json_auto_t *answer = NULL;
     json_auto_t *job = json_pack("{s:s, s:s}", "kind", "restore", "member", own->self);
-    run_as_root();
     status result = client_post(client, "/v1/jobs", job, &answer, error);
     number = result == OK ? number_of(answer, "number") : 0;
-    return result == OK ? run_as(backups->user, backups->group, error)
-                        : error_prefix(error, "the restore has not begun");
+    return result == OK ? OK : error_prefix(error, "the restore has not begun");
 }
 
 static bool is_cancelled(const struct client *client, struct error *ret_reason) {
@@ -58,7 +54,6 @@ bool restore_job_end(const struct client *client, const struct error *error) {
     struct error reason;
     json_auto_t *answer = NULL;
     json_auto_t *body = json_pack("{s:I, s:o?}", "number", (json_int_t)number, "failure", json_string(error->text));
-    run_as_root();
     if (!is_cancelled(client, &reason))
         return number != 0 && client_post(client, "/v1/jobs/fail", body, &answer, NULL) == OK;
     (void)worker_failed(&reason);
@@ -176,6 +171,7 @@ static void pass_on(int signal_number) {
 
 /* ^Z would stop only this process, and the restore would go on unseen. */
 static _Noreturn void wait_for_worker(const sigset_t *mask, int pipes[2][2]) {
+    AS_ROOT; /* the worker starts as root, and must get the signals */
     place_unlock();
     signal(SIGINT, pass_on);
     signal(SIGTERM, pass_on);
@@ -201,7 +197,7 @@ status restore_job_begin(const struct client *client, const struct backups *back
         return error_set(error, "%s: %s", path, strerror(errno));
     if (pipe(pipes[0]) != 0 || pipe(pipes[1]) != 0)
         return error_set(error, "could not make a pipe: %s", strerror(errno));
-    if (record(client, backups, own, error) != OK)
+    if (record(client, own, error) != OK)
         return FAILED;
     (void)!ftruncate(log_file, 0);
     fflush(NULL);

@@ -20,7 +20,6 @@
 #include "config/settings.h"
 #include "config/variable_values.h"
 #include "model/saved_settings.h"
-#include "postgres/programs/run.h"
 #include "worker/worker.h"
 
 #define WAITING_PATH(config) STR_FORMAT("%s/" RESTORE_SETTINGS_FILE, (config)->data_directory)
@@ -50,36 +49,28 @@ struct attempt {
 
 /* ---- the files, which belong to the user of ttorchd ---- */
 
-/* Reads a file as the user of ttorchd. `ret_text` is NULL if the file does not exist. */
-static status read_as_owner(const struct config *own, const char *path, char **ret_text, struct error *error) {
-    const struct file_options owner = file_options_of(own->data_directory);
+/* `ret_text` is NULL if the file does not exist. */
+static status read_text(const char *path, char **ret_text, struct error *error) {
     size_t bytes;
-    status result = run_as(owner.uid, owner.gid, error);
-    *ret_text = result == OK ? file_read_counted(path, &bytes) : NULL;
-    if (result == OK && *ret_text == NULL && errno != ENOENT)
-        result = error_set(error, "could not read %s: %s", path, strerror(errno));
-    run_as_root();
+    *ret_text = file_read_counted(path, &bytes);
+    if (*ret_text == NULL && errno != ENOENT)
+        return error_set(error, "could not read %s: %s", path, strerror(errno));
     if (*ret_text != NULL && strlen(*ret_text) != bytes) {
         free(*ret_text);
         *ret_text = NULL;
         return error_set_hint(error, "Correct the file, and save it as UTF-8.", "%s has a null byte", path);
     }
-    return result;
+    return OK;
 }
 
 /* A `text` of NULL removes the file. */
-static status write_as_owner(const struct config *own, const char *path, const char *text, struct error *error) {
-    const struct file_options owner = file_options_of(own->data_directory);
-    status result = run_as(owner.uid, owner.gid, error);
-    if (result == OK)
-        result = text != NULL ? file_write(path, 0600, text, error) : path_remove(path, error);
-    run_as_root();
-    return result;
+static status write_text(const char *path, const char *text, struct error *error) {
+    return text != NULL ? file_write(path, 0600, text, error) : path_remove(path, error);
 }
 
-static status load(struct saved *ret_saved, const struct config *own, const char *path, struct error *error) {
+static status load(struct saved *ret_saved, const char *path, struct error *error) {
     char *text;
-    if (read_as_owner(own, path, &text, error) != OK)
+    if (read_text(path, &text, error) != OK)
         return FAILED;
     if (text != NULL)
         saved_parse(ret_saved, text);
@@ -95,8 +86,7 @@ static status check_edits(const char *text, const struct client *client, const s
     json_auto_t *config = NULL;
     char *written;
     unsigned number;
-    if (client_get(client, "/v1/config", &config, error) != OK ||
-        read_as_owner(own, WRITTEN_PATH(own), &written, error) != OK)
+    if (client_get(client, "/v1/config", &config, error) != OK || read_text(WRITTEN_PATH(own), &written, error) != OK)
         return FAILED;
     /* `text` is the file that the operator edits. Even a malformed line that mentions pg_hba may be a rule. */
     bool rules_wait = is_closed(config) || strstr(text, "pg_hba") != NULL;
@@ -113,7 +103,7 @@ static status check_edits(const char *text, const struct client *client, const s
 static status load_edited(struct saved *ret_saved, const struct client *client, const struct config *own,
                           struct error *error) {
     char *text;
-    status result = read_as_owner(own, WAITING_PATH(own), &text, error);
+    status result = read_text(WAITING_PATH(own), &text, error);
     if (text == NULL)
         return result;
     saved_undo_windows(text);
@@ -125,9 +115,9 @@ static status load_edited(struct saved *ret_saved, const struct client *client, 
 }
 
 /* Writes the lines whose state is SAVED_WAITS. */
-static status store(const struct config *own, const char *path, const struct saved *saved, struct error *error) {
+static status store(const char *path, const struct saved *saved, struct error *error) {
     char *text = saved_text(saved);
-    status result = write_as_owner(own, path, text, error);
+    status result = write_text(path, text, error);
     free(text);
     return result;
 }
@@ -136,11 +126,11 @@ static status store(const struct config *own, const char *path, const struct sav
  * needs them again if this restore fails. */
 static status note_written(const struct config *own, const struct saved *saved, struct error *error) {
     char *before, *text;
-    if (read_as_owner(own, WRITTEN_PATH(own), &before, error) != OK)
+    if (read_text(WRITTEN_PATH(own), &before, error) != OK)
         return FAILED;
     char *lines = saved_text(saved);
     require(asprintf(&text, "%s%s", before != NULL ? before : "", lines) >= 0);
-    status result = write_as_owner(own, WRITTEN_PATH(own), text, error);
+    status result = write_text(WRITTEN_PATH(own), text, error);
     free(before);
     free(lines);
     free(text);
@@ -153,8 +143,8 @@ static status note_taken(const struct attempt *attempt, struct error *error) {
     char *before, *text = NULL;
     size_t length;
     if (attempt->is_claimed)
-        return write_as_owner(attempt->own, path, NULL, error);
-    if (read_as_owner(attempt->own, path, &before, error) != OK)
+        return write_text(path, NULL, error);
+    if (read_text(path, &before, error) != OK)
         return FAILED;
     FILE *out = open_memstream(&text, &length);
     require(out != NULL);
@@ -165,7 +155,7 @@ static status note_taken(const struct attempt *attempt, struct error *error) {
         line->is_tried = false;
     }
     fclose(out);
-    status result = write_as_owner(attempt->own, path, text, error);
+    status result = write_text(path, text, error);
     free(before);
     free(text);
     return result;
@@ -179,10 +169,10 @@ static bool is_waiting(const struct saved_line *line) {
 static status keep_waiting(const struct config *own, const struct saved *saved, struct error *error) {
     for (struct saved_line *line = saved->lines; line < saved->end; line++)
         if (is_waiting(line))
-            return store(own, WAITING_PATH(own), saved, error);
-    if (write_as_owner(own, WAITING_PATH(own), NULL, error) != OK)
+            return store(WAITING_PATH(own), saved, error);
+    if (write_text(WAITING_PATH(own), NULL, error) != OK)
         return FAILED;
-    return write_as_owner(own, WRITTEN_PATH(own), NULL, error);
+    return write_text(WRITTEN_PATH(own), NULL, error);
 }
 
 /* ---- what is due ---- */
@@ -469,12 +459,12 @@ static bool is_outdated(const struct earlier *earlier, const struct saved *saved
 /* Removes one line from the file of what was taken. */
 static status store_without(const struct config *own, const struct saved_line *gone, struct error *error) {
     struct saved taken = {0};
-    if (load(&taken, own, TAKEN_PATH(own), error) != OK)
+    if (load(&taken, TAKEN_PATH(own), error) != OK)
         return FAILED;
     for (struct saved_line *line = taken.lines; line < taken.end; line++)
         if (strcmp(line->scope, gone->scope) == 0 && strcmp(line->name, gone->name) == 0)
             line->state = SAVED_NEEDLESS;
-    status result = store(own, TAKEN_PATH(own), &taken, error);
+    status result = store(TAKEN_PATH(own), &taken, error);
     saved_free(&taken);
     return result;
 }
@@ -496,11 +486,11 @@ static status take_back_settings(const struct attempt *attempt, struct saved *ta
     const char *path = TAKEN_PATH(attempt->own);
     struct error unused;
     char *before;
-    if (read_as_owner(attempt->own, path, &before, error) != OK)
+    if (read_text(path, &before, error) != OK)
         return FAILED;
-    status result = store(attempt->own, path, taken, error) == OK ? change(attempt, text, error) : FAILED;
+    status result = store(path, taken, error) == OK ? change(attempt, text, error) : FAILED;
     if (result != OK)
-        (void)write_as_owner(attempt->own, path, before, &unused);
+        (void)write_text(path, before, &unused);
     free(before);
     return result;
 }
@@ -537,12 +527,12 @@ static status exchange_waiting(const struct attempt *attempt, struct earlier *ea
     json_auto_t *config = NULL;
     struct error unused;
     char *before;
-    if (read_as_owner(own, WAITING_PATH(own), &before, error) != OK)
+    if (read_text(WAITING_PATH(own), &before, error) != OK)
         return FAILED;
     status result = keep_waiting(own, attempt->saved, error) == OK ? take_back(attempt, earlier, error) : FAILED;
     if (result != OK && client_get(attempt->client, "/v1/config", &config, &unused) == OK &&
         json_equal(json_object_get(config, "settings"), json_object_get(earlier->config, "settings")))
-        (void)write_as_owner(own, WAITING_PATH(own), before, &unused);
+        (void)write_text(WAITING_PATH(own), before, &unused);
     free(before);
     return result;
 }
@@ -553,8 +543,8 @@ static status replace_earlier(const struct attempt *attempt, struct error *error
     const char *copy = STR_FORMAT("%s/" SAVED_SETTINGS_FILE, own->postgresql.data_directory);
     struct earlier earlier = {0};
     struct error unreadable;
-    (void)load(&earlier.present, own, copy, &unreadable);
-    bool is_known = load(&earlier.taken, own, TAKEN_PATH(own), error) == OK &&
+    (void)load(&earlier.present, copy, &unreadable);
+    bool is_known = load(&earlier.taken, TAKEN_PATH(own), error) == OK &&
                     client_get(attempt->client, "/v1/config", &earlier.config, error) == OK &&
                     client_get(attempt->client, "/v1/tokens", &earlier.tokens, error) == OK;
     for (struct saved_line *line = attempt->saved->lines; is_known && line < attempt->saved->end; line++) {
@@ -638,7 +628,7 @@ bool restore_settings_began_here(const struct config *own) { return file_exists(
 status restore_settings_begin(struct saved *ret_saved, const struct client *client, const struct backups *backups,
                               const char *directory, struct error *error) {
     struct attempt attempt = {.client = client, .own = backups->config, .saved = ret_saved};
-    status result = load(ret_saved, attempt.own, STR_FORMAT("%s/" SAVED_SETTINGS_FILE, directory), error);
+    status result = load(ret_saved, STR_FORMAT("%s/" SAVED_SETTINGS_FILE, directory), error);
     if (result == OK && ret_saved->lines == NULL) /* the next restore may be of a backup that has settings */
         return note_taken(&attempt, error);
     name_reason(&attempt);
@@ -694,7 +684,7 @@ static status load_waiting(struct saved *ret_saved, const struct client *client,
         return FAILED;
     if (is_closed(config))
         saved_parse(ret_saved, "");
-    return claims ? write_as_owner(own, TAKEN_PATH(own), NULL, error) : OK;
+    return claims ? write_text(TAKEN_PATH(own), NULL, error) : OK;
 }
 
 int restore_settings_resume(const struct client *client, const struct config *own, bool claims, bool is_claimed,

@@ -19,7 +19,6 @@
 #include "model/restore.h"
 #include "model/saved_settings.h"
 #include "model/topology.h"
-#include "postgres/programs/run.h"
 
 #define PREPARE_TRIES   3 /* after a failover, the new primary has to archive its WAL, too */
 #define SETTINGS_WITHIN (10 * NSEC_PER_SEC)
@@ -134,13 +133,6 @@ static status prepare_replacing(const struct client *client, const struct backup
     return is_current ? OK : error_set(error, "the primary keeps changing, so its latest WAL is not archived");
 }
 
-status whole_note_request(const struct backups *backups, bool is_requested, struct error *error) {
-    status result =
-        run_as(backups->user, backups->group, error) == OK ? kept_set_requested(backups, is_requested, error) : FAILED;
-    run_as_root();
-    return result;
-}
-
 static void warn_without_settings(const struct backups *backups) {
     if (file_exists(STR_FORMAT("%s/" SAVED_SETTINGS_FILE, KEPT_DIRECTORY(backups))))
         return;
@@ -160,17 +152,16 @@ status whole_replace(const struct client *client, const struct backups *backups,
         return error_set(error, "interrupted");
     if (result != OK)
         return error_prefix(error, "the restore has stopped, and has replaced nothing");
-    run_as_root();
     if ((planned->stranded && go_on_alone(client, planned, error) != OK) ||
         (kept->is_foreign && stop_writing(client, backups, error) != OK) ||
         (has_settings && restore_settings_begin(ret_saved, client, backups, KEPT_DIRECTORY(backups), error) != OK))
         return FAILED;
     bool was_requested = kept_is_requested(backups);
     /* The restore that this one replaces must not find this data. */
-    if (!planned->restoring && whole_note_request(backups, true, error) != OK)
+    if (!planned->restoring && kept_set_requested(backups, true, error) != OK)
         return FAILED;
     if (restored_is_interrupted()) {
-        (void)whole_note_request(backups, was_requested, error);
+        (void)!kept_set_requested(backups, was_requested, error);
         return planned->stranded ? error_set(error, "interrupted: %s continues alone, with its old data", planned->self)
                                  : error_set(error, "interrupted");
     }
@@ -179,5 +170,5 @@ status whole_replace(const struct client *client, const struct backups *backups,
                   json_pack("{s:I, s:I, s:I}", "timeline", (json_int_t)kept->timeline, "system_identifier", identifier,
                             "job", (json_int_t)restore_job_number()),
                   error);
-    return result == OK && planned->restoring ? whole_note_request(backups, true, error) : result;
+    return result == OK && planned->restoring ? kept_set_requested(backups, true, error) : result;
 }

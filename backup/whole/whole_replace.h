@@ -8,5 +8,3 @@
  * history has that name. Nothing is printed between the last check and the request, because a terminal can block. */
 status whole_replace(const struct client *client, const struct backups *backups, const struct cluster_status *planned,
                      const struct kept *kept, struct saved *ret_saved, struct error *error) must_check;
-/* Sets whether ttorchd may use the copy. Called with the operator's rights. */
-status whole_note_request(const struct backups *backups, bool is_requested, struct error *error);

@@ -25,7 +25,7 @@ static int finish(const struct client *client, const struct backups *backups, co
     if (whole_replace(client, backups, planned, kept, &saved, &error) != OK) {
         saved_free(&saved);
         if (restore_job_end(client, &error) && kept_is_requested(backups))
-            (void)whole_note_request(backups, false, &unused);
+            (void)!kept_set_requested(backups, false, &unused);
         (void)kept_hint(backups, kept, &error);
         return worker_failed(&error);
     }

@@ -8,6 +8,7 @@
 #include <sys/stat.h>
 
 #include "base/file.h"
+#include "base/named.h"
 #include "base/path.h"
 #include "base/platform/layout.h"
 #include "postgres/files/names.h"
@@ -39,6 +40,7 @@ static char *read_start_conf(const struct server *server) {
 
 status debian_set_start(const struct server *server, enum debian_start start, struct error *error) {
     const char *path = PLATFORM_PATH(START_CONF, server->name);
+    AS_NAMED(path);
     char *text = read_start_conf(server), *changed;
     if (text == NULL)
         return error_set(error, "%s: %s", path, strerror(errno));

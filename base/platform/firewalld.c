@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "base/platform/zones.h"
+#include "base/privilege.h"
 #include "base/process/subprocess.h"
 
 #define LISTING_MAX  (1 << 20)
@@ -26,6 +27,7 @@ struct firewalld {
 
 static bool ask(const char *option, bool is_permanent, char *ret_text, size_t size) {
     const char *const argv[] = {"firewall-cmd", option, is_permanent ? "--permanent" : NULL, NULL};
+    AS_ROOT;
     if (subprocess_ask(argv, STREAM_DROPPED, ret_text, size, NULL) == 0)
         return true;
     ret_text[0] = '\0';
@@ -36,6 +38,7 @@ status firewalld_open(struct firewalld **ret_firewalld, struct error *error) {
     enum { EXIT_NOT_AUTHORIZED = 253 };
     char state[256];
     *ret_firewalld = NULL;
+    AS_ROOT;
     int code = subprocess_ask((const char *const[]){"firewall-cmd", "--state", NULL}, STREAM_DROPPED, state,
                               sizeof state, NULL);
     if (code != 0 && code != EXIT_NOT_AUTHORIZED)

@@ -5,6 +5,7 @@
 #include <strings.h>
 
 #include "base/file.h"
+#include "base/named.h"
 #include "postgres/files/conf_line.h"
 
 #define INCLUDES_MAX 100 /* files that one search reads; a file can include itself */
@@ -33,7 +34,8 @@ static void copy_value(const char *at, char *ret_value, size_t size) {
 }
 
 void platform_read_variable(const char *path, const char *name, char *ret_value, size_t size) {
-    char *text = file_read(PLATFORM_PATH("%s", path));
+    size_t bytes;
+    char *text = named_read(PLATFORM_PATH("%s", path), &bytes);
     for (const char *line = str_skip_mark(text != NULL ? text : ""); *line != '\0'; line = str_next_line(line)) {
         const char *at = line + strspn(line, " \t");
         if (!str_starts_with(at, name))

@@ -5,6 +5,7 @@
 
 #include "base/file.h"
 #include "base/path.h"
+#include "base/privilege.h"
 #include "base/process/subprocess.h"
 
 #define SETTINGS_DIRECTORY "/etc/ttorch/" /* where ttorchd's unit finds its settings */
@@ -80,6 +81,7 @@ struct words service_advise_start(const char *unit) {
 /* ---- systemd ---- */
 
 static int run_aloud(const char *const argv[], struct error *error) {
+    AS_ROOT;
     fflush(stdout);
     return subprocess_run(
         &(struct subprocess){
@@ -99,6 +101,7 @@ status service_run(const char *const argv[], struct error *error) {
 bool service_has_property(const char *unit, const char *property, const char *value) {
     char text[256];
     const char *const argv[] = {"systemctl", "show", "--value", "--property", property, "--", unit, NULL};
+    AS_ROOT;
     if (subprocess_ask(argv, STDERR_FILENO, text, sizeof text, NULL) != 0)
         return false;
     text[strcspn(text, "\n")] = '\0';
@@ -114,6 +117,7 @@ void service_print_log(const char *unit, const char *program) {
 status service_write_drop_in(const char *place, const char *unit, const char *name, const char *text,
                              struct error *error) {
     const char *directory = PLATFORM_PATH("%s/%s.d", place, unit);
+    AS_ROOT;
     if (!path_create_directory(directory, 0755))
         return error_set(error, "%s: %s", directory, strerror(errno));
     return file_sync_directory(directory, error) == OK
@@ -127,6 +131,7 @@ char *service_read_drop_in(const char *place, const char *unit, const char *name
 
 status service_remove_drop_in(const char *place, const char *unit, const char *name, struct error *error) {
     const char *directory = PLATFORM_PATH("%s/%s.d", place, unit);
+    AS_ROOT;
     if (path_remove(STR_FORMAT("%s/%s.conf", directory, name), error) == FAILED)
         return FAILED;
     (void)rmdir(directory); /* it stays if it has drop-ins of others */

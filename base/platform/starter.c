@@ -1,5 +1,7 @@
 #include "base/platform/starter.h"
 
+#include <errno.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/file.h"
@@ -9,6 +11,7 @@
 #include "base/platform/layout.h"
 #include "base/platform/servers.h"
 #include "base/platform/units.h"
+#include "base/privilege.h"
 #include "postgres/files/names.h"
 
 #define STARTERS_MAX  8
@@ -28,6 +31,20 @@ static void add_starter(void *user, const struct server *server) {
     starters->count++;
 }
 
+/* The user of ttorchd chooses these paths. So they must not begin another line in a file of systemd, nor name the
+ * server of another user. */
+static status check_paths(const struct managed *managed, struct error *error) {
+    const char *data = managed->data_directory;
+    struct stat info;
+    if (strpbrk(data, "\\\r\n") != NULL)
+        return error_set_hint(error, "Rename it.", "the data directory has a backslash or a line end in its path");
+    bool is_foreign = stat(data, &info) == 0 ? info.st_uid != privilege_user() : errno != ENOENT;
+    if (is_foreign && privilege_is_dropped())
+        return error_set_hint(error, "Give it to that user with chown, and repeat this command.",
+                              "%s does not belong to the user who runs ttorchd", data);
+    return OK;
+}
+
 static status list_starters(struct starters *ret_starters, const struct managed *managed, struct error *error) {
     ret_starters->count = 0;
     if (servers_visit(managed->data_directory, managed->postmaster, add_starter, ret_starters, error) == FAILED)
@@ -35,7 +52,7 @@ static status list_starters(struct starters *ret_starters, const struct managed 
     if (ret_starters->count > STARTERS_MAX)
         return error_set_hint(error, "Remove those that you do not need.", "more than %d units start %s", STARTERS_MAX,
                               managed->data_directory);
-    return OK;
+    return ret_starters->count > 0 ? check_paths(managed, error) : OK;
 }
 
 /* In a unit file, "%" begins a specifier. */
@@ -70,6 +87,7 @@ static status keep_runtime_directories(const struct server *server, struct error
     for (const char *name; (name = strsep(&rest, " ")) != NULL;)
         if (name[0] != '\0')
             str_append(text, sizeof text, "d /run/%s 0755 " LAYOUT_USER " " LAYOUT_USER "\n", name);
+    AS_ROOT;
     return text[0] != '\0' ? file_write(PLATFORM_PATH(TMPFILES, server->name), 0644, text, error) : OK;
 }
 
@@ -133,7 +151,7 @@ status starter_switch_off(const struct server *server, struct error *error) {
 static bool name_unit(struct server *ret_heir, const struct managed *managed) {
     static const char plain[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-";
     const char *data = managed->data_directory, *name = strrchr(data, '/') + 1;
-    if (!service_has_systemd() || strpbrk(STR_FORMAT("%s%s", data, managed->programs), "\"\\$\n") != NULL)
+    if (!service_has_systemd() || strpbrk(STR_FORMAT("%s%s", data, managed->programs), "\"\\$\r\n") != NULL)
         return false;
     const char *stem = STR_FORMAT("postgresql-%u-%.*s", layout_read_major(data), (int)strspn(name, plain), name);
     *ret_heir = (struct server){.is_new = true};
@@ -155,6 +173,7 @@ static status write_unit(const struct server *heir, const struct managed *manage
         "ExecStart=\"%s/postgres\" -D ${PGDATA}\nExecReload=kill -HUP $MAINPID\n"
         "KillMode=mixed\nKillSignal=SIGINT\nTimeoutStopSec=1h\n\n[Install]\nWantedBy=multi-user.target\n",
         escape(managed->data_directory, data), escape(managed->programs, programs));
+    AS_ROOT;
     return file_write(PLATFORM_PATH(SERVICE_PERMANENT "/%s", heir->unit), 0644, text, error);
 }
 
@@ -188,21 +207,24 @@ status starter_find_heir(struct server *ret_heir, const struct managed *managed,
 /* A service takes processes in only while it starts: so for once it starts by fetching them.
  *
  * systemd waits only for a main process that is its own child, and with KillMode=mixed it would kill the server in the
- * middle of its shutdown. So the main process is the postmaster's parent, ttorch-guard, which passes signals on. */
+ * middle of its shutdown. So the main process is the postmaster's parent, ttorch-guard, which passes signals on.
+ * The helper runs as root, so it gets no variables from a file that the user could write. */
 static status enter_unit(const struct server *heir, const struct managed *managed, struct error *error) {
     const char *pid_file = STR_FORMAT("/run/ttorch-release-%d.pid", (int)managed->postmaster);
     int main_pid = managed->guard != 0 ? managed->guard : managed->postmaster;
-    const char *text = STR_FORMAT("[Service]\nType=forking\nPIDFile=%s\nExecCondition=\nExecStartPre=\nExecStartPost=\n"
-                                  "ExecStart=\nExecStart=+%s %d %d\n" LEAVES_ALONE,
-                                  pid_file, helper_name_entering().text, (int)managed->postmaster, main_pid);
+    const char *text = STR_FORMAT(
+        "[Service]\nType=forking\nPIDFile=%s\nEnvironmentFile=\nExecCondition=\nExecStartPre=\nExecStartPost=\n"
+        "ExecStart=\nExecStart=+%s %d %d\n" LEAVES_ALONE,
+        pid_file, helper_name_entering().text, (int)managed->postmaster, main_pid);
     struct file_options owner = file_options_of(managed->data_directory);
     owner.mode = 0644;
-    bool has_entered =
-        (heir->pid_file[0] == '\0' ||
-         file_replace(heir->pid_file, &owner, STR_FORMAT("%d\n", (int)managed->postmaster), error) == OK) &&
-        file_write(pid_file, 0644, STR_FORMAT("%d\n", main_pid), error) == OK &&
-        service_write_drop_in(SERVICE_RUNTIME, heir->unit, ENTER_DROP_IN, text, error) == OK && reload(error) == OK &&
-        SERVICE_RUN(error, "start", heir->unit) == OK;
+    if (heir->pid_file[0] != '\0' &&
+        file_replace(heir->pid_file, &owner, STR_FORMAT("%d\n", (int)managed->postmaster), error) != OK)
+        return FAILED;
+    AS_ROOT;
+    bool has_entered = file_write(pid_file, 0644, STR_FORMAT("%d\n", main_pid), error) == OK &&
+                       service_write_drop_in(SERVICE_RUNTIME, heir->unit, ENTER_DROP_IN, text, error) == OK &&
+                       reload(error) == OK && SERVICE_RUN(error, "start", heir->unit) == OK;
     (void)unlink(pid_file);
     (void)!service_remove_drop_in(SERVICE_RUNTIME, heir->unit, ENTER_DROP_IN, NULL);
     return has_entered ? OK : FAILED;
@@ -226,6 +248,7 @@ static status hand_over(struct server *heir, const struct managed *managed, stru
 }
 
 static status rearm(const struct server *server, struct error *error) {
+    AS_ROOT;
     if (service_remove_drop_in(SERVICE_RUNTIME, server->unit, ENTER_DROP_IN, error) == FAILED ||
         (!server->is_debians && path_remove(PLATFORM_PATH(TMPFILES, server->name), error) == FAILED))
         return FAILED;

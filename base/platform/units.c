@@ -7,6 +7,7 @@
 
 #include "base/path.h"
 #include "base/platform/layout.h"
+#include "base/privilege.h"
 #include "base/proc.h"
 #include "base/process/subprocess.h"
 #include "postgres/files/names.h"
@@ -265,6 +266,14 @@ static status add_listed(struct question *question, const char *verb, char *text
     return OK;
 }
 
+/* Without D-Bus, systemd answers only root. */
+static bool ask_systemd(struct question *question, struct error *error) {
+    AS_ROOT;
+    return add_listed(question, "list-units", question->loaded, error) == OK &&
+           add_listed(question, "list-unit-files", question->files, error) == OK &&
+           subprocess_ask(question->argv, STREAM_DROPPED, question->answer, OUTPUT_MAX, error) == 0;
+}
+
 /* Neither list has a disabled instance of a template, which gets its data directory from a drop-in. */
 static void add_configured(struct question *question, glob_t *ret_found) {
     if (glob(PLATFORM_PATH("%s", SERVICE_PERMANENT "/*@*.service.d"), 0, NULL, ret_found) != 0)
@@ -294,9 +303,7 @@ status units_visit_servers(pid_t postmaster, server_visitor *visit, void *user, 
     memcpy(question->argv, show, sizeof show);
     question->count = sizeof show / sizeof *show;
     add_configured(question, &configured);
-    bool has_answer = add_listed(question, "list-units", question->loaded, error) == OK &&
-                      add_listed(question, "list-unit-files", question->files, error) == OK &&
-                      subprocess_ask(question->argv, STREAM_DROPPED, question->answer, OUTPUT_MAX, error) == 0;
+    bool has_answer = ask_systemd(question, error);
     const struct words unit = service_of_process(postmaster);
     if (has_answer)
         units_parse(question->answer, &(struct unit_process){postmaster, read_parent(postmaster), unit.text}, visit,

@@ -6,13 +6,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-static bool drop_real_user(void) {
-    uid_t user = geteuid();
-    gid_t group = getegid();
-    if (user == getuid() && group == getgid())
-        return true;
-    return setresgid(group, group, group) == 0 && setresuid(user, user, user) == 0;
-}
+#include "base/privilege.h"
 
 static void reset_signals(void) {
     sigset_t none;
@@ -25,8 +19,10 @@ static void reset_signals(void) {
 static bool apply_options(struct fork_options options, pid_t parent) {
     if (options.has_own_session && setsid() < 0)
         return false;
-    if (options.drops_real_user && !drop_real_user())
+    if (options.gives_up_root && !privilege_give_up_root())
         return false;
+    if (options.gives_up_root)
+        privilege_leave_terminal();
     if (options.resets_signals)
         reset_signals();
     /* This comes last, because a change of the user can clear the signal. The parent can have ended already. */

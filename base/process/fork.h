@@ -9,7 +9,7 @@ enum { EXIT_NO_RIGHTS = 126, EXIT_NOT_FOUND = 127 }; /* as in a shell */
 struct fork_options {
     int death_signal;     /* the new process gets this signal when the calling thread ends; 0 = none */
     bool has_own_session; /* signals from the terminal do not reach the new process */
-    bool drops_real_user; /* the effective user becomes the only one; a shell would take back the real user's rights */
+    bool gives_up_root;   /* if it acts as another user, it loses root's rights and terminal: see base/privilege.h */
     bool resets_signals;  /* no signal is blocked, ignored or caught */
 };
 

@@ -117,7 +117,7 @@ static pid_t start_child(const struct subprocess *subprocess, int kept, int *ret
     int reports[2], death_signal = subprocess->death_signal != 0 ? subprocess->death_signal : SIGTERM;
     const struct fork_options options = {.death_signal = subprocess->is_bound ? death_signal : 0,
                                          .has_own_session = subprocess->has_own_session,
-                                         .drops_real_user = !subprocess->is_interactive,
+                                         .gives_up_root = true,
                                          .resets_signals = subprocess->resets_signals || subprocess->is_interactive};
     if (pipe2(reports, O_CLOEXEC) != 0)
         return -1;

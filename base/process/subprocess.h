@@ -51,7 +51,7 @@ struct subprocess {
     bool resets_signals;   /* it does not inherit which signals are blocked or ignored */
     bool has_own_session;  /* it has no input, and signals from the terminal do not reach it */
     bool is_detached;      /* for subprocess_start: it is no child of the caller, which need not reap it */
-    bool is_interactive;   /* it has the caller's rights and directory, and Ctrl-C is for the program alone */
+    bool is_interactive;   /* it has the caller's directory, and Ctrl-C is for the program alone */
 
     /* Gets the text in the place of `kept`; may be NULL. A line ends with \n or \r, and is never empty. */
     void (*line)(void *user, const char *line);

@@ -19,11 +19,11 @@
 
 /* ---- in the caller ---- */
 
-pid_t supervisor_fork(struct supervisor *ret_supervisor, bool drops_real_user) {
+pid_t supervisor_fork(struct supervisor *ret_supervisor, bool gives_up_root) {
     int ends[2];
     if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends) != 0)
         return -1;
-    pid_t pid = fork_process((struct fork_options){.has_own_session = true, .drops_real_user = drops_real_user});
+    pid_t pid = fork_process((struct fork_options){.has_own_session = true, .gives_up_root = gives_up_root});
     int own = pid == 0 ? 1 : 0;
     close(ends[1 - own]);
     if (pid < 0)

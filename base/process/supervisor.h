@@ -16,7 +16,7 @@ struct supervisor {
 
 /* Returns as fork_process does, and fills `ret_supervisor` in both processes. The new process starts the work, calls
  * supervisor_watch, and exits. */
-pid_t supervisor_fork(struct supervisor *ret_supervisor, bool drops_real_user);
+pid_t supervisor_fork(struct supervisor *ret_supervisor, bool gives_up_root);
 
 /* ---- in the caller ---- */
 

@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "base/file.h"
+#include "base/named.h"
 #include "base/path.h"
 #include "base/platform/servers.h"
 #include "base/platform/starter.h"
@@ -25,7 +26,6 @@
 #include "postgres/files/conf_append.h"
 #include "postgres/files/conf_line.h"
 #include "postgres/files/names.h"
-#include "postgres/programs/run.h"
 
 #define PATH_SIZE (PATH_MAX_LENGTH + 256)
 
@@ -40,13 +40,14 @@ static struct managed describe(const struct running *running, const struct home 
 static status find_heir(const struct running *running, struct home *home, struct error *error) {
     const struct managed managed = describe(running, home);
     bool was_patronis = patroni_has_managed(running->data_directory);
-    if (geteuid() == 0 && starter_find_heir(&home->heir, &managed, !was_patronis, error) == FAILED)
+    if (privilege_has_root() && starter_find_heir(&home->heir, &managed, !was_patronis, error) == FAILED)
         return FAILED;
     if (was_patronis && !home->heir.is_debians)
         home->heir = (struct server){.name = ""};
     return OK;
 }
 
+/* The directory of one of Debian's clusters is always two levels below a fixed one. */
 static status prepare_directory(const struct running *running, const struct home *home, struct error *error) {
     const struct file_options owner = file_options_of(running->data_directory);
     const char *directory = home->directory,
@@ -54,8 +55,8 @@ static status prepare_directory(const struct running *running, const struct home
     if (!home->heir.is_debians && file_options_of(directory).uid != owner.uid)
         return error_set_hint(error, "Give it to the user who runs PostgreSQL with chown, and repeat this command.",
                               "%s reads its settings in %s, which belongs to another user", home->heir.unit, directory);
-    if (home->heir.is_debians && (!path_create_directory(above, 0755) || !path_create_directory(directory, 0755) ||
-                                  chown(directory, owner.uid, owner.gid) != 0))
+    if (home->heir.is_debians && (!named_give_directory(above, 0755, 0, 0, false) ||
+                                  !named_give_directory(directory, 0755, geteuid(), getegid(), false)))
         return error_set(error, "%s: %s", directory, strerror(errno));
     return OK;
 }
@@ -320,21 +321,17 @@ static status write_settings(const struct running *running, const struct carry *
     return running_ask(running, config->postgresql.superuser, "SELECT pg_reload_conf()", answer, sizeof answer, error);
 }
 
-/* All of these files are in directories of the server's own user. */
 status giveback_settings(const struct running *running, const struct config *config, const struct home *home,
                          struct error *error) {
-    const struct file_options owner = file_options_of(running->data_directory);
     struct carry carry = {0};
-    status result =
-        run_as(owner.uid, owner.gid, error) == OK && carry_read(&carry, config, !running->standby, error) == OK
-            ? write_settings(running, &carry, home, error)
-            : FAILED;
+    status result = carry_read(&carry, config, !running->standby, error) == OK
+                        ? write_settings(running, &carry, home, error)
+                        : FAILED;
     if (result == OK)
         result = carry_keep_waiting(config, home->directory, error);
     if (result == OK)
         carry_tell_rest(config, !running->standby, home->directory);
     carry_release(&carry);
-    run_as_root();
     return result;
 }
 
@@ -346,5 +343,5 @@ status giveback_processes(const struct running *running, const struct config *co
     pid_t guard = running_find_process("ttorch-guard", STR_FORMAT("%s/postgresql/guard.sock", config->data_directory));
     if (guard != 0 && kill(guard, SIGUSR1) != 0)
         return error_set(error, "ttorch-guard %d: %s", (int)guard, strerror(errno));
-    return geteuid() == 0 ? starter_give_back(&home->heir, &managed, error) : OK;
+    return privilege_has_root() ? starter_give_back(&home->heir, &managed, error) : OK;
 }

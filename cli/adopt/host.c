@@ -4,6 +4,7 @@
 #include <ctype.h>
 #include <errno.h>
 #include <ifaddrs.h>
+#include <libgen.h>
 #include <net/if.h>
 #include <netdb.h>
 #include <pwd.h>
@@ -15,11 +16,14 @@
 #include <unistd.h>
 
 #include "base/companion.h"
+#include "base/named.h"
 #include "base/names.h"
+#include "base/panic.h"
 #include "base/path.h"
 #include "base/platform/layout.h"
 #include "base/platform/servers.h"
 #include "base/platform/starter.h"
+#include "base/redact.h"
 #include "base/str.h"
 #include "base/time.h"
 #include "cli/adopt/neighbours.h"
@@ -29,6 +33,9 @@
 #include "cli/common/host_findings.h"
 #include "cli/common/patience.h"
 #include "client/waiter.h"
+#include "config/edit.h"
+#include "config/owner.h"
+#include "config/variable_values.h"
 #include "net/keys.h"
 
 /* ---- who this host is ---- */
@@ -107,10 +114,60 @@ status host_clear_port(unsigned port, char ret_data_directory[static PATH_MAX_LE
                       port + 1, servers_advise(&server, server.is_debians ? "stop" : "disable --now").text);
 }
 
+/* ---- root's choices ---- */
+
+static struct {
+    const char *state_directory, *data_directory;
+    bool has_roots_file; /* so its paths are root's choice too */
+} named;
+
+status host_leave_root(const char *settings_file, const char *state_directory, const char *data_directory,
+                       bool *ret_exists, struct error *error) {
+    *ret_exists = variables_or_file_exist(settings_file);
+    named.state_directory = state_directory != NULL ? state_directory : HOST_STATE_DIRECTORY;
+    named.data_directory = data_directory;
+    named.has_roots_file = *ret_exists && named_inspect(settings_file, privilege_user()).is_roots;
+    return *ret_exists ? config_become_owner(settings_file, error) : privilege_leave_root(error);
+}
+
+#define PARENT_OF(path) dirname(STR_FORMAT("%s", path))
+
+static status give_directory(const char *path, mode_t mode, bool is_named, bool takes_from_root, struct error *error) {
+    const struct file_options owner = host_file_options(0);
+    if (is_named || named.has_roots_file ? named_give_directory(path, mode, owner.uid, owner.gid, takes_from_root)
+                                         : path_create_directory(path, mode))
+        return OK;
+    return error_set_hint(error,
+                          "Root creates only the directories that its command line names. If you expect this path, "
+                          "repeat this command with --state-directory or --data-directory, as in the settings file.",
+                          "could not create %s: %s", path, strerror(errno));
+}
+
+status host_give_directory(const char *path, mode_t mode, bool takes_from_root, struct error *error) {
+    return give_directory(path, mode, strcmp(path, named.state_directory) == 0, takes_from_root, error);
+}
+
+/* ttorchd makes PostgreSQL's data directory, and a clone beside it. It may not do so in the top directory of a new
+ * disk, which belongs to root. Only ttorchd's unit would create its own directory. */
+static status give_directories(const char *settings_file, bool has_unit, struct error *error) {
+    struct config *config = privilege_has_root() ? host_load_settings(settings_file, NULL) : NULL;
+    if (config == NULL)
+        return OK;
+    const char *data = config->postgresql.data_directory, *parent = PARENT_OF(data);
+    bool is_home = strcmp(parent, layout_home(config->postgresql.bin_directory)) == 0;
+    bool is_named = is_home || (named.data_directory != NULL && strcmp(data, named.data_directory) == 0);
+    bool has_data = config_member_has_data(&config->members[config->self]);
+    status result = has_data ? give_directory(parent, 0755, is_named, is_home, error) : OK;
+    if (result == OK && !has_unit)
+        result = host_give_directory(config->data_directory, 0700, false, error);
+    free(config);
+    return result;
+}
+
 /* ---- its files ---- */
 
 struct file_options host_file_options(mode_t mode) {
-    const struct passwd *daemon = geteuid() == 0 ? getpwnam(LAYOUT_USER) : NULL;
+    const struct passwd *daemon = privilege_has_root() ? getpwnam(LAYOUT_USER) : NULL;
     return (struct file_options){.mode = mode,
                                  .uid = daemon != NULL ? daemon->pw_uid : geteuid(),
                                  .gid = daemon != NULL ? daemon->pw_gid : getegid()};
@@ -141,14 +198,13 @@ void host_make_directory_absolute(const char **path) {
     *path = shorter != NULL ? shorter : *path;
 }
 
-static status make_directory_of(const char *path, struct error *error) {
-    const char *slash = strrchr(path, '/');
-    if (slash == NULL || slash == path)
-        return OK;
-    const char *directory = STR_FORMAT("%.*s", (int)(slash - path), path);
-    if (path_create_directory(directory, 0755))
-        return OK;
-    return error_set(error, "could not make %s: %s", directory, strerror(errno));
+/* For a path of the command line. Creates its directory. */
+static status write_named(const char *path, mode_t mode, const char *text, struct error *error) {
+    const struct file_options options = host_file_options(mode);
+    AS_NAMED(path);
+    if (!path_create_directory(PARENT_OF(path), 0755))
+        return error_set(error, "could not make %s: %s", PARENT_OF(path), strerror(errno));
+    return file_replace(path, &options, text, error);
 }
 
 static bool has_the_keys(const char *path, const char *text) {
@@ -162,10 +218,9 @@ static bool has_the_keys(const char *path, const char *text) {
 }
 
 status host_write_secret(const char *path, const char *line, struct error *error) {
-    const struct file_options options = host_file_options(0600);
     char text[1024];
     snprintf(text, sizeof text, "%s\n", line);
-    status result = make_directory_of(path, error) == OK ? file_replace(path, &options, text, error) : FAILED;
+    status result = write_named(path, 0600, text, error);
     explicit_bzero(text, sizeof text);
     return result;
 }
@@ -185,23 +240,34 @@ status host_check(const char *settings_file, const char *settings, const char *k
                   struct error *error) {
     if (check_settings(settings_file, settings, error) == FAILED)
         return FAILED;
+    AS_NAMED(key_file);
     if (file_exists(key_file) && !has_the_keys(key_file, keys))
         return error_set_hint(error, "Move the file away if no cluster on this host uses it.",
                               "\"%s\" contains another key", key_file);
     return OK;
 }
 
-status host_write(const char *settings_file, const char *settings, const char *key_file, const char *keys,
+static bool shows_secret(const char *settings) {
+    char key[2], *shown = strdup(settings);
+    require(shown != NULL);
+    redact_text(shown);
+    bool shows = strcmp(shown, settings) != 0 || settings_look(settings, "alerts.key", key, sizeof key);
+    free(shown);
+    return shows;
+}
+
+static status write_key(const char *path, const char *keys, struct error *error) {
+    AS_NAMED(path);
+    return file_exists(path) ? OK : write_named(path, 0600, keys, error);
+}
+
+status host_write(const char *settings_file, const char *settings, mode_t mode, const char *key_file, const char *keys,
                   struct error *error) {
-    const struct file_options of_key = host_file_options(0600), of_settings = host_file_options(0644);
-    bool has_key = file_exists(key_file);
-    if (host_check(settings_file, settings, key_file, keys, error) == FAILED)
+    if (host_check(settings_file, settings, key_file, keys, error) == FAILED ||
+        write_key(key_file, keys, error) == FAILED)
         return FAILED;
-    if (make_directory_of(key_file, error) != OK || make_directory_of(settings_file, error) != OK)
-        return FAILED;
-    if (!has_key && file_replace(key_file, &of_key, keys, error) != OK)
-        return FAILED;
-    return file_replace(settings_file, &of_settings, settings, error);
+    bool is_private = mode == 0 && shows_secret(settings);
+    return write_named(settings_file, mode != 0 ? (mode & 0044) | 0600 : is_private ? 0600 : 0644, settings, error);
 }
 
 /* ---- its daemon ---- */
@@ -224,8 +290,9 @@ status host_take_directory(const char *settings_file, pid_t postmaster, struct e
     const char *const marks[] = {STR_FORMAT("%s/ttorch.label", managed.data_directory),
                                  STR_FORMAT("%s/raft", config->data_directory)};
     status result = !config_member_has_data(&config->members[config->self]) ? OK
-                    : geteuid() != 0                                        ? check_no_starter(&managed, error)
-                                     : starter_take(&managed, service_of_settings(settings_file).text, marks, error);
+                    : !privilege_has_root()
+                        ? check_no_starter(&managed, error)
+                        : starter_take(&managed, service_of_settings(settings_file).text, marks, error);
     free(config);
     return result;
 }
@@ -293,30 +360,6 @@ int host_go_on(const char *settings_file, const char *cluster, const char *membe
     return host_start(settings_file, timeout);
 }
 
-/* Creates the directory for ttorchd's user. If it exists and is root's, the user gets it only with `takes_from_root`.
- */
-static void give_directory(const char *path, mode_t mode, bool takes_from_root) {
-    const struct file_options owner = host_file_options(0);
-    struct stat now;
-    if ((mkdir(path, mode) == 0 || takes_from_root) && stat(path, &now) == 0 && now.st_uid == 0 &&
-        chown(path, owner.uid, owner.gid) != 0)
-        fprintf(stderr, "ttorch: %s: %s\n", path, strerror(errno));
-}
-
-/* ttorchd makes PostgreSQL's data directory, and a clone beside it. It may not do so in the top directory of a new
- * disk, which belongs to root. Only ttorchd's unit would create its own directory. */
-static void give_directories(const char *settings_file, bool has_unit) {
-    struct config *config = geteuid() == 0 ? host_load_settings(settings_file, NULL) : NULL;
-    if (config == NULL)
-        return;
-    const char *data = config->postgresql.data_directory, *slash = strrchr(data, '/');
-    const char *parent = STR_FORMAT("%.*s", slash != NULL ? (int)(slash - data) : 0, data);
-    give_directory(parent, 0755, strcmp(parent, layout_home(config->postgresql.bin_directory)) == 0);
-    if (!has_unit)
-        give_directory(config->data_directory, 0700, false);
-    free(config);
-}
-
 /* ttorchd ends for good if something on this host is wrong that only a person can mend. */
 static bool has_given_up(const char *unit) {
     if (SERVICE_RUN(NULL, "is-failed", unit) == FAILED)
@@ -329,6 +372,7 @@ static bool has_given_up(const char *unit) {
 
 static void say_how_to_start(const char *settings_file) {
     static const char *const places[] = {"ttorchd", "../sbin/ttorchd", "../daemon/ttorchd", NULL};
+    AS_ROOT; /* the programs can be in a directory of root's */
     char own[PATH_MAX] = "/", found[PATH_MAX], program[PATH_MAX];
     (void)path_read_link("/proc/self/exe", own, sizeof own);
     *strrchr(own, '/') = '\0';
@@ -337,7 +381,7 @@ static void say_how_to_start(const char *settings_file) {
            "stays in the foreground:\n    %s%s --config %s\nThen run this command again, or \"ttorch status\".\n",
            settings_file,
            service_has_systemd() ? "no unit of systemd runs it with that file" : "systemd does not run here",
-           geteuid() == 0 ? "runuser -u " LAYOUT_USER " -- " : "", is_found ? program : "ttorchd", settings_file);
+           privilege_has_root() ? "runuser -u " LAYOUT_USER " -- " : "", is_found ? program : "ttorchd", settings_file);
 }
 
 int host_start(const char *settings_file, double timeout) {
@@ -346,7 +390,9 @@ int host_start(const char *settings_file, double timeout) {
     struct waiter_phase progress = {0};
     struct client client = {0};
     struct waiter waiter = waiter_begin(&client, timeout);
-    give_directories(settings_file, unit[0] != '\0');
+    struct error error;
+    if (give_directories(settings_file, unit[0] != '\0', &error) == FAILED)
+        return cli_failed(&error);
     host_findings_warn(settings_file);
     if (unit[0] == '\0' || SERVICE_RUN(NULL, "enable", unit) == FAILED ||
         SERVICE_RUN(NULL, "--no-block", "start", unit) == FAILED) {

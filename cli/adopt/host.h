@@ -3,6 +3,8 @@
 #include "base/file.h"
 #include "config/config.h"
 
+#define HOST_STATE_DIRECTORY "/var/lib/ttorch" /* the default of data_directory */
+
 /* Where this host is: its name as a member's name can be, and the address under which others reach it. */
 void host_name(char name[static NAME_MAX_LENGTH + 1]);
 /* FAILED: it has none, or several and no way to say which. */
@@ -18,13 +20,20 @@ status host_clear_port(unsigned port, char ret_data_directory[static PATH_MAX_LE
 void host_make_absolute(const char **path);
 /* The same, and without the slash with which a shell completes the name of a directory. */
 void host_make_directory_absolute(const char **path);
+/* Drops root's rights for the rest of `ttorch init` or `ttorch join`. Root creates only the directories that the
+ * command line names, which can be NULL, and the default ones. `ret_exists` is about the settings file. */
+status host_leave_root(const char *settings_file, const char *state_directory, const char *data_directory,
+                       bool *ret_exists, struct error *error) must_check;
+/* Creates a directory for the user who runs ttorchd. With `takes_from_root`, that user also gets one of root's. */
+status host_give_directory(const char *path, mode_t mode, bool takes_from_root, struct error *error) must_check;
 /* Options for a file that belongs to the user who runs ttorchd. */
 struct file_options host_file_options(mode_t mode);
 /* Reads the settings file, and prints its mistakes. The caller frees the result; NULL after an error. */
 struct config *host_load_settings(const char *settings_file, struct error *error);
 /* Both files belong to the user who runs ttorchd, and nobody else may read the key. An old key stays if it is the same.
- * Settings with mistakes are told, and not written. */
-status host_write(const char *settings_file, const char *settings, const char *key_file, const char *keys,
+ * Settings with mistakes are told, and not written. With a `mode` of 0, others can read them unless they show a secret.
+ */
+status host_write(const char *settings_file, const char *settings, mode_t mode, const char *key_file, const char *keys,
                   struct error *error) must_check;
 /* Only the checks of host_write. */
 status host_check(const char *settings_file, const char *settings, const char *key_file, const char *keys,

@@ -8,8 +8,11 @@
 #include <string.h>
 #include <strings.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include "base/file.h"
+#include "base/named.h"
+#include "base/platform/layout.h"
 #include "base/platform/service.h"
 #include "base/str.h"
 #include "client/cluster_status.h"
@@ -26,6 +29,7 @@ static char *ask(const struct patroni *patroni, const char *verb, const char *fo
     const char *const argv[] = {"patronictl", "-c", patroni->file, verb, format != NULL ? "--format" : NULL,
                                 format,       NULL};
     char *answer = malloc(ANSWER_MAX);
+    AS_USER(patroni->is_roots ? 0 : geteuid());
     if (answer != NULL && run_and_read(argv, answer, ANSWER_MAX, error) == OK)
         return answer;
     free(answer);
@@ -110,16 +114,16 @@ status patroni_visit_others(const struct patroni *patroni, const char *own_name,
 /* The private key must be a file that ttorchd alone can read: else it gets a copy. */
 static status find_key(const struct patroni *patroni, const char *copy, const char **ret_path, struct error *error) {
     const char *path = patroni->key[0] != '\0' ? patroni->key : patroni->certificate;
-    struct file_options owner = file_options_of(patroni->data_directory);
+    const struct file_options owner = {.mode = 0600, .uid = geteuid(), .gid = getegid()};
     struct stat at;
     bool is_private = stat(path, &at) == 0 && at.st_uid == owner.uid && (at.st_mode & 07177) == 0;
     *ret_path = is_private ? path : copy;
     if (is_private)
         return OK;
-    owner.mode = 0600;
     char *text = file_read(path);
     if (text == NULL)
         return error_set(error, "%s: %s", path, strerror(errno));
+    AS_NAMED(copy); /* it is beside the cluster's key */
     status result = file_replace(copy, &owner, text, error);
     explicit_bzero(text, strlen(text));
     free(text);
@@ -236,6 +240,7 @@ status patroni_check_paused(const struct patroni *patroni, struct error *error) 
 status patroni_pause(const struct patroni *patroni, struct error *error) {
     if (patroni_check_paused(patroni, NULL) == OK)
         return OK;
+    AS_USER(patroni->is_roots ? 0 : geteuid());
     if (run_program((const char *const[]){"patronictl", "-c", patroni->file, "pause", "--wait", NULL}, error) == OK &&
         patroni_check_paused(patroni, NULL) == OK)
         return OK;
@@ -281,6 +286,9 @@ status patroni_give_way(const struct patroni *patroni, const char *unit, struct 
         return error_set(error, "Patroni is paused, but systemd does not run it; stop Patroni on this host yourself; "
                                 "PostgreSQL keeps running. Then repeat this command");
     const char *service = STR_FORMAT("%s.service", patroni->unit);
+    if (strstr(service, "patroni") == NULL && !service_has_property(service, "User", LAYOUT_USER))
+        return error_set_hint(error, "Stop Patroni yourself; PostgreSQL keeps running. Then repeat this command.",
+                              "Patroni is paused, but runs in %s, which may be for other programs too", service);
     const char *conflict = STR_FORMAT("[Unit]\nConflicts=%s\nAfter=%s\n", service, service);
     if (service_write_drop_in(SERVICE_RUNTIME, service, "ttorch", "[Service]\nExecStop=\nKillMode=process\n", error) ==
             FAILED ||

@@ -15,6 +15,7 @@ struct patroni {
     char certificate[PATH_MAX_LENGTH + 1], key[PATH_MAX_LENGTH + 1]; /* of restapi; "" = HTTP, and in the certificate */
     char client_ca[PATH_MAX_LENGTH + 1];                             /* "" = clients need no certificate */
     bool has_key_password;
+    bool is_roots;  /* root has named `file`, and no other user can change it */
     char unit[128]; /* of systemd, which runs it; "" = none does */
 };
 

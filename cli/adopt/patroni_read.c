@@ -8,8 +8,10 @@
 #include <string.h>
 #include <strings.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include "base/file.h"
+#include "base/named.h"
 #include "base/path.h"
 #include "base/proc.h"
 #include "base/str.h"
@@ -235,18 +237,33 @@ static bool can_be_read(const char *text, struct error *error) {
     return true;
 }
 
+/* A directory can have files of another user. */
+static status locate(struct patroni *patroni, const char *file, struct error *error) {
+    struct stat info;
+    const struct path_control control = named_inspect(file, privilege_user());
+    AS_NAMED(file);
+    char *real = realpath(file, NULL);
+    if (real == NULL)
+        return error_set(error, "%s: %s", file, strerror(errno));
+    snprintf(patroni->file, sizeof patroni->file, "%s", real);
+    patroni->is_roots = !control.can_write && stat(real, &info) == 0 && S_ISREG(info.st_mode);
+    free(real);
+    return OK;
+}
+
+static status read_own_texts(struct source *source, const struct patroni *patroni, struct error *error) {
+    AS_USER(patroni->is_roots ? 0 : geteuid());
+    return read_texts(source, patroni->file, error);
+}
+
 status patroni_read(struct patroni *ret_patroni, const char *file, struct error *error) {
     struct patroni found = {.unit = ""};
     struct source source = {.count = 0};
     struct search search = {.file = found.file};
-    char *real = realpath(file, NULL);
-    if (real == NULL)
-        return error_set(error, "%s: %s", file, strerror(errno));
-    snprintf(found.file, sizeof found.file, "%s", real);
+    if (locate(&found, file, error) == FAILED)
+        return FAILED;
     processes_visit(visit, &search);
-    status result = read_texts(&source, found.file, error);
-    free(real);
-    if (result != OK) {
+    if (read_own_texts(&source, &found, error) != OK) {
         forget(&source);
         return FAILED;
     }
@@ -270,7 +287,7 @@ status patroni_read(struct patroni *ret_patroni, const char *file, struct error 
 bool patroni_look(const struct patroni *patroni, const char *path, char *ret_value, size_t size) {
     struct source source = {.count = 0};
     struct error ignored; /* patroni_read has reported it */
-    bool is_set = read_texts(&source, patroni->file, &ignored) == OK && look(&source, path, ret_value, size);
+    bool is_set = read_own_texts(&source, patroni, &ignored) == OK && look(&source, path, ret_value, size);
     forget(&source);
     return is_set;
 }

@@ -9,27 +9,14 @@
 #include "base/file.h"
 #include "base/platform/layout.h"
 #include "base/platform/packages.h"
+#include "base/privilege.h"
 #include "cli/adopt/running.h"
-#include "postgres/programs/run.h"
 
 status programs_check_user(struct error *error) {
-    if (geteuid() != 0 || getpwnam(LAYOUT_USER) != NULL)
+    if (!privilege_has_root() || getpwnam(LAYOUT_USER) != NULL)
         return OK;
     (void)error_set(error, "the user " LAYOUT_USER ", who runs ttorchd, does not exist");
     return error_hint(error, "Create it, and repeat this command: %s", packages_add_user().text);
-}
-
-/* Returns the user who will run ttorchd if this process must become it; otherwise NULL. */
-static const struct passwd *find_other_user(void) { return geteuid() == 0 ? getpwnam(LAYOUT_USER) : NULL; }
-
-/* Fails with errno. */
-static bool user_can(const char *path, int what) {
-    const struct passwd *user = find_other_user();
-    bool can = (user == NULL || run_as_user(user, NULL) == OK) && eaccess(path, what) == 0;
-    int problem = errno;
-    run_as_root();
-    errno = problem;
-    return can;
 }
 
 status programs_check(const char *programs, struct error *error) {
@@ -38,7 +25,7 @@ status programs_check(const char *programs, struct error *error) {
         return FAILED;
     for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
         const char *path = STR_FORMAT("%s/%s", programs, names[i]);
-        if (user_can(path, X_OK))
+        if (access(path, X_OK) == 0)
             continue;
         if (errno != ENOENT)
             return error_set_hint(error, "Install PostgreSQL where that user can reach it.",
@@ -48,14 +35,6 @@ status programs_check(const char *programs, struct error *error) {
                           packages_complete_server(layout_ask_major(programs), programs).text);
     }
     return OK;
-}
-
-/* The path can come from another member, so root does not run what is there. */
-static unsigned ask_major_as_user(const char *programs) {
-    const struct passwd *user = find_other_user();
-    unsigned major = user == NULL || run_as_user(user, NULL) == OK ? layout_ask_major(programs) : 0;
-    run_as_root();
-    return major;
 }
 
 static status refuse_none(unsigned major, struct error *error) {
@@ -68,6 +47,9 @@ static status refuse_none(unsigned major, struct error *error) {
 }
 
 static status refuse_given(const char *given, struct error *error) {
+    if (access(STR_FORMAT("%s/postgres", given), X_OK) != 0 && errno == EACCES &&
+        programs_check(given, error) == FAILED)
+        return FAILED;
     (void)error_set(error, "--bin-directory: %s has no PostgreSQL server that runs", given);
     if (file_exists(STR_FORMAT("%s/bin/postgres", given)))
         return error_hint(error, "Use --bin-directory %s/bin.", given);
@@ -77,7 +59,7 @@ static status refuse_given(const char *given, struct error *error) {
 status programs_choose(char ret_programs[static PATH_MAX_LENGTH + 1], const char *given, const char *usual,
                        unsigned major, struct error *error) {
     const char *named = given != NULL ? given : usual;
-    unsigned found = given != NULL ? layout_ask_major(given) : usual != NULL ? ask_major_as_user(usual) : 0;
+    unsigned found = named != NULL ? layout_ask_major(named) : 0;
     if (given != NULL && found == 0)
         return refuse_given(given, error);
     if (given != NULL && major != 0 && found != major)
@@ -114,8 +96,8 @@ status programs_check_place(const char *data_directory, const char *programs, st
     cut_last_name(grandparent);
     cut_last_name(grandparent);
     bool exists = stat(data_directory, &own) == 0, has_parent = stat(parent, &above) == 0;
-    bool gets_parent = has_parent ? geteuid() == 0 && strcmp(parent, layout_home(programs)) == 0
-                                  : user_can(grandparent, geteuid() == 0 ? X_OK : W_OK | X_OK);
+    bool gets_parent = has_parent ? privilege_has_root() && strcmp(parent, layout_home(programs)) == 0
+                                  : access(grandparent, privilege_has_root() ? X_OK : W_OK | X_OK) == 0;
     if (running_is_up(data_directory))
         return error_set_hint(error, "To take it over, name that directory with --adopt instead.",
                               "--data-directory: a PostgreSQL is running in %s", data_directory);
@@ -126,7 +108,7 @@ status programs_check_place(const char *data_directory, const char *programs, st
     if (exists && layout_read_major(data_directory) == 0 && (!S_ISDIR(own.st_mode) || !is_empty(data_directory)))
         return error_set_hint(error, "Name a new or an empty directory.",
                               "--data-directory: %s exists, and is not a data directory of PostgreSQL", data_directory);
-    if (gets_parent || user_can(parent, W_OK | X_OK))
+    if (gets_parent || access(parent, W_OK | X_OK) == 0)
         return OK;
     (void)error_set(error, "--data-directory: the user who runs ttorchd cannot write to %s, where it creates clones",
                     parent);

@@ -1,5 +1,4 @@
 #include <errno.h>
-#include <fcntl.h>
 #include <glob.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -9,12 +8,14 @@
 
 #include "base/disk_reserve.h"
 #include "base/file.h"
+#include "base/named.h"
 #include "base/platform/layout.h"
 #include "base/platform/servers.h"
 #include "base/platform/subtree.h"
 #include "base/str.h"
 #include "base/time.h"
 #include "cli/adopt/giveback.h"
+#include "cli/adopt/host.h"
 #include "cli/adopt/patroni.h"
 #include "cli/adopt/release.sql.h"
 #include "cli/common/cli.h"
@@ -26,7 +27,6 @@
 #include "model/jobs.h"
 #include "model/operations/conflicts.h"
 #include "postgres/files/names.h"
-#include "postgres/programs/run.h"
 
 static struct {
     bool yes, without_daemon;
@@ -125,9 +125,10 @@ static int stop_daemon(const struct client *client) {
 /* ---- this host ---- */
 
 /* `ttorch init` uses the key of the host's first cluster for a second one too. */
-static bool has_other_settings(void) {
+static bool has_other_settings(const char *file) {
     glob_t found;
-    const char *file = cli_settings_file(), *slash = strrchr(file, '/');
+    AS_NAMED(file);
+    const char *slash = strrchr(file, '/');
     const char *pattern = STR_FORMAT("%.*s*.yaml", slash != NULL ? (int)(slash + 1 - file) : 0, file);
     bool has = glob(pattern, 0, NULL, &found) == 0;
     globfree(&found);
@@ -190,24 +191,32 @@ static void remove_own_files(bool keeps_log) {
     (void)rmdir("postgresql");
 }
 
+/* Root can have made the user's file or empty directory in a directory of root's. It removes nothing else there. */
+static void remove_users(const char *path, int (*remove)(const char *path)) {
+    struct stat info;
+    AS_NAMED(path);
+    if (lstat(path, &info) == 0 && (info.st_uid == privilege_user() || !privilege_is_dropped() || geteuid() != 0))
+        (void)remove(path);
+}
+
+static void remove_settings(const char *file) {
+    AS_NAMED(file);
+    (void)unlink(file);
+}
+
 static void remove_files(const struct config *config, const struct home *home) {
-    const struct file_options owner = file_options_of(config->data_directory);
-    struct error error;
-    int here = open(".", O_PATH | O_CLOEXEC); /* the name of the settings file may be relative */
-    if (run_as(owner.uid, owner.gid, &error) == FAILED)
-        fprintf(stderr, "ttorch: %s\n", error.text);
-    else if (chdir(config->data_directory) == 0) {
+    const char *file = cli_settings_file();
+    host_make_absolute(&file);
+    if (chdir(config->data_directory) == 0) {
         remove_own_files(home->guard != 0);
         (void)unlink(STR_FORMAT("%s" RESERVE_OF_DATA, config->postgresql.data_directory));
         (void)unlink(STR_FORMAT("%s" RESERVE_OF_WAL, config->postgresql.data_directory));
     }
-    run_as_root();
-    (void)!fchdir(here);
-    close(here);
-    (void)rmdir(config->data_directory);
-    (void)unlink(cli_settings_file());
-    if (config->key_file[0] != '\0' && !has_other_settings())
-        (void)unlink(config->key_file);
+    (void)!chdir("/");
+    remove_users(config->data_directory, rmdir);
+    remove_settings(file);
+    if (config->key_file[0] != '\0' && !has_other_settings(file))
+        remove_users(config->key_file, unlink);
 }
 
 /* A later ttorchd on this host would else remove the file, which may have the only copy of the passphrase. */
@@ -263,7 +272,7 @@ static int refuse_stopped(const struct config *config, struct error *error) {
     fprintf(stderr,
             "ttorch: %s\nhint: Start it, and repeat this command: %s%s%spg_ctl start -D %s -l "
             "%s/postgresql/postgresql.log%s%s\n",
-            error->text, geteuid() == 0 ? "runuser -u " LAYOUT_USER " -- " : "", programs,
+            error->text, privilege_has_root() ? "runuser -u " LAYOUT_USER " -- " : "", programs,
             programs[0] != '\0' ? "/" : "", data, config->data_directory, file_exists(file) ? " -o --config_file=" : "",
             file_exists(file) ? file : "");
     return EXIT_FAILED;

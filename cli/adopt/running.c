@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <libpq-fe.h>
 #include <pwd.h>
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -10,6 +11,7 @@
 #include <unistd.h>
 
 #include "base/file.h"
+#include "base/named.h"
 #include "base/path.h"
 #include "base/platform/layout.h"
 #include "base/platform/servers.h"
@@ -58,14 +60,20 @@ struct port_search {
     char *data_directory;
 };
 
+/* Only root sees these links of a process that has a capability. */
+static bool read_link_of(pid_t pid, const char *name, char ret_target[static PATH_MAX_LENGTH + 1]) {
+    AS_ROOT;
+    return path_read_link(STR_FORMAT("/proc/%d/%s", (int)pid, name), ret_target, PATH_MAX_LENGTH + 1);
+}
+
 /* A postmaster works in its data directory. */
 static void port_visit(void *user, pid_t pid) {
     struct port_search *search = user;
     struct running running = {.pid = 0};
     if (search->data_directory[0] != '\0' || !process_is_postgres(pid))
         return;
-    if (path_read_link(STR_FORMAT("/proc/%d/cwd", (int)pid), running.data_directory, sizeof running.data_directory) &&
-        lock_file_read(&running, NULL) == OK && running.pid == pid && running.port == search->port)
+    if (read_link_of(pid, "cwd", running.data_directory) && lock_file_read(&running, NULL) == OK &&
+        running.pid == pid && running.port == search->port)
         snprintf(search->data_directory, PATH_MAX_LENGTH + 1, "%s", running.data_directory);
 }
 
@@ -77,26 +85,19 @@ void running_on_port(unsigned port, char ret_data_directory[static PATH_MAX_LENG
 
 /* ---- what it says ---- */
 
-/* PostgreSQL asks the kernel who connects. */
-static PGconn *connect_as_owner(const struct running *running, const char *user) {
-    uid_t own = geteuid();
-    struct stat at;
+static PGconn *log_in(const struct running *running, const char *user) {
     const struct sql_login login = {.role = SQL_ANY_ROLE,
                                     .host = running->socket_directory,
                                     .port = STR_FORMAT("%u", running->port),
                                     .user = user,
                                     .database = "postgres",
                                     .options = "-c statement_timeout=30s"};
-    bool becomes = own == 0 && stat(running->data_directory, &at) == 0 && seteuid(at.st_uid) == 0;
-    PGconn *connection = sql_connect(&login);
-    if (becomes && seteuid(own) != 0)
-        abort();
-    return connection;
+    return sql_connect(&login);
 }
 
 static status ask(const struct running *running, const char *user, const char *sql, PGresult **ret_result,
                   struct error *error) {
-    PGconn *connection = connect_as_owner(running, user);
+    PGconn *connection = log_in(running, user);
     if (PQstatus(connection) != CONNECTION_OK) {
         (void)error_set(error, "the user who runs PostgreSQL cannot log in as %s: %.300s", user,
                         PQerrorMessage(connection));
@@ -154,7 +155,7 @@ static status add_to_auto_conf(const struct running *running, const char *name, 
 
 status running_set(const struct running *running, const char *user, const char *name, const char *value,
                    struct error *error) {
-    PGconn *connection = connect_as_owner(running, user);
+    PGconn *connection = log_in(running, user);
     char *literal = PQescapeLiteral(connection, value, strlen(value));
     sql_owned char *sql = sql_format("ALTER SYSTEM SET %s = %s", name, literal != NULL ? literal : "''");
     PGresult *result = db_try(connection, sql);
@@ -288,23 +289,21 @@ static status check_place(const struct running *running, const struct stat *at, 
 }
 
 static status check_owner(const struct running *running, struct stat *at, struct error *error) {
-    const struct passwd *daemon = getpwnam(LAYOUT_USER);
     if (stat(running->data_directory, at) != 0)
         return error_set(error, "%s: %s", running->data_directory, strerror(errno));
-    uid_t wanted = geteuid() == 0 && daemon != NULL ? daemon->pw_uid : geteuid();
-    if (at->st_uid == wanted)
+    if (at->st_uid == geteuid())
         return OK;
     const struct passwd *owner = getpwuid(at->st_uid);
     return error_set(error, "this PostgreSQL runs as user %s, but ttorchd as %s; both must be the same",
                      owner != NULL ? owner->pw_name : "?",
-                     geteuid() == 0 ? LAYOUT_USER : "the user who runs this command");
+                     privilege_has_root() ? LAYOUT_USER : "the user who runs this command");
 }
 
 /* Where the postmaster's program lies. If its package was upgraded since, the kernel adds "(deleted)" to the program's
  * name, not to the directory's. */
 static void find_programs(struct running *running) {
     char program[PATH_MAX_LENGTH + 1] = "";
-    (void)path_read_link(STR_FORMAT("/proc/%d/exe", (int)running->pid), program, sizeof program);
+    (void)read_link_of(running->pid, "exe", program);
     char *slash = strrchr(program, '/');
     if (slash == NULL)
         return;
@@ -322,6 +321,8 @@ static status look(struct running *running, const char *data_directory, const ch
     if (check_owner(running, &at, error) == FAILED || lock_file_read(running, error) == FAILED ||
         check_place(running, &at, error) == FAILED)
         return FAILED;
+    if (kill(running->pid, 0) != 0) /* root can give that process to a unit, which then signals it */
+        return error_set(error, "%s/" PG_PID_FILE " names a process of another user", running->data_directory);
     if (running->socket_directory[0] == '\0')
         return error_set_hint(error, "Set unix_socket_directories, restart PostgreSQL, and repeat this command.",
                               "this PostgreSQL has no unix socket, which ttorch needs");
@@ -341,7 +342,11 @@ static status look(struct running *running, const char *data_directory, const ch
     if (checked == FAILED || read_hba(running, error) == FAILED)
         return FAILED;
     bool is_packaged = layout_of(running->programs) != LAYOUT_OTHER;
-    return running->programs[0] == '\0' || is_packaged ? OK : programs_check_owner(running->programs, error);
+    if (running->programs[0] == '\0' || is_packaged || !privilege_has_root() ||
+        named_inspect(STR_FORMAT("%s/postgres", running->programs), privilege_user()).is_roots)
+        return OK;
+    return error_set_hint(error, "Give them and the directories above them to root, and let only root write there.",
+                          "users other than root can replace PostgreSQL's programs in %.200s", running->programs);
 }
 
 status running_locate(struct running *ret_running, const char *data_directory) {

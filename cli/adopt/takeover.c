@@ -1,7 +1,7 @@
 #include "cli/adopt/takeover.h"
 
 #include <errno.h>
-#include <fcntl.h>
+#include <libgen.h>
 #include <libpq-fe.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -11,6 +11,7 @@
 #include "base/file.h"
 #include "base/path.h"
 #include "base/platform/servers.h"
+#include "base/privilege.h"
 #include "base/str.h"
 #include "base/time.h"
 #include "cli/adopt/host.h"
@@ -131,13 +132,27 @@ static status move_settings(const struct running *running, const char *state_dir
 
 /* ---- its unit ---- */
 
+/* The server names these files, so root does not replace them. */
+static status check_directories(const struct running *running, struct error *error) {
+    const char *const files[] = {running->config_file, running->hba_file, running->ident_file};
+    for (size_t i = 0; i < sizeof files / sizeof *files; i++) {
+        const char *directory = dirname(STR_FORMAT("%s", files[i]));
+        if (access(directory, W_OK) != 0 && errno == EACCES)
+            return error_set_hint(error, "Give that directory to the user with chown, and repeat this command.",
+                                  "the user who runs PostgreSQL cannot replace %s", files[i]);
+    }
+    return OK;
+}
+
 /* Patroni's server goes back to no such unit. */
 status takeover_check_unit(const struct running *running, struct error *error) {
     struct server server;
+    if (check_directories(running, error) == FAILED)
+        return FAILED;
     if (patroni_has_managed(running->data_directory))
         return OK;
     if (servers_find(&server, running->data_directory, running->pid, error) == FAILED)
-        return geteuid() == 0 ? FAILED : OK; /* other users cannot always ask systemd, and change no unit */
+        return privilege_has_root() ? FAILED : OK; /* other users cannot always ask systemd, and change no unit */
     return servers_check_settings(&server, running->data_directory, running->config_file, error);
 }
 
@@ -157,21 +172,10 @@ void takeover_say_found(const struct running *running) {
 
 /* ---- ttorchd's own directory ---- */
 
-static status make_directories(const struct running *running, const char *state_directory, struct error *error) {
-    const struct file_options owner = file_options_of(running->data_directory);
-    const char *const paths[] = {state_directory, STR_FORMAT("%s/postgresql", state_directory)};
-    for (unsigned i = 0; i < 2; i++) {
-        int at = path_create_directory(paths[i], 0700) ? open(paths[i], O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC)
-                                                       : -1;
-        bool is_ours = at >= 0 && fchown(at, owner.uid, owner.gid) == 0;
-        if (!is_ours)
-            (void)error_set(error, "%s: %s", paths[i], strerror(errno));
-        if (at >= 0)
-            close(at);
-        if (!is_ours)
-            return FAILED;
-    }
-    return OK;
+static status make_directories(const char *state_directory, struct error *error) {
+    return host_give_directory(state_directory, 0700, true, error) == OK
+               ? host_give_directory(STR_FORMAT("%s/postgresql", state_directory), 0700, false, error)
+               : FAILED;
 }
 
 /* Lets ttorch-guard take it over, as soon as ttorchd starts. */
@@ -320,7 +324,7 @@ status takeover_prepare(const struct running *running, const char *settings_file
     bool is_patronis = patroni_find(&patroni, running->data_directory) == OK;
     const struct patroni *to_pause = named != NULL ? named : is_patronis ? &patroni : NULL;
     bool done =
-        make_directories(running, state_directory, error) == OK && keep_slot(running, config, error) == OK &&
+        make_directories(state_directory, error) == OK && keep_slot(running, config, error) == OK &&
         (running->standby || file_write(STR_FORMAT("%s/" MARK_WAS_PRIMARY, state_directory), 0644, "", error) == OK) &&
         takeover_pause_patroni(running, to_pause, true, error) == OK &&
         move_settings(running, state_directory, error) == OK &&

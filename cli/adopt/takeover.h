@@ -4,7 +4,8 @@
 #include "cli/adopt/patroni.h"
 #include "cli/adopt/running.h"
 
-/* Fails if `ttorch release` could not give its unit the settings back. Changes nothing. */
+/* Fails if its user cannot replace its settings, or `ttorch release` could not give them back to its unit. Changes
+ * nothing. */
 status takeover_check_unit(const struct running *running, struct error *error) must_check;
 /* Prints what runs, and what becomes of the unit that has started it. */
 void takeover_say_found(const struct running *running);

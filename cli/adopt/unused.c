@@ -5,6 +5,7 @@
 
 #include "base/platform/servers.h"
 #include "base/platform/starter.h"
+#include "base/privilege.h"
 #include "base/time.h"
 #include "cli/adopt/running.h"
 #include "cli/adopt/unused.sql.h"
@@ -21,7 +22,7 @@ static bool find_unused(unsigned port, struct server *ret_server, struct running
     char data_directory[PATH_MAX_LENGTH + 1], answer[16];
     *ret_server = (struct server){.name = ""};
     running_on_port(port, data_directory);
-    return geteuid() == 0 && data_directory[0] != '\0' && running_locate(ret_running, data_directory) == OK &&
+    return privilege_has_root() && data_directory[0] != '\0' && running_locate(ret_running, data_directory) == OK &&
            servers_find(ret_server, data_directory, ret_running->pid, NULL) == OK && ret_server->is_debians &&
            running_ask(ret_running, RUNNING_USER, question, answer, sizeof answer, NULL) == OK && answer[0] == 't';
 }

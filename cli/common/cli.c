@@ -8,6 +8,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "base/named.h"
 #include "base/secret.h"
 #include "base/str.h"
 #include "cli/common/router_place.h"
@@ -16,7 +17,7 @@
 
 static struct {
     const char *config, *socket, *url, *ca, *cert, *key, *token_file;
-    bool plain_token, yes;
+    bool plain_token, yes, hides_complaints;
 } given = {.config = CONFIG_DEFAULT_FILE};
 
 const struct option daemon_options[] = {
@@ -60,6 +61,8 @@ int cli_post(const struct client *client, const char *path, json_t *body) {
 
 void cli_print_complaint(void *user, const char *line, const char *hint) {
     (void)user;
+    if (given.hides_complaints)
+        return;
     fprintf(stderr, "%s\n", line);
     if (hint[0] != '\0')
         fprintf(stderr, "hint: %s\n", hint);
@@ -67,7 +70,7 @@ void cli_print_complaint(void *user, const char *line, const char *hint) {
 
 status cli_connect_by(const char *file, struct client *ret_client) {
     *ret_client = (struct client){0};
-    bool is_missing = !variables_replace_file(file) && access(file, F_OK) != 0 && errno == ENOENT;
+    bool is_missing = !variables_or_file_exist(file) && errno == ENOENT;
     if (is_missing && strcmp(file, CONFIG_DEFAULT_FILE) == 0 && router_place_exists()) {
         fprintf(stderr, "ttorch: this host has only a router, which cannot run this command\n"
                         "hint: Run it on a member, or add --url http://HOST:8008. \"ttorch status\" lists the members; "
@@ -101,7 +104,7 @@ status cli_connect_by(const char *file, struct client *ret_client) {
 /* A token in one line, in a file that nobody else can read. */
 static status read_token(const char *path, char token[static TOKEN_TEXT_MAX + 1], struct error *error) {
     struct stat info;
-    FILE *file = fopen(path, "re");
+    FILE *file = named_open_stream(path);
     if (file == NULL || fstat(fileno(file), &info) != 0) {
         error_set(error, "--token-file: %s: %s", path, strerror(errno));
         if (file != NULL)
@@ -145,7 +148,8 @@ status cli_connect(struct client *ret_client) {
     struct error error;
     struct client own;
     *ret_client = (struct client){.ca = given.ca, .cert = given.cert, .key = given.key};
-    if (take_token(ret_client, &error) != OK) {
+    if (take_token(ret_client, &error) != OK ||
+        (given.socket != NULL && !named_is_safe(given.socket) && privilege_leave_root(&error) != OK)) {
         cli_failed(&error);
         return FAILED;
     }
@@ -162,7 +166,14 @@ status cli_connect(struct client *ret_client) {
 
 const char *cli_settings_file(void) { return given.config; }
 
-bool cli_can_read_settings(void) { return access(given.config, R_OK) == 0 || variables_replace_file(given.config); }
+bool cli_can_read_settings(void) {
+    AS_NAMED(given.config);
+    return access(given.config, privilege_has_root() ? F_OK : R_OK) == 0 || variables_replace_file(given.config);
+}
+
+bool cli_names_credentials(void) { return given.token_file != NULL || given.cert != NULL || given.key != NULL; }
+
+void cli_hide_complaints(void) { given.hides_complaints = true; }
 
 status cli_check_no_variables(const char *hint) {
     const char *variable = variables_find(given.config, NULL);

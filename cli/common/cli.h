@@ -76,6 +76,10 @@ status cli_connect_by(const char *settings_file, struct client *ret_client) must
 const char *cli_settings_file(void);
 /* This user can read that file, or variables replace it. */
 bool cli_can_read_settings(void);
+/* Whether the options name a file with a token, a certificate or a key. */
+bool cli_names_credentials(void);
+/* From now on cli_print_complaint prints nothing: a complaint quotes a file that the caller may have no right to. */
+void cli_hide_complaints(void);
 /* For commands that write or remove that file. FAILED: variables would override it, and the error is printed. */
 status cli_check_no_variables(const char *hint) must_check;
 /* For a command that uses this host's files: fails unless --url or --socket names a daemon of this host's cluster. */

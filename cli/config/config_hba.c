@@ -3,14 +3,12 @@
 
 #include <stdlib.h>
 #include <string.h>
-#include <sys/stat.h>
 
 #include "base/file.h"
 #include "base/names.h"
 #include "base/str.h"
 #include "client/text.h"
 #include "postgres/files/names.h"
-#include "postgres/programs/run.h"
 
 #define OF_TTORCH  "ttorch"
 #define OF_CLUSTER "cluster"
@@ -18,17 +16,13 @@
 #define OF_FILE    PG_HBA_CONF
 #define NOT_FORCED "does not require TLS"
 
-/* With the rights of its owner, who could otherwise lead root to any file. */
 static char *read_file(const struct config_request *request) {
     char *text = NULL;
-    struct stat owner;
     struct config *own = calloc(1, sizeof *own);
     if (own != NULL && request->client->url[0] == '\0' && cli_check_same_cluster(NULL) == OK &&
         config_load_for_client(own, cli_settings_file(), cli_print_complaint, NULL) == OK &&
-        config_member_has_data(&own->members[own->self]) && stat(own->postgresql.data_directory, &owner) == 0 &&
-        run_as(owner.st_uid, owner.st_gid, NULL) == OK)
+        config_member_has_data(&own->members[own->self]))
         text = file_read(STR_FORMAT("%s/" PG_HBA_CONF, own->postgresql.data_directory));
-    run_as_root();
     free(own);
     return text;
 }

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "base/file.h"
+#include "base/named.h"
 #include "base/platform/service.h"
 #include "base/process/subprocess.h"
 #include "base/str.h"
@@ -62,7 +63,7 @@ static const char *name_input(const char *path) { return strcmp(path, "-") == 0 
 /* Returns the lines of the change, to be freed; NULL after an error, which it has printed. */
 static char *read_changes(const struct config_request *request, const char *path, enum omitted omitted) {
     struct error error;
-    char *changes = NULL, *edited = omitted == OMITTED_IS_REMOVED ? settings_read(path, &error) : NULL;
+    char *changes = NULL, *edited = omitted == OMITTED_IS_REMOVED ? settings_read_input(path, &error) : NULL;
     const char *text = omitted == OMITTED_IS_REMOVED ? edited : read_input_once(path, &error);
     status result =
         text != NULL ? config_file_compare(text, request->config, omitted, stdout, &changes, &error) : FAILED;
@@ -166,14 +167,20 @@ static bool run_editor(const char *path) {
                                       .deadline_ms = NO_DEADLINE_USER_WATCHES,
                                       .inherits = INHERIT_ALL,
                                       .is_interactive = true};
+    AS_ROOT;
     return subprocess_run(&editor, NULL) == 0;
+}
+
+static int create_text(char *template) {
+    AS_ROOT;
+    return mkstemps(template, strlen(".yaml"));
 }
 
 /* The text stays if it could not be used. */
 int config_edit(const struct config_request *request) {
     bool is_outdated = false;
     char path[] = "/tmp/ttorch-config-XXXXXX.yaml", answer[16];
-    int fd = mkstemps(path, 5), code;
+    int fd = create_text(path), code;
     FILE *out = fd >= 0 ? fdopen(fd, "w") : NULL;
     if (out == NULL)
         return cli_fail("", "no temporary file could be made in /tmp");
@@ -196,6 +203,7 @@ int config_edit(const struct config_request *request) {
         if (fgets(answer, sizeof answer, stdin) == NULL || answer[0] == 'n' || answer[0] == 'N')
             break;
     }
+    AS_NAMED(path);
     if (code == EXIT_DONE)
         unlink(path);
     else
@@ -284,6 +292,7 @@ static status remove_all(const struct config_request *request, const struct tree
         result = settings_remove(&now, imported[i], error);
     if (result == OK)
         result = visit_settings(NULL, request, "", &now, tree, 1, "", error);
+    AS_NAMED(cli_settings_file());
     const struct file_options options = file_options_of(cli_settings_file());
     if (result == OK && strcmp(now, tree->text) != 0 &&
         file_replace(STR_FORMAT("%s" FORMER_SUFFIX, cli_settings_file()), &options, tree->text, error) != OK)
@@ -301,8 +310,8 @@ int config_import(const struct config_request *request) {
     struct tree tree;
     if (cli_check_no_variables("Set the values with \"ttorch config set\", and then remove their variables.") != OK)
         return EXIT_FAILED;
-    char *text = settings_read(cli_settings_file(), &error);
     struct config *own = config_own();
+    char *text = settings_read_input(cli_settings_file(), &error);
     if (own == NULL || text == NULL || tree_read(&tree, text, &error) != OK) {
         int code = text == NULL ? cli_failed(&error) : EXIT_FAILED;
         free(own);

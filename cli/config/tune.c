@@ -16,7 +16,6 @@
 #include "net/row.h"
 #include "postgres/db.h"
 #include "postgres/files/pid_file.h"
-#include "postgres/programs/run.h"
 
 #define MB            UINT64_C(1048576)
 #define WORK_MEM_USES 3 /* a query can sort and hash in several places at once */
@@ -47,12 +46,9 @@ static char *print_cluster_values(const json_t *config) {
 }
 
 /* Asks this host's server, which also knows postgresql.conf and ALTER SYSTEM. */
-static status read_present(const struct config *own, const struct stat *data, const json_t *config,
-                           PGresult **ret_present, struct error *error) {
-    if (run_as(data->st_uid, data->st_gid, error) != OK)
-        return FAILED;
+static status read_present(const struct config *own, const json_t *config, PGresult **ret_present,
+                           struct error *error) {
     PGconn *connection = backup_connect_here(own);
-    run_as_root();
     char *values = print_cluster_values(config);
     PGresult *present = NULL;
     if (PQstatus(connection) == CONNECTION_OK)
@@ -152,7 +148,7 @@ static status tune(const struct config_request *request, const struct config *ow
     PGresult *present = NULL;
     if (stat(directory, &data) != 0)
         return error_set(error, "%s has no data directory that this user can see", own->member);
-    if (read_present(own, &data, request->config, &present, error) != OK)
+    if (read_present(own, request->config, &present, error) != OK)
         return error_prefix(error, "could not read the settings of PostgreSQL on %s", own->member);
     struct machine machine = read_machine(directory);
     make_proposal(&(struct proposal){request, present}, &machine, machine_find_disk("", data.st_dev));

@@ -1,8 +1,6 @@
 /* `ttorch psql`: finds the server, and hands over to psql. */
 #include <errno.h>
-#include <grp.h>
 #include <libpq-fe.h>
-#include <pwd.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -11,11 +9,13 @@
 #include <unistd.h>
 
 #include "base/environment.h"
+#include "base/named.h"
 #include "base/panic.h"
 #include "base/platform/layout.h"
 #include "base/platform/packages.h"
 #include "base/str.h"
 #include "cli/common/cli.h"
+#include "cli/connect/caller.h"
 #include "cli/connect/psql_variables.h"
 #include "cli/connect/psql_words.h"
 #include "cli/connect/relay.h"
@@ -35,7 +35,7 @@ static struct {
 struct command_line {
     char host[PATH_MAX_LENGTH + 1], port[24], role[64], database[256];
     char programs[PATH_MAX_LENGTH + 1]; /* of this member, or "" */
-    uid_t sudo_user;                    /* who has run this command through sudo; 0 = no user, or root */
+    uid_t user, caller;                 /* who runs psql, and who has typed the command */
 };
 
 static bool has_database(void) { return given.database != NULL || given.psql.names_database; }
@@ -103,7 +103,7 @@ static status fill_socket(struct command_line *line, const struct config *own, c
     const struct relay_request request = {.cluster_id = cluster->cluster_id,
                                           .member = server->name,
                                           .port = (unsigned)server->port,
-                                          .psql_user = line->sudo_user != 0 ? line->sudo_user : geteuid()};
+                                          .psql_user = line->user};
     struct stat info;
     if (own == NULL)
         return error_set(error, "this user can read no settings of a member of that cluster");
@@ -115,13 +115,18 @@ static status fill_socket(struct command_line *line, const struct config *own, c
         return relay_start(own, &request, line->host, error);
     const char *directory = own->postgresql.socket_directory;
     bool exists = stat(STR_FORMAT("%s/.s.PGSQL.%u", directory, own->postgresql.port), &info) == 0;
-    if (exists && geteuid() == 0)
+    if (line->user != geteuid() && (exists || given.user == NULL))
         return relay_start(own, &request, line->host, error);
     if (given.user != NULL && !(exists && info.st_uid == geteuid()))
         return error_set(error, "this user does not run PostgreSQL");
     snprintf(line->host, sizeof line->host, "%s", directory);
     snprintf(line->port, sizeof line->port, "%u", own->postgresql.port);
     return OK;
+}
+
+/* The cluster names these files, and must not make root's psql use one that is closed to the user of ttorchd. */
+static bool is_closed_file(const char *value) {
+    return privilege_is_dropped() && access(value, R_OK) != 0 && errno == EACCES && strchr(value, '/') != NULL;
 }
 
 /* Passes the TLS parameters in the environment: in a connection string, the user's own -d would remove them. The
@@ -132,7 +137,7 @@ static void export_tls_options(const char *options) {
     char *rest = tls.options;
     for (const char *key, *value; (key = client_option_next(&rest, &value)) != NULL;)
         for (const PQconninfoOption *option = known; option != NULL && option->keyword != NULL; option++)
-            if (option->envvar != NULL && strcmp(option->keyword, key) == 0)
+            if (option->envvar != NULL && strcmp(option->keyword, key) == 0 && !is_closed_file(value))
                 setenv(option->envvar, strcmp(key, "sslrootcert") == 0 ? tls.ca_file : value, 1);
     if (tls.mode[0] != '\0')
         setenv("PGSSLMODE", tls.mode, 1);
@@ -151,59 +156,25 @@ static void fill_database(struct command_line *line, const char *usual) {
     snprintf(line->database + length, sizeof line->database - length, "'");
 }
 
-static bool is_psql_in_path(void) {
+static bool is_psql_in_path(uid_t user) {
     const char *path = getenv("PATH");
     char *rest = STR_FORMAT("%s", path != NULL ? path : "/usr/bin");
     for (const char *directory; (directory = strsep(&rest, ":")) != NULL;)
-        if (access(STR_FORMAT("%s/psql", directory), X_OK) == 0)
+        if (privilege_can(user, STR_FORMAT("%s/psql", directory), X_OK))
             return true;
     return false;
 }
 
-static status become_user(uid_t id, struct error *error) {
-    const struct passwd *user = getpwuid(id);
-    if (user == NULL)
-        return error_set(error, "could not find user %u, who is to run psql", id);
-    if (initgroups(user->pw_name, user->pw_gid) != 0 || setgid(user->pw_gid) != 0 || setuid(user->pw_uid) != 0)
-        return error_set(error, "could not become user %s: %s", user->pw_name, strerror(errno));
-    setenv("HOME", user->pw_dir, 1);
-    setenv("USER", user->pw_name, 1);
-    setenv("LOGNAME", user->pw_name, 1);
-    if (access(".", X_OK) != 0)
-        (void)!chdir("/"); /* that user cannot be in /root */
-    return OK;
-}
-
-static status become_service_user(const struct config *own, struct error *error) {
-    struct stat info;
-    if (stat(own->data_directory, &info) != 0 || info.st_uid == 0)
-        return error_set(error, "psql must not run as root here, and no other user owns %s", own->data_directory);
-    return become_user(info.st_uid, error);
-}
-
-/* psql can start a shell, so a rule of sudo for this command must not run it as root. A shell of root is no such rule.
- */
-static bool is_run_by_sudo(void) {
-    const char *command = getenv("SUDO_COMMAND");
-    return geteuid() == 0 && command != NULL &&
-           str_starts_with(basename(STR_FORMAT("%.*s", (int)strcspn(command, " "), command)), "ttorch");
-}
-
-static status find_sudo_user(struct command_line *line, struct error *error) {
-    const char *id = getenv("SUDO_UID");
-    if (is_run_by_sudo() && (id == NULL || sscanf(id, "%u", &line->sudo_user) != 1))
-        return error_set(error, "psql must not run as root under sudo, and SUDO_UID names no user");
-    return OK;
-}
-
-/* PostgreSQL's programs are often not in the PATH. If other users can replace them, psql does not run as root. */
-static status choose_programs_and_user(struct command_line *line, const struct config *own, struct error *error) {
-    if (own == NULL)
-        return OK;
-    if (!is_psql_in_path())
-        STR_SET(line->programs, "%s", own->postgresql.bin_directory);
-    bool are_safe = line->programs[0] == '\0' || programs_check_owner(line->programs, error) == OK;
-    return are_safe || line->sudo_user != 0 ? OK : become_service_user(own, error);
+/* PostgreSQL's programs are often not in the PATH. The settings name their directory, so root runs only a psql that
+ * ttorchd's user can run too, but cannot replace. */
+static void choose_programs_and_user(struct command_line *line, const struct config *own) {
+    if (own == NULL || is_psql_in_path(line->user))
+        return;
+    const char *psql = STR_FORMAT("%s/psql", STR_SET(line->programs, "%s", own->postgresql.bin_directory));
+    if (access(psql, X_OK) != 0)
+        line->programs[0] = '\0';
+    else if (privilege_has_root() && !named_inspect(psql, privilege_user()).is_roots)
+        line->user = privilege_user();
 }
 
 /* A copy of a cluster lists the addresses of the original: before its recovery, even for this member. */
@@ -225,6 +196,8 @@ static status check_not_original(const struct cluster_status *cluster, const str
 static status fill_server(struct command_line *line, const struct config *own, const struct cluster_status *cluster,
                           const struct member_status *server, struct error *error) {
     struct error why;
+    if (strpbrk(server->host, "/@") != NULL) /* psql would log in there with the caller's rights */
+        return error_set(error, "ttorchd names a unix socket as the address of %s", server->name);
     snprintf(line->host, sizeof line->host, "%s", server->host);
     snprintf(line->port, sizeof line->port, "%lld", (long long)server->port);
     snprintf(line->role, sizeof line->role, "%s", given.user != NULL ? given.user : cluster->superuser);
@@ -244,6 +217,13 @@ static status fill_server(struct command_line *line, const struct config *own, c
     return OK;
 }
 
+/* They can name the caller's service file. */
+static status check_variables(const struct command_line *line, const struct cluster_status *cluster,
+                              const struct config *own, struct error *error) {
+    AS_USER(line->caller);
+    return psql_variables_check(cluster, own != NULL ? own->postgresql.socket_directory : "", error);
+}
+
 static status make_command(struct command_line *line, struct error *error) {
     auto_status *cluster = cli_status();
     if (cluster == NULL)
@@ -254,9 +234,8 @@ static status make_command(struct command_line *line, struct error *error) {
         return FAILED;
     fill_database(line, "postgres");
     struct config *own = load_own_settings();
-    status result = psql_variables_check(cluster, own != NULL ? own->postgresql.socket_directory : "", error);
-    if (result == OK)
-        result = choose_programs_and_user(line, own, error);
+    status result = check_variables(line, cluster, own, error);
+    choose_programs_and_user(line, own);
     if (result == OK)
         result = fill_server(line, own, cluster, server, error);
     free(own);
@@ -266,6 +245,7 @@ static status make_command(struct command_line *line, struct error *error) {
 static status fill_from_router(struct command_line *line, const struct router_state *state, struct error *error) {
     const struct router_forms forms = router_files_forms(state);
     const Routes *routes = &state->routes;
+    AS_USER(line->caller); /* as in check_variables */
     const RouteServer *named = given.member != NULL ? local_router_server(routes, given.member) : NULL;
     if (psql_variables_check_router(routes, &forms, error) != OK)
         return FAILED;
@@ -340,11 +320,13 @@ static const char **list_arguments(const struct command_line *line) {
 static int run_psql(void) {
     struct command_line line = {0};
     struct error error;
-    if (find_sudo_user(&line, &error) != OK ||
-        (local_router_is_alone() ? make_command_for_router(&line, &error) : make_command(&line, &error)) != OK)
+    if (caller_find(&line.caller, &error) != OK)
         return cli_failed(&error);
-    if (line.sudo_user != 0 && become_user(line.sudo_user, &error) != OK) /* the relay stays root */
+    line.user = line.caller;
+    if ((local_router_is_alone() ? make_command_for_router(&line, &error) : make_command(&line, &error)) != OK)
         return cli_failed(&error);
+    AS_USER(line.user);
+    caller_prepare_psql(line.caller);
     const char **argv = list_arguments(&line);
     environment_give_login_back();
     environment_give_session_back();

@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "base/path.h"
+#include "base/privilege.h"
 #include "base/process/fork.h"
 #include "base/str.h"
 #include "base/unix_socket.h"
@@ -17,12 +18,12 @@
 #include "config/peer_keys.h"
 #include "net/conversation.h"
 #include "net/tunnel.h"
-#include "postgres/programs/run.h"
 
 static struct {
     const struct config *own;
     const char *cluster_id, *member;
     bool is_local;
+    uid_t user; /* as whom it connects */
     struct keys keys;
     char directory[64];
     struct sockaddr_un address; /* at which it listens */
@@ -51,12 +52,10 @@ static void copy_bytes(int from, int to) {
 /* Each direction has a process, because both sides can write at once, as in a COPY whose trigger sends notices. */
 static status serve_locally(int client, struct error *error) {
     struct sockaddr_un address;
-    struct stat info;
     if (!unix_socket_address(relay.own->postgresql.socket_directory, relay.own->postgresql.port, &address))
         return error_set(error, "the path of PostgreSQL's socket is too long");
     int server = socket(AF_UNIX, SOCK_STREAM, 0);
-    if (server < 0 || lstat(address.sun_path, &info) != 0 || run_as(info.st_uid, info.st_gid, error) != OK ||
-        connect(server, (struct sockaddr *)&address, sizeof address) != 0)
+    if (server < 0 || connect(server, (struct sockaddr *)&address, sizeof address) != 0)
         return error_set(error, "could not connect to %s: %s", address.sun_path, strerror(errno));
     pid_t child = fork_process((struct fork_options){0});
     if (child < 0)
@@ -149,6 +148,7 @@ static void end_relay(int number) {
 
 static _Noreturn void serve_session(int client) {
     struct error error;
+    AS_USER(relay.user);
     status result = relay.is_local ? serve_locally(client, &error) : serve_through_tunnel(client, &error);
     _exit(result == OK ? EXIT_DONE : cli_failed(&error));
 }
@@ -232,6 +232,8 @@ status relay_start(const struct config *own, const struct relay_request *request
             return FAILED;
         conversation_close(test_tunnel);
     }
+    relay.user = geteuid();
+    AS_USER(request->psql_user == relay.user ? relay.user : 0);
     if (make_directory(error) != OK || fork_listener(request->port, request->psql_user, error) != OK)
         return FAILED;
     snprintf(ret_directory, PATH_MAX_LENGTH + 1, "%s", relay.directory);

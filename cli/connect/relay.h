@@ -1,8 +1,8 @@
 /* Lets psql log in as the superuser while it runs as the caller, and so reads and writes the caller's files.
  *
  * psql connects to a socket that only the caller can use. A child process passes each connection on:
- * to this host's PostgreSQL as the user who runs it, or to another member's through its ttorchd (net/tunnel.h). psql
- * opens further connections for \connect and for Ctrl-C. */
+ * to this host's PostgreSQL as the settings file's owner, or to another member's through its ttorchd (net/tunnel.h).
+ * psql opens further connections for \connect and for Ctrl-C. */
 #pragma once
 #include <sys/types.h>
 

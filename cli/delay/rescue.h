@@ -6,7 +6,7 @@
 #pragma once
 #include "backup/tables/backup_restore.h"
 
-/* Checks what can be checked before the replay, and becomes the user of ttorchd. */
+/* Checks what can be checked before the replay. */
 struct rescue {
     struct backups backups;
     struct dump_file file;

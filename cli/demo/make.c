@@ -1,7 +1,6 @@
 /* Making the demo's cluster: programs, user, directory, ports, files. */
 #include <errno.h>
 #include <fcntl.h>
-#include <grp.h>
 #include <limits.h>
 #include <pwd.h>
 #include <stdio.h>
@@ -15,6 +14,7 @@
 #include <unistd.h>
 
 #include "base/companion.h"
+#include "base/named.h"
 #include "base/path.h"
 #include "base/platform/layout.h"
 #include "base/platform/packages.h"
@@ -84,15 +84,8 @@ static const struct passwd *unprivileged_user(void) {
     return user ? user : getpwnam("nobody");
 }
 
-static bool user_can_run(const struct passwd *user, const char *program) {
-    if (setegid(user->pw_gid) != 0 || seteuid(user->pw_uid) != 0)
-        return false;
-    bool can = eaccess(program, X_OK) == 0;
-    return seteuid(0) == 0 && setegid(0) == 0 && can;
-}
-
-static status copy_program(const char *from, const char *to, struct error *error) {
-    int in = open(from, O_RDONLY | O_CLOEXEC), out = open(to, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0755);
+static status copy_program(int in, const char *to, struct error *error) {
+    int out = open(to, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0755);
     ssize_t sent = in >= 0 && out >= 0 ? 1 : -1;
     while (sent > 0)
         sent = sendfile(out, in, NULL, 1 << 30);
@@ -101,27 +94,29 @@ static status copy_program(const char *from, const char *to, struct error *error
         close(in);
     if (out >= 0 && (fchmod(out, 0755) != 0 || close(out) != 0))
         sent = -1;
-    return sent == 0 ? OK : error_set(error, "could not copy %s to %s: %s", from, to, strerror(problem));
+    return sent == 0 ? OK : error_set(error, "could not write %s: %s", to, strerror(problem));
 }
 
 /* A checkout in root's home cannot be entered by anybody else: then the demo runs copies. */
 static status lend_programs(struct cluster *cluster, const struct passwd *user, const char *guard,
                             struct error *error) {
-    if (user_can_run(user, cluster->ttorchd) && user_can_run(user, guard))
+    if (privilege_can(user->pw_uid, cluster->ttorchd, X_OK) && privilege_can(user->pw_uid, guard, X_OK))
         return OK;
     const char *bin = STR_FORMAT("%s/bin", cluster->directory);
-    if (mkdir(bin, 0755) != 0 || chown(bin, user->pw_uid, user->pw_gid) != 0)
+    int from_guard = open(guard, O_RDONLY | O_CLOEXEC), from_daemon = open(cluster->ttorchd, O_RDONLY | O_CLOEXEC);
+    AS_USER(user->pw_uid);
+    if (mkdir(bin, 0755) != 0)
         return error_set(error, "could not make %s: %s", bin, strerror(errno));
     const char *copy = STR_FORMAT("%s/ttorchd", bin);
-    if (copy_program(guard, STR_FORMAT("%s/ttorch-guard", bin), error) != OK ||
-        copy_program(cluster->ttorchd, copy, error) != OK)
+    if (copy_program(from_guard, STR_FORMAT("%s/ttorch-guard", bin), error) != OK ||
+        copy_program(from_daemon, copy, error) != OK)
         return FAILED;
     snprintf(cluster->ttorchd, sizeof cluster->ttorchd, "%s", copy);
     return OK;
 }
 
 static status become(uid_t uid, gid_t gid, struct error *error) {
-    if (setgroups(1, &gid) != 0 || setresgid(gid, gid, gid) != 0 || setresuid(uid, uid, uid) != 0)
+    if (privilege_drop(uid, gid, NULL) != OK || !privilege_give_up_root())
         return error_set(error, "could not become user %u: %s", (unsigned)uid, strerror(errno));
     /* Forgotten at a change of user; /proc shows it to us again. */
     prctl(PR_SET_DUMPABLE, 1);
@@ -135,7 +130,7 @@ static status drop_privileges(struct cluster *cluster, const char *guard, struct
     if (!user)
         return error_set(error, "PostgreSQL does not run as root, and there is no user postgres or nobody");
     snprintf(cluster->user, sizeof cluster->user, "%s", user->pw_name);
-    if (chown(cluster->directory, user->pw_uid, user->pw_gid) != 0)
+    if (!named_give_directory(cluster->directory, 0700, user->pw_uid, user->pw_gid, true))
         return error_set(error, "could not give %s to %s: %s", cluster->directory, cluster->user, strerror(errno));
     if (lend_programs(cluster, user, guard, error) != OK)
         return FAILED;
@@ -146,7 +141,8 @@ status cluster_become_owner(const char *directory, struct error *error) {
     struct stat owner;
     if (stat(directory, &owner) != 0)
         return error_set(error, "%s: %s", directory, strerror(errno));
-    return geteuid() == 0 && owner.st_uid != 0 ? become(owner.st_uid, owner.st_gid, error) : OK;
+    uid_t user = named_is_safe(directory) ? owner.st_uid : privilege_user();
+    return geteuid() == 0 && user != 0 ? become(user, owner.st_gid, error) : OK;
 }
 
 /* ---- directory and ports ---- */
@@ -162,6 +158,7 @@ static status directory_take(struct cluster *cluster, const char *given, struct 
     for (const char *c = cluster->directory; *c; c++)
         if (!strchr("/._-", *c) && !(*c >= '0' && *c <= '9') && !((*c | 0x20) >= 'a' && (*c | 0x20) <= 'z'))
             return error_set(error, "--directory %s: only letters, digits and /._- are allowed", given);
+    AS_NAMED(cluster->directory);
     if (mkdir(cluster->directory, 0700) != 0)
         return error_set(error, "could not make %s: %s", cluster->directory, strerror(errno));
     return OK;
@@ -172,6 +169,7 @@ static status directory_fresh(struct cluster *cluster, struct error *error) {
     if (!base || base[0] != '/' || strlen(base) > DEMO_DIRECTORY_MAX - 16)
         base = "/tmp";
     path_format(cluster->directory, sizeof cluster->directory, "%s/ttorch-XXXXXX", base);
+    AS_NAMED(base);
     if (!mkdtemp(cluster->directory))
         return error_set(error, "could not make a directory in %s: %s", base, strerror(errno));
     return OK;

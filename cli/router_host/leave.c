@@ -2,6 +2,7 @@
 #include <unistd.h>
 
 #include "base/file.h"
+#include "base/named.h"
 #include "base/path.h"
 #include "base/platform/service.h"
 #include "base/str.h"
@@ -24,6 +25,8 @@ static const struct option options[] = {
 
 struct leaving {
     char directory[PATH_MAX_LENGTH + 1];
+    bool is_for_root; /* root can act on the directory */
+    bool runs;
     struct router_token token; /* its name is "" if the file has no valid one */
 };
 
@@ -35,6 +38,8 @@ static status read_settings(struct leaving *leaving, struct error *error) {
     (void)variables_get(&variables, "DIRECTORY", leaving->directory, sizeof leaving->directory);
     (void)variables_get(&variables, "TOKEN", token, sizeof token);
     (void)!router_token_parse(&leaving->token, token, NULL);
+    bool is_usual = strcmp(leaving->directory, ROUTER_DEFAULT_DIRECTORY) == 0;
+    leaving->is_for_root = (variables.is_roots || is_usual) && named_is_safe(leaving->directory);
     variables_free(&variables);
     if (result == OK && !has_members && strcmp(given.file, ROUTER_SETTINGS_FILE) != 0)
         return error_set(error, "\"%s\" is not the settings file of a router", given.file);
@@ -53,23 +58,34 @@ static status find_router(struct leaving *leaving, struct error *error) {
                               "this host has no router: \"%s\" does not exist", given.file);
     if (read_settings(leaving, error) == FAILED)
         return FAILED;
-    if (!router_has_unit(given.file) && router_state_is_running(leaving->directory))
+    AS_ROOT_IF(leaving->is_for_root);
+    leaving->runs = router_state_is_running(leaving->directory);
+    if (!router_has_unit(given.file) && leaving->runs)
         return error_set_hint(error, "Stop ttorch-router, and run this command again.",
                               "the router is running, and systemd has not started it");
     return OK;
 }
 
-static status remove_router(const char *directory, struct error *error) {
+static status remove_files(const struct leaving *leaving, struct error *error) {
     static const char *const files[] = {ROUTER_ENV_FILE, ROUTER_SERVICE_FILE, ROUTER_STATE_FILE};
-    fflush(stdout);
-    if (router_has_unit(given.file) && SERVICE_RUN(NULL, "disable", "--now", ROUTER_UNIT) != OK)
-        return error_set(error, "could not stop " ROUTER_UNIT);
+    const char *directory = leaving->directory;
+    AS_ROOT_IF(leaving->is_for_root);
     for (unsigned i = 0; i < sizeof files / sizeof *files; i++)
         if (path_remove(STR_FORMAT("%s/%s", directory, files[i]), error) == FAILED ||
             path_remove(STR_FORMAT("%s/%s" FILE_TEMPORARY_SUFFIX, directory, files[i]), error) == FAILED)
             return FAILED;
     if (strcmp(directory, ROUTER_DEFAULT_DIRECTORY) == 0)
         (void)rmdir(directory);
+    return OK;
+}
+
+static status remove_router(const struct leaving *leaving, struct error *error) {
+    fflush(stdout);
+    if (router_has_unit(given.file) && SERVICE_RUN(NULL, "disable", "--now", ROUTER_UNIT) != OK)
+        return error_set(error, "could not stop " ROUTER_UNIT);
+    if (remove_files(leaving, error) == FAILED)
+        return FAILED;
+    AS_NAMED(given.file);
     return path_remove(given.file, error);
 }
 
@@ -80,11 +96,11 @@ static int run(void) {
     if (find_router(&leaving, &error) == FAILED)
         return cli_failed(&error);
     printf("This removes the router from this host: %s, and its files in %s.\n", given.file, leaving.directory);
-    if (router_state_is_running(leaving.directory))
+    if (leaving.runs)
         printf("All connections through the router end.\n");
     if (!given.yes && !cli_confirmed())
         return EXIT_FAILED;
-    if (remove_router(leaving.directory, &error) == FAILED)
+    if (remove_router(&leaving, &error) == FAILED)
         return cli_failed(&error);
     printf("The router is removed. If no other host uses its token, run \"ttorch router remove %s\" on a member.\n",
            leaving.token.name[0] != '\0' ? leaving.token.name : "NAME");

@@ -6,6 +6,7 @@
 
 #include "base/file.h"
 #include "base/names.h"
+#include "base/privilege.h"
 #include "base/str.h"
 #include "cli/common/visits.h"
 #include "cli/router_host/local.h"
@@ -58,6 +59,7 @@ static char *read_authorities(const struct router_forms *forms, const char *root
     struct client_tls tls = client_tls_read(forms->options);
     if (!tls.checks_ca || tls.ca_file[0] != '/')
         return NULL;
+    AS_USER(privilege_user()); /* the cluster names that file */
     char *text = file_read(tls.ca_file), pem[CERTIFICATE_PEM_MAX];
     if (text == NULL && !runs && roots[0] != '\0' && str_ends_with(tls.ca_file, "/" ROUTER_ROOT_FILE))
         text = strdup(pem_of_lines(roots, pem, sizeof pem));

@@ -11,8 +11,10 @@
 #include <unistd.h>
 
 #include "base/file.h"
+#include "base/named.h"
 #include "base/names.h"
 #include "base/path.h"
+#include "base/platform/layout.h"
 #include "base/platform/service.h"
 #include "base/str.h"
 #include "base/time.h"
@@ -120,17 +122,24 @@ static status make_settings(struct set_up *job, struct error *error) {
 
 /* ---- checks ---- */
 
+static bool is_for_root(const struct set_up *job, const char *directory) {
+    return job->variables.is_roots && named_is_safe(directory);
+}
+
 /* Whether this user can write into the directory, or could create it. */
-static bool can_write_in(const char *directory) {
+static bool can_write_in(const struct set_up *job, const char *directory) {
+    AS_ROOT_IF(is_for_root(job, directory));
     return access(file_exists(directory) ? directory : dirname(STR_FORMAT("%s", directory)), W_OK) == 0;
 }
 
 static status check_host(const struct set_up *job, struct error *error) {
     static const char hint[] = "Run this command as root, or name other places with --file and --state-directory.";
     const char *parent = dirname(STR_FORMAT("%s", job->file));
-    if (!can_write_in(parent))
+    if (job->has_unit && !job->variables.is_roots) /* systemd reads it as root */
+        return error_set_hint(error, VARIABLES_HINT, "the user " LAYOUT_USER " can change \"%s\"", job->file);
+    if (!can_write_in(job, parent))
         return error_set_hint(error, hint, "could not write into \"%s\": %s", parent, strerror(errno));
-    if (!can_write_in(job->settings.directory))
+    if (!can_write_in(job, job->settings.directory))
         return error_set_hint(error, hint, "could not write into \"%s\": %s", job->settings.directory, strerror(errno));
     if (job->has_unit && getpwnam(ROUTER_USER) == NULL)
         return error_set_hint(error, "Run \"useradd --system --user-group " ROUTER_USER "\", as the package does.",
@@ -153,15 +162,19 @@ static status check_same_cluster(const struct set_up *job, struct error *error) 
 
 /* ---- the start ---- */
 
-static status make_directories(const struct set_up *job, struct error *error) {
-    const char *parent = dirname(STR_FORMAT("%s", job->file)), *directory = job->settings.directory;
-    const struct passwd *user = geteuid() == 0 && !file_exists(directory) ? getpwnam(ROUTER_USER) : NULL;
-    (void)umask(022); /* applications read their URLs there */
-    if (!path_create_directory(parent, 0755))
-        return error_set(error, "could not make \"%s\": %s", parent, strerror(errno));
-    if (!path_create_directory(directory, 0755) || (user != NULL && chown(directory, user->pw_uid, user->pw_gid) != 0))
-        return error_set(error, "could not make \"%s\": %s", directory, strerror(errno));
+static status make_directory(const struct set_up *job, const char *path, const char *user, struct error *error) {
+    AS_ROOT_IF(is_for_root(job, path));
+    const struct passwd *owner = geteuid() == 0 && !file_exists(path) ? getpwnam(user) : NULL;
+    if (!path_create_directory(path, 0755) || (owner != NULL && chown(path, owner->pw_uid, owner->pw_gid) != 0))
+        return error_set(error, "could not make \"%s\": %s", path, strerror(errno));
     return OK;
+}
+
+static status make_directories(const struct set_up *job, struct error *error) {
+    (void)umask(022); /* applications read their URLs there */
+    return make_directory(job, dirname(STR_FORMAT("%s", job->file)), "root", error) == OK
+               ? make_directory(job, job->settings.directory, ROUTER_USER, error)
+               : FAILED;
 }
 
 static status restart_unit(void) { return SERVICE_RUN(NULL, "restart", ROUTER_UNIT); }
@@ -192,6 +205,7 @@ static bool has_settings(const struct set_up *job) {
 }
 
 static void read_state(struct set_up *job, const char *directory) {
+    AS_ROOT_IF(is_for_root(job, directory));
     job->runs = router_state_is_running(directory);
     if (router_state_read(&job->state, directory, NULL) == FAILED)
         job->state = (struct router_state){0};
@@ -213,7 +227,7 @@ static status wait_for_routes(struct set_up *job, struct error *error) {
 static void print_start_command(const struct set_up *job) {
     struct stat info;
     char as_owner[80] = "";
-    if (geteuid() == 0 && stat(job->settings.directory, &info) == 0 && info.st_uid != 0)
+    if (privilege_has_root() && stat(job->settings.directory, &info) == 0 && info.st_uid != 0)
         snprintf(as_owner, sizeof as_owner, "setpriv --reuid %u --regid %u --clear-groups ", info.st_uid, info.st_gid);
     printf("%s: (set -a; . '%s'; exec %sttorch-router)\n",
            job->runs ? "The router runs with other settings. Stop it, and start it again" : "Start the router",
@@ -328,7 +342,8 @@ int router_set_up(const struct router_request *request) {
     job.request = request;
     job.file = request->file != NULL ? request->file : ROUTER_SETTINGS_FILE;
     job.has_unit = router_has_unit(job.file);
-    status result = prepare(&job, &error) == OK ? carry_out(&job, &error) : FAILED;
+    status result =
+        privilege_leave_root(&error) == OK && prepare(&job, &error) == OK ? carry_out(&job, &error) : FAILED;
     variables_free(&job.variables);
     variables_free(&job.former);
     return result == OK ? EXIT_DONE : cli_failed(&error);

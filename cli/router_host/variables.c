@@ -1,9 +1,11 @@
 #include "cli/router_host/variables.h"
 
 #include <errno.h>
+#include <libgen.h>
 #include <stdlib.h>
 
 #include "base/file.h"
+#include "base/named.h"
 #include "base/secret.h"
 #include "base/str.h"
 
@@ -59,12 +61,20 @@ status variables_parse(struct variables *variables, const char *text, struct err
     return OK;
 }
 
+#define DIRECTORY_OF(path) STR_FORMAT("%s/.", dirname(STR_FORMAT("%s", path)))
+
+/* The look comes before the reading. A file that is not there yet depends only on its directory. */
 status variables_load(struct variables *variables, const char *path, struct error *error) {
-    char *text = file_read(path);
+    size_t bytes;
+    bool is_safe = !privilege_has_root() || !named_inspect(path, privilege_user()).can_write;
+    char *text = named_read(path, &bytes);
+    int cause = errno;
+    variables->is_roots = is_safe || (text == NULL && named_is_safe(DIRECTORY_OF(path)));
+    errno = cause;
     if (text == NULL && errno == ENOENT)
         return OK;
     if (text == NULL) {
-        const char *hint = errno == EACCES ? "Run this command as root." : "";
+        const char *hint = errno != EACCES ? "" : privilege_has_root() ? VARIABLES_HINT : "Run this command as root.";
         return error_set_hint(error, hint, "could not read \"%s\": %s", path, strerror(errno));
     }
     status parsed = variables_parse(variables, text, error);
@@ -115,6 +125,7 @@ status variables_save(const struct variables *variables, const char *path, struc
         return error_set(error, "out of memory");
     for (char *const *line = variables->lines; *line != NULL; line++)
         fprintf(out, "%s\n", *line);
+    AS_NAMED(DIRECTORY_OF(path));
     status result = fclose(out) == 0 ? file_write(path, 0600, text, error) : error_set(error, "out of memory");
     free(text);
     return result;

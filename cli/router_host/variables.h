@@ -2,10 +2,13 @@
 #pragma once
 #include "config/router/settings.h"
 
+#define VARIABLES_HINT "Give it and its directory to root. To let a group write there too, run: chmod 1775 DIRECTORY"
+
 #define VARIABLES_LINES_MAX 200
 
 struct variables {
     char *lines[VARIABLES_LINES_MAX + 1]; /* also comments; ends with NULL */
+    bool is_roots; /* the user postgres cannot have written them, so root can act on the paths in them */
 };
 
 /* Accepts a byte order mark, Windows line ends, "export", and blanks around names, and removes them. The error shows no

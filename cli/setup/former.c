@@ -11,10 +11,9 @@
 #include "base/file.h"
 #include "base/path.h"
 #include "base/str.h"
+#include "cli/adopt/host.h"
 #include "cli/adopt/running.h"
 #include "config/marks.h"
-
-#define STATE_DIRECTORY "/var/lib/ttorch"
 
 /* ttorchd writes the member's name into the label of its data directory. */
 static void read_name(const char *label, char name[static NAME_MAX_LENGTH + 1]) {
@@ -62,7 +61,7 @@ status former_check(const char *data_directory, const char *state_directory, pid
     char name[NAME_MAX_LENGTH + 1];
     const char *label = STR_FORMAT("%s/ttorch.label", data_directory);
     if (state_directory == NULL)
-        state_directory = STATE_DIRECTORY;
+        state_directory = HOST_STATE_DIRECTORY;
     const char *raft = STR_FORMAT("%s/raft", state_directory);
     read_name(label, name);
     bool is_member = file_exists(label);
@@ -82,7 +81,7 @@ status former_check(const char *data_directory, const char *state_directory, pid
 
 status former_check_unfinished(const char *state_directory, struct error *error) {
     if (state_directory == NULL)
-        state_directory = STATE_DIRECTORY;
+        state_directory = HOST_STATE_DIRECTORY;
     const char *mark = STR_FORMAT("%s/" MARK_WAS_PRIMARY, state_directory);
     if (!file_exists(mark))
         return OK;

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/file.h"
+#include "base/named.h"
 #include "base/names.h"
 #include "base/platform/layout.h"
 #include "base/platform/service.h"
@@ -81,7 +82,8 @@ static struct source_check checked; /* given.follow */
 static status write_files(const char *settings, const struct running *running, struct error *error) {
     char line[KEY_LINE_MAX + 1];
     struct key key;
-    char *former = file_read(given.key_file);
+    size_t bytes;
+    char *former = named_read(given.key_file, &bytes);
     if (former == NULL && errno != ENOENT)
         return error_set(error, "%s: %s", given.key_file, strerror(errno));
     if (former == NULL) {
@@ -95,7 +97,7 @@ static status write_files(const char *settings, const struct running *running, s
         result = source_hand_over(given.follow != NULL ? &checked : NULL, given.file, settings, error);
     if (result == OK && given.patroni != NULL)
         result = takeover_pause_patroni(running, &patroni, false, error);
-    if (result == OK && (result = host_write(given.file, settings, given.key_file, keys, error)) != OK &&
+    if (result == OK && (result = host_write(given.file, settings, 0, given.key_file, keys, error)) != OK &&
         given.patroni != NULL)
         (void)error_hint(error, PATRONI_STAYS_PAUSED);
     if (former != NULL)
@@ -384,6 +386,9 @@ static int run(void) {
     host_make_absolute(&given.state_directory);
     host_make_directory_absolute(&given.bin_directory);
     host_make_directory_absolute(&given.data_directory);
+    bool exists;
+    if (host_leave_root(given.file, given.state_directory, given.data_directory, &exists, &error) == FAILED)
+        return cli_failed(&error);
     host_name(member);
     if (given.patroni != NULL) {
         if (patroni_read(&patroni, given.patroni, &error) == FAILED)
@@ -411,11 +416,11 @@ static int run(void) {
         return named;
     if (given.follow == NULL && (given.dry_run || given.accepts_problems))
         return program_complain(&verb_init, "--dry-run and --accept-problems belong to --follow");
-    if (file_exists(given.file) && given.dry_run)
+    if (exists && given.dry_run)
         return cli_fail("See \"ttorch status\".", "this host has the settings file %s already", given.file);
-    if (file_exists(given.file) && given.follow != NULL)
+    if (exists && given.follow != NULL)
         puts("The settings file exists, so --follow changes nothing; see \"ttorch follow\".");
-    if (file_exists(given.file))
+    if (exists)
         return go_on(member);
     if (given.address != NULL)
         snprintf(address, sizeof address, "%s", given.address);

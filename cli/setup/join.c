@@ -6,7 +6,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/file.h"
 #include "base/names.h"
 #include "base/platform/servers.h"
 #include "base/str.h"
@@ -137,7 +136,7 @@ static status write_files(const struct newcomer *newcomer, const PeerWelcome *we
     if (result == OK && welcome->password[0] != '\0')
         result = host_write_secret(password, welcome->password, error);
     if (result == OK)
-        result = host_write(given.file, settings, given.key_file, welcome->keys, error);
+        result = host_write(given.file, settings, welcome->settings_mode, given.key_file, welcome->keys, error);
     free(settings);
     return result;
 }
@@ -293,9 +292,12 @@ static int run(void) {
                                 "hint: To get a router's token, run \"ttorch router add NAME\" on a member.",
                                 given.listen != NULL ? "--listen" : "--read-port");
     set_defaults_of_member();
-    if (file_exists(given.file))
-        return go_on(invitation.observer);
     struct error error;
+    bool exists;
+    if (host_leave_root(given.file, given.state_directory, given.data_directory, &exists, &error) == FAILED)
+        return cli_failed(&error);
+    if (exists)
+        return go_on(invitation.observer);
     if (programs_check_user(&error) == FAILED || former_check_unfinished(given.state_directory, &error) == FAILED)
         return cli_failed(&error);
     static PeerWelcome welcome;

@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include "base/file.h"
+#include "base/named.h"
 #include "cli/adopt/host.h"
 #include "cli/common/cli.h"
 #include "cli/setup/key_rotation.h"
@@ -120,6 +121,7 @@ static int run(void) {
     if (variable != NULL && given.file == default_file)
         return cli_fail("Name the file with --file.", "%s sets the key of this host, so ttorchd may not use %s",
                         variable, default_file);
+    AS_NAMED(given.file);
     if (!changes_file && !prints)
         return make(given.file);
     if (access(given.file, F_OK) != 0 && errno == ENOENT)

@@ -1,6 +1,5 @@
 #include "cli/setup/source_setup.h"
 
-#include <errno.h>
 #include <stdlib.h>
 #include <unistd.h>
 
@@ -30,9 +29,8 @@ const struct source_dialog source_terminal = {ask_password, show_fault, show_war
 
 static status write_first_file(const Source *source, const char *directory, struct error *error) {
     const struct file_options owner = host_file_options(0600);
-    bool is_new = !file_exists(directory);
-    if (is_new && (!path_create_directory(directory, 0700) || chown(directory, owner.uid, owner.gid) != 0))
-        return error_set(error, "could not create %s: %s", directory, strerror(errno));
+    if (host_give_directory(directory, 0700, false, error) == FAILED)
+        return FAILED;
     json_auto_t *json =
         json_pack("{s:s, s:s, s:s, s:s, s:I, s:I}", "conninfo", source->conninfo, "password", source->password, "hosts",
                   source->hosts, "slot_prefix", source->slot_prefix, "server_version",

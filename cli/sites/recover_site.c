@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "backup/repository/pgbackrest.h"
+#include "base/privilege.h"
 #include "base/process/subprocess.h"
 #include "base/str.h"
 #include "cli/common/host_backups.h"
@@ -37,7 +38,7 @@ static bool has_backups(const struct cluster_status *own) {
     struct error error;
     if (json_is_object(json_object_get(own->backup, "last")))
         return true;
-    if (access(cli_settings_file(), R_OK) != 0 || cli_open_backups(&backups, &error) != OK)
+    if (!cli_can_read_settings() || cli_open_backups(&backups, &error) != OK)
         return false;
     backups_close(&backups);
     return true;
@@ -56,7 +57,10 @@ void recover_try_archive(const struct cluster_status *own) {
                                        .deadline_ms = ARCHIVE_MS,
                                        .is_bound = true};
     fflush(stdout);
-    if (!has_backups(own) || subprocess_run(&listing, &error) == 0)
+    if (!has_backups(own))
+        return;
+    AS_ROOT; /* the worker drops root's rights itself, after it has found the settings file */
+    if (subprocess_run(&listing, &error) == 0)
         return;
     const char *why = *output != '\0' ? output : error.text;
     fprintf(

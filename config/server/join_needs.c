@@ -5,7 +5,6 @@
 #include <ctype.h>
 #include <gnu/libc-version.h>
 #include <locale.h>
-#include <pwd.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -15,23 +14,12 @@
 #include "config/libraries.h"
 #include "config/named_files.h"
 #include "config/needs.h"
-#include "postgres/programs/run.h"
 
 static bool has_locale(const char *name) {
     locale_t locale = newlocale(LC_COLLATE_MASK | LC_CTYPE_MASK, name, NULL);
     if (locale != NULL)
         freelocale(locale);
     return locale != NULL;
-}
-
-/* Root can read everything, so it looks with the rights of PostgreSQL's user. */
-static status check_file(const struct need *need, struct error *error) {
-    const struct passwd *user = geteuid() == 0 ? getpwnam(LAYOUT_USER) : NULL;
-    if (user == NULL)
-        return named_file_check(need->user, need->name, error);
-    status result = run_as_user(user, error) == OK ? named_file_check(need->user, need->name, error) : FAILED;
-    run_as_root();
-    return result;
 }
 
 static status check_need(const struct need *need, const char *bin_directory, struct error *error) {
@@ -45,7 +33,7 @@ static status check_need(const struct need *need, const char *bin_directory, str
     if (is_library && bin_directory != NULL && !library_is_installed(bin_directory, need->state, need->name) &&
         library_is_installed(bin_directory, NULL, "pgoutput")) /* otherwise the libraries are in an unknown place */
         return error_set(error, "the library %s for %s", need->name, need->user);
-    return need->kind == NEED_FILE ? check_file(need, error) : OK;
+    return need->kind == NEED_FILE ? named_file_check(need->user, need->name, error) : OK;
 }
 
 void join_find_lacks(struct host_lacks *ret_lacks, const char *needs, const char *bin_directory,

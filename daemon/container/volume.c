@@ -3,7 +3,6 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <ftw.h>
-#include <grp.h>
 #include <pwd.h>
 #include <stdlib.h>
 #include <sys/file.h>
@@ -14,7 +13,9 @@
 #include "base/directory.h"
 #include "base/file.h"
 #include "base/mounted.h"
+#include "base/named.h"
 #include "base/path.h"
+#include "base/platform/layout.h"
 #include "base/str.h"
 #include "config/container/defaults.h"
 #include "config/programs.h"
@@ -68,11 +69,11 @@ static bool find_volume(const char *directory, char ret_volume[static PATH_MAX])
 
 /* ---- root ---- */
 
-static const struct passwd *new_owner;
+static struct file_options new_owner;
 
 static int give_entry(const char *path, const struct stat *info, int kind, struct FTW *place) {
     (void)kind, (void)place;
-    return info->st_uid == new_owner->pw_uid ? 0 : lchown(path, new_owner->pw_uid, new_owner->pw_gid);
+    return info->st_uid == new_owner.uid ? 0 : lchown(path, new_owner.uid, new_owner.gid);
 }
 
 /* The top of a directory changes its owner last, so the next start finishes what was interrupted. A parent that belongs
@@ -86,26 +87,42 @@ static status give_directory(const char *path, struct error *error) {
     else if (!path_create_directory(parent, 0700) || stat(parent, &info) != 0 ||
              give_entry(parent, &info, FTW_D, NULL) != 0)
         return error_set(error, "could not give %s to the user postgres: %s", parent, strerror(errno));
-    if (stat(path, &info) == 0 && info.st_uid != new_owner->pw_uid &&
+    if (stat(path, &info) == 0 && info.st_uid != new_owner.uid &&
         nftw(path, give_entry, OPEN_DIRECTORIES, FTW_PHYS | FTW_DEPTH) != 0)
         return error_set(error, "could not give %s to the user postgres: %s", path, strerror(errno));
     return OK;
 }
 
-status volume_leave_root(const struct config *config, struct error *error) {
-    if (geteuid() != 0)
-        return OK;
-    new_owner = getpwnam("postgres");
-    if (new_owner == NULL)
+/* Root acts only where root has said so, or in the image's volume. No process of the user runs in a container that
+ * starts, so nothing changes after this look. */
+static bool is_for_root(const struct config *config, const char *path) {
+    bool is_in_volume = str_starts_with(path, OUTER_VOLUME "/") && strstr(path, "/..") == NULL;
+    bool is_roots_choice = !file_exists(config->file) || !named_inspect(config->file, privilege_user()).can_write;
+    return (is_in_volume || is_roots_choice) &&
+           !named_inspect(STR_FORMAT("%s/member", path), privilege_user()).has_link;
+}
+
+static status give_directories(const struct config *config, struct error *error) {
+    const char *data = config->postgresql.data_directory;
+    if (!is_for_root(config, config->data_directory) || (has_data(config) && !is_for_root(config, data)))
+        return volume_check(config, error);
+    AS_ROOT;
+    if (volume_check(config, error) != OK || give_directory(config->data_directory, error) != OK)
+        return FAILED;
+    return has_data(config) ? give_directory(data, error) : OK;
+}
+
+status volume_take(const struct config *config, struct error *error) {
+    if (!privilege_has_root())
+        return volume_check(config, error);
+    if (getpwnam(LAYOUT_USER) == NULL)
         return error_set_hint(error, "Run the container as another user.",
                               "ttorchd does not run as root, and the user postgres does not exist");
-    if (give_directory(config->data_directory, error) != OK ||
-        (has_data(config) && give_directory(config->postgresql.data_directory, error) != OK))
+    new_owner = (struct file_options){.uid = geteuid(), .gid = getegid()};
+    if (give_directories(config, error) != OK)
         return FAILED;
-    if (initgroups(new_owner->pw_name, new_owner->pw_gid) != 0 || setgid(new_owner->pw_gid) != 0 ||
-        setuid(new_owner->pw_uid) != 0)
+    if (!privilege_give_up_root())
         return error_set(error, "could not switch to the user postgres: %s", strerror(errno));
-    setenv("HOME", new_owner->pw_dir, 1);
     prctl(PR_SET_DUMPABLE, 1); /* otherwise ttorch's programs cannot open the secrets in this process's memory */
     return OK;
 }

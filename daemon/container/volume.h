@@ -4,8 +4,9 @@
 
 #include "config/config.h"
 
-/* As root: gives both directories to the user postgres, and becomes that user. Does nothing for other users. */
-status volume_leave_root(const struct config *config, struct error *error) must_check;
+/* Calls volume_check. In a process of root's, it then gives both directories to the user postgres, and gives up root's
+ * rights. */
+status volume_take(const struct config *config, struct error *error) must_check;
 /* Fails if this container would overlook data, use that of another member, or adopt data that is unfit or that it
  * was not told to adopt. Changes nothing. */
 status volume_check(const struct config *config, struct error *error) must_check;

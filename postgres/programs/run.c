@@ -1,46 +1,11 @@
 #include "postgres/programs/run.h"
 
-#include <errno.h>
-#include <grp.h>
-#include <stdlib.h>
-#include <string.h>
 #include <unistd.h>
 
 #include "net/sql.h"
 
-static gid_t roots_groups[64];
-static int roots_groups_count;
 static struct subprocess_group *work_group;
 static int work_input;
-
-/* `name` is that of the user, whose other groups then count, or NULL. */
-static status become(const char *name, uid_t user, gid_t group, struct error *error) {
-    if (geteuid() != 0)
-        return OK;
-    roots_groups_count = getgroups((int)(sizeof roots_groups / sizeof *roots_groups), roots_groups);
-    if (roots_groups_count < 0 || (name != NULL ? initgroups(name, group) : setgroups(0, NULL)) != 0 ||
-        setegid(group) != 0 || seteuid(user) != 0)
-        return error_set(error, "could not become user %u: %s", user, strerror(errno));
-    return OK;
-}
-
-status run_as(uid_t user, gid_t group, struct error *error) {
-    struct passwd entry, *found = NULL;
-    char texts[4096];
-    (void)getpwuid_r(user, &entry, texts, sizeof texts, &found);
-    return become(found != NULL ? found->pw_name : NULL, user, group, error);
-}
-
-status run_as_user(const struct passwd *user, struct error *error) {
-    return become(user->pw_name, user->pw_uid, user->pw_gid, error);
-}
-
-void run_as_root(void) {
-    if (getuid() != 0 || geteuid() == 0)
-        return;
-    if (seteuid(0) != 0 || setegid(0) != 0 || setgroups((size_t)roots_groups_count, roots_groups) != 0)
-        abort();
-}
 
 /* A client of PostgreSQL, such as pg_dump, gets PGOPTIONS with the fixed search_path of net/sql.h. */
 static int run(const char *const argv[], struct subprocess subprocess, struct error *error) {

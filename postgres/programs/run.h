@@ -1,18 +1,10 @@
 /* Other programs, such as pgbackrest. Clients of PostgreSQL get the settings of net/sql.h. */
 #pragma once
-#include <pwd.h>
 #include <stddef.h>
 #include <sys/types.h>
 
 #include "base/error.h"
 #include "base/process/subprocess.h"
-
-/* Until run_as_root, this process and the programs that it runs have the rights of this user. Without that, a link that
- * he has put where he may write would lead root to any file. Does nothing if this process is not root's. */
-status run_as(uid_t user, gid_t group, struct error *error) must_check;
-/* The same with that user's primary group. Both functions also give the user's other groups. */
-status run_as_user(const struct passwd *user, struct error *error) must_check;
-void run_as_root(void);
 
 /* Waits until it has ended. FAILED if its exit status is not 0. */
 status run_program(const char *const argv[], struct error *error) must_check;

@@ -11,7 +11,8 @@ from tap import report
 
 CALLS = {  # what is done: the calls that do it, and the files that may make them
     "fork": (r"v?fork|_Fork|clone3?|daemon(?=\([^)])|setsid|prctl(?=\(PR_SET_PDEATHSIG)",
-             {"base/process/fork.c", "base/process/binding.c"}),
+             {"base/process/fork.c", "base/process/binding.c",
+              "base/privilege.c"}),  # it only keeps the signal across a change of the user
     "spawn": (r"uv_spawn|posix_spawnp?|popen|system", {"base/process/child.c"}),
     "exec": (r"exec[lv]p?e?|execveat|fexecve",
              {"base/process/subprocess.c", "base/process/binding.c",

@@ -16,6 +16,7 @@ OF_A_PLATFORM = re.compile(r"/usr/lib/postgresql|/usr/pgsql|/var/lib/(postgresql
 HELPER = re.compile(r"(/usr)?(/s?bin/)?(setpriv|runuser|su|sudo|rm|cp|mv|sync|find|sed|ss|ip|curl|getenforce|pg_lsclusters)|/usr/bin/env")
 MAY_NAME = ("base/platform/", "daemon/container/")  # the second one follows the official image of PostgreSQL
 NAMES_OF_OURS = {"sync", "ip"}  # also a chore of base/platform/helper.h, a state of a standby, and a field
+ONLY_COMPARED = ("cli/connect/caller.c", "su")  # with the command that sudo has run
 
 
 def main(root: pathlib.Path) -> int:
@@ -25,7 +26,8 @@ def main(root: pathlib.Path) -> int:
     outside = [f"{name}: {text}" for name, text in named if not name.startswith(MAY_NAME)]
     return report([("only base/platform/ names a path, a unit or a command of a platform", outside if named else ["no texts were found"]),
                    ("no helper program is started",
-                    [f"{name}: {text}" for name, text in texts if HELPER.fullmatch(text) and text not in NAMES_OF_OURS])])
+                    [f"{name}: {text}" for name, text in texts if HELPER.fullmatch(text) and text not in NAMES_OF_OURS
+                     and (name, text) != ONLY_COMPARED])])
 
 
 if __name__ == "__main__":

@@ -114,6 +114,15 @@ def check_unfit_data(member):
 
 
 @pytest.mark.limit(240)
+def test_root_gives_away_nothing_behind_a_link_in_the_volume(site):
+    first, behind = site.members[0], site.shared / "roots/state"
+    behind.mkdir(parents=True)
+    (first.volume / "link").symlink_to("/test/roots")
+    os.lchown(first.volume / "link", first.volume.stat().st_uid, -1)
+    assert f"cannot write to {VOLUME}/link" in first.refusal(root=True, TTORCH_DATA_DIRECTORY=f"{VOLUME}/link/state")
+    assert behind.owner() == "root"
+
+
 def test_a_volume_is_checked_before_it_is_used(site):
     first, second, _ = site.members
     make_data(site, first.volume)

@@ -11,7 +11,7 @@ OTHER_VERSION = "chosen.txt names a version that has this, which needs micromamb
 ALLOWED = (
     (r": PostgreSQL \d+ is missing$", not CAN_FETCH, "as root and with micromamba, ./dev test fetches it"),
     (r"^tests/\w+: they need root and namespaces$", True, "run them as root, outside of a container"),
-    (r"/test_(restore_room|people|btrfs|slot_limit|upgrade_room)\.py::.*: only root can ", not IS_ROOT, "run it as root"),
+    (r"/test_(restore_room|people|root|btrfs|slot_limit|upgrade_room)\.py::.*: only root can ", not IS_ROOT, "run it as root"),
     (r"/test_btrfs\.py::.*: the kernel lacks btrfs ", True, "load its module, outside of a container"),
     (r"^unit/test_publish_files::", not IS_ROOT, "only root can give files away"),
     (r"^unit/test_sandbox::", True, "this kernel lacks that version of Landlock"),
