@@ -575,15 +575,28 @@ void complete(struct loader *loader) {
     complete_list(loader, false);
 }
 
+bool config_is_installed(const char *file) {
+    size_t length = (size_t)(strrchr(CONFIG_DEFAULT_FILE, '/') + 1 - CONFIG_DEFAULT_FILE);
+    return strncmp(file, CONFIG_DEFAULT_FILE, length) == 0 && strchr(file + length, '/') == NULL;
+}
+
+/* Applications must read the root, so the closed state directory is the last choice. ttorchd can create no file in
+ * /etc/ttorch, so its unit gives it CONFIG_PUBLIC_DIRECTORY. */
+static void choose_root_file(struct loader *loader) {
+    struct config *config = loader->config;
+    const char *file = loader->file;
+    bool is_installed = config_is_installed(file), is_beside = !is_installed && file[0] == '/' && !loader->has_no_file;
+    const char *directory = is_beside ? STR_FORMAT("%.*s", (int)(strrchr(file, '/') - file), file)
+                            : is_installed && access(CONFIG_PUBLIC_DIRECTORY, F_OK) == 0 ? CONFIG_PUBLIC_DIRECTORY
+                                                                                         : config->data_directory;
+    path_format(config->tls.root_file, sizeof config->tls.root_file, "%s/%s-root.crt", directory, config->cluster);
+}
+
 /* The published forms name a file, because no client knows the word CLUSTER_ROOT. */
 static void place_root(struct loader *loader) {
     struct config *config = loader->config;
-    const char *slash = loader->file[0] == '/' && !loader->has_no_file ? strrchr(loader->file, '/') : NULL;
     if (config->tls.root_file[0] == '\0')
-        path_format(config->tls.root_file, sizeof config->tls.root_file, "%s/%s-root.crt",
-                    slash != NULL ? STR_FORMAT("%.*s", (int)(slash - loader->file), loader->file)
-                                  : config->data_directory,
-                    config->cluster);
+        choose_root_file(loader);
     if (!client_options_move_root(config->publish.options, CLUSTER_ROOT, config->tls.root_file))
         complain_of_with_hint(loader, given_path(loader, "publish.options")->value,
                               "Set tls.root_file to a short path of letters, digits and \"-_./\".", "publish.options",

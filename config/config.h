@@ -16,7 +16,10 @@
 /* Behind the name of a data directory: what `ttorch backup restore` puts there replaces it. */
 #define RESTORED_SUFFIX ".next"
 
-#define CONFIG_DEFAULT_FILE "/etc/ttorch/ttorch.yaml"
+#define CONFIG_DEFAULT_FILE     "/etc/ttorch/ttorch.yaml"
+#define CONFIG_PUBLIC_DIRECTORY "/var/cache/ttorch" /* CacheDirectory of the unit */
+/* Whether that is a name in /etc/ttorch, where root has said that it is ttorchd's settings file. */
+bool config_is_installed(const char *file);
 #define CONFIG_LIST_MAX     64 /* parameters or hba lines in one list */
 #define CONFIG_TEMPLATE_MAX 8  /* files made of templates */
 #define CONFIG_POOLER_MAX   16 /* PgBouncers */

@@ -7,11 +7,6 @@
 #include "base/str.h"
 #include "config/loader.h"
 
-bool config_is_installed(const char *file) {
-    size_t length = (size_t)(strrchr(CONFIG_DEFAULT_FILE, '/') + 1 - CONFIG_DEFAULT_FILE);
-    return strncmp(file, CONFIG_DEFAULT_FILE, length) == 0 && strchr(file + length, '/') == NULL;
-}
-
 /* PostgreSQL does not run as root, so the usual user gets a data directory that does not exist yet. The same holds if
  * the file has mistakes. */
 static struct path_control inspect_directories(const char *file, uid_t reader) {

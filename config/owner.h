@@ -9,5 +9,3 @@ status config_become_owner(const char *file, struct error *error) must_check;
 /* From now on, config_load_for_client first calls `with`, which is config_become_owner. So no command can forget it. */
 typedef status config_guard(const char *file, struct error *error);
 void config_guard_clients(config_guard *with);
-/* Whether that is a name in /etc/ttorch, where root has said that it is ttorchd's settings file. */
-bool config_is_installed(const char *file);

@@ -269,7 +269,7 @@ const struct setting settings[] = {
     {"routers.token_file", &value_secret_path, FIELD(routers_token_file), 0, 1, PATH_MAX_LENGTH, .at_run_time = true,
      .help = "File with a router's token, which ttorchd adds to the cluster instead of `ttorch router add`; mode 0600 or 0400. The same on all voting members. See [CONTAINERS](CONTAINERS.md#the-router)."},
     {"tls.root_file", &value_path, FIELD(tls.root_file), 0, 0, PATH_MAX_LENGTH, "", .at_run_time = true,
-     .help = "File to which ttorchd writes the root of the [cluster's CA](TLS.md), if there is one. `sslrootcert=cluster` in `publish.options` means this file. Empty: `CLUSTER-root.crt` beside the settings file, or in `data_directory` without one."},
+     .help = "File to which ttorchd writes the root of the [cluster's CA](TLS.md), if there is one. `sslrootcert=cluster` in `publish.options` means this file. Empty: `CLUSTER-root.crt` in `/var/cache/ttorch`; without the systemd unit, in `data_directory`, or beside a settings file outside of `/etc/ttorch`."},
     {"tls.passphrase_file", &value_path, FIELD(tls.passphrase_file), 0, 0, PATH_MAX_LENGTH, "", .at_run_time = true,
      .help = "File with one line that encrypts the CA's key in the backup repository; mode 0600 or 0400. The same on all full members, and on no observer. See [TLS](TLS.md#the-ca-in-the-backups)."},
     {"pgbouncer.poolers", &value_poolers, FIELD(pgbouncer.poolers), .of_cluster = true,

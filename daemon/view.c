@@ -1,6 +1,5 @@
 #include "daemon/view.h"
 
-#include "daemon/issuer.h"
 #include <stdio.h>
 #include <string.h>
 
@@ -8,6 +7,7 @@
 #include "base/version.h"
 #include "config/marks.h"
 #include "daemon/histories.h"
+#include "daemon/issuer.h"
 #include "daemon/libraries.h"
 #include "daemon/names.h"
 #include "daemon/routers.h"

@@ -66,7 +66,7 @@ stop_services() {
 # A router has no data: `ttorch router add` replaces its token. A member's data and files always stay.
 purge_router() {
     rm -f /etc/ttorch/router.env /etc/systemd/system/multi-user.target.wants/ttorch-router.service
-    rm -rf /var/lib/ttorch-router
+    rm -rf /var/lib/ttorch-router /var/cache/ttorch
 }
 
 # Prints where the tarball is installed; nothing if it is not.

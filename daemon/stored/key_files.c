@@ -4,9 +4,9 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/file.h"
 #include "base/point.h"
 #include "base/process/background.h"
+#include "config/edit.h"
 #include "daemon/stored/last_good.h"
 
 enum write_state { WRITE_NONE, WRITE_RUNS, WRITE_ENDED };
@@ -18,9 +18,9 @@ static struct {
     char state_directory[PATH_MAX_LENGTH + 1], key_path[PATH_MAX_LENGTH + 1], password_path[PATH_MAX_LENGTH + 32];
 } job;
 
+/* As the settings file, it can be ttorchd's while its directory is root's. */
 static status write_secret(const char *setting, const char *path, const char *text) {
-    struct file_options options = file_options_of(path);
-    if (file_replace(path, &options, text, &job.files.error) != OK)
+    if (settings_write(path, text, &job.files.error) != OK)
         return FAILED;
     last_good_renew(job.state_directory, setting, text);
     return OK;

@@ -48,7 +48,7 @@ inside "$root" sh -c 'mirror() {
             -o Dir::Cache::archives=fetched "$@"; }
     fetch() {
         mirror install --download-only /root/ttorch_*.deb postgresql \
-            patroni python3-etcd etcd-server etcd-client firewalld strace python3-apt rpm &&
+            patroni python3-etcd etcd-server etcd-client firewalld strace python3-apt rpm sudo &&
             mirror install --download-only --no-install-recommends dnf python3-dnf firewalld postfix; }
     fetch || { mirror update && fetch; }'
 # A host would spend most of an installation on xz and on Debian's long index. Its repository has neither.

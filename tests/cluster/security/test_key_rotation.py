@@ -139,11 +139,12 @@ def test_refusals_change_nothing(hosts):
         return done.stderr
 
     assert "is an observer" in refusal(reader)
-    m3.key_file().parent.chmod(0o555)
+    m3.key_file().parent.chmod(0o555)  # as /etc/ttorch, which is root's. The last change of this test succeeds so
+    m3.key_file().chmod(0o400)
     assert "m3: " in (text := refusal()) and "Permission denied" in text and "the key was not changed" in text
-    m3.key_file().parent.chmod(0o755)
+    m3.key_file().chmod(0o600)
     m1.ttorch("member", "add", "m9")
-    assert "Nothing was" in refusal() or "--yes" in refusal()
+    assert "--yes" in refusal()
     m1.ttorch("member", "remove", "m9", "--yes")
     reader.kill_daemon(restart=False)
     assert reader.name in refusal()
