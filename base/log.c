@@ -9,7 +9,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "base/names.h"
+#include "base/controls.h"
 #include "base/redact.h"
 
 static const char *level_name(enum log_level level) {
@@ -50,7 +50,7 @@ void log_line(enum log_level level, const char *format, ...) {
     va_start(arguments, format);
     vsnprintf(line, sizeof line, format, arguments);
     va_end(arguments);
-    text_clean(line);
+    controls_blank(line);
     redact_text(line);
     if (is_journal(STDERR_FILENO)) {
         fprintf(stderr, "<%d>%s\n", (int)level, line);

@@ -1,9 +1,10 @@
 # Only these files are compiled anew for another version.
 base_lib = static_library('base',
-  'amount.c', 'checksum.c', 'companion.c', 'directory.c', 'disk_reserve.c', 'disk_space.c', 'environment.c',
+  'amount.c', 'checksum.c', 'companion.c', 'controls.c', 'directory.c', 'disk_reserve.c', 'disk_space.c', 'environment.c',
   'error.c', 'file.c', 'log.c', 'lookalike.c',
   'machine.c', 'mounted.c', 'named.c', 'names.c', 'nearest.c', 'path.c', 'period.c', 'point.c', 'priority.c', 'privilege.c', 'proc.c',
   'program.c', 'redact.c', 'secret.c', 'spare_files.c', 'sparse.c', 'time.c', 'version.c',
+  'person.c', 'terminal.c',
   'platform/debian.c', 'platform/distribution.c', 'platform/firewalld.c', 'platform/helper.c', 'platform/lasting.c',
   'platform/layout.c', 'platform/packages.c', 'platform/platform.c', 'platform/selinux.c', 'platform/servers.c',
   'platform/service.c', 'platform/starter.c', 'platform/subtree.c', 'platform/swap.c', 'platform/units.c', 'platform/zones.c',

@@ -20,7 +20,7 @@ bool mailbox_is_valid(const char *address);
 /* As people and settings files write it: 10.0.0.1:5432, [fd00::1]:5432. */
 void host_place(char *place, size_t size, const char *host, unsigned port);
 #define HOST_PLACE_MAX (HOST_MAX_LENGTH + 16)
-/* For any other text: control characters become spaces, so that a line in the log or on a terminal stays one. */
+/* For any other text: ASCII's control characters become spaces, so that it stays one line. See also base/controls.h. */
 void text_clean(char *text);
 
 /* What readers are told to call themselves while no replica may serve them: the primary ends their idle sessions once

@@ -119,6 +119,26 @@ void redact_server_message(char *message) {
     }
 }
 
+void redact_client_error(char *message) {
+    /* clang-format off */
+    static const char *const known[] = {
+        "canceling statement due to ", "cannot execute ", "column \"", "could not extend file ", "could not obtain lock ",
+        "could not open file ", "could not read block", "could not serialize access ", "could not write ",
+        "current transaction is aborted", "database is not accepting commands", "deadlock detected", "division by zero",
+        "duplicate key value violates ", "insert or update on table ", "integer out of range",
+        "invalid input syntax for type ", "invalid page in block ", "new row for relation ", "nextval: reached ",
+        "no partition of relation ", "null value in column ", "out of memory", "out of shared memory",
+        "permission denied for ", "relation \"", "syntax error at ", "update or delete on table ",
+        "value too long for type "};
+    /* clang-format on */
+    size_t i = 0;
+    while (i < COUNT(known) && strncmp(message, known[i], strlen(known[i])) != 0)
+        i++;
+    if (i == COUNT(known))
+        *message = '\0';
+    redact_server_message(message);
+}
+
 /* Hides the rest from the first quotation that is no plain name or path. */
 static void hide_quoted_text(char *line) {
     static const char plain[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-./$:@+*";
@@ -136,7 +156,11 @@ static void hide_quoted_text(char *line) {
 /* A command can stand in many messages, and in each language. Translations have their own quotation marks. */
 void redact_server_log(char *line) {
     static const char *const before[] = {"command \"", "command \\\"", "command was: "};
-    static const char *const marks[] = {"«", "»", "„", "“", "”", " \xab", " \xbb"};
+    /* clang-format off */
+    static const char *const marks[] = {"«", "»", "„", "“", "”", " \xab", " \xbb",
+                                        "STATEMENT:  ", "QUERY:  ", "CONTEXT:  ", " statement: ", "LOG:  execute ",
+                                        "was running: ", "Key (", "Failing row ", "parameters: "};
+    /* clang-format on */
     for (size_t i = 0; i < COUNT(before); i++) {
         char *at = strstr(line, before[i]);
         if (at != NULL)

@@ -10,7 +10,11 @@
 void redact_text(char *text);
 /* Hides what an error message of PostgreSQL quotes, except for the names of objects. */
 void redact_server_message(char *message);
-/* Hides the rest of a line of PostgreSQL's log where it quotes what can be a shell command. Paths stay, for the remedy.
+/* The same for the error of a client's statement. An application can raise any text, and some messages have values
+ * without quotes. So the message becomes empty, unless it begins as a known one does. */
+void redact_client_error(char *message);
+/* Hides the rest of a line of PostgreSQL's log where it quotes a statement or a shell command. Paths stay, for the
+ * remedy.
  */
 void redact_server_log(char *line);
 /* Hides the words of pg_hba.conf in an error of pg_hba_file_rules. */
