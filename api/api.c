@@ -9,22 +9,28 @@
 #include "api/routes.h"
 #include "api/tcp.h"
 #include "api/watch.h"
+#include "base/unix_socket.h"
 #include "publish/closer.h"
+
+#define SOCKETS_MAX 2 /* ttorchd.sock, and the admins' own one: see base/unix_socket.h */
+#define SERVERS_MAX (SOCKETS_MAX + 1)
 
 struct api {
     struct routes routes;
-    struct http_server *local; /* on the unix socket */
-    char socket_path[PATH_MAX_LENGTH + 32];
+    struct local_socket {
+        struct http_server *server; /* NULL = none is open */
+        char path[PATH_MAX_LENGTH + 32];
+        unsigned mode;
+    } sockets[SOCKETS_MAX];
     uv_timer_t second;
     struct closer closer;
 };
 
-#define SERVERS_MAX 2
-
 static unsigned open_servers(const struct api *api, struct http_server *ret_servers[SERVERS_MAX]) {
     unsigned count = 0;
-    if (api->local != NULL)
-        ret_servers[count++] = api->local;
+    for (unsigned i = 0; i < SOCKETS_MAX; i++)
+        if (api->sockets[i].server != NULL)
+            ret_servers[count++] = api->sockets[i].server;
     if (api->routes.tcp != NULL && tcp_server(api->routes.tcp) != NULL)
         ret_servers[count++] = tcp_server(api->routes.tcp);
     return count;
@@ -45,18 +51,29 @@ static void tell_dashboards(struct api *api) {
     free(event);
 }
 
-static status open_local(struct api *api, uv_loop_t *loop, struct error *error) {
-    struct http_door door = {.local = true};
+static status open_socket(struct api *api, struct local_socket *local, struct error *error) {
+    struct http_door door = {.local = true, .is_private = local->mode != 0666};
+    if (http_listen_unix(&door.fd, local->path, local->mode, error) != OK)
+        return error_prefix(error, "socket");
+    if (http_open(&local->server, api->second.loop, &door, routes_serve, &api->routes, error) == OK)
+        return OK;
+    unlink(local->path);
+    return error_prefix(error, "socket");
+}
+
+/* With groups anybody may connect: each request is judged by the user who sent it. */
+static status open_sockets(struct api *api, struct error *error) {
     const struct config *config = api->routes.config;
     bool groups = config->socket.read_group[0] != '\0' || config->socket.operate_group[0] != '\0';
-    config_socket_path(config, api->socket_path, sizeof api->socket_path);
-    /* With groups anybody may connect: each request is judged by the user who sent it. */
-    if (http_listen_unix(&door.fd, api->socket_path, groups ? 0666 : 0660, error) != OK)
-        return error_prefix(error, "socket");
-    if (http_open(&api->local, loop, &door, routes_serve, &api->routes, error) == OK)
-        return OK;
-    unlink(api->socket_path);
-    return error_prefix(error, "socket");
+    struct local_socket *common = &api->sockets[0], *admins = &api->sockets[1];
+    config_socket_path(config, common->path, sizeof common->path);
+    unix_socket_of_admins(common->path, admins->path, sizeof admins->path);
+    common->mode = groups ? 0666 : 0660;
+    admins->mode = 0600;
+    if (open_socket(api, common, error) != OK)
+        return FAILED;
+    unlink(admins->path); /* of a daemon that has crashed */
+    return groups ? open_socket(api, admins, error) : OK;
 }
 
 static status open_tcp(struct api *api, uv_loop_t *loop, struct error *error) {
@@ -70,18 +87,20 @@ static status open_tcp(struct api *api, uv_loop_t *loop, struct error *error) {
 }
 
 /* Somebody has removed the socket, as programs that clean up do: the command line would find no ttorchd. */
-static void keep_local(struct api *api) {
-    struct http_server *former = api->local;
+static void keep_socket(struct api *api, struct local_socket *local) {
+    struct http_server *former = local->server;
     struct error error;
-    if (access(api->socket_path, F_OK) == 0 || errno != ENOENT || open_local(api, api->second.loop, &error) != OK)
+    if (former == NULL || access(local->path, F_OK) == 0 || errno != ENOENT || open_socket(api, local, &error) != OK)
         return;
     http_close(former, NULL, NULL);
     api->routes.callbacks.notice(api->routes.user, "somebody had removed ttorchd's socket: it is there again");
 }
 
 static void on_second(uv_timer_t *timer) {
-    tell_dashboards(timer->data);
-    keep_local(timer->data);
+    struct api *api = timer->data;
+    tell_dashboards(api);
+    for (unsigned i = 0; i < SOCKETS_MAX; i++)
+        keep_socket(api, &api->sockets[i]);
 }
 
 void api_changed(struct api *api) {
@@ -161,7 +180,7 @@ status api_open(struct api **ret_api, uv_loop_t *loop, const struct config *conf
     }
     uv_timer_init(loop, &api->second);
     api->second.data = api;
-    if (open_local(api, loop, error) != OK || open_tcp(api, loop, error) != OK) {
+    if (open_sockets(api, error) != OK || open_tcp(api, loop, error) != OK) {
         api_close(api, NULL, NULL);
         return FAILED;
     }
@@ -183,13 +202,16 @@ static void on_second_closed(uv_handle_t *handle) { on_part_closed(handle->data)
 void api_close(struct api *api, void (*closed)(void *user), void *user) {
     measurements_save(&api->routes.measurements, api->routes.config->data_directory);
     closer_set(&api->closer, closed, user);
-    api->closer.parts_open = 3u + (api->local != NULL) + (api->routes.tcp != NULL);
+    api->closer.parts_open = 3u + (api->routes.tcp != NULL);
     uv_close((uv_handle_t *)&api->second, on_second_closed);
     watch_close(api->routes.watch, on_part_closed, api);
     notify_close(api->routes.notify, on_part_closed, api);
-    if (api->local != NULL) {
-        unlink(api->socket_path);
-        http_close(api->local, on_part_closed, api);
+    for (struct local_socket *local = api->sockets; local < api->sockets + SOCKETS_MAX; local++) {
+        if (local->server == NULL)
+            continue;
+        api->closer.parts_open++;
+        unlink(local->path);
+        http_close(local->server, on_part_closed, api);
     }
     if (api->routes.tcp != NULL)
         tcp_close(api->routes.tcp, on_part_closed, api);

@@ -14,6 +14,7 @@
 #include <unistd.h>
 
 #include "base/panic.h"
+#include "net/share.h"
 #include "publish/closer.h"
 
 /* One text that is sent to many streams; freed when the last has sent it. */
@@ -54,40 +55,72 @@ struct http_private {
     LIST_ENTRY(http_private) link;
 };
 
+/* A connection is accepted, waits in the lobby until there is a place for its handshake, and then belongs to
+ * libmicrohttpd. Whenever that has suspended it, it resumes by way of the queue. */
 struct http_connection {
     struct http_server *server;
-    struct tls *tls; /* with which it began; NULL: plain HTTP */
-    bool handshakes; /* its TLS handshake is still under way */
+    struct MHD_Connection *connection; /* NULL while it is in the lobby */
+    struct http_private *exchange;     /* under way; NULL if none is */
+    struct tls *tls;                   /* with which it began; NULL: plain HTTP */
     struct tls_watch watch;
     int fd;
+    struct share place;  /* among the server's `connections`; not held once it was ended */
+    struct share step;   /* in `lobby`, `handshakes` or `queue` */
+    bool has_turn;       /* it comes from the queue */
     uint64_t busy_since; /* when it came, or its last answer was sent, in milliseconds of the loop; 0 = no limit now */
-    LIST_ENTRY(http_connection) link;
 };
 
 struct http_server {
     struct MHD_Daemon *daemon;
     uv_poll_t poll;
     uv_timer_t timer;
-    bool resumed; /* a connection was, since libmicrohttpd ran last: it must run again */
+    struct budget budget;
     bool local;
     struct tls *tls; /* for new connections; NULL: plain HTTP */
-    struct {         /* with TLS we accept connections ourselves, so that some can be left waiting */
+    struct {         /* libmicrohttpd gets no listening socket, as it would let in all clients at once */
         uv_poll_t poll;
+        struct budget budget;
         int fd;
+        bool is_private;
         bool quiet; /* clients that send nothing are not let in */
-        bool waits; /* too many handshakes are under way, or no descriptor is free */
     } door;
-    unsigned handshakes; /* that are under way */
+    unsigned connections_max;
+    struct shares connections, lobby, handshakes, queue;
+    struct http_connection *entering; /* while libmicrohttpd takes it */
     http_handler *handler;
     void *user;
     LIST_HEAD(, http_private) exchanges;
-    LIST_HEAD(, http_connection) connections;
     uv_timer_t sweep; /* every second */
     unsigned sweeps;
     struct event *events[HTTP_CHANNELS]; /* the newest of each; NULL before the first */
     bool closing;
     struct closer closer;
 };
+
+/* ---- the queue ---- */
+
+static void on_timer(uv_timer_t *timer);
+
+static struct http_connection *connection_of(struct MHD_Connection *connection) {
+    return MHD_get_connection_info(connection, MHD_CONNECTION_INFO_SOCKET_CONTEXT)->socket_context;
+}
+
+/* Resumes a suspended connection when its turn has come. A change can wake thousands at once. */
+static void queue_add(struct MHD_Connection *connection) {
+    struct http_connection *ours = connection_of(connection);
+    struct http_server *server = ours->server;
+    share_leave(&ours->step);
+    share_take(&ours->step, &server->queue, ours->place.origin, ours);
+    if (server->queue.count == 1)
+        uv_timer_start(&server->timer, on_timer, 0, 0);
+}
+
+/* libmicrohttpd, which has no threads here, does not notice this by itself: it must be run. */
+static void queue_release(struct http_connection *ours) {
+    share_leave(&ours->step);
+    ours->has_turn = true;
+    MHD_resume_connection(ours->connection);
+}
 
 /* ---- one exchange ---- */
 
@@ -150,20 +183,14 @@ static void exchange_free_if_done(struct http_private *private) {
     free(private);
 }
 
-static void on_timer(uv_timer_t *timer);
-
 static void exchange_answer(struct http_private *private, unsigned http_status, char *text, const char *allow) {
     bool suspended = private->state == EXCHANGE_WAITING;
     private->state = EXCHANGE_ANSWERED;
     private->http_status = http_status;
     private->text = text;
     private->allow = allow;
-    if (!suspended)
-        return;
-    /* libmicrohttpd, which has no threads here, does not notice this by itself: it must be run. */
-    MHD_resume_connection(private->connection);
-    private->server->resumed = true;
-    uv_timer_start(&private->server->timer, on_timer, 0, 0);
+    if (suspended)
+        queue_add(private->connection);
 }
 
 void http_answer(struct http_exchange *exchange, unsigned http_status, char *text, const char *allow) {
@@ -277,7 +304,7 @@ static ssize_t on_stream(void *user, uint64_t position, char *buffer, size_t siz
     struct http_private *private = user;
     struct stream *stream = &private->stream;
     (void)position;
-    if (private->server->closing)
+    if (private->server->closing || connection_of(private->connection)->place.shares == NULL)
         return MHD_CONTENT_READER_END_OF_STREAM;
     if (stream->event != NULL || stream_begin_next(private))
         return stream_event(stream, buffer, size);
@@ -295,13 +322,7 @@ static void stream_wake(struct http_private *private) {
     if (!private->streams || !private->stream.suspended)
         return;
     private->stream.suspended = false;
-    MHD_resume_connection(private->connection);
-    private->server->resumed = true;
-}
-
-static void run_resumed(struct http_server *server) {
-    if (server->resumed)
-        uv_timer_start(&server->timer, on_timer, 0, 0);
+    queue_add(private->connection);
 }
 
 void http_postpone(struct http_exchange *exchange, uint64_t turn) {
@@ -315,10 +336,8 @@ void http_serve_postponed(struct http_server *server, uint64_t turn) {
         if (private->state != EXCHANGE_WAITING || private->exchange.turn != turn)
             continue;
         private->state = EXCHANGE_READING;
-        MHD_resume_connection(private->connection);
-        server->resumed = true;
+        queue_add(private->connection);
     }
-    run_resumed(server);
 }
 
 static void streams_wake(struct http_server *server, bool ping) {
@@ -327,7 +346,6 @@ static void streams_wake(struct http_server *server, bool ping) {
         private->stream.ping |= ping;
         stream_wake(private);
     }
-    run_resumed(server);
 }
 
 void http_stream_send(struct http_server *server, enum http_channel channel, const char *text) {
@@ -341,7 +359,6 @@ void http_stream_send(struct http_server *server, enum http_channel channel, con
     LIST_FOREACH(private, &server->exchanges, link)
     if (private->channel == channel)
         stream_wake(private);
-    run_resumed(server);
 }
 
 bool http_has_streams(const struct http_server *server, enum http_channel channel) {
@@ -362,78 +379,93 @@ static struct MHD_Response *stream_response(struct http_private *private) {
 
 /* ---- connections ---- */
 
-static struct http_connection *connection_of(struct MHD_Connection *connection) {
-    return MHD_get_connection_info(connection, MHD_CONNECTION_INFO_SOCKET_CONTEXT)->socket_context;
-}
-
 /* Its request is complete, and the answer comes later, or is a stream: that may take any time. */
-static void connection_lift_limit(struct MHD_Connection *connection) {
-    struct http_connection *ours = connection_of(connection);
-    if (ours != NULL)
-        ours->busy_since = 0;
-}
+static void connection_lift_limit(struct MHD_Connection *connection) { connection_of(connection)->busy_since = 0; }
 
 static void connection_limit_time(struct MHD_Connection *connection) {
     struct http_connection *ours = connection_of(connection);
-    if (ours != NULL)
-        ours->busy_since = uv_now(ours->server->timer.loop);
+    ours->busy_since = uv_now(ours->server->timer.loop);
 }
 
-static void on_door(uv_poll_t *poll, int error, int events);
+static void connection_free(struct http_connection *ours) {
+    share_leave(&ours->place);
+    share_leave(&ours->step);
+    tls_leave(ours->tls);
+    free(ours);
+}
 
-static void door_again(struct http_server *server) {
-    if (!server->door.waits || server->closing || server->handshakes >= HTTP_HANDSHAKES_MAX)
+/* Its places are free at once. libmicrohttpd closes it in its next run, for which it must not be suspended. */
+static void connection_end(struct http_connection *ours) {
+    if (ours->connection == NULL) {
+        close(ours->fd);
+        connection_free(ours);
         return;
-    server->door.waits = false;
-    require(uv_poll_start(&server->door.poll, UV_READABLE, on_door) == 0);
+    }
+    shutdown(ours->fd, SHUT_RDWR);
+    if (ours->exchange != NULL && ours->exchange->state == EXCHANGE_WAITING)
+        exchange_answer(ours->exchange, MHD_HTTP_SERVICE_UNAVAILABLE, NULL, NULL);
+    if (ours->exchange != NULL)
+        stream_wake(ours->exchange);
+    if (ours->step.shares == &ours->server->queue)
+        queue_release(ours);
+    share_leave(&ours->step);
+    share_leave(&ours->place);
 }
 
-static void handshake_over(struct http_connection *ours) {
-    if (!ours->handshakes)
-        return;
-    ours->handshakes = false;
-    ours->server->handshakes--;
-    door_again(ours->server);
+static void on_handshake(void *user) {
+    struct http_connection *ours = user;
+    if (ours->step.shares == &ours->server->handshakes)
+        share_leave(&ours->step);
 }
-
-static void on_handshake(void *user) { handshake_over(user); }
 
 /* If this fails, so does the handshake. */
-static void connection_give_tls(struct http_connection *ours, struct MHD_Connection *connection) {
-    if (ours->server->tls == NULL)
-        return;
-    void *session = MHD_get_connection_info(connection, MHD_CONNECTION_INFO_GNUTLS_SESSION)->tls_session;
+static void connection_give_tls(struct http_connection *ours) {
+    void *session = MHD_get_connection_info(ours->connection, MHD_CONNECTION_INFO_GNUTLS_SESSION)->tls_session;
     ours->tls = tls_join(ours->server->tls);
-    ours->handshakes = true;
-    ours->server->handshakes++;
+    share_take(&ours->step, &ours->server->handshakes, ours->place.origin, ours);
     ours->watch = (struct tls_watch){on_handshake, ours};
     if (tls_serve(ours->tls, session, &ours->watch) != OK)
         shutdown(ours->fd, SHUT_RDWR);
 }
 
-static struct http_connection *connection_new(struct http_server *server, struct MHD_Connection *connection) {
-    struct http_connection *ours = calloc(1, sizeof *ours);
-    if (ours == NULL)
-        return NULL;
-    ours->server = server;
-    ours->fd = MHD_get_connection_info(connection, MHD_CONNECTION_INFO_CONNECTION_FD)->connect_fd;
-    ours->busy_since = uv_now(server->timer.loop);
-    LIST_INSERT_HEAD(&server->connections, ours, link);
-    connection_give_tls(ours, connection);
-    return ours;
-}
-
 static void on_connection(void *user, struct MHD_Connection *connection, void **context,
                           enum MHD_ConnectionNotificationCode code) {
-    struct http_connection *ours = *context;
-    if (code == MHD_CONNECTION_NOTIFY_STARTED) {
-        *context = connection_new(user, connection);
-    } else if (code == MHD_CONNECTION_NOTIFY_CLOSED && ours != NULL) {
-        LIST_REMOVE(ours, link);
-        handshake_over(ours);
-        tls_leave(ours->tls);
-        free(ours);
+    struct http_server *server = user;
+    if (code == MHD_CONNECTION_NOTIFY_CLOSED) {
+        connection_free(*context);
+        return;
     }
+    struct http_connection *ours = *context = server->entering;
+    server->entering = NULL;
+    ours->connection = connection;
+    connection_limit_time(connection);
+    if (server->tls != NULL)
+        connection_give_tls(ours);
+}
+
+/* libmicrohttpd owns the socket from now on, also if it fails. It has no threads, so it calls on_connection at once. */
+static void connection_enter(struct http_connection *ours) {
+    struct http_server *server = ours->server;
+    const struct sockaddr unused = {.sa_family = server->local ? AF_UNIX : AF_INET};
+    share_leave(&ours->step);
+    server->entering = ours;
+    (void)MHD_add_connection(server->daemon, ours->fd, &unused, sizeof unused);
+    if (server->entering != NULL)
+        connection_free(server->entering);
+}
+
+/* Ends a stalled handshake of a greedier address, if that is needed to have a place. */
+static bool make_room_for_handshake(struct http_server *server, struct origin origin) {
+    if (server->handshakes.held.hosts[origin.host] >= HTTP_OWN_HANDSHAKES_MAX)
+        return false;
+    if (server->handshakes.count < HTTP_HANDSHAKES_MAX)
+        return true;
+    struct http_connection *other = shares_find_greediest(&server->handshakes);
+    if (!shares_favour(&server->handshakes, other->place.origin, origin) ||
+        uv_now(server->timer.loop) - other->busy_since < HTTP_STALLED_MS)
+        return false;
+    connection_end(other);
+    return true;
 }
 
 /* ---- answers ---- */
@@ -478,18 +510,22 @@ static enum MHD_Result exchange_reply(struct http_private *private) {
 
 /* ---- what happens every second ---- */
 
+static void on_door(uv_poll_t *poll, int error, int events);
+
 /* Ends requests that take too long. libmicrohttpd ends silent connections only, and a client that sends a byte now and
  * then is never silent. */
 static void on_sweep(uv_timer_t *timer) {
     struct http_server *server = timer->data;
-    struct http_connection *connection;
     uint64_t now = uv_now(timer->loop);
-    LIST_FOREACH(connection, &server->connections, link) {
-        uint64_t most_ms = 1000u * (connection->handshakes ? HTTP_HANDSHAKE_MAX_SECONDS : HTTP_REQUEST_MAX_SECONDS);
-        if (connection->busy_since != 0 && now - connection->busy_since > most_ms)
-            shutdown(connection->fd, SHUT_RDWR);
+    for (struct share *place = TAILQ_FIRST(&server->connections.places), *next; place != NULL; place = next) {
+        struct http_connection *ours = place->holder;
+        bool handshakes = ours->step.shares == &server->handshakes;
+        next = TAILQ_NEXT(place, link);
+        if (ours->busy_since != 0 &&
+            now - ours->busy_since > 1000u * (handshakes ? HTTP_HANDSHAKE_MAX_SECONDS : HTTP_REQUEST_MAX_SECONDS))
+            connection_end(ours);
     }
-    door_again(server);
+    require(uv_poll_start(&server->door.poll, UV_READABLE, on_door) == 0);
     if (++server->sweeps % HTTP_PING_SECONDS == 0)
         streams_wake(server, true);
 }
@@ -519,9 +555,20 @@ static enum MHD_Result body_arrived(struct http_private *private, const char *by
 }
 
 static enum MHD_Result request_complete(struct http_private *private) {
+    struct http_connection *ours = connection_of(private->connection);
+    struct http_server *server = private->server;
+    bool may_begin =
+        ours->has_turn || (server->queue.count == 0 && budget_has_time(&server->budget, server->timer.loop));
+    ours->has_turn = false;
+    if (private->state == EXCHANGE_READING && !may_begin) {
+        connection_lift_limit(private->connection);
+        MHD_suspend_connection(private->connection);
+        queue_add(private->connection);
+        return MHD_YES;
+    }
     if (private->state == EXCHANGE_READING) {
         private->handed = true;
-        private->server->handler(private->server->user, &private->exchange);
+        server->handler(server->user, &private->exchange);
     }
     if (private->state == EXCHANGE_ANSWERED)
         return exchange_reply(private);
@@ -534,12 +581,15 @@ static enum MHD_Result request_complete(struct http_private *private) {
 static enum MHD_Result on_request(void *context, struct MHD_Connection *connection, const char *url, const char *method,
                                   const char *version, const char *upload, size_t *upload_length, void **state) {
     (void)version;
+    struct http_connection *ours = connection_of(connection);
     struct http_private *private = *state;
     /* The last run only sends answers. What the handler needs for a new request may be freed already. */
-    if (((const struct http_server *)context)->closing && (private == NULL || private->state != EXCHANGE_ANSWERED))
+    if (ours->server->closing && (private == NULL || private->state != EXCHANGE_ANSWERED))
         return MHD_NO;
+    if (ours->place.shares == NULL)
+        return MHD_NO; /* it was ended */
     if (private == NULL) {
-        private = *state = exchange_new(context, connection, method, url);
+        private = *state = ours->exchange = exchange_new(context, connection, method, url);
         return private == NULL ? MHD_NO : headers_arrived(private);
     }
     if (*upload_length > 0)
@@ -553,7 +603,7 @@ static void on_completed(void *context, struct MHD_Connection *connection, void 
     struct http_private *private = *state;
     if (private == NULL)
         return;
-    *state = NULL;
+    *state = connection_of(connection)->exchange = NULL;
     LIST_REMOVE(private, link);
     connection_limit_time(connection);
     private->gone = true;
@@ -562,25 +612,57 @@ static void on_completed(void *context, struct MHD_Connection *connection, void 
 
 /* ---- on the loop ---- */
 
-/* libmicrohttpd asks to run again at once as long as a handshake is under way. With `least_ms` 0 its own timer would
- * then leave the loop no time for anything else. */
-static void server_run_after(struct http_server *server, uint64_t least_ms) {
-    do {
-        server->resumed = false;
-        MHD_run(server->daemon);
-    } while (server->resumed);
-    unsigned long long timeout_ms;
-    if (MHD_get_timeout(server->daemon, &timeout_ms) == MHD_YES)
-        uv_timer_start(&server->timer, on_timer, timeout_ms > least_ms ? timeout_ms : least_ms, 0);
-    else
-        uv_timer_stop(&server->timer);
+/* Gives one connection of the lobby its turn, and one of the queue. False if none can have it. */
+static bool serve_next(struct http_server *server) {
+    struct http_connection *arrived = shares_take_turn(&server->lobby);
+    bool enters = arrived != NULL && make_room_for_handshake(server, arrived->place.origin);
+    if (enters)
+        connection_enter(arrived);
+    struct http_connection *waiting = shares_take_turn(&server->queue);
+    if (waiting != NULL)
+        queue_release(waiting);
+    return enters || waiting != NULL;
 }
 
-static void on_timer(uv_timer_t *timer) { server_run_after(timer->data, 1); }
+static void on_readable(uv_poll_t *poll, int error, int events);
+
+/* Each run of libmicrohttpd reads all connections that have sent something, so it can exceed the budget. The server
+ * then rests for as long. It always rests for 1 ms, because libmicrohttpd asks to run again at once during a handshake.
+ */
+static void server_run(struct http_server *server) {
+    uv_loop_t *loop = server->timer.loop;
+    unsigned long long timeout_ms = 0;
+    bool has_time = budget_has_time(&server->budget, loop);
+    nsec began = time_now();
+    (void)serve_next(server);
+    do
+        MHD_run(server->daemon);
+    while (has_time && (has_time = budget_has_time(&server->budget, loop)) && serve_next(server));
+    uint64_t excess_ms = msec_between(began > server->budget.ends_at ? began : server->budget.ends_at, time_now());
+    if (excess_ms > 0) {
+        uv_poll_stop(&server->poll);
+        uv_update_time(loop);
+        timeout_ms = excess_ms < HTTP_REST_MS_MAX ? excess_ms : HTTP_REST_MS_MAX;
+    } else if (server->queue.count + server->lobby.count == 0 &&
+               MHD_get_timeout(server->daemon, &timeout_ms) != MHD_YES) {
+        uv_timer_stop(&server->timer);
+        return;
+    }
+    uv_timer_start(&server->timer, on_timer, timeout_ms > 0 ? timeout_ms : 1, 0);
+}
+
+static bool is_resting(const struct http_server *server) { return !uv_is_active((const uv_handle_t *)&server->poll); }
+
+static void on_timer(uv_timer_t *timer) {
+    struct http_server *server = timer->data;
+    if (is_resting(server))
+        require(uv_poll_start(&server->poll, UV_READABLE, on_readable) == 0);
+    server_run(server);
+}
 
 static void on_readable(uv_poll_t *poll, int error, int events) {
     (void)error, (void)events;
-    server_run_after(poll->data, 0);
+    server_run(poll->data);
 }
 
 /* TCP_DEFER_ACCEPT has the kernel wait for the first bytes. A client that sent none by then would only hold a place. */
@@ -589,34 +671,38 @@ static bool is_silent(const struct http_server *server, int fd) {
     return server->door.quiet && recv(fd, &byte, 1, MSG_PEEK | MSG_DONTWAIT) < 0;
 }
 
-/* False if no client is left, or no descriptor is free: `waits` tells which. */
-static bool let_in(struct http_server *server) {
-    struct sockaddr_storage from;
-    socklen_t length = sizeof from;
-    int fd = accept4(server->door.fd, (struct sockaddr *)&from, &length, SOCK_NONBLOCK | SOCK_CLOEXEC);
+/* False if no client is left. Without a place or a descriptor, the door stays shut until the next sweep. */
+static bool accept_one(struct http_server *server) {
+    bool is_full = server->door.is_private && server->connections.count >= server->connections_max;
+    int fd = is_full ? -1 : accept4(server->door.fd, NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC);
     if (fd < 0) {
-        server->door.waits = errno != EAGAIN && errno != EINTR && errno != ECONNABORTED;
+        if (is_full || (errno != EAGAIN && errno != EINTR && errno != ECONNABORTED))
+            uv_poll_stop(&server->door.poll);
         return false;
     }
-    if (is_silent(server, fd))
+    struct http_connection *ours = is_silent(server, fd) ? NULL : malloc(sizeof *ours);
+    if (ours == NULL) {
         close(fd);
+        return true;
+    }
+    if (server->connections.count >= server->connections_max)
+        connection_end(shares_find_greediest(&server->connections));
+    *ours = (struct http_connection){.server = server, .fd = fd, .busy_since = uv_now(server->timer.loop)};
+    share_take(&ours->place, &server->connections, origin_of(fd), ours);
+    if (server->tls != NULL)
+        share_take(&ours->step, &server->lobby, ours->place.origin, ours);
     else
-        (void)MHD_add_connection(server->daemon, fd, (struct sockaddr *)&from,
-                                 length); /* owns `fd` from now on, also if it fails */
+        connection_enter(ours);
     return true;
 }
 
-/* Lets in only a few at once, so that all else on the loop has its turn in between. */
 static void on_door(uv_poll_t *poll, int error, int events) {
     struct http_server *server = poll->data;
-    unsigned places = HTTP_HANDSHAKES_MAX - server->handshakes;
     (void)error, (void)events;
-    while (places > 0 && let_in(server))
-        places--;
-    server_run_after(server, 0);
-    server->door.waits |= server->handshakes >= HTTP_HANDSHAKES_MAX;
-    if (server->door.waits)
-        uv_poll_stop(poll);
+    while (budget_has_time(&server->door.budget, poll->loop) && accept_one(server))
+        continue;
+    if (!is_resting(server))
+        server_run(server);
 }
 
 /* How many connections there may be. Raft, PostgreSQL and files need descriptors, too. */
@@ -650,28 +736,27 @@ static int on_no_certificate(gnutls_session_t session, const gnutls_datum_t *aut
  * else. */
 #define TOLERANT (-1)
 
-static struct MHD_Daemon *daemon_start(struct http_server *server, int fd) {
-    struct MHD_OptionItem plain[] = {{MHD_OPTION_LISTEN_SOCKET, fd, NULL}, {MHD_OPTION_END, 0, NULL}};
+/* Its own limit has room for connections that were ended, and that it has not closed yet. */
+static struct MHD_Daemon *daemon_start(struct http_server *server) {
+    struct MHD_OptionItem plain[] = {{MHD_OPTION_END, 0, NULL}};
     struct MHD_OptionItem secret[] = {
         {MHD_OPTION_HTTPS_CERT_CALLBACK, 0, (void *)on_no_certificate},
         {MHD_OPTION_HTTPS_PRIORITIES, 0, (void *)"NORMAL:-VERS-ALL:+VERS-TLS1.3:+VERS-TLS1.2:-RSA"},
         {MHD_OPTION_END, 0, NULL}};
-    unsigned most = connections_max(server->local);
-    unsigned flags = MHD_USE_EPOLL | MHD_ALLOW_SUSPEND_RESUME;
+    unsigned flags = MHD_USE_EPOLL | MHD_ALLOW_SUSPEND_RESUME | MHD_USE_NO_LISTEN_SOCKET;
     if (server->tls != NULL)
-        flags |= MHD_USE_TLS | MHD_USE_NO_LISTEN_SOCKET;
+        flags |= MHD_USE_TLS;
     return MHD_start_daemon(flags, 0, NULL, NULL, on_request, server, MHD_OPTION_NOTIFY_COMPLETED, on_completed, NULL,
-                            MHD_OPTION_CONNECTION_LIMIT, most, MHD_OPTION_PER_IP_CONNECTION_LIMIT,
-                            server->local ? 0u : HTTP_ONE_ADDRESS_MAX, MHD_OPTION_NOTIFY_CONNECTION, on_connection,
-                            server, MHD_OPTION_CONNECTION_MEMORY_LIMIT, (size_t)HTTP_CONNECTION_BYTES,
+                            MHD_OPTION_CONNECTION_LIMIT, 2 * server->connections_max, MHD_OPTION_NOTIFY_CONNECTION,
+                            on_connection, server, MHD_OPTION_CONNECTION_MEMORY_LIMIT, (size_t)HTTP_CONNECTION_BYTES,
                             MHD_OPTION_CONNECTION_TIMEOUT, HTTP_SILENCE_MAX_SECONDS, MHD_OPTION_STRICT_FOR_CLIENT,
                             TOLERANT, MHD_OPTION_ARRAY, server->tls != NULL ? secret : plain, MHD_OPTION_END);
 }
 
-/* With TLS. libmicrohttpd gets no listening socket, as it would let in all clients at once. */
 static void door_open(struct http_server *server, uv_loop_t *loop, int fd) {
     int patience_s = HTTP_SILENCE_MAX_SECONDS;
-    server->door.quiet = setsockopt(fd, IPPROTO_TCP, TCP_DEFER_ACCEPT, &patience_s, sizeof patience_s) == 0;
+    server->door.quiet =
+        server->tls != NULL && setsockopt(fd, IPPROTO_TCP, TCP_DEFER_ACCEPT, &patience_s, sizeof patience_s) == 0;
     require(uv_poll_init(loop, &server->door.poll, fd) == 0);
     server->door.poll.data = server;
     require(uv_poll_start(&server->door.poll, UV_READABLE, on_door) == 0);
@@ -698,12 +783,13 @@ status http_open(struct http_server **ret_server, uv_loop_t *loop, const struct 
     *server = (struct http_server){.local = door->local, .handler = handler, .user = user, .closer.parts_open = 3};
     server->tls = tls_join(door->tls);
     server->door.fd = door->fd;
+    server->door.is_private = door->is_private;
+    server->connections_max = connections_max(door->local);
     LIST_INIT(&server->exchanges);
-    LIST_INIT(&server->connections);
     require(uv_timer_init(loop, &server->timer) == 0);
     require(uv_timer_init(loop, &server->sweep) == 0);
     server->timer.data = server->sweep.data = server;
-    server->daemon = daemon_start(server, door->fd);
+    server->daemon = daemon_start(server);
     if (server->daemon == NULL) {
         close(door->fd);
         server->closer.parts_open = 2;
@@ -717,8 +803,7 @@ status http_open(struct http_server **ret_server, uv_loop_t *loop, const struct 
     server->poll.data = server;
     uv_timer_start(&server->sweep, on_sweep, 1000, 1000);
     require(uv_poll_start(&server->poll, UV_READABLE, on_readable) == 0);
-    if (server->tls != NULL)
-        door_open(server, loop, door->fd);
+    door_open(server, loop, door->fd);
     *ret_server = server;
     return OK;
 }
@@ -740,13 +825,15 @@ void http_close(struct http_server *server, void (*closed)(void *user), void *us
             NULL);
     server->closing = true;
     streams_wake(server, false);
+    while (server->queue.count > 0)
+        queue_release(TAILQ_FIRST(&server->queue.places)->holder);
+    while (server->lobby.count > 0)
+        connection_end(TAILQ_FIRST(&server->lobby.places)->holder);
     MHD_run(server->daemon); /* sends these answers */
     /* This frees the port at once. A child process has a copy of the socket until it starts its program. */
     shutdown(server->door.fd, SHUT_RDWR);
-    if (server->tls != NULL) {
-        uv_close((uv_handle_t *)&server->door.poll, on_handle_closed);
-        close(server->door.fd);
-    }
+    uv_close((uv_handle_t *)&server->door.poll, on_handle_closed);
+    close(server->door.fd);
     uv_close((uv_handle_t *)&server->poll, on_handle_closed);
     uv_close((uv_handle_t *)&server->timer, on_handle_closed);
     uv_close((uv_handle_t *)&server->sweep, on_handle_closed);

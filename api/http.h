@@ -2,7 +2,7 @@
  * knows no routes.
  *
  * There are limits for the number of connections and handshakes, their memory, the size of a body, and the time that a
- * request may take: whatever clients do, the loop has time for the lease. */
+ * request may take. Clients share the places and the time as net/share.h says, so the loop has time for the lease. */
 #pragma once
 #include <stddef.h>
 #include <uv.h>
@@ -12,15 +12,17 @@
 
 #define HTTP_BODY_MAX              4096  /* the largest of our requests has some 100 bytes */
 #define HTTP_CONNECTION_BYTES      16384 /* buffers of one connection, without the text of the answer */
-#define HTTP_CONNECTIONS_MAX       2048  /* over TCP; more wait in the backlog */
+#define HTTP_CONNECTIONS_MAX       2048  /* over TCP; one more ends one of the address that has the most */
 #define HTTP_LOCAL_MAX             128   /* over the unix socket */
-#define HTTP_ONE_ADDRESS_MAX       1536  /* from one address, so that one client cannot take all */
 #define HTTP_DESCRIPTORS_KEPT      512   /* that are left for Raft, PostgreSQL and files */
 #define HTTP_SILENCE_MAX_SECONDS   5u
-#define HTTP_REQUEST_MAX_SECONDS   8u  /* from the first byte of the request to the last of the answer */
-#define HTTP_HANDSHAKES_MAX        8   /* at once: each takes the loop some milliseconds. More wait in the backlog */
-#define HTTP_HANDSHAKE_MAX_SECONDS 2u  /* that one handshake may take */
-#define HTTP_PING_SECONDS          10u /* between pings to a stream, which notice that its client has gone */
+#define HTTP_REQUEST_MAX_SECONDS   8u /* from the first byte of the request to the last of the answer */
+#define HTTP_HANDSHAKES_MAX        24 /* at once: each takes the loop some milliseconds, and all can come in one turn */
+#define HTTP_OWN_HANDSHAKES_MAX    8  /* of them from one address; its other clients wait */
+#define HTTP_STALLED_MS            250u /* after which a handshake yields its place, if another address needs it */
+#define HTTP_REST_MS_MAX           100u /* a longer turn was a stall of the machine, and not the clients' work */
+#define HTTP_HANDSHAKE_MAX_SECONDS 2u   /* that one handshake may take */
+#define HTTP_PING_SECONDS          10u  /* between pings to a stream, which notice that its client has gone */
 
 struct http_server;
 
@@ -85,6 +87,7 @@ bool http_client_name(const struct http_exchange *exchange, char name[static TLS
 struct http_door {
     int fd;          /* a bound and listening socket */
     bool local;      /* of unix */
+    bool is_private; /* only admins can connect: if there is no place, they wait in the backlog */
     struct tls *tls; /* NULL: plain HTTP */
 };
 

@@ -14,6 +14,7 @@ struct watcher {
 
 struct watch {
     TAILQ_HEAD(watchers, watcher) watchers;
+    unsigned count;
     uv_timer_t timer; /* runs until the first one's time is up */
     void (*answer)(void *user, struct http_exchange *exchange);
     void *user;
@@ -22,6 +23,7 @@ struct watch {
 
 static void answer(struct watch *watch, struct watcher *watcher) {
     TAILQ_REMOVE(&watch->watchers, watcher, link);
+    watch->count--;
     watch->answer(watch->user, watcher->exchange);
     free(watcher);
 }
@@ -66,6 +68,8 @@ void watch_add(struct watch *watch, struct http_exchange *exchange, uint64_t wai
     watcher->exchange = exchange;
     watcher->until = uv_now(watch->timer.loop) + wait_ms;
     insert(watch, watcher);
+    if (++watch->count > 2 * HTTP_CONNECTIONS_MAX) /* the others have lost their connections */
+        answer(watch, TAILQ_FIRST(&watch->watchers));
     start_timer(watch);
 }
 

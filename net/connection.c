@@ -60,6 +60,7 @@ void connection_close(struct connection *connection, const char *why) {
     if (connection->state == CONNECTION_CLOSING)
         return;
     connection->state = CONNECTION_CLOSING;
+    share_leave(&connection->place);
     uv_close((uv_handle_t *)&connection->tcp, on_connection_closed);
     connection->all->callbacks->closed(connection, why);
 }
@@ -248,7 +249,9 @@ static void on_alloc(uv_handle_t *handle, size_t suggested, uv_buf_t *buffer) {
     static char wire[WIRE_BYTES];
     struct connection *connection = handle->data;
     (void)suggested;
-    if (is_of_router(connection))
+    bool must_wait = connection->place.shares == &connection->all->strangers &&
+                     !budget_has_time(&connection->all->budget, handle->loop);
+    if (must_wait || is_of_router(connection))
         *buffer = uv_buf_init(NULL, 0); /* libuv then reads nothing, and calls on_read with UV_ENOBUFS */
     else if (connection->channel != NULL)
         *buffer = uv_buf_init(wire, sizeof wire);
@@ -293,6 +296,8 @@ static void on_read(uv_stream_t *stream, ssize_t length, const uv_buf_t *buffer)
     struct error error;
     if (length == 0 || connection->state == CONNECTION_CLOSING || (length == UV_ENOBUFS && pass_on_router(connection)))
         return;
+    if (length == UV_ENOBUFS && connection->place.shares != NULL)
+        return; /* it is read in a later turn */
     if (length < 0) {
         connection_close(connection, length == UV_EOF ? "connection closed" : uv_strerror((int)length));
         return;
@@ -348,7 +353,15 @@ static void greeting_begin(struct connection *connection) {
         connection_close(connection, uv_strerror(result));
 }
 
+static struct origin find_origin(const struct connection *connection) {
+    int fd = -1;
+    (void)uv_fileno((const uv_handle_t *)&connection->tcp, &fd);
+    return origin_of(fd);
+}
+
 void connection_opened(struct connection *connection) {
+    connection->all->has_member[find_origin(connection).host] = true;
+    share_leave(&connection->place);
     connection->state = CONNECTION_OPEN;
     connection->opened_at = time_now();
     connection->deadline = NSEC_NEVER;
@@ -396,34 +409,11 @@ struct connection *connection_dial(struct connections *connections, const struct
 
 /* ---- accepting ---- */
 
-/* Counts the accepted connections in this state: those from `address`, or all if that is NULL. `ret_oldest` is the one
- * that came first. */
-static unsigned accepted_count(const struct connections *all, enum connection_state state, const char *address,
-                               struct connection **ret_oldest) {
+static unsigned count_admitted(const struct connections *all) {
     unsigned count = 0;
-    for (struct connection *c = all->first; c != NULL; c = c->next)
-        if (!c->outbound && c->state == state && (address == NULL || strcmp(c->name, address) == 0)) {
-            *ret_oldest = c;
-            count++;
-        }
+    for (const struct connection *c = all->first; c != NULL; c = c->next)
+        count += !c->outbound && c->state == CONNECTION_OPEN;
     return count;
-}
-
-/* When too many strangers are connected, the oldest from the address that has the most of them is dropped. So a flood
- * from one address keeps out nobody who comes from another. */
-static struct connection *stranger_to_drop(const struct connections *all) {
-    struct connection *chosen = NULL, *oldest = NULL;
-    unsigned most = 0;
-    for (struct connection *c = all->first; c != NULL; c = c->next) {
-        if (c->outbound || c->state != CONNECTION_GREETING)
-            continue;
-        unsigned count = accepted_count(all, CONNECTION_GREETING, c->name, &oldest);
-        if (count >= most) {
-            most = count;
-            chosen = oldest;
-        }
-    }
-    return chosen;
 }
 
 static void name_by_address(struct connection *connection) {
@@ -435,7 +425,6 @@ static void name_by_address(struct connection *connection) {
 }
 
 static void accept_one(struct connections *all) {
-    struct connection *oldest = NULL;
     struct connection *connection = connection_new(all, false);
     if (connection == NULL)
         return;
@@ -447,12 +436,15 @@ static void accept_one(struct connections *all) {
     if (pass_on_router(connection))
         return;
     name_by_address(connection);
-    if (accepted_count(all, CONNECTION_OPEN, NULL, &oldest) >= CONNECTIONS_MAX) {
+    if (count_admitted(all) >= CONNECTIONS_MAX) {
         drop(connection, "too many connections");
         return;
     }
-    if (accepted_count(all, CONNECTION_GREETING, NULL, &oldest) > all->strangers_max)
-        drop(stranger_to_drop(all), "too many unknown connections from there");
+    struct origin origin = find_origin(connection);
+    struct shares *shares = all->has_member[origin.host] ? &all->acquaintances : &all->strangers;
+    if (shares->count >= all->strangers_max)
+        drop(shares_find_greediest(shares), "too many unknown connections from there");
+    share_take(&connection->place, shares, origin, connection);
     greeting_begin(connection);
 }
 

@@ -6,6 +6,7 @@
 #include "net/channel.h"
 #include "net/frame.h"
 #include "net/notices.h"
+#include "net/share.h"
 
 #define CORKED_BYTES_MAX 1024 /* a renewal, a grant and an observation */
 
@@ -27,6 +28,7 @@ struct connection {
     bool is_withdrawn;                /* its key or certificate is no longer accepted, so it closes at its deadline */
     char caller[NAME_MAX_LENGTH + 1]; /* the member whose program has opened it; "" = none has */
     void *program;                    /* which peers_callbacks has started for this connection; NULL = none */
+    struct share place;               /* of an accepted one, until it has said hello */
     uv_tcp_t tcp;
     uv_connect_t connect;
     nsec deadline; /* of CONNECTING, of GREETING, and of a refusal */
@@ -62,10 +64,15 @@ struct connections {
     struct keys keys; /* none: everything stays on this machine */
     struct connection *first;
     uv_tcp_t listener;
-    uv_idle_t idle;         /* runs when more members dialled than are accepted in one turn of the loop */
-    unsigned accepted;      /* in this turn */
-    bool is_one_waiting;    /* to be accepted in the next turn */
-    unsigned strangers_max; /* accepted connections that have not said hello yet */
+    uv_idle_t idle;      /* runs when more members dialled than are accepted in one turn of the loop */
+    unsigned accepted;   /* in this turn */
+    bool is_one_waiting; /* to be accepted in the next turn */
+    /* Accepted connections that have not said hello yet. Those from the address of a member have places of their own.
+     */
+    struct shares strangers, acquaintances;
+    unsigned strangers_max;          /* for each of the two */
+    bool has_member[ORIGIN_BUCKETS]; /* by `origin.host`: a connection with that address has been open */
+    struct budget budget;            /* for the handshakes of strangers */
     bool corked, closing;
     unsigned handles; /* not yet closed */
 };

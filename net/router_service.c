@@ -15,6 +15,7 @@
 #include "base/panic.h"
 #include "net/notices.h"
 #include "net/router_link.h"
+#include "net/share.h"
 
 #define TICK_MS            1000
 #define CENSUS_DELAY_MS    50  /* the reports that answer one round of pings wake the owner once */
@@ -40,6 +41,7 @@ struct guest {
     TAILQ_ENTRY(guest) entry;
     struct router_service *service;
     struct router_link *link;
+    struct share place;            /* until it has proven its token */
     struct router_process process; /* its name is "" before the hello */
     uint8_t key[KEY_BYTES];
     bool has_reported;
@@ -69,6 +71,7 @@ struct router_service {
     uv_timer_t tick, census_timer;
     TAILQ_HEAD(, guest) guests; /* the oldest first */
     unsigned guests_count;
+    struct shares strangers;
     struct admission admission;
     struct encoded_routes *routes;
     struct notices notices;
@@ -132,6 +135,7 @@ static void drop_guest(struct guest *guest) {
     if (guest->has_reported)
         plan_census(service);
     TAILQ_REMOVE(&service->guests, guest, entry);
+    share_leave(&guest->place);
     service->guests_count--;
     explicit_bzero(guest, sizeof *guest);
     free(guest);
@@ -223,6 +227,7 @@ static void send_routes(struct guest *guest) {
 }
 
 static void on_secured(struct router_link *link) {
+    share_leave(&((struct guest *)link->user)->place);
     send_routes(link->user);
     router_link_send(link, FRAME_PING, NULL, 0);
 }
@@ -305,13 +310,8 @@ static void on_tick(uv_timer_t *timer) {
 
 /* Connections that have not proven a token cannot keep a router out. */
 static void make_room(struct router_service *service) {
-    if (service->guests_count < service->guests_max)
-        return;
-    struct guest *guest = TAILQ_FIRST(&service->guests);
-    while (guest != NULL && guest->link->is_secured)
-        guest = TAILQ_NEXT(guest, entry);
-    if (guest != NULL)
-        drop_guest(guest);
+    if (service->guests_count >= service->guests_max && service->strangers.count > 0)
+        drop_guest(shares_find_greediest(&service->strangers));
 }
 
 static void add_guest(struct router_service *service, int socket) {
@@ -331,6 +331,7 @@ static void add_guest(struct router_service *service, int socket) {
         return;
     }
     TAILQ_INSERT_TAIL(&service->guests, guest, entry);
+    share_take(&guest->place, &service->strangers, origin_of(socket), guest);
     service->guests_count++;
     if (!uv_is_active((uv_handle_t *)&service->tick))
         uv_timer_start(&service->tick, on_tick, TICK_MS, TICK_MS);

@@ -251,6 +251,15 @@ static void begin_cancel(struct session *session) {
         session_close(session);
 }
 
+/* At the limit, a client that has not sent its first packet yields to an address with fewer such clients. */
+static void displace_silent(struct sessions *all, struct origin origin) {
+    struct session *other = all->admitted >= all->limit ? shares_find_greediest(&all->silent) : NULL;
+    if (other == NULL || !shares_favour(&all->silent, other->place.origin, origin))
+        return;
+    send_limit_error(all, other->client->fd);
+    session_close(other);
+}
+
 /* Another connection may have ended since this one came. */
 static bool find_room(struct session *session) {
     struct sessions *all = session->all;
@@ -258,6 +267,7 @@ static bool find_room(struct session *session) {
         session->is_surplus = false;
         all->surplus--;
         all->admitted++;
+        share_take(&session->place, &all->silent, origin_of(session->client->fd), session);
     }
     return !session->is_surplus;
 }
@@ -323,6 +333,8 @@ static void on_client(void *owner, int events) {
 }
 
 void admit_client(struct sessions *all, int fd, bool reads) {
+    struct origin origin = origin_of(fd);
+    displace_silent(all, origin);
     bool is_surplus = all->admitted >= all->limit;
     if (is_surplus && all->surplus >= ADMIT_SURPLUS_MAX) {
         uint8_t unread[1024];
@@ -334,6 +346,8 @@ void admit_client(struct sessions *all, int fd, bool reads) {
     struct session *session = session_open(all, fd, reads, is_surplus, on_client);
     if (session == NULL)
         return;
+    if (!is_surplus)
+        share_take(&session->place, &all->silent, origin, session);
     tick_within(all, is_surplus ? TICK_MS : CALM_MS);
     read_first_packet(session); /* it has often arrived by now */
 }

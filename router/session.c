@@ -34,6 +34,7 @@ struct session *session_open(struct sessions *all, int fd, bool reads, bool is_s
 
 void session_set_state(struct session *session, enum session_state state) {
     session->state = state;
+    share_leave(&session->place);
     session->state_at_ms = uv_now(session->all->loop);
     if (state != SESSION_RELAYING)
         return;
@@ -96,6 +97,7 @@ void session_close(struct session *session) {
     if (session->server != NULL && uv_now(all->loop) - session->accepted_at_ms < CANCEL_LASTS_MS)
         session->server->cancelled_at_ms = uv_now(all->loop);
     session_detach(session);
+    share_leave(&session->place);
     cancel_free(session->cancel);
     watch_close(&session->client);
     watch_close(&session->upstream);

@@ -7,6 +7,7 @@
  *      '-> CANCELLING, REFUSING
  */
 #pragma once
+#include "net/share.h"
 #include "router/flow.h"
 #include "router/silence.h"
 
@@ -31,6 +32,7 @@ struct session {
     struct server *server;            /* NULL = it has none, or has been cut off from it */
     struct request request;
     struct login login;
+    struct share place;      /* among the `silent` ones */
     uint64_t answered_at_ms; /* when the server last sent bytes */
     uint64_t resume_at_ms;   /* 0 = its client's bytes are not delayed */
     uint64_t debt_until_ms;  /* limits how often they are delayed */
@@ -62,6 +64,7 @@ struct sessions {
 
     struct session_list pending, relaying; /* each session is in one of them */
     struct session_list delayed;
+    struct shares silent; /* admitted sessions in SESSION_GREETING */
     uv_timer_t pending_timer, delay_timer;
     void (*has_free_place)(struct sessions *all); /* a paced login has ended */
     unsigned admitted, surplus;

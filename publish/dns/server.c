@@ -3,11 +3,11 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/queue.h>
 
 #include "base/panic.h"
 #include "base/str.h"
 #include "net/resolve.h"
+#include "net/share.h"
 #include "publish/closer.h"
 #include "publish/dns/limit.h"
 
@@ -27,12 +27,13 @@ struct address {
     struct sockaddr_storage at;
     uv_udp_t *udp; /* both, or neither while it cannot be had */
     uv_tcp_t *tcp;
+    bool is_client_waiting; /* libuv accepts no other until that one is taken */
     char trouble[128];
 };
 
 struct client {
     struct dns_server *server;
-    LIST_ENTRY(client) link;
+    struct share place;
     uv_tcp_t tcp;
     uv_write_t write;
     uint64_t heard_ms;
@@ -51,8 +52,9 @@ struct dns_server {
     struct address addresses[DNS_ADDRESSES_MAX];
     uv_timer_t tick;
     unsigned ticks;
-    unsigned clients_count;
-    LIST_HEAD(, client) clients;
+    struct shares clients;
+    struct budget budget;
+    uv_idle_t next_turn; /* runs while a client waits to be accepted */
     bool closing;
     unsigned handles; /* open, or closing */
     struct closer closer;
@@ -111,11 +113,9 @@ static void on_udp(uv_udp_t *udp, ssize_t length, const uv_buf_t *buffer, const 
 /* ---- TCP ---- */
 
 static void client_close(struct client *client) {
-    struct dns_server *server = client->server;
     if (uv_is_closing((uv_handle_t *)&client->tcp))
         return;
-    LIST_REMOVE(client, link);
-    server->clients_count--;
+    share_leave(&client->place);
     uv_close((uv_handle_t *)&client->tcp, on_client_closed);
 }
 
@@ -137,6 +137,8 @@ static void on_written(uv_write_t *write, int result) {
     }
     client->writing = false;
     client->heard_ms = uv_now(client->server->loop);
+    share_leave(&client->place); /* so that the oldest place is that of the longest silence */
+    share_take(&client->place, &client->server->clients, client->place.origin, client);
     uv_read_start((uv_stream_t *)&client->tcp, on_tcp_allocate, on_tcp);
     client_serve(client);
 }
@@ -186,17 +188,10 @@ static void on_tcp(uv_stream_t *stream, ssize_t length, const uv_buf_t *buffer) 
         client_serve(client);
 }
 
-static struct client *longest_silent(const struct dns_server *server) {
-    struct client *oldest = LIST_FIRST(&server->clients);
-    for (struct client *client = oldest; client != NULL; client = LIST_NEXT(client, link))
-        if (client->heard_ms <= oldest->heard_ms) /* the newest come first */
-            oldest = client;
-    return oldest;
-}
-
-static void on_connection(uv_stream_t *listener, int result) {
-    struct dns_server *server = ((struct address *)listener->data)->server;
-    struct client *client = result == 0 ? calloc(1, sizeof *client) : NULL;
+static void accept_client(struct address *address) {
+    struct dns_server *server = address->server;
+    struct client *client = calloc(1, sizeof *client);
+    int fd = -1;
     if (client == NULL)
         return;
     client->server = server;
@@ -207,20 +202,45 @@ static void on_connection(uv_stream_t *listener, int result) {
         return;
     }
     server->handles++;
-    if (server->clients_count == DNS_CLIENTS_MAX)
-        client_close(longest_silent(server));
-    LIST_INSERT_HEAD(&server->clients, client, link);
-    server->clients_count++;
-    if (uv_accept(listener, (uv_stream_t *)&client->tcp) != 0 ||
-        uv_read_start((uv_stream_t *)&client->tcp, on_tcp_allocate, on_tcp) != 0)
+    if (uv_accept((uv_stream_t *)address->tcp, (uv_stream_t *)&client->tcp) != 0 ||
+        uv_fileno((uv_handle_t *)&client->tcp, &fd) != 0 ||
+        uv_read_start((uv_stream_t *)&client->tcp, on_tcp_allocate, on_tcp) != 0) {
         client_close(client);
+        return;
+    }
+    if (server->clients.count == DNS_CLIENTS_MAX)
+        client_close(shares_find_greediest(&server->clients));
+    share_take(&client->place, &server->clients, origin_of(fd), client);
+}
+
+static void on_next_turn(uv_idle_t *idle) {
+    struct dns_server *server = idle->data;
+    uv_idle_stop(idle);
+    for (struct address *at = server->addresses; at < server->addresses + server->addresses_count; at++) {
+        if (at->is_client_waiting)
+            accept_client(at);
+        at->is_client_waiting = false;
+    }
+}
+
+/* libuv accepts as long as clients come. */
+static void on_connection(uv_stream_t *listener, int result) {
+    struct address *address = listener->data;
+    if (result != 0)
+        return;
+    address->is_client_waiting = !budget_has_time(&address->server->budget, listener->loop);
+    if (address->is_client_waiting)
+        uv_idle_start(&address->server->next_turn, on_next_turn);
+    else
+        accept_client(address);
 }
 
 static void close_silent(struct dns_server *server) {
-    for (struct client *client = LIST_FIRST(&server->clients), *next; client != NULL; client = next) {
-        next = LIST_NEXT(client, link);
-        if (uv_now(server->loop) - client->heard_ms > IDLE_MS)
-            client_close(client);
+    while (server->clients.count > 0) {
+        struct client *oldest = TAILQ_FIRST(&server->clients.places)->holder;
+        if (uv_now(server->loop) - oldest->heard_ms <= IDLE_MS)
+            return;
+        client_close(oldest);
     }
 }
 
@@ -326,8 +346,9 @@ status dns_server_open(struct dns_server **ret_server, uv_loop_t *loop, const st
         return FAILED;
     }
     uv_timer_init(loop, &server->tick);
-    server->tick.data = server;
-    server->handles = 1;
+    uv_idle_init(loop, &server->next_turn);
+    server->tick.data = server->next_turn.data = server;
+    server->handles = 2;
     uv_timer_start(&server->tick, on_tick, TICK_MS, TICK_MS);
     for (unsigned i = 0; i < server->addresses_count; i++)
         address_open(&server->addresses[i]);
@@ -345,9 +366,10 @@ const char *dns_server_trouble(const struct dns_server *server) {
 void dns_server_close(struct dns_server *server, void (*closed)(void *user), void *user) {
     server->closing = true;
     closer_set(&server->closer, closed, user);
-    while (!LIST_EMPTY(&server->clients))
-        client_close(LIST_FIRST(&server->clients));
+    while (server->clients.count > 0)
+        client_close(TAILQ_FIRST(&server->clients.places)->holder);
     for (unsigned i = 0; i < server->addresses_count; i++)
         address_drop(&server->addresses[i]);
     uv_close((uv_handle_t *)&server->tick, on_tick_closed);
+    uv_close((uv_handle_t *)&server->next_turn, on_tick_closed);
 }

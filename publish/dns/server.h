@@ -9,7 +9,7 @@
 #include "publish/dns/zone.h"
 
 #define DNS_ADDRESSES_MAX 8
-#define DNS_CLIENTS_MAX   64 /* over TCP at once; for one more, the connection that was silent for longest is ended */
+#define DNS_CLIENTS_MAX   64 /* over TCP at once; one more ends one of the address that has the most */
 
 struct dns_server;
 

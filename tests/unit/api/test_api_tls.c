@@ -248,7 +248,7 @@ static int connect_tcp(const struct world *w) {
 /* Who says nothing holds no place. Who begins a handshake holds one for a while; and the loop goes on. */
 static void test_handshakes_that_do_not_end(void **state) {
     struct world *w = *state;
-    int silent[50], begun[HTTP_HANDSHAKES_MAX + 1];
+    int silent[50], begun[HTTP_OWN_HANDSHAKES_MAX + 1];
     serve_with(w, "");
     for (unsigned i = 0; i < sizeof silent / sizeof *silent; i++)
         silent[i] = connect_tcp(w);
