@@ -1,6 +1,6 @@
 backup_sources = files(
   'repository/archive_fill.c', 'repository/archive_gaps.c', 'repository/archive_wal.c', 'repository/backup_damage.c',
-  'repository/authority_copy.c', 'repository/backup_expiry.c', 'repository/backup_plan.c', 'repository/backup_primary.c', 'repository/backup_remote.c',
+  'repository/authority_copy.c', 'repository/backup_expiry.c', 'repository/backup_manifest.c', 'repository/backup_plan.c', 'repository/backup_primary.c', 'repository/backup_remote.c',
   'repository/backup_settings.c', 'repository/continuation.c', 'repository/label_zone.c', 'repository/lineage.c',
   'repository/pgbackrest.c', 'repository/repository_url.c', 'repository/rival.c', 'repository/versions.c',
   'restore/cold_copy.c', 'restore/disks.c', 'restore/inherited.c', 'restore/place.c', 'restore/restore_order.c',

@@ -98,6 +98,10 @@ status backup_damage_check_last(const struct backups *backups, bool *ret_needs_f
                              lengths[i], last.label);
         *ret_needs_full = *ret_needs_full || manifest == MANIFEST_LOST;
     }
+    bool loads = true;
+    if (last.label[0] != '\0' && !*ret_needs_full && backups_try_manifest(backups, last.label, &loads, error) != OK)
+        return FAILED;
+    *ret_needs_full = *ret_needs_full || !loads;
     return OK;
 }
 

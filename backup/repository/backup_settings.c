@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "backup/repository/repository_url.h"
+#include "base/controls.h"
 #include "base/file.h"
 #include "base/named.h"
 #include "base/names.h"
@@ -178,7 +179,7 @@ static status check_directory(const char *path, struct error *error) {
     }
     if (privilege_has_root() && !privilege_can(privilege_user(), path, W_OK)) {
         error_set(error, "user postgres cannot write to \"%s\"", path);
-        return error_hint(error, "Run: chown postgres %s", path);
+        return error_hint(error, "Run: chown postgres %s", SHELL_WORD(path));
     }
     return OK;
 }

@@ -534,6 +534,14 @@ status backups_find_last(const struct backups *backups, struct backup_set *ret_l
     return OK;
 }
 
+status backups_try_manifest(const struct backups *backups, const char *label, bool *ret_loads, struct error *error) {
+    json_auto_t *stanza = NULL;
+    if (read_info(backups, STR_FORMAT("--set=%s", label), &stanza, error) != OK)
+        return FAILED;
+    *ret_loads = row_where(json_object_get(stanza, "backup"), "label", label) != NULL;
+    return OK;
+}
+
 status backups_look_for_tablespaces(const struct backups *backups, const char *label, bool *ret_found,
                                     struct error *error) {
     json_auto_t *stanza = NULL;

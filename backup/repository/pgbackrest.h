@@ -119,6 +119,9 @@ status backups_list_for_people(const struct backups *backups, struct backup_set 
                                struct error *error) must_check;
 /* The newest backup of the first repository. `ret_last` stays unchanged if that has none. */
 status backups_find_last(const struct backups *backups, struct backup_set *ret_last, struct error *error) must_check;
+/* Whether pgBackRest can load the manifest of this backup. */
+status backups_try_manifest(const struct backups *backups, const char *label, bool *ret_loads,
+                            struct error *error) must_check;
 status backups_look_for_tablespaces(const struct backups *backups, const char *label, bool *ret_found,
                                     struct error *error) must_check;
 

@@ -15,6 +15,7 @@
 #include "backup/tables/dependents.h"
 #include "backup/tables/dump_file.h"
 #include "backup/tables/tables.h"
+#include "base/controls.h"
 #include "base/platform/layout.h"
 #include "base/privilege.h"
 #include "net/row.h"
@@ -122,12 +123,7 @@ static status write_dump(const struct restored *restored, const struct contents 
     return result;
 }
 
-static void print_quoted(const char *word) {
-    putchar('\'');
-    for (const char *at = word; *at != '\0'; at++)
-        fputs(*at == '\'' ? "'\\''" : (char[]){*at, '\0'}, stdout);
-    putchar('\'');
-}
+static void print_quoted(const char *word) { fputs(SHELL_QUOTE(word), stdout); }
 
 /* ---- the steps that load it ---- */
 
@@ -318,8 +314,8 @@ static status serve(const struct restored *restored, struct error *error) {
     struct error gap;
     if (restored_check_complete(restored, &gap) != OK || restored_check_databases(restored, NULL, &gap) != OK)
         fprintf(stderr, "ttorch: warning: %s\n", gap.text);
-    printf("It runs until you press Enter:\n\n    %spsql -h %s -U %s\n\n", as_postgres(), restored->directory,
-           restored->superuser);
+    printf("It runs until you press Enter:\n\n    %spsql -h %s -U %s\n\n", as_postgres(),
+           SHELL_WORD(restored->directory), restored->superuser);
     fflush(stdout);
     while (!restored_is_interrupted() && !*watcher_alarm() && poll(&input, 1, 200) <= 0)
         continue;

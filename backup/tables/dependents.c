@@ -1,9 +1,9 @@
 #include "backup/tables/dependents.h"
 
-#include <ctype.h>
 #include <stdlib.h>
 
 #include "backup/tables/dependents.sql.h"
+#include "base/controls.h"
 #include "base/panic.h"
 #include "net/row.h"
 #include "postgres/db.h"
@@ -50,9 +50,10 @@ static PGresult *ask_for_statements(PGconn *connection, const char *query, const
 /* Replaces the control characters that are not `allowed`, because a terminal would obey them. Returns how many. */
 static unsigned print_safely(const char *text, const char *allowed, FILE *out) {
     unsigned replaced = 0;
-    for (; *text != '\0'; text++) {
-        bool is_replaced = iscntrl((unsigned char)*text) && strchr(allowed, *text) == NULL;
-        fputc(is_replaced ? '?' : *text, out);
+    for (struct character one; *text != '\0'; text += one.length) {
+        one = character_read(text);
+        bool is_replaced = one.is_control && strchr(allowed, *text) == NULL;
+        fwrite(is_replaced ? "?" : text, 1, is_replaced ? 1 : one.length, out);
         replaced += is_replaced;
     }
     return replaced;

@@ -6,6 +6,7 @@
 
 #include "backup/tables/table_name.h"
 #include "backup/tables/tables.sql.h"
+#include "base/controls.h"
 #include "base/nearest.h"
 #include "base/panic.h"
 #include "net/row.h"
@@ -108,7 +109,7 @@ static status look_into(struct search *search, PGconn *connection, const char *d
         return result;
     if (*chosen != '\0') {
         error_set(error, "the databases \"%s\" and \"%s\" had a table \"%s\"", chosen, database, names[0]);
-        return error_hint(error, "Name one of them: --database '%s'", database);
+        return error_hint(error, "Name one of them: --database %s", SHELL_QUOTE(database));
     }
     snprintf(chosen, sizeof search->tables->database, "%s", database);
     return OK;
@@ -183,8 +184,8 @@ static status add_matches(PGconn *connection, const char *text, FILE *oids, stru
         result = error_set(error, "could not find table \"%s\" again: %s", text, PQresultErrorMessage(found));
     } else if (PQntuples(found) > 1 && !row_bool(found, 0, "by_pattern")) {
         error_set(error, "several schemas had a table \"%s\"", text);
-        result = error_hint(error, "Name one of them: --table '%s' or --table '%s'", row_text(found, 0, "quoted"),
-                            row_text(found, 1, "quoted"));
+        result = error_hint(error, "Name one of them: --table %s or --table %s",
+                            SHELL_QUOTE(row_text(found, 0, "quoted")), SHELL_QUOTE(row_text(found, 1, "quoted")));
     } else if (!row_is_null(found, 0, "left_out")) {
         error_set(error, "\"%s\" was %s, so a dump would not be complete", text, row_text(found, 0, "left_out"));
         result = error_hint(error, SERVE_INSTEAD);

@@ -12,6 +12,7 @@
 #include "backup/repository/authority_copy.h"
 #include "backup/repository/backup_damage.h"
 #include "backup/repository/backup_expiry.h"
+#include "backup/repository/backup_manifest.h"
 #include "backup/repository/backup_plan.h"
 #include "backup/repository/backup_primary.h"
 #include "backup/repository/backup_remote.h"
@@ -130,11 +131,18 @@ static status make_backup_with(const struct backups *backups, const struct clust
         return FAILED;
     if (is_standby)
         options[count++] = "--backup-standby";
-    options[count++] = needs_full || strcmp(kind, "full") == 0 ? "--type=full" : "--type=incr";
+    const char **type = &options[count++];
+    bool is_full = needs_full || strcmp(kind, "full") == 0;
+    *type = is_full ? "--type=full" : "--type=incr";
     options[count++] = BY_CONTENT;
     options[count++] = FIRST_REPOSITORY;
     options[count++] = BACKUPS_PROCESS_OPTION(backups, is_standby ? LOAD_BESIDE_STANDBY : LOAD_BESIDE_PRIMARY);
     options[count++] = NO_EXPIRY;
+    if (run_backup(backups, own->primary, options, error) == OK)
+        return OK;
+    if (is_full || strstr(error->text, "is not later than latest backup label") == NULL)
+        return FAILED;
+    *type = "--type=full"; /* pgBackRest remembers the label of a full backup that was removed */
     return run_backup(backups, own->primary, options, error);
 }
 
@@ -165,7 +173,7 @@ static status check_newest(const struct backups *backups, const char *primary, s
     if (last.label[0] == '\0')
         return error_set(error, "pgBackRest does not list the backup that it has just made");
     if (!last.is_damaged)
-        return OK;
+        return backup_manifest_check_new(backups, last.label, error);
     aftermath->is_damaged = true;
     const char *self = backups->config->member;
     snprintf(aftermath->remedy, sizeof aftermath->remedy, "Check the disk of %s. Then%s: ttorch reclone %s", self,

@@ -14,6 +14,7 @@
 #include "base/privilege.h"
 #include "base/process/fork.h"
 #include "base/str.h"
+#include "base/terminal.h"
 #include "client/jobs.h"
 #include "client/text.h"
 #include "client/waiter.h"
@@ -91,10 +92,7 @@ static ssize_t write_both(void *descriptor, const char *text, size_t length) {
 
 static FILE *copy_to_log(const int *descriptor, FILE *plain) {
     FILE *both = fopencookie((void *)descriptor, "w", (cookie_io_functions_t){.write = write_both});
-    if (both == NULL)
-        return plain;
-    setvbuf(both, NULL, _IOLBF, 0);
-    return both;
+    return both != NULL ? terminal_guard(both, _IOLBF) : plain;
 }
 
 /* Until the worker has ended. `pipes` are for stdout and stderr. */
