@@ -6,10 +6,14 @@
 #include <netinet/in.h>
 #include <pwd.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "base/file.h"
+#include "base/person.h"
+#include "base/str.h"
 #include "base/time.h"
 #include "net/token.h"
 
@@ -210,8 +214,30 @@ unsigned rights_check(const struct rights *rights, const struct http_exchange *e
     struct caller caller = {0};
     unsigned refused = exchange->local ? check_local(rights, exchange, needed, &caller, error)
                                        : check_remote(rights, exchange, topology, needed, &caller, error);
+    struct person person = person_read(http_header(exchange, PERSON_HEADER));
+    int room = CALLER_MAX_LENGTH - (int)(strlen(caller.name) + strlen(" (sudo: )"));
+    if (person.name[0] != '\0' && strcmp(person.name, caller.name) != 0 && room > 0)
+        str_append(caller.name, sizeof caller.name, " (sudo: %.*s)", room, person.name);
     memcpy(by, caller.name, sizeof caller.name);
     return refused;
+}
+
+/* The kernel remembers who has logged in, also across sudo and su. ProtectProc in ttorchd's unit hides that for the
+ * processes of other users. */
+void rights_add_process(const struct http_exchange *exchange, char place[static PLACE_TEXT_MAX]) {
+    struct ucred peer = {0};
+    char name[CALLER_MAX_LENGTH + 1];
+    uid_t login = (uid_t)-1;
+    if (!exchange->local ||
+        getsockopt(http_socket(exchange), SOL_SOCKET, SO_PEERCRED, &peer, &(socklen_t){sizeof peer}) != 0)
+        return;
+    str_append(place, PLACE_TEXT_MAX, ", process %d", (int)peer.pid);
+    char *text = file_read(STR_FORMAT("/proc/%d/loginuid", (int)peer.pid));
+    if (text != NULL && sscanf(text, "%u", &login) == 1 && login != (uid_t)-1) {
+        user_name(login, name);
+        str_append(place, PLACE_TEXT_MAX, ", logged in as %s", name);
+    }
+    free(text);
 }
 
 void rights_place(const struct http_exchange *exchange, char place[static PLACE_TEXT_MAX]) {

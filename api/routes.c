@@ -25,7 +25,9 @@
 #include "api/upgrade/state.h"
 #include "api/watch.h"
 #include "base/amount.h"
+#include "base/names.h"
 #include "base/str.h"
+#include "model/jobs.h"
 #include "publish/json.h"
 #include "publish/render.h"
 
@@ -71,6 +73,15 @@ static void answer_json(struct http_exchange *exchange, unsigned http_status, ch
         http_answer(exchange, http_status, text, NULL);
     else
         answer_error(exchange, 500, NULL, "out of memory");
+}
+
+/* Logs an allowed request before it takes effect. */
+static void log_change(const struct routes *routes, const struct http_exchange *exchange, const char *what) {
+    char place[PLACE_TEXT_MAX];
+    rights_place(exchange, place);
+    rights_add_process(exchange, place);
+    routes->callbacks.notice(routes->user, STR_FORMAT("audit: %s%s by %s on %s from %s", exchange->path, what,
+                                                      routes->by, routes->config->member, place));
 }
 
 /* ---- the view ---- */
@@ -138,6 +149,12 @@ static bool read_query(const struct http_exchange *exchange, struct check_query 
     return true;
 }
 
+/* Everybody learns whether a check passes. Its document is that of /patroni, and needs the same right. */
+static bool may_read_check(struct routes *routes, const struct http_exchange *exchange, const struct view *view) {
+    return (!exchange->local && !routes->config->http_read_needs_token) ||
+           rights_check(&routes->rights, exchange, view->topology, RIGHT_READ, routes->by, NULL) == 0;
+}
+
 static void serve_check(struct routes *routes, struct http_exchange *exchange, const struct check *check) {
     struct check_query query;
     if (!read_query(exchange, &query)) {
@@ -150,7 +167,7 @@ static void serve_check(struct routes *routes, struct http_exchange *exchange, c
     /* The load balancers of the original cluster can reach this copy. */
     bool misleads = view->side.is_exposed && strcmp(check->path, "/liveness") != 0;
     unsigned http_status = !tagged && !misleads && check->passes(view, &query) ? 200 : 503;
-    if (strcmp(exchange->method, "GET") == 0)
+    if (strcmp(exchange->method, "GET") == 0 && may_read_check(routes, exchange, view))
         answer_json(exchange, http_status, made_once(&routes->patroni_text, patroni_json, view));
     else
         http_answer(exchange, http_status, strdup(""), NULL);
@@ -192,7 +209,7 @@ static void serve_topology(struct routes *routes, struct http_exchange *exchange
 
 /* A server-sent event of `head` and `json`, which it frees. */
 static char *make_event(const char *head, json_t *json) {
-    char *data = json != NULL ? json_dumps(json, JSON_COMPACT) : NULL, *event = NULL;
+    char *data = json != NULL ? json_dumps(json, JSON_COMPACT | JSON_ENSURE_ASCII) : NULL, *event = NULL;
     if (data == NULL || asprintf(&event, "%s\ndata: %s\n\n", head, data) < 0)
         event = NULL;
     free(data);
@@ -295,10 +312,22 @@ static void serve_alerts(struct routes *routes, struct http_exchange *exchange) 
 
 static void serve_alert_test(struct routes *routes, struct http_exchange *exchange) {
     struct error error;
+    log_change(routes, exchange, "");
     if (notify_test(routes->notify, new_view(routes), &error) == OK)
         answer_json(exchange, 202, strdup("{}"));
     else
         answer_mistake(exchange, 409, &error);
+}
+
+/* ?member=m1 */
+static void serve_psql(struct routes *routes, struct http_exchange *exchange) {
+    const char *member = http_argument(exchange, "member");
+    if (member == NULL || !name_is_valid(member)) {
+        answer_error(exchange, 400, NULL, "member: expected the name of the member that psql connects to");
+        return;
+    }
+    log_change(routes, exchange, STR_FORMAT(" %s", member));
+    answer_json(exchange, 200, strdup("{}"));
 }
 
 /* What the caller may do, so that a page shows only buttons that work. */
@@ -389,6 +418,8 @@ static void serve_health(struct routes *routes, struct http_exchange *exchange) 
 
 /* ---- requests for the daemon ---- */
 
+static bool may_ask(struct routes *routes, struct http_exchange *exchange, Right needed);
+
 static void on_answer(void *context, const struct api_answer *answer) {
     struct http_exchange *exchange = context;
     if (answer->http_status == 202)
@@ -409,6 +440,10 @@ static void request(struct routes *routes, struct http_exchange *exchange, const
         answer_mistake(exchange, 400, &error);
         return;
     }
+    if (request.job.kind == JOB_RESTORE && !may_ask(routes, exchange, RIGHT_ADMIN))
+        return;
+    const char *kind = request.kind == REQUEST_JOB ? STR_FORMAT(" %s", job_kind_name(request.job.kind)) : "";
+    log_change(routes, exchange, STR_FORMAT("%s%s%s", kind, request.to[0] != '\0' ? " " : "", request.to));
     memcpy(request.by, routes->by, sizeof request.by);
     routes->callbacks.request(routes->user, &request, on_answer, exchange);
 }
@@ -482,6 +517,7 @@ static const struct route table[] = {
     {"GET", "/v1/rights", RIGHT_READ, .serve = serve_rights},              /* what the caller may do */
     {"GET", "/v1/alerts", RIGHT_READ, .serve = serve_alerts},              /* those that have started and not ended */
     {"POST", "/v1/alerts/test", RIGHT_OPERATE, .serve = serve_alert_test}, /* 202: a test alert is sent */
+    {"POST", "/v1/psql", RIGHT_ADMIN, .serve = serve_psql},                /* logs a session without a password */
     {"GET", "/v1/measurements", RIGHT_READ, .serve = serve_measurements},  /* of the last hour */
     /* status, health and the newest measurement, every second and after each change, as server-sent events */
     {"GET", "/v1/dashboard/stream", RIGHT_READ, .serve = serve_dashboard_stream},
@@ -522,7 +558,7 @@ static void log_refusal(struct routes *routes, const struct http_exchange *excha
     if (routes->refused > REFUSALS_MAX)
         return;
     rights_place(exchange, place);
-    snprintf(line, sizeof line, "refused %.20s %.60s from %s: %.300s", exchange->method, exchange->path, place, why);
+    snprintf(line, sizeof line, "refused %.20s %.60s from %.64s: %.300s", exchange->method, exchange->path, place, why);
     routes->callbacks.notice(routes->user, line);
 }
 

@@ -11,8 +11,10 @@
 
 #include "base/named.h"
 #include "base/panic.h"
+#include "base/person.h"
 #include "base/platform/service.h"
 #include "base/str.h"
+#include "base/unix_socket.h"
 #include "client/libcurl.h"
 #include "client/text.h"
 
@@ -103,8 +105,10 @@ static void aim(CURL *curl, const struct client *client, const char *path, struc
     require(asprintf(&url, "%.*s%s", local ? 20 : (int)length, local ? "http://ttorchd" : client->url, path) >= 0);
     libcurl.easy_setopt(curl, CURLOPT_URL, url);
     free(url);
+    char admins[sizeof client->socket_path + 8];
+    unix_socket_of_admins(client->socket_path, admins, sizeof admins);
     if (local)
-        libcurl.easy_setopt(curl, CURLOPT_UNIX_SOCKET_PATH, client->socket_path);
+        libcurl.easy_setopt(curl, CURLOPT_UNIX_SOCKET_PATH, access(admins, W_OK) == 0 ? admins : client->socket_path);
     /* libcurl before 7.85 would refuse CURLOPT_PROTOCOLS_STR, and then allow every protocol. */
     libcurl.easy_setopt(curl, CURLOPT_PROTOCOLS, (long)(CURLPROTO_HTTP | CURLPROTO_HTTPS));
     libcurl.easy_setopt(curl, CURLOPT_NOPROXY, "*"); /* daemons are not asked through a proxy of the environment */
@@ -192,6 +196,8 @@ static status ask(const struct client *client, const char *path, const char *bod
     bool catches_up = client->timeout_ms == 0 && strcmp(address, caught_up) != 0;
     if (catches_up)
         headers = libcurl.slist_append(headers, "Ttorch-Catch-Up: 1");
+    if (body != NULL && person_find().name[0] != '\0')
+        headers = libcurl.slist_append(headers, STR_FORMAT(PERSON_HEADER ": %s", person_find().name));
     libcurl.easy_setopt(curl, CURLOPT_HTTPHEADER, headers);
     if (client->token[0] != '\0') {
         libcurl.easy_setopt(curl, CURLOPT_HTTPAUTH, CURLAUTH_BEARER);

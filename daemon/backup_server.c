@@ -38,8 +38,9 @@ struct remote {
     struct progress progress;
     uint64_t archived_lsn; /* at the last look */
     bool awaits_archiver;
-    unsigned handles; /* not yet closed */
-    bool is_tunnel;   /* the pipes are a socket of PostgreSQL, and there is no process */
+    unsigned handles;               /* not yet closed */
+    bool is_tunnel;                 /* the pipes are a socket of PostgreSQL, and there is no process */
+    char caller[TUNNEL_CALLER_MAX]; /* of a tunnel that is not logged yet; otherwise "" */
     char chunk[16384];
 };
 
@@ -73,6 +74,9 @@ static void on_chunk(uv_stream_t *stream, ssize_t length, const uv_buf_t *buffer
     }
     if (length == 0 || remote->connection == NULL)
         return;
+    if (remote->caller[0] != '\0')
+        tunnel_log(remote->caller, (const uint8_t *)buffer->base, (size_t)length);
+    remote->caller[0] = '\0';
     connection_send(remote->connection, FRAME_PROGRAM, (const uint8_t *)buffer->base, (size_t)length);
     if (remote->connection != NULL && connection_backlog(remote->connection) >= BACKLOG_MAX) {
         uv_read_stop(stream);
@@ -265,6 +269,7 @@ static status start_tunnel(const struct daemon *daemon, struct connection *conne
     }
     tunnels_count++;
     remote->is_tunnel = true;
+    tunnel_describe(connection, names, remote->caller);
     connection->program = remote;
     uv_pipe_open(&remote->input, server);
     uv_pipe_open(&remote->output, copy);

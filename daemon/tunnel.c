@@ -5,6 +5,9 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/bytes.h"
+#include "base/log.h"
+#include "base/person.h"
 #include "base/unix_socket.h"
 
 /* Only a member that could become the primary itself is admitted. Without a key, every user of the machine could give
@@ -47,4 +50,22 @@ status tunnel_connect(const struct daemon *daemon, const struct connection *conn
     if (server >= 0)
         close(server);
     return FAILED;
+}
+
+void tunnel_describe(const struct connection *connection, const char *names, char ret_text[static TUNNEL_CALLER_MAX]) {
+    char caller[NAME_MAX_LENGTH + 1] = "", target[NAME_MAX_LENGTH + 1] = "", claimed[PERSON_MAX_LENGTH + 1] = "";
+    bool has_person = sscanf(names, "%31s %31s %*s %32s", caller, target, claimed) == 3;
+    snprintf(ret_text, TUNNEL_CALLER_MAX, "by member %s%s%s%s on %s from %s", caller, has_person ? " (sudo: " : "",
+             person_read(claimed).name, has_person ? ")" : "", target, connection->name);
+}
+
+/* Without a password, PostgreSQL sends all of its welcome at once. BackendKeyData has the process ID. */
+void tunnel_log(const char *caller, const uint8_t *answer, size_t length) {
+    size_t at = 0;
+    while (at + 9 <= length && answer[at] != 'K')
+        at += 1 + (size_t)__builtin_bswap32(get_u32(answer + at + 1));
+    if (at + 9 <= length)
+        log_notice("audit: psql session %s, backend %" PRIu32, caller, __builtin_bswap32(get_u32(answer + at + 5)));
+    else
+        log_notice("audit: psql session %s", caller);
 }

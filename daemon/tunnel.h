@@ -6,3 +6,9 @@
 /* `names` is "CALLER TARGET ID". The caller of this function closes `ret_socket`, which does not block. */
 status tunnel_connect(const struct daemon *daemon, const struct connection *connection, const char *names,
                       int *ret_socket, struct error *error) must_check;
+
+#define TUNNEL_CALLER_MAX 256 /* two members, a person and an address */
+/* Who has asked for an admitted session, for tunnel_log. */
+void tunnel_describe(const struct connection *connection, const char *names, char ret_text[static TUNNEL_CALLER_MAX]);
+/* Logs a session when PostgreSQL has sent its first bytes. */
+void tunnel_log(const char *caller, const uint8_t *answer, size_t length);

@@ -619,6 +619,16 @@ paths:
         "401": {$ref: "#/components/responses/Error"}
         "403": {$ref: "#/components/responses/Error"}
         "409": {$ref: "#/components/responses/Error"}
+  /v1/psql:
+    post:
+      summary: "Log that the caller opens a session without a password; ttorch psql sends this"
+      parameters:
+        - {name: member, in: query, required: true, schema: {type: string}, description: "whose PostgreSQL it connects to"}
+      responses:
+        "200": {description: "it is logged"}
+        "400": {$ref: "#/components/responses/Error"}
+        "401": {$ref: "#/components/responses/Error"}
+        "403": {$ref: "#/components/responses/Error"}
   /v1/measurements:
     get:
       summary: "Get the measurements of the last hour, one every 10 s"

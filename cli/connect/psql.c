@@ -25,6 +25,8 @@
 #include "config/config.h"
 #include "model/view.h"
 
+#define ANNOUNCE_MS 2000 /* ttorchd has just sent the status, so it answers at once */
+
 static struct {
     const char *database, *member, *user;
     const char *names[3]; /* the words behind the first one */
@@ -193,6 +195,14 @@ static status check_not_original(const struct cluster_status *cluster, const str
     return OK;
 }
 
+/* Has this host's ttorchd log the session. If that fails, psql must still work: it is needed for repairs. */
+static void announce_session(const struct config *own, const char *member) {
+    struct client client = {.timeout_ms = ANNOUNCE_MS};
+    json_auto_t *body = json_object(), *answer = NULL;
+    config_socket_path(own, client.socket_path, sizeof client.socket_path);
+    (void)!client_post(&client, STR_FORMAT("/v1/psql?member=%s", member), body, &answer, NULL);
+}
+
 static status fill_server(struct command_line *line, const struct config *own, const struct cluster_status *cluster,
                           const struct member_status *server, struct error *error) {
     struct error why;
@@ -204,8 +214,10 @@ static status fill_server(struct command_line *line, const struct config *own, c
     bool wants_socket = strcmp(line->role, cluster->superuser) == 0 && !given.psql.names_server;
     bool is_ours = check_not_original(cluster, server, error) == OK;
     bool is_here = own != NULL && strcmp(own->member, server->name) == 0;
-    if (wants_socket && (is_ours || is_here) && fill_socket(line, own, cluster, server, &why) == OK)
+    if (wants_socket && (is_ours || is_here) && fill_socket(line, own, cluster, server, &why) == OK) {
+        announce_session(own, server->name);
         return OK;
+    }
     if (!is_ours)
         return FAILED;
     if (wants_socket && given.user == NULL)

@@ -11,6 +11,7 @@
 
 #include "base/path.h"
 #include "base/privilege.h"
+#include "base/person.h"
 #include "base/process/fork.h"
 #include "base/str.h"
 #include "base/unix_socket.h"
@@ -68,8 +69,8 @@ static status serve_locally(int client, struct error *error) {
 
 static status request_tunnel(struct conversation *tunnel, struct error *error) {
     const char *self = relay.own->member;
-    const char *request =
-        STR_FORMAT("%s %s " TUNNEL_REQUEST "%s %s %s", relay.own->cluster, self, self, relay.member, relay.cluster_id);
+    const char *request = STR_FORMAT("%s %s " TUNNEL_REQUEST "%s %s %s %s", relay.own->cluster, self, self,
+                                     relay.member, relay.cluster_id, person_find().name);
     struct frame answer;
     bool found = false;
     (void)setsockopt(conversation_socket(tunnel), IPPROTO_TCP, TCP_NODELAY, &(int){1}, sizeof(int));

@@ -85,9 +85,10 @@ static const struct {
     {true, NULL, "GET", "/metrics", NULL, 401, "ttorch token add NAME --read"},
     {true, NULL, "GET", "/v1/topology/stream", NULL, 401, "ttorch token add NAME --read"},
     {true, "looks", "GET", "/metrics", NULL, 200, "ttorch"},
-    {true, NULL, "GET", "/replica", NULL, 200, "role"}, /* for load balancers */
-    {true, NULL, "GET", "/primary", NULL, 503, "role"},
-    {true, NULL, "GET", "/health", NULL, 200, "role"},
+    {true, "looks", "GET", "/replica", NULL, 200, "role"},
+    {true, NULL, "GET", "/replica", NULL, 200, ""}, /* for load balancers */
+    {true, NULL, "GET", "/primary", NULL, 503, ""},
+    {true, NULL, "GET", "/health", NULL, 200, ""},
 };
 
 static void reopen(struct world *w) {
