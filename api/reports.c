@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "api/cure.h"
+#include "base/controls.h"
 #include "base/platform/service.h"
 #include "base/str.h"
 #include "net/certificate.h"
@@ -39,9 +40,9 @@ static void find_remedy(const struct output *output, char ret_remedy[REMEDY_MAX]
     snprintf(directory, sizeof directory, "%.*s", length, output->where);
     int obstacle = length > 0 && access(directory, W_OK | X_OK) != 0 ? errno : 0;
     if (obstacle == ENOENT)
-        snprintf(ret_remedy, REMEDY_MAX, "install -d -o %.32s %s", owner, directory);
+        snprintf(ret_remedy, REMEDY_MAX, "install -d -o %.32s %s", owner, SHELL_WORD(directory));
     else if (obstacle == EACCES)
-        snprintf(ret_remedy, REMEDY_MAX, "chown %.32s %s", owner, directory);
+        snprintf(ret_remedy, REMEDY_MAX, "chown %.32s %s", owner, SHELL_WORD(directory));
     else if (length > 0)
         snprintf(ret_remedy, REMEDY_MAX, "make %s writable, with free space", directory);
     else

@@ -7,6 +7,7 @@
 
 #include "base/environment.h"
 #include "base/panic.h"
+#include "base/terminal.h"
 #include "cli/common/cli.h"
 #include "config/container/defaults.h"
 #include "config/container/user.h"
@@ -42,6 +43,7 @@ static void fill_closed_streams(void) {
 int main(int argc, char **argv) {
     fill_closed_streams();
     tasks_run_if_worker(argv);
+    terminal_guard_output();
     container_name_user(argv);
     if (argc > 0)
         hide_arguments(argv);

@@ -1,7 +1,8 @@
 #include "client/text.h"
 
 #include "base/amount.h"
-#include "base/names.h"
+#include "base/controls.h"
+#include "base/terminal.h"
 
 #include <inttypes.h>
 #include <langinfo.h>
@@ -72,15 +73,17 @@ const char *text_separator(void) { return strcmp(nl_langinfo(CODESET), "UTF-8") 
 
 bool text_colours(FILE *out) {
     const char *unwanted = getenv("NO_COLOR"), *terminal = getenv("TERM");
-    return isatty(fileno(out)) && (unwanted == NULL || *unwanted == '\0') && terminal != NULL &&
+    return isatty(fileno(terminal_raw(out))) && (unwanted == NULL || *unwanted == '\0') && terminal != NULL &&
            strcmp(terminal, "dumb") != 0;
 }
 
 void text_coloured(FILE *out, bool colours, enum colour colour, const char *text) {
-    if (colours && colour != PLAIN)
-        fprintf(out, "\033[%dm%s\033[0m", (int)colour, text);
-    else
-        fputs(text, out);
+    bool is_coloured = colours && colour != PLAIN;
+    if (is_coloured)
+        fprintf(terminal_raw(out), "\033[%dm", (int)colour);
+    fputs(text, out);
+    if (is_coloured)
+        fputs("\033[0m", terminal_raw(out));
 }
 
 /* ---- JSON ---- */
@@ -129,7 +132,7 @@ void table_cell(struct table *table, enum colour colour, const char *text) {
     }
     char *copy = strdup(text);
     if (copy != NULL)
-        text_clean(copy);
+        controls_blank(copy);
     table->cells[table->cells_count++] = (struct cell){.text = copy, .colour = colour};
 }
 

@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "base/companion.h"
+#include "base/controls.h"
 #include "base/platform/layout.h"
 #include "base/platform/service.h"
 #include "base/privilege.h"
@@ -84,10 +85,10 @@ static void complain_of_access(struct checker *checker, const char *setting, con
     struct stat at;
     if (stat(path, &at) == 0 && at.st_uid == geteuid())
         complain(checker, "%s: user %s cannot write to %s%s; run \"chmod u+rwx %s\"", setting, checker->user, path,
-                 what, path);
+                 what, SHELL_WORD(path));
     else
         complain(checker, "%s: user %s cannot write to %s%s; run \"chown %s %s\"", setting, checker->user, path, what,
-                 checker->user, path);
+                 checker->user, SHELL_WORD(path));
 }
 
 /* `makes`: ttorchd makes a missing directory itself, if it may write to the parent. */

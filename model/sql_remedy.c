@@ -1,27 +1,18 @@
 #include "model/sql_remedy.h"
 
+#include "base/controls.h"
 #include "base/str.h"
 
 #define LINE_SIZE (sizeof(struct remedy_text) + 1) /* a full line is too long for a remedy */
 
 static bool has_any(const char *text, const char *characters) { return text[strcspn(text, characters)] != '\0'; }
 
-static bool has_control_character(const char *text) {
-    while ((unsigned char)*text >= ' ' && *text != '\x7F')
-        text++;
-    return *text != '\0';
-}
-
 /* Double quotes keep SQL's strings readable, but a shell expands some characters inside them. */
 static void append_option(char line[static LINE_SIZE], const char *option, const char *value) {
-    if (has_any(value, "'") && !has_any(value, "\"$`\\!")) {
+    if (has_any(value, "'") && !has_any(value, "\"$`\\!"))
         str_append(line, LINE_SIZE, " %s \"%s\"", option, value);
-        return;
-    }
-    str_append(line, LINE_SIZE, " %s '", option);
-    for (; *value != '\0'; value++)
-        str_append(line, LINE_SIZE, "%c%s", *value, *value == '\'' ? "\\''" : "");
-    str_append(line, LINE_SIZE, "'");
+    else
+        str_append(line, LINE_SIZE, " %s %s", option, SHELL_QUOTE(value));
 }
 
 struct remedy_text sql_remedy(const char *words, const char *database, const char *sql) {
@@ -32,7 +23,8 @@ struct remedy_text sql_remedy(const char *words, const char *database, const cha
     if (database != NULL)
         append_option(options, "-d", database);
     append_option(options, "-c", sql);
-    bool fits = strlen(remedy.text) + strlen(options) < sizeof remedy.text && !has_control_character(options);
+    bool fits = strlen(remedy.text) + strlen(options) < sizeof remedy.text && !controls_occur(sql) &&
+                (database == NULL || !controls_occur(database));
     str_append(remedy.text, sizeof remedy.text, "%s", fits ? options : " # the statement does not fit on this line");
     return remedy;
 }

@@ -8,6 +8,7 @@
 #include <sys/file.h>
 #include <unistd.h>
 
+#include "base/controls.h"
 #include "base/lookalike.h"
 #include "base/platform/servers.h"
 #include "base/process/subprocess.h"
@@ -68,7 +69,7 @@ static void check_data(const struct checker *checker, const struct version *vers
         complain(checker, "postgresql.data_directory: %s %s", directory, DATADIR_LACKS_SETTINGS);
     if (data.state != DATA_EMPTY && stat(directory, &at) == 0 && (at.st_mode & 027) != 0)
         complain(checker, "postgresql.data_directory: %s has mode %04o, which PostgreSQL refuses: chmod 0700 %s",
-                 directory, (unsigned)at.st_mode & 07777, directory);
+                 directory, (unsigned)at.st_mode & 07777, SHELL_WORD(directory));
 }
 
 /* PostgreSQL itself says which parameters it takes. */

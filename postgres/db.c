@@ -2,6 +2,9 @@
 
 #include <string.h>
 
+#include "base/redact.h"
+#include "base/str.h"
+
 /* ---- results ---- */
 
 bool db_has_succeeded(const PGresult *result) {
@@ -13,6 +16,9 @@ const char *db_state(const PGresult *result) {
     return state != NULL ? state : "";
 }
 
+#define DATA_EXCEPTION          "22" /* a class of states */
+#define INVALID_PARAMETER_VALUE "22023"
+
 static const char *find_message(const PGconn *connection, const PGresult *result) {
     const char *text = PQresultErrorField(result, PG_DIAG_MESSAGE_PRIMARY);
     return text != NULL ? text : PQerrorMessage(connection);
@@ -23,6 +29,8 @@ status db_fail(PGconn *connection, const PGresult *result, struct error *error) 
         return FAILED;
     const char *text = find_message(connection, result);
     error_set(error, "database %s: %.*s", PQdb(connection), (int)strcspn(text, "\n"), text);
+    if (str_starts_with(db_state(result), DATA_EXCEPTION) && strcmp(db_state(result), INVALID_PARAMETER_VALUE) != 0)
+        redact_server_message(error->text); /* it quotes a value, and can become part of the status */
     error->is_timeout = strcmp(db_state(result), LOCK_NOT_AVAILABLE) == 0;
     return FAILED;
 }

@@ -9,7 +9,9 @@
 #include "backup/tasks/backup_run.h"
 #include "backup/whole/whole_task.h"
 #include "base/environment.h"
+#include "base/person.h"
 #include "base/str.h"
+#include "base/terminal.h"
 #include "client/alert_mail.h"
 #include "client/alert_post.h"
 #include "config/container/defaults.h"
@@ -68,8 +70,12 @@ static const char *get_settings_file(void) { return call.settings_file; }
 
 /* A worker inherits the umask, the time zone, and the variables that override or replace the settings file. */
 static void prepare_process(char **argv, bool is_of_command) {
-    if (!is_of_command)
+    if (is_of_command) {
+        terminal_guard_output();
+    } else {
         signal(SIGHUP, SIG_IGN); /* a reload can reach a worker, because pidof finds it by the program's file */
+        person_forget();
+    }
     (void)prctl(PR_SET_NAME, PROCESS_NAME);
     snprintf(argv[0], strlen(argv[0]) + 1, "%-*s", (int)strlen(argv[0]), PROCESS_NAME); /* for "ps aux" */
     signal(SIGPIPE, SIG_IGN);

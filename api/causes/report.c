@@ -4,24 +4,30 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/controls.h"
 #include "base/str.h"
+
+/* Alerts go to mail, chats and commands, and can quote any name. */
+static struct alert *put_row(struct alert *place, const struct alert *row) {
+    *place = *row;
+    controls_blank(place->text);
+    controls_blank(place->remedy);
+    return place;
+}
 
 struct alert *condition_add_row(struct conditions *found, const struct alert *row) {
     static struct alert lost;
     struct alert *mildest = found->list;
     for (struct alert *known = found->list; known < found->list + found->count; known++) {
         if (strcmp(known->kind, row->kind) == 0 && strcmp(known->member, row->member) == 0) {
-            if (row->severity > known->severity)
-                *known = *row;
-            return known;
+            return row->severity > known->severity ? put_row(known, row) : known;
         }
         mildest = known->severity <= mildest->severity ? known : mildest;
     }
     struct alert *place = found->count < ALERTS_MAX           ? &found->list[found->count++]
                           : row->severity > mildest->severity ? mildest
                                                               : &lost;
-    *place = *row;
-    return place;
+    return put_row(place, row);
 }
 
 struct alert *condition_add(struct conditions *found, const struct condition_kind *kind, const char *member,
@@ -44,6 +50,7 @@ struct alert *condition_add_why(struct alert *row, const char *why) {
     row->why_at = (unsigned)strlen(row->text);
     if (*why != '\0')
         str_shorten(row->text, sizeof row->text, STR_FORMAT("%s: %s", row->text, why));
+    controls_blank(row->text);
     return row;
 }
 

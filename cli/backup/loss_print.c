@@ -1,9 +1,9 @@
 #include "cli/backup/loss_print.h"
 
-#include <ctype.h>
 #include <time.h>
 
 #include "backup/tables/backup_restore.h"
+#include "base/controls.h"
 #include "base/names.h"
 
 #define TABLES_MAX    10 /* in the heading of an entry */
@@ -73,18 +73,6 @@ static void print_heading(const struct entry *entry) {
     puts(line);
 }
 
-/* Quotes the value for the shell. A control character must not reach the terminal, and would not survive pasting. */
-static void print_option(const char *option, const char *value) {
-    const char *quote = value[strspn(value, PLAIN_LETTERS ".")] != '\0' ? "'" : "";
-    printf(" %s=%s", option, quote);
-    for (; *value != '\0'; value++)
-        if (iscntrl((unsigned char)*value))
-            printf("'$'\\%03o''", (unsigned char)*value);
-        else
-            fputs(*value == '\'' ? "'\\''" : (char[]){*value, '\0'}, stdout);
-    fputs(quote, stdout);
-}
-
 /* A dump can be loaded only where its tables are gone, so the other kinds get a server from which to copy rows. */
 static void print_command(const struct entry *entry) {
     const struct named_loss *first = entry->first;
@@ -95,9 +83,9 @@ static void print_command(const struct entry *entry) {
         puts(entry->lacks_schema ? " --serve  # then copy the whole schema with pg_dump --schema" : " --serve");
         return;
     }
-    print_option("--database", first->database);
+    printf(" --database=%s", SHELL_WORD(first->database));
     for (unsigned i = 0; i < entry->named; i++)
-        print_option("--table", entry->tables[i]);
+        printf(" --table=%s", SHELL_WORD(entry->tables[i]));
     const char *name = entry->named == 1 ? first->table : first->database;
     printf(" --into=%s.dump\n", name[strspn(name, PLAIN_LETTERS)] == '\0' ? name : "dropped");
 }

@@ -10,6 +10,7 @@
 
 #include "base/panic.h"
 #include "base/str.h"
+#include "base/terminal.h"
 #include "cli/common/cli.h"
 #include "cli/common/status_table.h"
 #include "cli/demo/cluster.h"
@@ -412,7 +413,7 @@ static int run(void) {
     struct demo *demo = calloc(1, sizeof *demo);
     require(demo != NULL);
     demo->fault = fault_named(given.fault);
-    FILE *out = !given.json ? stdout : isatty(STDERR_FILENO) ? stderr : NULL;
+    FILE *out = !given.json ? terminal_raw(stdout) : isatty(STDERR_FILENO) ? terminal_raw(stderr) : NULL;
     screen_open(&demo->screen, out, out && isatty(fileno(out)));
     status outcome = demo_prepare(demo, &error);
     if (outcome == OK)

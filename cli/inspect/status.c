@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "base/str.h"
+#include "base/terminal.h"
 #include "base/time.h"
 #include "cli/common/checkup.h"
 #include "cli/common/cli.h"
@@ -137,16 +138,17 @@ static void screen_enter(void) {
     struct sigaction action = {.sa_handler = on_signal, .sa_flags = SA_RESETHAND | SA_NODEFER};
     for (unsigned i = 0; i < sizeof numbers / sizeof *numbers; i++)
         sigaction(numbers[i], &action, NULL);
-    fputs(SCREEN_ENTER, stdout);
+    fputs(SCREEN_ENTER, terminal_raw(stdout));
 }
 
 /* One frame, made apart so that the terminal gets it in one piece. */
 static void draw(const struct client *client, bool terminal, bool colours) {
     char *text = NULL;
     size_t length;
-    FILE *frame = open_memstream(&text, &length);
-    if (frame == NULL)
+    FILE *memory = open_memstream(&text, &length), *screen = terminal_raw(stdout);
+    if (memory == NULL)
         return;
+    FILE *frame = terminal_guard(memory, _IOFBF);
     struct error error;
     auto_status *cluster = NULL;
     if ((client != NULL ? status_get(client, &cluster, &error) : router_show(frame, false, colours, &error)) != OK)
@@ -154,10 +156,9 @@ static void draw(const struct client *client, bool terminal, bool colours) {
     else if (client != NULL)
         status_table_print_wide(frame, cluster, colours);
     fclose(frame);
-    fputs(terminal ? "\033[H\033[2J" : "", stdout);
-    fputs(text, stdout);
-    fputs(terminal ? "" : "\n", stdout);
-    fflush(stdout);
+    fclose(memory);
+    fprintf(screen, terminal ? "\033[H\033[2J%s" : "%s\n", text);
+    fflush(screen);
     free(text);
 }
 
@@ -165,7 +166,7 @@ static int watch(const struct client *client, double seconds) {
     bool terminal = isatty(STDOUT_FILENO), colours = text_colours(stdout);
     if (terminal)
         screen_enter();
-    while (!ferror(stdout)) {
+    while (!ferror(terminal_raw(stdout))) {
         draw(client, terminal, colours);
         waiter_pause((nsec)(seconds * (double)NSEC_PER_SEC));
     }

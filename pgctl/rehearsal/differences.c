@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/controls.h"
 #include "base/file.h"
 #include "base/platform/packages.h"
 #include "base/redact.h"
@@ -66,7 +67,7 @@ static void compare_settings(struct pgctl *pgctl, char *theirs, const char *ours
             continue;
         bool is_shown = !setting_can_be_secret(line);
         if (found++ == 0 && is_shown)
-            snprintf(remedy, sizeof remedy, "ttorch config set %.50s='%.40s'", line, value);
+            snprintf(remedy, sizeof remedy, "ttorch config set %.50s=%.80s", line, SHELL_QUOTE(value));
         else if (found == 1)
             snprintf(remedy, sizeof remedy, "ttorch psql -c 'SHOW %.63s'", line);
         if (found <= NAMED_MAX)

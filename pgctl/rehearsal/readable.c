@@ -7,6 +7,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/controls.h"
 #include "base/directory.h"
 #include "base/str.h"
 #include "pgctl/state/internal.h"
@@ -21,8 +22,8 @@ static void tell(struct pgctl *pgctl, const char *name, const struct stat *at) {
     const struct passwd *user = getpwuid(geteuid());
     const char *path = STR_FORMAT("%.80s/%.36s", pgctl->config->postgresql.data_directory, name);
     const char *owner = user != NULL ? user->pw_name : "postgres";
-    const char *remedy =
-        at->st_uid == geteuid() ? STR_FORMAT("chmod u+rwX %s", path) : STR_FORMAT("chown %s %s", owner, path);
+    const char *remedy = at->st_uid == geteuid() ? STR_FORMAT("chmod u+rwX %s", SHELL_WORD(path))
+                                                 : STR_FORMAT("chown %s %s", owner, SHELL_WORD(path));
     problem_add(&pgctl->rehearsal.found, "unreadable", PROBLEM_CRITICAL, remedy, "PostgreSQL cannot read %s: %s", path,
                 is_settings_file(name) ? "it will not start again" : "no member can be cloned from here");
 }

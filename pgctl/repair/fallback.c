@@ -6,6 +6,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/controls.h"
 #include "base/file.h"
 #include "base/names.h"
 #include "base/platform/platform.h"
@@ -391,7 +392,8 @@ static void add_problems(struct pgctl *pgctl, struct problems *problems) {
         settings_problem(pgctl, problems);
     if (!file_exists(refused))
         return;
-    if (snprintf(remedy, sizeof remedy, "correct it, then mv %s %s", refused, HBA_PATH(pgctl)) >= (int)sizeof remedy)
+    if (snprintf(remedy, sizeof remedy, "correct it, then mv %s %s", SHELL_WORD(refused),
+                 SHELL_WORD(HBA_PATH(pgctl))) >= (int)sizeof remedy)
         snprintf(remedy, sizeof remedy, "correct it, then move it to pg_hba.conf in the data directory");
     problem_add(problems, "refused_settings", PROBLEM_WARNING, remedy,
                 "PostgreSQL did not start with the new pg_hba.conf, and uses the former: yours is %.100s", refused);

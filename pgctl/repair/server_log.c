@@ -8,6 +8,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/controls.h"
 #include "base/file.h"
 #include "base/panic.h"
 #include "base/path.h"
@@ -207,7 +208,8 @@ bool server_log_remedy(const char *line, char *ret_remedy, size_t size) {
         if (at == NULL || sscanf(at, "\"%99[^\"]\"", path) != 1 ||
             !str_starts_with(at + strlen(path) + 2, causes[i].after))
             continue;
-        snprintf(ret_remedy, size, "%s%s %s", causes[i].command, user != NULL ? user->pw_name : "postgres", path);
+        snprintf(ret_remedy, size, "%s%s %s", causes[i].command, user != NULL ? user->pw_name : "postgres",
+                 SHELL_WORD(path));
         return true;
     }
     return false;

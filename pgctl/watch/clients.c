@@ -10,6 +10,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/controls.h"
 #include "base/path.h"
 #include "base/platform/layout.h"
 #include "base/redact.h"
@@ -65,7 +66,7 @@ static void count_error(struct clients_counts *counts, const char *message, cons
         return;
     counts->errors++;
     snprintf(counts->error, sizeof counts->error, "%.119s", language->error_word == NULL ? message : "");
-    redact_server_message(counts->error);
+    redact_client_error(counts->error);
 }
 
 size_t clients_read_log(struct clients_counts *counts, const char *text, enum log_format format,
@@ -149,6 +150,7 @@ static void read_log(struct pgctl *pgctl, const PGresult *result, struct clients
 /* ---- the question ---- */
 
 #define QUEUE_TIME "10 s"
+#define FIRST_WORD "^[[:space:](]*([A-Za-z_]+)"
 
 _Static_assert(sizeof CLIENTS_OVERVIEW_SQL < CLIENTS_SQL - SILENT_ROWS - 4600, "six more columns have room behind it");
 
@@ -318,8 +320,8 @@ static void judge_logins(struct pgctl *pgctl) {
     const struct clients_log *log = &pgctl->clients.log;
     const char *remedy = last->remedy[0] != '\0' ? last->remedy
                          : log->language.error_word == NULL
-                             ? STR_FORMAT("grep -a -A1 FATAL %.120s | tail", log->tail.path)
-                             : STR_FORMAT("tail -n 40 %.120s", log->tail.path);
+                             ? STR_FORMAT("grep -a -A1 FATAL %.120s | tail", SHELL_WORD(log->tail.path))
+                             : STR_FORMAT("tail -n 40 %.120s", SHELL_WORD(log->tail.path));
     bool is_solved = refusal_is_of_full_server(last->refusal) && !has_refused_as_full(&pgctl->clients) &&
                      pgctl->clients.full_at != 0 &&
                      time_now() < pgctl->clients.full_at + msec(CLIENTS_SLICES * EVERY_MS);
@@ -336,7 +338,7 @@ static void judge_errors(struct pgctl *pgctl) {
     const struct clients_log *log = &pgctl->clients.log;
     const char *word = log->language.error_word != NULL ? log->language.error_word : "ERROR";
     const char *example = newest_with(&pgctl->clients, offsetof(struct clients_counts, error))->error;
-    const char *remedy = STR_FORMAT("grep -a -A1 %s %.120s | tail", word, log->tail.path);
+    const char *remedy = STR_FORMAT("grep -a -A1 %s %.120s | tail", word, SHELL_WORD(log->tail.path));
     if (pgctl->clients.do_writes_fail && pgctl->config->publish.health.errors_warning < 100)
         problem_add(&pgctl->clients.problems, "writes_fail", PROBLEM_CRITICAL, remedy,
                     "writes have stopped, and %u statements failed in the last minute%s%.110s", found->errors,

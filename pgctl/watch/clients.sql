@@ -5,8 +5,8 @@
 -- The startup process says that it waits, but not for whom. Whoever holds the lock comes first, then the oldest
 -- snapshot.
 --
--- regexp_replace:
--- A query up to its first string constant, which can be a password or a subscription's connection string.
+-- FIRST_WORD:
+-- Anybody who can read the status sees these texts. The rest of a statement can have its users' data.
 --
 -- slots:
 -- "debezium 1 4096 old 0 17": name, whether it is in use, and the WAL that it holds back
@@ -36,6 +36,7 @@
 -- An aggregate of the sessions that have waited long for a lock, or null unless they are many. Idle workers often
 -- wait for advisory locks. pg_locks is costly, so a cheaper count comes first.
 \set QUEUE_TIME '10 s'
+\set FIRST_WORD '^[[:space:](]*([A-Za-z_]+)'
 SELECT current_setting('max_connections')::int - current_setting('superuser_reserved_connections')::int - coalesce(
            current_setting('reserved_connections', true), '0'
        )::int AS most,
@@ -85,12 +86,7 @@ SELECT current_setting('max_connections')::int - current_setting('superuser_rese
                  SELECT format(
                      'of %s in %s, %s s old: %s', r.usename, r.datname,
                      extract(epoch FROM now() - coalesce(r.xact_start, r.state_change))::int,
-                     left(
-                         regexp_replace(
-                             regexp_replace(r.query, '(''|[$](?![0-9])).*', '***'), '\s+', ' ', 'g'
-                         ),
-                         80
-                     )
+                     coalesce(upper(substring(r.query FROM :'FIRST_WORD')), 'a statement')
                  )
                  FROM pg_stat_activity r
                  WHERE r.backend_type = 'client backend'
@@ -141,12 +137,7 @@ SELECT current_setting('max_connections')::int - current_setting('superuser_rese
        (
            SELECT format(
                '%s in %s: %s', l.usename, l.datname,
-               left(
-                   regexp_replace(
-                       regexp_replace(l.query, '(''|[$](?![0-9])).*', '***'), '\s+', ' ', 'g'
-                   ),
-                   80
-               )
+               coalesce(upper(substring(l.query FROM :'FIRST_WORD')), 'a statement')
            )
            FROM pg_stat_activity l
            WHERE l.state = 'active'
@@ -160,12 +151,7 @@ SELECT current_setting('max_connections')::int - current_setting('superuser_rese
        (
            SELECT format(
                '%s, by %s%s',
-               left(
-                   regexp_replace(
-                       regexp_replace(o.query, '(''|[$](?![0-9])).*', '***'), '\s+', ' ', 'g'
-                   ),
-                   60
-               ),
+               coalesce(upper(substring(o.query FROM :'FIRST_WORD')), 'a statement'),
                o.usename, ' in ' || o.datname
            )
            FROM pg_stat_activity o
@@ -265,12 +251,7 @@ SELECT current_setting('max_connections')::int - current_setting('superuser_rese
                       || format(
                           'of %s in %s, %s s old: %s', r.usename, r.datname,
                           extract(epoch FROM now() - coalesce(r.xact_start, r.state_change))::int,
-                          left(
-                              regexp_replace(
-                                  regexp_replace(r.query, '(''|[$](?![0-9])).*', '***'), '\s+', ' ', 'g'
-                              ),
-                              80
-                          )
+                          coalesce(upper(substring(r.query FROM :'FIRST_WORD')), 'a statement')
                       )
            END
            FROM queue

@@ -1,6 +1,6 @@
 #include "upgrade/check/findings.h"
 
-#include "base/names.h"
+#include "base/controls.h"
 #include "base/str.h"
 
 #define ROOM_FOR_NAMES (REASON_MAX_LENGTH - sizeof " and 100000 more")
@@ -10,7 +10,7 @@ static const char *const levels[] = {
 
 json_t *finding_string(const char *text) {
     char *clean = STR_FORMAT("%s", text);
-    text_clean(clean);
+    controls_blank(clean);
     json_t *string = json_string(clean);
     for (char *at = clean; string == NULL && *at != '\0'; at++)
         *at = (char)((unsigned char)*at < 128 ? *at : '?');
