@@ -5,7 +5,7 @@ info:
   description: >-
     HTTP API of one member. Reading needs no token, unless http.read_needs_token is set. Changes need a token with the
     right "operate" or "admin". On ttorchd's unix socket, the user and group of the caller decide. The checks for load
-    balancers never need a token. They answer GET, HEAD and OPTIONS with 200 (yes) or 503 (no), as Patroni does.
+    balancers never need a token, but have a body only for callers who can read. They answer GET, HEAD and OPTIONS with 200 (yes) or 503 (no), as Patroni does.
     With the header "Ttorch-Catch-Up: 1", a member first catches up with the others, for one second at most. Its answer then
     shows the changes that other members have confirmed before. The checks for load balancers ignore this header.
 servers:
@@ -1137,7 +1137,7 @@ components:
         backs_up: {type: boolean, description: "a backup or a restore test runs on its host"}
         backup_bytes: {type: integer, description: "how much that work has read so far"}
         lacks_unarchived_wal: {type: boolean, description: "the archive would get a gap if this standby took over now"}
-        long_work: {type: string, description: "statement or base backup that runs there for more than a minute, and that a restart or switchover would end; empty if none"}
+        long_work: {type: string, description: "first word and owner of a statement or base backup that runs there for more than a minute, and that a restart or switchover would end; empty if none"}
         disk_free_bytes: {type: integer, minimum: 0}
         disk_size_bytes: {type: integer, minimum: 0, description: "size of the fullest disk of PostgreSQL; 0 = unknown"}
         serves_readers: {type: boolean}
