@@ -7,6 +7,7 @@
 #include "model/sql_remedy.h"
 #include "net/row.h"
 #include "postgres/db.h"
+#include "postgres/sql_text.h"
 
 #define KEEP_ALL_WAL "--repo1-retention-archive=9999999" /* `expire` would also apply the retention of WAL */
 
@@ -29,7 +30,7 @@ status backup_manifest_check_new(const struct backups *backups, const char *labe
     PGresult *found = db_ask(connection, BACKUP_MANIFEST_SPOILING_DATABASE_SQL, NULL, NULL);
     if (PQntuples(found) > 0) {
         const char *name = row_text(found, 0, "name");
-        const char *sql = STR_FORMAT("ALTER DATABASE %s RENAME TO db_%s", name, row_text(found, 0, "oid"));
+        sql_owned char *sql = sql_format("ALTER DATABASE %s RENAME TO db_%s", name, row_text(found, 0, "oid"));
         (void)error_set(
             error, "pgBackRest cannot load the backup's manifest, as the name of the database %s has a line end", name);
         (void)error_hint(error, "Rename it: %s", sql_remedy(NULL, NULL, sql).text);

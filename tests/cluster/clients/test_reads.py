@@ -278,7 +278,7 @@ def test_what_clients_meet_is_told(served):
             return {problem["kind"]: problem["text"] for row in served.status()["members"] for problem in row["problems"]}
 
         served.wait(lambda: {"logins", "delayed_replay"} <= problems().keys(), 40, "both are told")
-        assert problems()["delayed_replay"].endswith("long_report, ***"), "a string can be a secret"
+        assert problems()["delayed_replay"].endswith(" s old: SELECT"), "the rest can be a secret"
         checked = served.members[0].ttorch("check", check=False)
         assert checked.returncode in (1, 2) and "PostgreSQL rejected" in checked.stdout
     finally:

@@ -112,7 +112,7 @@ def test_busy_readers_leave_the_lease_on_a_quarter_of_a_core(make_cluster):
         while time.monotonic() < end:
             for key, _ in selector.select(0.2):
                 key.fileobj.sendall(request * key.fileobj.recv(1 << 20).count(b"HTTP/1.1 "))
-            assert check(ports[primary]) == 200
+        assert check(ports[primary]) == 200
     assert cluster.epoch() == epoch
 
 

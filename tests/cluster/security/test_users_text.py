@@ -2,7 +2,10 @@
 import contextlib
 import http.client
 import json
+import os
+import pty
 import re
+import subprocess
 
 import psycopg2
 import psycopg2.errors
@@ -91,3 +94,18 @@ def test_checks_and_restores_need_their_rights(make_cluster):
     assert ask(url, "GET", "/replica") == (503, "")
     status, answer = ask(url, "POST", "/v1/jobs", token, json.dumps({"kind": "restore", "member": member.name}))
     assert status == 403 and "--admin" in answer
+
+
+def test_ttorchs_own_colours_reach_a_terminal(solo):
+    member = solo.primary()
+    for words in ["status"], ["status", "--watch"]:
+        ours, theirs = pty.openpty()
+        with subprocess.Popen(member.command("ttorch", "--config", member.config, *words), stdout=theirs, cwd="/",
+                              env={"TERM": "xterm", "PATH": os.environ["PATH"]}) as command:
+            shown = b""
+            while b"running" not in shown:
+                shown += os.read(ours, 4096)
+            command.terminate()
+        os.close(ours)
+        os.close(theirs)
+        assert b"\x1b[1mtest\x1b[0m" in shown and b"u001b" not in shown
