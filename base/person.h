@@ -1,4 +1,4 @@
-/* The person behind sudo or doas, for the log and the history. The name comes from the caller's environment, so its
+/* The person behind sudo, for the log and the history. The name comes from SUDO_USER or DOAS_USER, so its
  * receiver cannot verify it. */
 #pragma once
 

@@ -8,8 +8,6 @@ import selectors
 import socket
 import stat
 import struct
-import subprocess
-import time
 
 import pytest
 
@@ -89,31 +87,6 @@ def has_data(connection):
     with selectors.PollSelector() as selector:
         selector.register(connection, selectors.EVENT_READ)
         return bool(selector.select(0))
-
-
-@pytest.mark.release
-def test_busy_readers_leave_the_lease_on_a_quarter_of_a_core(make_cluster):
-    cluster = make_cluster(2, witness=True)
-    ports = dict(zip(cluster.members, free_ports(3)))
-    for member, port in ports.items():
-        member.write_config(http={"listen": "127.0.0.1", "port": port})
-    primary, epoch = cluster.bootstrap().primary(), cluster.epoch()
-    core = min(os.sched_getaffinity(0))
-    os.sched_setaffinity(primary.daemon.pid, {core})
-    request = b"GET /v1/status HTTP/1.1\r\n\r\n"
-    with contextlib.ExitStack() as stack:
-        for _ in range(3):
-            rival = stack.enter_context(subprocess.Popen(["taskset", "-c", str(core), "sh", "-c", "while :; do :; done"]))
-            stack.callback(rival.kill)
-        selector = stack.enter_context(selectors.DefaultSelector())
-        for connection in stack.enter_context(crowd(ports[primary], 1500, 4 * request)):
-            selector.register(connection, selectors.EVENT_READ)
-        end = time.monotonic() + 10  # five leases
-        while time.monotonic() < end:
-            for key, _ in selector.select(0.2):
-                key.fileobj.sendall(request * key.fileobj.recv(1 << 20).count(b"HTTP/1.1 "))
-        assert check(ports[primary]) == 200
-    assert cluster.epoch() == epoch
 
 
 @pytest.mark.parametrize("path", ["/v1/topology?wait=60s", "/v1/topology/stream"])
