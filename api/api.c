@@ -98,6 +98,8 @@ static void keep_socket(struct api *api, struct local_socket *local) {
 
 static void on_second(uv_timer_t *timer) {
     struct api *api = timer->data;
+    if (api->routes.tcp != NULL && tcp_server(api->routes.tcp) != NULL)
+        http_end_reads(tcp_server(api->routes.tcp), routes_has_lost_right);
     tell_dashboards(api);
     for (unsigned i = 0; i < SOCKETS_MAX; i++)
         keep_socket(api, &api->sockets[i]);

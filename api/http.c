@@ -105,6 +105,10 @@ static struct http_connection *connection_of(struct MHD_Connection *connection) 
     return MHD_get_connection_info(connection, MHD_CONNECTION_INFO_SOCKET_CONTEXT)->socket_context;
 }
 
+static void *session_of(struct MHD_Connection *connection) {
+    return MHD_get_connection_info(connection, MHD_CONNECTION_INFO_GNUTLS_SESSION)->tls_session;
+}
+
 /* Resumes a suspended connection when its turn has come. A change can wake thousands at once. */
 static void queue_add(struct MHD_Connection *connection) {
     struct http_connection *ours = connection_of(connection);
@@ -242,9 +246,7 @@ int http_socket(const struct http_exchange *exchange) {
 }
 
 bool http_client_name(const struct http_exchange *exchange, char name[static TLS_NAME_MAX + 1]) {
-    struct MHD_Connection *connection = exchange->private->connection;
-    return exchange->secure &&
-           tls_client_name(MHD_get_connection_info(connection, MHD_CONNECTION_INFO_GNUTLS_SESSION)->tls_session, name);
+    return exchange->secure && tls_client_name(session_of(exchange->private->connection), name);
 }
 
 struct search {
@@ -420,7 +422,7 @@ static void on_handshake(void *user) {
 
 /* If this fails, so does the handshake. */
 static void connection_give_tls(struct http_connection *ours) {
-    void *session = MHD_get_connection_info(ours->connection, MHD_CONNECTION_INFO_GNUTLS_SESSION)->tls_session;
+    void *session = session_of(ours->connection);
     ours->tls = tls_join(ours->server->tls);
     share_take(&ours->step, &ours->server->handshakes, ours->place.origin, ours);
     ours->watch = (struct tls_watch){on_handshake, ours};
@@ -812,6 +814,24 @@ void http_renew(struct http_server *server, struct tls *tls) {
     require(server->tls != NULL && tls != NULL);
     tls_leave(server->tls);
     server->tls = tls_join(tls);
+    for (struct share *place = TAILQ_FIRST(&server->connections.places), *next; place != NULL; place = next) {
+        struct http_connection *ours = place->holder;
+        next = TAILQ_NEXT(place, link);
+        if (ours->tls != NULL && !tls_trusts_peer(tls, ours->tls, session_of(ours->connection)))
+            connection_end(ours);
+    }
+}
+
+void http_end_reads(struct http_server *server,
+                    bool (*has_lost_right)(void *user, const struct http_exchange *exchange)) {
+    struct http_private *private;
+    LIST_FOREACH(private, &server->exchanges, link) {
+        struct http_connection *ours = connection_of(private->connection);
+        bool waits = private->handed && strcmp(private->exchange.method, "POST") != 0;
+        if ((private->streams || waits) && ours->place.shares != NULL &&
+            has_lost_right(server->user, &private->exchange))
+            connection_end(ours);
+    }
 }
 
 void http_close(struct http_server *server, void (*closed)(void *user), void *user) {

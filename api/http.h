@@ -94,7 +94,12 @@ struct http_door {
 /* Takes over the descriptor, also if it fails. */
 status http_open(struct http_server **ret_server, uv_loop_t *loop, const struct http_door *door, http_handler *handler,
                  void *user, struct error *error) must_check;
-/* New connections use this certificate. Only for a server that was opened with one. */
+/* Ends the streams and waiting reads for which `has_lost_right` returns true. It gets the handler's `user`, and can
+ * look at the request as the handler did. */
+void http_end_reads(struct http_server *server,
+                    bool (*has_lost_right)(void *user, const struct http_exchange *exchange));
+/* New connections use this certificate, and clients that its CAs do not admit lose theirs. Only for a server that was
+ * opened with one. */
 void http_renew(struct http_server *server, struct tls *tls);
 /* Answers 503 to all who still wait, then closes. */
 void http_close(struct http_server *server, void (*closed)(void *user), void *user);

@@ -585,6 +585,19 @@ static bool may_ask(struct routes *routes, struct http_exchange *exchange, Right
     return false;
 }
 
+bool routes_has_lost_right(void *user, const struct http_exchange *exchange) {
+    struct routes *routes = user;
+    char by[CALLER_MAX_LENGTH + 1];
+    struct error error;
+    if (http_header(exchange, "Authorization") ==
+        NULL) /* a certificate keeps the right to read, as long as its CA counts */
+        return false;
+    if (rights_check(&routes->rights, exchange, recent_view(routes, time_now())->topology, RIGHT_READ, by, &error) == 0)
+        return false;
+    log_refusal(routes, exchange, error.text);
+    return true;
+}
+
 static void serve(struct routes *routes, struct http_exchange *exchange, const struct route *route) {
     if (route->serve != NULL)
         route->serve(routes, exchange);

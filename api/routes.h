@@ -55,3 +55,5 @@ void routes_measure(struct routes *routes);
 /* The dashboard's data as they are now, as a server-sent event; malloc'ed. */
 char *routes_dashboard_event(struct routes *routes);
 void routes_free(struct routes *routes);
+/* For http_end_reads: the token of a stream or a waiting request is no longer valid. */
+bool routes_has_lost_right(void *user, const struct http_exchange *exchange);

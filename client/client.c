@@ -55,10 +55,13 @@ static void pin_file(CURL *curl, CURLoption option, int fd) {
  * files can be links. So they are opened first, and libcurl gets these descriptors. */
 static CURLcode perform(CURL *curl, const struct client *client) {
     static const CURLoption options[PINS] = {CURLOPT_UNIX_SOCKET_PATH, CURLOPT_CAINFO, CURLOPT_SSLCERT, CURLOPT_SSLKEY};
-    const char *const paths[PINS] = {client->url[0] == '\0' ? client->socket_path : NULL, client->ca, client->cert,
-                                     client->key};
+    char admins[sizeof client->socket_path + 8];
+    unix_socket_of_admins(client->socket_path, admins, sizeof admins);
+    const char *local = faccessat(AT_FDCWD, admins, W_OK, AT_EACCESS) == 0 ? admins : client->socket_path;
+    const char *const paths[PINS] = {client->url[0] == '\0' ? local : NULL, client->ca, client->cert, client->key};
     int pins[PINS] = {-1, -1, -1, -1};
     struct stat socket;
+    libcurl.easy_setopt(curl, CURLOPT_UNIX_SOCKET_PATH, paths[PIN_SOCKET]);
     if (!privilege_has_root())
         return libcurl.easy_perform(curl);
     for (unsigned i = PIN_CA; i < PINS; i++)
@@ -105,10 +108,6 @@ static void aim(CURL *curl, const struct client *client, const char *path, struc
     require(asprintf(&url, "%.*s%s", local ? 20 : (int)length, local ? "http://ttorchd" : client->url, path) >= 0);
     libcurl.easy_setopt(curl, CURLOPT_URL, url);
     free(url);
-    char admins[sizeof client->socket_path + 8];
-    unix_socket_of_admins(client->socket_path, admins, sizeof admins);
-    if (local)
-        libcurl.easy_setopt(curl, CURLOPT_UNIX_SOCKET_PATH, access(admins, W_OK) == 0 ? admins : client->socket_path);
     /* libcurl before 7.85 would refuse CURLOPT_PROTOCOLS_STR, and then allow every protocol. */
     libcurl.easy_setopt(curl, CURLOPT_PROTOCOLS, (long)(CURLPROTO_HTTP | CURLPROTO_HTTPS));
     libcurl.easy_setopt(curl, CURLOPT_NOPROXY, "*"); /* daemons are not asked through a proxy of the environment */

@@ -2,6 +2,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -10,6 +11,7 @@
 
 #include "base/file.h"
 #include "base/names.h"
+#include "base/proc.h"
 #include "base/process/child.h"
 #include "base/process/progress.h"
 #include "base/str.h"
@@ -41,6 +43,7 @@ struct remote {
     unsigned handles;               /* not yet closed */
     bool is_tunnel;                 /* the pipes are a socket of PostgreSQL, and there is no process */
     char caller[TUNNEL_CALLER_MAX]; /* of a tunnel that is not logged yet; otherwise "" */
+    int backend;                    /* the pidfd of a tunnel's session; -1 = there is none */
     char chunk[16384];
 };
 
@@ -74,8 +77,10 @@ static void on_chunk(uv_stream_t *stream, ssize_t length, const uv_buf_t *buffer
     }
     if (length == 0 || remote->connection == NULL)
         return;
-    if (remote->caller[0] != '\0')
-        tunnel_log(remote->caller, (const uint8_t *)buffer->base, (size_t)length);
+    pid_t backend =
+        remote->caller[0] != '\0' ? tunnel_log(remote->caller, (const uint8_t *)buffer->base, (size_t)length) : 0;
+    if (backend > 0)
+        remote->backend = proc_open_pidfd(backend);
     remote->caller[0] = '\0';
     connection_send(remote->connection, FRAME_PROGRAM, (const uint8_t *)buffer->base, (size_t)length);
     if (remote->connection != NULL && connection_backlog(remote->connection) >= BACKLOG_MAX) {
@@ -136,6 +141,8 @@ static void close_remote(struct remote *remote) {
     remote->connection = NULL;
     if (remote->is_tunnel)
         tunnels_count--;
+    if (remote->backend >= 0)
+        close(remote->backend);
     child_cancel(&remote->child); /* it only reads, and the next backup needs its lock at once */
     uv_close((uv_handle_t *)&remote->input, on_handle_closed);
     uv_close((uv_handle_t *)&remote->output, on_handle_closed);
@@ -146,6 +153,9 @@ static void close_remote(struct remote *remote) {
 static void hang_up(struct connection *connection) {
     struct remote *remote = connection->program;
     connection->program = NULL;
+    /* A statement that runs need not notice that its client has gone. */
+    if (connection->is_withdrawn && remote->backend >= 0)
+        (void)proc_signal_pidfd(remote->backend, SIGTERM);
     close_remote(remote);
 }
 
@@ -191,6 +201,7 @@ static struct remote *new_remote(const struct daemon *daemon, struct connection 
     remote->connection = connection;
     remote->facts = &daemon->core.facts;
     remote->handles = 4;
+    remote->backend = -1;
     uv_pipe_init(daemon->loop, &remote->input, 0);
     uv_pipe_init(daemon->loop, &remote->output, 0);
     uv_timer_init(daemon->loop, &remote->wait);

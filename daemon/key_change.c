@@ -8,6 +8,7 @@
 #include "base/log.h"
 #include "base/panic.h"
 #include "base/period.h"
+#include "base/person.h"
 #include "base/str.h"
 #include "daemon/internal.h"
 #include "daemon/stored/key_files.h"
@@ -135,16 +136,16 @@ static status carry_out_order(struct daemon *daemon, const KeyOrder *order, cons
     if (result == OK)
         key_files_write(daemon->config, &files);
     if (result == OK && order->serial != change->logged_serial)
-        log_notice("%s asks this member to %s (%s)", order->by, name_step(order), origin);
+        log_notice("audit: key rotate (%s) by %s%s", name_step(order), origin,
+                   order->person[0] != '\0' ? STR_FORMAT(" (sudo: %s)", person_read(order->person).name) : "");
     change->logged_serial = order->serial;
     explicit_bzero(&files, sizeof files);
     return result;
 }
 
-static KeyReport answer_order(struct daemon *daemon, KeyOrder *order, const char *origin) {
+static KeyReport answer_order(struct daemon *daemon, const KeyOrder *order, const char *origin) {
     KeyReport report = {.serial = order->serial, .derives_password = derives_password(daemon)};
     struct error error;
-    text_clean(order->by);
     if (carry_out_order(daemon, order, origin, &error) != OK)
         snprintf(report.refusal, sizeof report.refusal, "%.*s", (int)sizeof report.refusal - 1, error.text);
     const struct keys *keys = peers_keys(daemon->peers);
@@ -169,7 +170,8 @@ bool key_change_hear(struct daemon *daemon, const char *from, Message *message) 
     if (message->which_body == Message_key_report_tag) {
         daemon->key_change.observers[member_place(sender->id)] = message->body.key_report;
     } else if (!sender->observer && daemon->config->members[daemon->config->self].observer) {
-        KeyReport report = answer_order(daemon, &message->body.key_order, STR_FORMAT("through %s", from));
+        KeyReport report =
+            answer_order(daemon, &message->body.key_order, STR_FORMAT("member %s on %s", from, daemon->config->member));
         send_message(daemon, from, &(Message){.which_body = Message_key_report_tag, .body.key_report = report});
         explicit_bzero(&message->body.key_order, sizeof message->body.key_order);
     }
@@ -177,7 +179,7 @@ bool key_change_hear(struct daemon *daemon, const char *from, Message *message) 
 }
 
 /* An observer's report is its last one. The command repeats its order until the serial fits. */
-static KeyReport serve_order(struct daemon *daemon, const struct connection *connection, KeyOrder *order) {
+static KeyReport serve_order(struct daemon *daemon, const struct connection *connection, const KeyOrder *order) {
     const Member *target = topology_member_named(&daemon->core.topology, order->member);
     KeyReport refused = {.serial = order->serial};
     if (daemon->ending || daemon->core.topology.cluster_id == 0)
@@ -187,7 +189,8 @@ static KeyReport serve_order(struct daemon *daemon, const struct connection *con
         return refused;
     }
     if (strcmp(order->member, daemon->config->member) == 0)
-        return answer_order(daemon, order, STR_FORMAT("on %s, from %s", connection->caller, connection->name));
+        return answer_order(daemon, order,
+                            STR_FORMAT("member %s on %s from %s", connection->caller, order->member, connection->name));
     if (target == NULL || !target->observer) {
         snprintf(refused.refusal, sizeof refused.refusal, "%s answers at its address", daemon->config->member);
         return refused;

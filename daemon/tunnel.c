@@ -8,6 +8,7 @@
 #include "base/bytes.h"
 #include "base/log.h"
 #include "base/person.h"
+#include "base/str.h"
 #include "base/unix_socket.h"
 
 /* Only a member that could become the primary itself is admitted. Without a key, every user of the machine could give
@@ -60,12 +61,11 @@ void tunnel_describe(const struct connection *connection, const char *names, cha
 }
 
 /* Without a password, PostgreSQL sends all of its welcome at once. BackendKeyData has the process ID. */
-void tunnel_log(const char *caller, const uint8_t *answer, size_t length) {
+pid_t tunnel_log(const char *caller, const uint8_t *answer, size_t length) {
     size_t at = 0;
     while (at + 9 <= length && answer[at] != 'K')
         at += 1 + (size_t)__builtin_bswap32(get_u32(answer + at + 1));
-    if (at + 9 <= length)
-        log_notice("audit: psql session %s, backend %" PRIu32, caller, __builtin_bswap32(get_u32(answer + at + 5)));
-    else
-        log_notice("audit: psql session %s", caller);
+    pid_t backend = at + 9 <= length ? (pid_t)__builtin_bswap32(get_u32(answer + at + 5)) : 0;
+    log_notice("audit: psql session %s%s", caller, backend > 0 ? STR_FORMAT(", backend %d", (int)backend) : "");
+    return backend;
 }

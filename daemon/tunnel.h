@@ -10,5 +10,5 @@ status tunnel_connect(const struct daemon *daemon, const struct connection *conn
 #define TUNNEL_CALLER_MAX 256 /* two members, a person and an address */
 /* Who has asked for an admitted session, for tunnel_log. */
 void tunnel_describe(const struct connection *connection, const char *names, char ret_text[static TUNNEL_CALLER_MAX]);
-/* Logs a session when PostgreSQL has sent its first bytes. */
-void tunnel_log(const char *caller, const uint8_t *answer, size_t length);
+/* Logs a session when PostgreSQL has sent its first bytes. Returns the ID of its process, or 0. */
+pid_t tunnel_log(const char *caller, const uint8_t *answer, size_t length);

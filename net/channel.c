@@ -172,8 +172,7 @@ bool channel_uses_certificates(const struct channel *channel) { return channel->
 
 bool channel_is_admitted(const struct channel *channel, const struct keys *keys) {
     if (channel->certificate != NULL)
-        return keys->certificate == channel->certificate ||
-               (keys->certificate != NULL && tls_trusts_peer(keys->certificate, channel->session));
+        return keys->certificate != NULL && tls_trusts_peer(keys->certificate, channel->certificate, channel->session);
     for (unsigned i = 0; i < keys->count; i++)
         if (gnutls_memcmp(keys->list[i].bytes, channel->key, KEY_BYTES) == 0)
             return true;

@@ -2,6 +2,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <gnutls/crypto.h>
 #include <gnutls/gnutls.h>
 #include <gnutls/x509.h>
 #include <stdlib.h>
@@ -19,6 +20,7 @@ struct tls {
     unsigned users;
     gnutls_certificate_credentials_t credentials;
     bool clients_need_one;
+    uint8_t ca_digest[32]; /* of the file of the CAs */
     time_t begins, expires;
 };
 
@@ -153,6 +155,7 @@ static status load_client_ca(struct tls *tls, const struct tls_files *files, enu
         return OK;
     if (read_file(files->paths[TLS_CLIENT_CA], &bytes, error) != OK)
         return FAILED;
+    (void)gnutls_hash_fast(GNUTLS_DIG_SHA256, bytes.data, bytes.size, tls->ca_digest);
     int count = gnutls_certificate_set_x509_trust_mem(tls->credentials, &bytes, GNUTLS_X509_FMT_PEM);
     forget(&bytes);
     if (count < 1)
@@ -217,7 +220,9 @@ bool tls_peer_names(void *session, const char *name) {
     return certificate_names(gnutls_certificate_get_peers(session, &count), name);
 }
 
-bool tls_trusts_peer(const struct tls *tls, void *session) {
+bool tls_trusts_peer(const struct tls *tls, const struct tls *former, void *session) {
+    if (memcmp(tls->ca_digest, former->ca_digest, sizeof tls->ca_digest) == 0)
+        return true;
     gnutls_x509_crt_t chain[PEER_CHAIN_MAX];
     gnutls_x509_trust_list_t authorities;
     unsigned count = 0, read = 0, wrong = 0;

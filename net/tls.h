@@ -45,9 +45,9 @@ status tls_serve(struct tls *tls, void *session, struct tls_watch *watch) must_c
 status tls_converse(struct tls *tls, void *session, bool outbound) must_check;
 /* After the handshake: as tls_names, of the other side's certificate. */
 bool tls_peer_names(void *session, const char *name);
-/* After a handshake, which may have used other files: whether a CA of `tls` has signed the other side's certificate.
- * Its dates do not count, because a certificate that has only expired must not cut off a member that still runs. */
-bool tls_trusts_peer(const struct tls *tls, void *session);
+/* Whether the CAs of `tls` admit the other side of a session that was set up with `former`. The dates of its
+ * certificate do not count, because one that has only expired must not cut off a member that still runs. */
+bool tls_trusts_peer(const struct tls *tls, const struct tls *former, void *session);
 
 /* The common name in the certificate that the client showed in the handshake, where its CA was looked at; false if it
  * showed none, or has no such name. `session` as above. */

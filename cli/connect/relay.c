@@ -10,8 +10,8 @@
 #include <unistd.h>
 
 #include "base/path.h"
-#include "base/privilege.h"
 #include "base/person.h"
+#include "base/privilege.h"
 #include "base/process/fork.h"
 #include "base/str.h"
 #include "base/unix_socket.h"

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/file.h"
+#include "base/person.h"
 #include "base/str.h"
 #include "cli/common/cli.h"
 #include "cli/setup/key_orders.h"
@@ -58,7 +59,7 @@ static void add_holder(const struct cluster_status *cluster, const struct member
     *holder = (struct key_holder){.is_observer = strcmp(member->duty, "observer") == 0,
                                   .order.cluster_id = strtoull(cluster->cluster_id, NULL, 16)};
     snprintf(holder->order.member, sizeof holder->order.member, "%s", member->name);
-    snprintf(holder->order.by, sizeof holder->order.by, "%s", "somebody");
+    snprintf(holder->order.person, sizeof holder->order.person, "%s", person_find().name);
 }
 
 /* Asks each member which keys it has. */

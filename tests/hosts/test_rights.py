@@ -28,13 +28,13 @@ def test_a_rule_of_sudo(hosts):
     standby.write("/home/alice/typed", "SELECT current_user, pg_is_in_recovery();\n\\! id -un\n", owner="alice")
     printed = standby.type("runuser -u alice -- sh -c 'cd && sudo -n ttorch psql <typed'")
     assert re.search(r"postgres +\| f\n", printed) and "\nalice\n" in printed, printed
-    waited(lambda: re.search(f"alice.*{standby.name}", primary.journal()), 10, "the primary's log names her")
+    waited(lambda: re.search(rf"member {standby.name} \(sudo: alice\)", primary.journal()), 10, "the primary's log names her")
     standby.type("runuser -u alice -- sudo -n ttorch psql --config /home/alice/typed", fails=True)
 
 
 def test_the_cluster_gets_a_ca(hosts):
     """The cluster gets a CA of its own, and an ordinary user verifies each member"""
-    assert "now have sslmode=verify-full" in readme.type_of(hosts["m1"], "TLS.md", "Use the cluster's CA")
+    assert "now have sslmode=verify-full" in hosts["m1"].type("ttorch tls enable")
     for host in hosts:
         url = host.type("ttorch dsn --user nobody --database postgres").strip()
         assert "sslmode=verify-full" in url and "sslrootcert=/var/cache/ttorch/" in url

@@ -57,7 +57,8 @@ def start_rotation(member):
 @contextlib.contextmanager
 def psql_session(member, primary, name):
     """Opens `ttorch psql` on the member's host, with a statement that runs for long. Gives a function: whether it still runs."""
-    command = [member.cluster.program("ttorch"), "--config", member.config, "psql", "-Xc", f"SELECT pg_sleep(600) AS {name}"]
+    command = [member.cluster.program("ttorch"), "--config", member.config, "psql", "-X",
+               "-c", "SET client_connection_check_interval = 0", "-c", f"SELECT pg_sleep(600) AS {name}"]
     with subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as psql:
         def runs():
             return primary.query("SELECT count(*) FROM pg_stat_activity WHERE query = %s", command[-1]) == 1

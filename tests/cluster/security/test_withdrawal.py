@@ -1,9 +1,17 @@
 """Taking a right away ends what it has opened, within the 5 s that docs/SECURITY.md promises."""
+import contextlib
+import pathlib
+import shutil
+import subprocess
+import tempfile
+
 import pytest
 
 from key_hosts import psql_session
 from test_certificates import Certified
+from test_https import Secured
 from test_keys import key, reload
+from test_people import People
 
 pytestmark = pytest.mark.limit(240)
 PROMISED = 5
@@ -49,3 +57,50 @@ def test_another_ca_ends_the_sessions_of_the_former_one(make_cluster):
             reload(member)
         cluster.wait(lambda: not runs(), PROMISED, "the session ends")
     cluster.wait_redundant()
+
+
+@contextlib.contextmanager
+def stream(cluster, url, *words):
+    """Gives the process of a client that has got its first event, and a function that counts its events."""
+    with tempfile.NamedTemporaryFile() as events, subprocess.Popen(["curl", "-sN", "--noproxy", "*", *words, url], stdout=events) as curl:
+        def count():
+            return pathlib.Path(events.name).read_bytes().count(b"\ndata: ")
+        try:
+            cluster.wait(count, 10, "the first event")
+            yield curl, count
+        finally:
+            curl.kill()
+
+
+def test_a_token_takes_its_streams_along(make_cluster):
+    people = People(make_cluster(2), read_needs_token=True)
+    cluster, (first, second) = people.cluster, people.cluster.members
+    with contextlib.ExitStack() as stack:
+        streams = {}
+        for name, *words in ("kept",), ("revoked",), ("expires", "--expires", "10s"):
+            token = people.add(second, name, "--read", *words).read_text(encoding="utf-8").strip()
+            streams[name] = [stack.enter_context(stream(cluster, people.urls[second] + path, "-H", f"Authorization: Bearer {token}"))[0]
+                             for path in ("/v1/topology/stream", "/v1/dashboard/stream")]
+
+        def have_ended(name):
+            return [curl.poll() is not None for curl in streams[name]]
+        first.ttorch("token", "revoke", "revoked")
+        cluster.wait(lambda: all(have_ended("revoked")), PROMISED, "the streams of the revoked token end")
+        cluster.wait(lambda: all(have_ended("expires")), 10 + PROMISED, "those of the expired token end")
+        assert not any(have_ended("kept"))
+
+
+def test_another_ca_ends_the_streams_of_https(make_cluster):
+    secured = Secured(make_cluster(1))
+    files, clients = secured.directory, secured.directory / "clients.pem"
+    shutil.copy(files / "ca.pem", clients)
+    secured.start(client_ca_file=str(clients))
+    with stream(secured.cluster, f"https://127.0.0.1:{secured.port}/v1/dashboard/stream", "--cacert", files / "ca.pem",
+                "--cert", files / "client.pem", "--key", files / "client.key") as (curl, count):
+        clients.write_bytes((files / "other-ca.pem").read_bytes() + (files / "ca.pem").read_bytes())
+        reload(secured.member)
+        before = count()
+        secured.cluster.wait(lambda: count() > before + 1, 10, "a further CA takes no right away")
+        shutil.copy(files / "other-ca.pem", clients)
+        reload(secured.member)
+        curl.wait(PROMISED)
