@@ -450,10 +450,16 @@ static void connection_enter(struct http_connection *ours) {
     struct http_server *server = ours->server;
     const struct sockaddr unused = {.sa_family = server->local ? AF_UNIX : AF_INET};
     share_leave(&ours->step);
+    /* Connections that were ended count against its limit until it has run. It would refuse this one for them. */
+    if (MHD_get_daemon_info(server->daemon, MHD_DAEMON_INFO_CURRENT_CONNECTIONS)->num_connections >=
+        2 * server->connections_max)
+        MHD_run(server->daemon);
     server->entering = ours;
-    (void)MHD_add_connection(server->daemon, ours->fd, &unused, sizeof unused);
+    bool is_added = MHD_add_connection(server->daemon, ours->fd, &unused, sizeof unused) == MHD_YES;
+    require(server->entering == NULL || !is_added);
     if (server->entering != NULL)
         connection_free(server->entering);
+    server->entering = NULL;
 }
 
 /* Ends a stalled handshake of a greedier address, if that is needed to have a place. */
@@ -737,6 +743,8 @@ static int on_no_certificate(gnutls_session_t session, const gnutls_datum_t *aut
 /* As tolerant as possible: HAProxy's checks with HTTP/1.1 have no Host, and libmicrohttpd 1.0 answers them with 400
  * else. */
 #define TOLERANT (-1)
+/* MHD_USE_NO_THREAD_SAFETY. Without it, libmicrohttpd 1.0 would take a new connection only in its next run. */
+#define USE_NO_THREAD_SAFETY (1u << 19)
 
 /* Its own limit has room for connections that were ended, and that it has not closed yet. */
 static struct MHD_Daemon *daemon_start(struct http_server *server) {
@@ -748,6 +756,8 @@ static struct MHD_Daemon *daemon_start(struct http_server *server) {
     unsigned flags = MHD_USE_EPOLL | MHD_ALLOW_SUSPEND_RESUME | MHD_USE_NO_LISTEN_SOCKET;
     if (server->tls != NULL)
         flags |= MHD_USE_TLS;
+    if (strtoul(MHD_get_version(), NULL, 10) >= 1) /* of the library that runs, which can be newer than its header */
+        flags |= USE_NO_THREAD_SAFETY;
     return MHD_start_daemon(flags, 0, NULL, NULL, on_request, server, MHD_OPTION_NOTIFY_COMPLETED, on_completed, NULL,
                             MHD_OPTION_CONNECTION_LIMIT, 2 * server->connections_max, MHD_OPTION_NOTIFY_CONNECTION,
                             on_connection, server, MHD_OPTION_CONNECTION_MEMORY_LIMIT, (size_t)HTTP_CONNECTION_BYTES,
