@@ -120,9 +120,11 @@ status privilege_leave_root(struct error *error) {
 
 bool privilege_give_up_root(void) { return !privilege_has_root() || setresuid(geteuid(), geteuid(), geteuid()) == 0; }
 
+bool privilege_acts_as_user(void) { return dropped_to != 0 && geteuid() != 0; }
+
 /* TIOCSTI works only on the controlling terminal. If the leader of a session gave that up, it would hang up. */
 void privilege_leave_terminal(void) {
-    bool must_leave = dropped_to != 0 && geteuid() != 0 && getsid(0) != getpid();
+    bool must_leave = privilege_acts_as_user() && getsid(0) != getpid();
     int terminal = must_leave ? open("/dev/tty", O_RDONLY | O_NONBLOCK | O_CLOEXEC) : -1;
     if (terminal < 0)
         return;

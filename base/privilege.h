@@ -15,6 +15,8 @@
 bool privilege_has_root(void);
 /* Whether it has dropped them, and can take them back. */
 bool privilege_is_dropped(void);
+/* Whether root has started this process, and it acts as another user now; also after it has given root up. */
+bool privilege_acts_as_user(void);
 /* Returns the user postgres; on a host without that user, nobody. */
 uid_t privilege_usual_user(void);
 /* Returns the user to whom this process has dropped its rights; before that, the usual one. */

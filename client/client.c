@@ -66,7 +66,7 @@ static CURLcode perform(CURL *curl, const struct client *client) {
         return libcurl.easy_perform(curl);
     for (unsigned i = PIN_CA; i < PINS; i++)
         if (paths[i] != NULL)
-            pin_file(curl, options[i], pins[i] = named_open(paths[i], O_PATH | O_CLOEXEC));
+            pin_file(curl, options[i], pins[i] = named_open(paths[i], O_RDONLY | O_NONBLOCK | O_CLOEXEC));
     bool is_roots = paths[PIN_SOCKET] == NULL || !privilege_is_dropped();
     if (!is_roots && (pins[PIN_SOCKET] = open(paths[PIN_SOCKET], O_PATH | O_CLOEXEC)) >= 0 &&
         (is_roots = fstat(pins[PIN_SOCKET], &socket) == 0 && socket.st_uid == privilege_user()))

@@ -12,6 +12,7 @@
 #include "base/privilege.h"
 #include "base/program.h"
 #include "base/str.h"
+#include "base/terminal.h"
 #include "base/version.h"
 #include "config/config.h"
 #include "config/container/user.h"
@@ -87,6 +88,7 @@ static status check_container(const struct config *config, struct error *error) 
 }
 
 static int check(struct config *config) {
+    terminal_guard_output();
     struct error error;
     leave_directory();
     if (check_as_user(given.config, &error) != OK)

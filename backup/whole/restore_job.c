@@ -105,9 +105,10 @@ static void copy_output(int pipes[2][2]) {
         int i = poll(ends, 2, -1) <= 0 ? -1 : ends[0].revents != 0 ? 0 : 1;
         ssize_t length = i >= 0 ? read(ends[i].fd, text, sizeof text) : -1;
         if (length > 0)
-            (void)!write(STDOUT_FILENO + i, text, (size_t)length);
+            fwrite(text, 1, (size_t)length, i == 0 ? stdout : stderr);
         else if (length == 0)
             ends[i].fd = -1;
+        fflush(stdout);
     }
 }
 

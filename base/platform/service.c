@@ -109,9 +109,19 @@ bool service_has_property(const char *unit, const char *property, const char *va
 }
 
 void service_print_log(const char *unit, const char *program) {
-    (void)run_aloud((const char *const[]){"journalctl", "--no-pager", "--output=cat", "--lines=5", "--unit", unit,
-                                          program != NULL ? "--identifier" : NULL, program, NULL},
-                    NULL);
+    char text[8192]; /* the unit's user chooses these bytes, so they must pass base/terminal.h */
+    const char *const argv[] = {"journalctl",
+                                "--no-pager",
+                                "--output=cat",
+                                "--lines=5",
+                                "--unit",
+                                unit,
+                                program != NULL ? "--identifier" : NULL,
+                                program,
+                                NULL};
+    AS_ROOT;
+    (void)subprocess_ask(argv, STDERR_FILENO, text, sizeof text, NULL);
+    fputs(text, stdout);
 }
 
 status service_write_drop_in(const char *place, const char *unit, const char *name, const char *text,

@@ -4,11 +4,14 @@
 #include <fcntl.h>
 #include <poll.h>
 #include <signal.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/mman.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "base/privilege.h"
 #include "base/proc.h"
 #include "base/process/fork.h"
 #include "base/time.h"
@@ -94,13 +97,13 @@ static int descriptor_of(int stream, int kept, int nothing) {
 }
 
 static _Noreturn void become_program(const struct subprocess *subprocess, const char **environment, int kept,
-                                     int reports) {
+                                     int reports, bool hides_input) {
     int nothing = open("/dev/null", O_RDWR | O_CLOEXEC);
     dup2(descriptor_of(subprocess->output, kept, nothing), STDOUT_FILENO);
     dup2(descriptor_of(subprocess->errors, kept, nothing), STDERR_FILENO);
     if (subprocess->input > STDIN_FILENO)
         dup2(subprocess->input, STDIN_FILENO);
-    else if (subprocess->is_bound || subprocess->has_own_session || subprocess->is_detached)
+    else if (subprocess->is_bound || subprocess->has_own_session || subprocess->is_detached || hides_input)
         dup2(nothing, STDIN_FILENO);
     if (subprocess->is_detached)
         detach(reports);
@@ -122,9 +125,10 @@ static pid_t start_child(const struct subprocess *subprocess, int kept, int *ret
     if (pipe2(reports, O_CLOEXEC) != 0)
         return -1;
     const char **environment = inherit_environment(subprocess->inherits, subprocess->variable);
+    bool hides_input = !subprocess->is_interactive && privilege_acts_as_user() && isatty(STDIN_FILENO);
     pid_t child = environment != NULL ? fork_process(options) : -1;
     if (child == 0)
-        become_program(subprocess, environment, kept, reports[1]);
+        become_program(subprocess, environment, kept, reports[1], hides_input);
     free(environment);
     close(reports[1]);
     if (child < 0)
@@ -274,11 +278,28 @@ static int run_to_end(const struct subprocess *subprocess, struct error *error) 
     return explain_end(subprocess, how, is_in_time, error);
 }
 
+/* The user to whom root has dropped its rights can choose the program. With a descriptor of root's terminal, it could
+ * read what root types later. So it writes into a file, which is then printed through base/terminal.h. */
+static int run_away_from_terminal(const struct subprocess *given, struct error *error) {
+    struct subprocess subprocess = *given;
+    char chunk[4096];
+    int file = memfd_create("output", MFD_CLOEXEC);
+    subprocess.output = isatty(given->output) ? file >= 0 ? file : STREAM_DROPPED : given->output;
+    subprocess.errors = isatty(given->errors) ? file >= 0 ? file : STREAM_DROPPED : given->errors;
+    int code = run_to_end(&subprocess, error);
+    ssize_t length;
+    for (off_t at = 0; (length = pread(file, chunk, sizeof chunk, at)) > 0; at += length)
+        fwrite(chunk, 1, (size_t)length, stderr);
+    if (file >= 0)
+        close(file);
+    return code;
+}
+
 int subprocess_run(const struct subprocess *subprocess, struct error *error) {
     const struct sigaction ignore = {.sa_handler = SIG_IGN};
     struct sigaction interrupt, quit;
     if (!subprocess->is_interactive)
-        return run_to_end(subprocess, error);
+        return privilege_acts_as_user() ? run_away_from_terminal(subprocess, error) : run_to_end(subprocess, error);
     sigaction(SIGINT, &ignore, &interrupt);
     sigaction(SIGQUIT, &ignore, &quit);
     int code = run_to_end(subprocess, error);

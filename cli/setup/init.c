@@ -383,7 +383,7 @@ static int run(void) {
         return EXIT_FAILED;
     host_make_absolute(&given.file);
     host_make_absolute(&given.key_file);
-    host_make_absolute(&given.state_directory);
+    host_make_directory_absolute(&given.state_directory);
     host_make_directory_absolute(&given.bin_directory);
     host_make_directory_absolute(&given.data_directory);
     bool exists;

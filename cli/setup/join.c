@@ -271,7 +271,7 @@ static int run(void) {
     }
     host_make_absolute(&given.file);
     host_make_absolute(&given.key_file);
-    host_make_absolute(&given.state_directory);
+    host_make_directory_absolute(&given.state_directory);
     host_make_directory_absolute(&given.bin_directory);
     host_make_directory_absolute(&given.data_directory);
     if (!invitation_parse(&invitation, given.token) && router_token_is_meant(given.token))

@@ -25,5 +25,4 @@ runcmd:
   - sed -i 's/^#*create_main_cluster.*/create_main_cluster = false/' /etc/postgresql-common/createcluster.conf
   - curl --fail --silent --show-error --location --output /var/cache/ttorch.deb https://packages.example.org/ttorch.deb
   - apt-get install --yes /var/cache/ttorch.deb
-  - chown postgres:postgres /etc/ttorch
   - systemctl enable --now ttorchd@ttorch

@@ -40,7 +40,7 @@ STEPS = {  # where the paths come from: the functions of each file that act as r
     "the system's own places and programs": {
         "base/platform/debian.c": "debian_set_start",
         "base/platform/firewalld.c": "ask firewalld_open",
-        "base/platform/service.c": "run_aloud service_has_property service_write_drop_in service_remove_drop_in",
+        "base/platform/service.c": "run_aloud service_has_property service_print_log service_write_drop_in service_remove_drop_in",
         "base/platform/starter.c": "keep_runtime_directories write_unit enter_unit rearm",
         "base/platform/units.c": "ask_systemd",
         "cli/adopt/giveback.c": "prepare_directory",

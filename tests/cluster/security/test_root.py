@@ -177,6 +177,26 @@ def test_the_owner_of_a_named_directory_gets_no_rights(member, make_roots):
     assert roots.ran.read_text(encoding="utf-8").split() == [str(user().pw_uid)] * 2
 
 
+def test_a_program_of_the_user_gets_no_descriptor_of_roots_terminal(idle, make_roots):
+    roots, programs = make_roots(idle), idle.cluster.directory / "programs"
+    programs.mkdir()
+    (programs / "postgres").write_text(f"#!/bin/sh\nfor n in 0 2; do [ -t $n ] && echo terminal || echo none; done >{roots.ran}\n"
+                                       "printf 'ran \\033[2J\\n' >&2\n", encoding="utf-8")
+    (programs / "postgres").chmod(0o755)
+    for program in postgres_programs().iterdir():
+        if program.name != "postgres":
+            (programs / program.name).symlink_to(program)
+    idle.write_config(postgresql={"bin_directory": str(programs)})
+    outside, terminal = pty.openpty()
+    subprocess.run([idle.cluster.program("ttorchd"), "--check", "--config", idle.config], stdin=terminal, stdout=terminal, stderr=terminal,
+                   timeout=60, check=False)
+    shown = os.read(outside, 65536)
+    os.close(outside)
+    os.close(terminal)
+    assert roots.ran.read_text(encoding="utf-8").split() == ["none", "none"], shown
+    assert b"ran \\u001b" in shown and b"\x1b" not in shown, shown
+
+
 def test_init_creates_only_the_directories_of_its_command_line(idle, make_roots):
     roots = make_roots(idle)
     data, state = roots.place / "new/data", roots.place / "state"
