@@ -21,6 +21,17 @@ struct character character_read(const char *text);
 bool controls_occur(const char *text);
 /* Replaces each of them by a space. */
 void controls_blank(char *text);
+/* A name for a message, in which a line end could forge a hint. Valid until the end of the enclosing block. */
+#define ON_ONE_LINE(name) controls_blank_copy(STR_FORMAT("%s", name))
+static inline char *controls_blank_copy(char *copy) {
+    controls_blank(copy);
+    return copy;
+}
+
+/* Returns the value for the option -d of psql or pg_restore. They would read a name with "=" or ":" as a connection
+ * string, so such a name gets one that has only the name. The text is valid until the end of the enclosing block. */
+#define DATABASE_WORD(name) database_word((char[STR_FORMAT_SIZE]){""}, name)
+const char *database_word(char *buffer, const char *name);
 
 /* Use SHELL_QUOTE or SHELL_WORD. `buffer` has STR_FORMAT_SIZE bytes. */
 char *shell_quote(char *buffer, const char *word, bool always);

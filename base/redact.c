@@ -122,13 +122,18 @@ void redact_server_message(char *message) {
 void redact_client_error(char *message) {
     /* clang-format off */
     static const char *const known[] = {
-        "canceling statement due to ", "cannot execute ", "column \"", "could not extend file ", "could not obtain lock ",
-        "could not open file ", "could not read block", "could not serialize access ", "could not write ",
+        "canceling statement due to ", "cannot execute INSERT ", "cannot execute UPDATE ", "cannot execute DELETE ",
+        "cannot execute SELECT FOR ", "cannot execute nextval() ",
+        "column \"", "could not extend file ", "could not obtain lock ",
+        "could not open file ", "could not read block", "could not serialize access ", "could not write block",
+        "could not write to file \"", "could not write to log file ", "could not write to hash-join ",
         "current transaction is aborted", "database is not accepting commands", "deadlock detected", "division by zero",
         "duplicate key value violates ", "insert or update on table ", "integer out of range",
         "invalid input syntax for type ", "invalid page in block ", "new row for relation ", "nextval: reached ",
         "no partition of relation ", "null value in column ", "out of memory", "out of shared memory",
-        "permission denied for ", "relation \"", "syntax error at ", "update or delete on table ",
+        "permission denied for table ", "permission denied for schema ", "permission denied for sequence ",
+        "permission denied for function ", "permission denied for view ", "permission denied for database ",
+        "relation \"", "syntax error at ", "update or delete on table ",
         "value too long for type "};
     /* clang-format on */
     size_t i = 0;

@@ -196,6 +196,10 @@ const char *status_slot_not_ready(const struct cluster_status *cluster, const ch
     return json_string_value(json_array_get(status_member(cluster, name)->slots_not_ready, 0));
 }
 
+bool status_is_left_behind(const struct cluster_status *cluster, const struct member_status *member) {
+    return row_where(json_object_get(cluster->json, "left_behind"), "name", member->name) != NULL;
+}
+
 bool member_is_silent(const struct member_status *member) {
     return STR_IS_ONE_OF(member->state, "unreachable", "unknown");
 }

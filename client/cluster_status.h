@@ -48,6 +48,8 @@ bool status_is_remote(const struct cluster_status *cluster, const struct member_
 bool status_admits_clients(const struct cluster_status *cluster);
 /* The same, and the primary has lately reported that its PostgreSQL runs. */
 bool status_accepts_writes(const struct cluster_status *cluster);
+/* The cluster was recovered without this member. */
+bool status_is_left_behind(const struct cluster_status *cluster, const struct member_status *member);
 /* True if it has joined, but nothing has been heard of it lately. */
 bool member_is_silent(const struct member_status *member);
 /* False if nothing has been heard of the member lately, or ever. */

@@ -17,6 +17,7 @@
 #define RESTORED_SUFFIX ".next"
 
 #define CONFIG_DEFAULT_FILE     "/etc/ttorch/ttorch.yaml"
+#define CONFIG_DEFAULT_KEY      "/etc/ttorch/cluster.key"
 #define CONFIG_PUBLIC_DIRECTORY "/var/cache/ttorch" /* CacheDirectory of the unit */
 /* Whether that is a name in /etc/ttorch, where root has said that it is ttorchd's settings file. */
 bool config_is_installed(const char *file);

@@ -12,6 +12,7 @@
 #include "config/edit.h"
 #include "config/needs.h"
 #include "config/variable_values.h"
+#include "model/authority.h"
 #include "pgctl/settings/password.h"
 
 static const char *refusal(const struct core *core, const Member *member, uint32_t id) {
@@ -30,8 +31,11 @@ static const char *refusal(const struct core *core, const Member *member, uint32
 /* ---- the settings file ---- */
 
 /* Copies the settings without those that are about this host, or about members, whom the cluster knows better. */
-static status copy_settings(const char *file, char *to, size_t size, struct error *error) {
-    static const char *const own[] = {"cluster", "member", "members", "join", "key_file", "routers", NULL};
+static status copy_settings(const char *file, const Member *member, char *to, size_t size, struct error *error) {
+    /* The passphrase of the CA's key is only for members that keep that key. */
+    const char *const own[] = {
+        "cluster", "member", "members", "join", "key_file", "routers", authority_is_kept_by(member) ? NULL : "tls",
+        NULL};
     char *text = variables_own_text(file, error);
     status result = text != NULL ? settings_plain(&text, own, error) : FAILED;
     if (result == OK && strlen(text) >= size)
@@ -122,7 +126,8 @@ void invite_answer(void *user, const char *name, uint32_t id, PeerWelcome *ret_w
     const char *why = refusal(&daemon->core, member, id);
     struct error error = {""};
     if (why == NULL &&
-        copy_settings(daemon->config->file, ret_welcome->settings, sizeof ret_welcome->settings, &error) == OK &&
+        copy_settings(daemon->config->file, member, ret_welcome->settings, sizeof ret_welcome->settings, &error) ==
+            OK &&
         copy_keys(daemon->config, member, ret_welcome->keys, &error) == OK &&
         copy_password(daemon->config, member, ret_welcome->password, &error) == OK) {
         name_members(topology, ret_welcome->members, sizeof ret_welcome->members);

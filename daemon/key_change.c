@@ -178,20 +178,32 @@ bool key_change_hear(struct daemon *daemon, const char *from, Message *message) 
     return true;
 }
 
+static KeyReport locate(const Peer *peer, const KeyOrder *order) {
+    KeyReport report = {.serial = order->serial, .port = peer != NULL ? peer->peer_port : 0};
+    snprintf(report.host, sizeof report.host, "%s", peer != NULL ? peer->peer_host : "");
+    return report;
+}
+
 /* An observer's report is its last one. The command repeats its order until the serial fits. */
 static KeyReport serve_order(struct daemon *daemon, const struct connection *connection, const KeyOrder *order) {
     const Member *target = topology_member_named(&daemon->core.topology, order->member);
     KeyReport refused = {.serial = order->serial};
-    if (daemon->ending || daemon->core.topology.cluster_id == 0)
+    if (daemon->ending || !(daemon->core.synced || daemon->core.removed))
         return (KeyReport){0};
     if (order->cluster_id != daemon->core.topology.cluster_id) { /* a copy has the same key and the same names */
         snprintf(refused.refusal, sizeof refused.refusal, "another cluster answers at its address");
         return refused;
     }
-    if (strcmp(order->member, daemon->config->member) == 0)
+    if (target == NULL || target->id != order->member_id || daemon->core.removed) {
+        snprintf(refused.refusal, sizeof refused.refusal, "a host that was removed or replaced answers for it");
+        return refused;
+    }
+    if (order->locates)
+        return locate(topology_peer(&daemon->core.topology, target->id), order);
+    if (target->id == daemon->core.self)
         return answer_order(daemon, order,
                             STR_FORMAT("member %s on %s from %s", connection->caller, order->member, connection->name));
-    if (target == NULL || !target->observer) {
+    if (!target->observer) {
         snprintf(refused.refusal, sizeof refused.refusal, "%s answers at its address", daemon->config->member);
         return refused;
     }

@@ -21,7 +21,7 @@ struct remedy_text sql_remedy(const char *words, const char *database, const cha
     if (words != NULL)
         str_append(remedy.text, sizeof remedy.text, " %s", words);
     if (database != NULL)
-        append_option(options, "-d", database);
+        append_option(options, "-d", DATABASE_WORD(database));
     append_option(options, "-c", sql);
     bool fits = strlen(remedy.text) + strlen(options) < sizeof remedy.text && !controls_occur(sql) &&
                 (database == NULL || !controls_occur(database));

@@ -69,10 +69,29 @@ static status put_copy(const struct backups *backups, const json_t *copy, struct
     return result;
 }
 
+/* Returns the stored copy, or NULL with an error. */
+static json_t *get_copy(const struct backups *backups, struct error *error) {
+    const char *const options[] = {"--raw", FIRST_REPOSITORY, COPY_PATH(backups), NULL};
+    char text[CERTIFICATE_PEM_MAX];
+    if (backups_read(backups, "repo-get", options, text, sizeof text, error) != OK)
+        return NULL;
+    json_t *copy = json_loads(text, 0, NULL);
+    return copy != NULL ? copy : json_object();
+}
+
+/* A member that lacks the passphrase must not remove the protection that another one has given the key. */
+static bool is_locked_by_another(const struct backups *backups, const json_t *tls) {
+    struct error ignored; /* there is no copy yet */
+    json_auto_t *stored = get_copy(backups, &ignored);
+    return strcmp(text_of(stored, "lock"), "own") == 0 && strcmp(text_of(stored, "root"), text_of(tls, "root")) == 0;
+}
+
 static status store(const struct backups *backups, const json_t *tls, char *keys, struct error *error) {
     char buffer[PASSPHRASE_MAX];
     const char *passphrase;
     bool has_own = backups->config->tls.passphrase_file[0] != '\0';
+    if (!has_own && is_locked_by_another(backups, tls))
+        return OK;
     if (read_passphrase(backups, has_own ? "own" : "repository", buffer, &passphrase, error) != OK)
         return FAILED;
     json_auto_t *copy = json_pack("{s:s, s:s, s:s, s:s}", "root", text_of(tls, "root"), "next", text_of(tls, "next"),
@@ -100,13 +119,12 @@ status authority_copy_store(const struct backups *backups, const struct client *
 }
 
 status authority_copy_restore(const struct backups *backups, const struct client *client, struct error *error) {
-    const char *const options[] = {"--raw", FIRST_REPOSITORY, COPY_PATH(backups), NULL};
-    char text[CERTIFICATE_PEM_MAX], buffer[PASSPHRASE_MAX], key[AUTHORITY_LINE_MAX];
+    char buffer[PASSPHRASE_MAX], key[AUTHORITY_LINE_MAX];
     const char *passphrase;
-    if (backups_read(backups, "repo-get", options, text, sizeof text, error) != OK)
-        return FAILED;
-    json_auto_t *copy = json_loads(text, 0, NULL);
+    json_auto_t *copy = get_copy(backups, error);
     json_auto_t *answer = NULL;
+    if (copy == NULL)
+        return FAILED;
     if (*text_of(copy, "root_key") == '\0')
         return error_set(error, "the repository has no key of it; create another CA with \"ttorch tls enable\"");
     if (read_passphrase(backups, text_of(copy, "lock"), buffer, &passphrase, error) != OK)

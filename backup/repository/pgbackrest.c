@@ -539,7 +539,12 @@ status backups_try_manifest(const struct backups *backups, const char *label, bo
     if (read_info(backups, STR_FORMAT("--set=%s", label), &stanza, error) != OK)
         return FAILED;
     *ret_loads = row_where(json_object_get(stanza, "backup"), "label", label) != NULL;
-    return OK;
+    const json_t *found = json_object_get(json_array_get(json_object_get(stanza, "repo"), 0), "status");
+    const char *message = text_of(found, "message");
+    bool is_about_content = strstr(message, "FormatError]") != NULL || strstr(message, "[ChecksumError]") != NULL ||
+                            strstr(message, "[FileMissingError]") != NULL || strstr(message, "[CryptoError]") != NULL;
+    /* A repository that does not answer says nothing about the manifest. */
+    return *ret_loads || is_about_content ? OK : check_first_repository(stanza, false, error);
 }
 
 status backups_look_for_tablespaces(const struct backups *backups, const char *label, bool *ret_found,

@@ -65,25 +65,13 @@ static status open_databases(const struct restored *restored, struct error *erro
 
 /* ---- the file ---- */
 
-/* "dbname='my shop'": pg_dump reads a name with "=" in it as a whole connection string. */
-static void quote_database(const char *name, char ret_text[static 160]) {
-    char *at = ret_text + sprintf(ret_text, "dbname='");
-    for (; *name != '\0'; name++) {
-        if (*name == '\'' || *name == '\\')
-            *at++ = '\\';
-        *at++ = *name;
-    }
-    strcpy(at, "'");
-}
-
 static status run_dump(const struct restored *restored, const struct contents *contents, int output, bool is_sql,
                        struct error *error) {
-    char database[160];
     int count = PQntuples(contents->tables.names), used = 0;
     const char **argv = calloc((size_t)count * 2 + 8, sizeof *argv);
     if (argv == NULL)
         return error_set(error, "out of memory");
-    quote_database(contents->tables.database, database);
+    const char *database = DATABASE_WORD(contents->tables.database);
     argv[used++] = "pg_dump";
     argv[used++] = is_sql ? "--format=plain" : "--format=custom";
     argv[used++] = contents->encoding;
@@ -146,7 +134,6 @@ static const char *as_postgres(void) { return privilege_has_root() ? "runuser -u
 /* root has no role in PostgreSQL, and the user postgres cannot open the file. A new database has its settings before
  * its tables. */
 static void print_client(const struct load *load, const char *program) {
-    char conninfo[160];
     const struct config *config = load->restored->backups->config;
     bool creates = creates_database(&load->contents->tables, load->is_sql);
     const char *database = creates ? "postgres" : load->contents->tables.database, *locale = load->contents->monetary;
@@ -156,8 +143,7 @@ static void print_client(const struct load *load, const char *program) {
                creates ? " -cdefault_transaction_read_only=off -crole=none" : "");
     /* With -h, Debian's wrapper would choose the newest release. */
     printf("%s/%s -d ", load->restored->programs, program);
-    quote_database(database, conninfo);
-    print_quoted(strpbrk(database, "=:") != NULL ? conninfo : database);
+    print_quoted(DATABASE_WORD(database));
     printf(" -p %u -h ", config->postgresql.port);
     print_quoted(config->postgresql.socket_directory);
 }

@@ -108,7 +108,8 @@ static status look_into(struct search *search, PGconn *connection, const char *d
     if (result != OK || !has_all)
         return result;
     if (*chosen != '\0') {
-        error_set(error, "the databases \"%s\" and \"%s\" had a table \"%s\"", chosen, database, names[0]);
+        error_set(error, "the databases \"%s\" and \"%s\" had a table \"%s\"", ON_ONE_LINE(chosen),
+                  ON_ONE_LINE(database), names[0]);
         return error_hint(error, "Name one of them: --database %s", SHELL_QUOTE(database));
     }
     snprintf(chosen, sizeof search->tables->database, "%s", database);

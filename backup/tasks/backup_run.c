@@ -230,11 +230,10 @@ static status make_backup(const struct client *client, const struct backups *bac
                       ? make_backup_with(backups, own, kind, options, 0, aftermath, error)
                       : make_backup_of_standby(backups, own, kind, aftermath, error);
     if (made != OK || lineage_archive(backups, own, error) != OK ||
-        authority_copy_store(backups, client, error) != OK ||
         check_newest(backups, own->primary, aftermath, error) != OK)
         return FAILED;
     expire(backups, own, aftermath);
-    return OK;
+    return authority_copy_store(backups, client, error);
 }
 
 /* ---- a restore test ---- */

@@ -37,24 +37,39 @@ static status exchange(struct conversation *conversation, const struct config *o
 }
 
 /* The key file is read each time, because this host's ttorchd changes it too. */
-static status ask(const struct key_holder *holder, const struct config *own, KeyReport *ret_report,
-                  struct error *error) {
-    const struct config_member *voter =
-        config_find_member(own, holder->is_observer ? own->member : holder->order.member);
+static status ask_at(const char *host, uint16_t port, const struct config *own, const KeyOrder *order,
+                     KeyReport *ret_report, struct error *error) {
     struct conversation *conversation = NULL;
     struct keys keys;
-    if (voter == NULL || voter->peer_port == 0)
-        return error_set(error, "%s does not have its address", own->file);
     status result = config_load_keys(own, &keys, error);
-    if (result == OK && conversation_open(&conversation, voter->peer_host, voter->peer_port, &keys, error) != OK)
-        result = error_prefix(error, "could not connect to %s:%u", voter->peer_host, voter->peer_port);
+    if (result == OK && conversation_open(&conversation, host, port, &keys, error) != OK)
+        result = error_prefix(error, "could not connect to %s:%u", host, port);
     if (result == OK)
-        result = exchange(conversation, own, &holder->order, ret_report, error);
+        result = exchange(conversation, own, order, ret_report, error);
     conversation_close(conversation);
     explicit_bzero(&keys, sizeof keys);
-    if (result == OK && ret_report->serial != holder->order.serial)
+    if (result == OK && ret_report->serial != order->serial)
         return error_set(error, "it has not answered");
     return result;
+}
+
+/* This host's ttorchd knows where a voter is. The settings file can still have the address of a host that was replaced.
+ */
+static status ask(struct key_holder *holder, const struct config *own, KeyReport *ret_report, struct error *error) {
+    const struct config_member *self = &own->members[own->self];
+    KeyOrder question = {.serial = holder->order.serial,
+                         .cluster_id = holder->order.cluster_id,
+                         .member_id = holder->order.member_id,
+                         .locates = true};
+    if (holder->is_observer || strcmp(holder->order.member, own->member) == 0)
+        return ask_at(self->peer_host, self->peer_port, own, &holder->order, ret_report, error);
+    memcpy(question.member, holder->order.member, sizeof question.member);
+    if (holder->address.port == 0 &&
+        ask_at(self->peer_host, self->peer_port, own, &question, &holder->address, error) != OK)
+        return FAILED;
+    if (holder->address.port == 0)
+        return error_set(error, "the cluster has not recorded its address");
+    return ask_at(holder->address.host, (uint16_t)holder->address.port, own, &holder->order, ret_report, error);
 }
 
 static status check_done(const KeyOrder *order, const KeyReport *report, struct error *error) {

@@ -6,8 +6,9 @@
 
 struct key_holder {
     bool is_observer;
-    KeyOrder order;   /* its `member` is the holder's name */
-    KeyReport report; /* the answer to the last order that it has got */
+    KeyReport address; /* of a voter; its port is 0 until that is known */
+    KeyOrder order;    /* its `member` is the holder's name */
+    KeyReport report;  /* the answer to the last order that it has got */
 };
 
 struct key_holders {

@@ -43,6 +43,10 @@ static status check_members(const struct cluster_status *cluster, struct error *
         if (member->leaves)
             return error_set_hint(error, "Wait until \"ttorch member list\" no longer shows it.",
                                   "%s is being removed, and would get the new key", member->name);
+        if (!member_answers(member) && status_is_left_behind(cluster, member))
+            return error_set_hint(
+                error, "Run \"ttorch rejoin\" on its host. Or erase that host, and then remove the member.",
+                "the cluster was recovered without %s, and with a new key it could not stop that member", member->name);
         if (!member_answers(member))
             return error_set_hint(error,
                                   STR_FORMAT("Start its ttorchd, or run \"ttorch member remove %s\".", member->name),
@@ -51,12 +55,16 @@ static status check_members(const struct cluster_status *cluster, struct error *
             return error_set_hint(error, "Upgrade it, or use the three steps of \"ttorch key --help\".",
                                   "%s runs a ttorch before 0.6.0", member->name);
     }
+    if (!status_accepts_writes(cluster) && cluster->following == NULL)
+        return error_set_hint(error, "Run this again when \"ttorch status\" shows a primary.",
+                              "no primary runs, which would have to store the new replication password");
     return OK;
 }
 
 static void add_holder(const struct cluster_status *cluster, const struct member_status *member) {
     struct key_holder *holder = &rotation.holders.list[rotation.holders.count++];
     *holder = (struct key_holder){.is_observer = strcmp(member->duty, "observer") == 0,
+                                  .order.member_id = (uint32_t)member->id,
                                   .order.cluster_id = strtoull(cluster->cluster_id, NULL, 16)};
     snprintf(holder->order.member, sizeof holder->order.member, "%s", member->name);
     snprintf(holder->order.person, sizeof holder->order.person, "%s", person_find().name);

@@ -145,8 +145,12 @@ static void warn_of_upgrade(const struct cluster_status *cluster, const struct m
 }
 
 /* A member that never joined has got no secret. */
-static void advise_new_key(const struct member_status *member, const char *when) {
-    if (strcmp(member->state, "invited") != 0)
+static void advise_new_key(const struct cluster_status *cluster, const struct member_status *member, const char *when) {
+    if (status_is_left_behind(cluster, member))
+        printf(
+            "Erase the former host of %s before you change the key: it could return as a primary that nothing stops.\n",
+            member->name);
+    else if (strcmp(member->state, "invited") != 0)
         printf("The former host of %s still has its key. Unless you trust that host or erase it, run \"ttorch key "
                "rotate\" %s.\n",
                member->name, when);
@@ -183,7 +187,7 @@ static int remove_member(const struct client *client) {
     if (code != EXIT_DONE)
         return code;
     printf("%s was removed.\n", given.name);
-    advise_new_key(member, "now");
+    advise_new_key(cluster, member, "now");
     advise_on_authority(client, member);
     return EXIT_DONE;
 }
@@ -220,7 +224,7 @@ static int replace(const struct client *client) {
         json_decref(body);
         return EXIT_FAILED;
     }
-    advise_new_key(member, "when the new one has joined");
+    advise_new_key(own, member, "when the new one has joined");
     advise_on_authority(client, member);
     return invite(client, cli_settings_file(), body);
 }

@@ -42,13 +42,15 @@ static status keep_files(char **text, const char *directory, const struct config
                  {"http.certificate_file", config->http_certificate_file},
                  {"http.key_file", config->http_key_file},
                  {"http.client_ca_file", config->http_client_ca_file},
+                 {"tls.passphrase_file", config->tls.passphrase_file},
                  {"routers.token_file", config->routers_token_file},
                  {"pgbouncer.password_file", config->pgbouncer.password_file},
                  {"dns.update.key_file", config->dns.update.key_file}};
     for (size_t i = 0; i < sizeof files / sizeof *files; i++)
         if (keep_file(text, directory, files[i].setting, files[i].path, error) == FAILED)
             return FAILED;
-    return OK;
+    /* Its default depends on where the settings file is. */
+    return file_exists(config->tls.root_file) ? settings_set(text, "tls.root_file", config->tls.root_file, error) : OK;
 }
 
 /* The name of the original comes last: without it there are no copies. */

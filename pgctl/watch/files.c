@@ -111,7 +111,7 @@ status files_write_pgpass(struct pgctl *pgctl, struct error *error) {
     if (pgconf_pgpass(pgctl->config, pgctl->pgpass_path, &is_other, error) == FAILED)
         return FAILED;
     if (is_other)
-        strangers_end_soon(pgctl);
+        strangers_end_soon(pgctl, NULL);
     pgctl->own_files.pgpass = look_at(pgctl->pgpass_path);
     return OK;
 }

@@ -510,15 +510,15 @@ static bool same_peers(const struct slots *a, const struct slots *b) {
     return true;
 }
 
-static bool has_lost_host(const struct slots *before, const struct slots *now) {
+static void note_lost_hosts(struct pgctl *pgctl, const struct slots *now) {
+    const struct slots *before = &pgctl->slots.wanted;
     for (unsigned i = 0; i < before->count; i++) {
         unsigned k = 0;
         while (k < now->count && strcmp(before->list[i].host, now->list[k].host) != 0)
             k++;
         if (k == now->count)
-            return true;
+            strangers_end_soon(pgctl, before->list[i].host);
     }
-    return false;
 }
 
 static bool any_abandoned(const struct slots *slots) {
@@ -595,8 +595,7 @@ void pgctl_keep_slots(struct pgctl *pgctl, const struct slots *slots) {
     bool same_subscribers = keeper->known && keeper->wanted.subscribers_count == slots->subscribers_count &&
                             memcmp(keeper->wanted.subscribers, slots->subscribers,
                                    sizeof *slots->subscribers * slots->subscribers_count) == 0;
-    if (has_lost_host(&keeper->wanted, slots))
-        strangers_end_soon(pgctl);
+    note_lost_hosts(pgctl, slots);
     keeper->wanted = *slots;
     keeper->known = true;
     if (slots->major != 0 && slots->major != pgctl->editions.major) {

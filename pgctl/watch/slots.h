@@ -25,6 +25,7 @@ struct slots_keeper {
     uint64_t access;       /* whether a new session of ttorch gets in: changes with that */
     char verifier[512];    /* of the password that it was given then */
     nsec strangers_end_at; /* see strangers.h; 0 = nothing is due */
+    char strangers[4096];  /* their addresses, each behind a comma; several hosts fit */
     bool ends_strangers;   /* this round does that */
     bool checkpointed;     /* since it became primary */
     bool frees_wal;        /* this round ends with a checkpoint, for pgctl/space/held_wal.h */

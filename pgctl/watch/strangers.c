@@ -2,52 +2,48 @@
 
 #include <arpa/inet.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
+#include "base/str.h"
 #include "pgctl/state/internal.h"
 #include "pgctl/subscribers/statements.h"
 #include "pgctl/watch/strangers.sql.h"
 
 #define SETTLES_MS 1500 /* by then the new pg_hba.conf is loaded, and the primary's new password has been replayed */
 
-void strangers_end_soon(struct pgctl *pgctl) {
-    pgctl->slots.strangers_end_at = time_now() + msec(SETTLES_MS);
-    pgctl->slots.ends_strangers = false;
-}
-
-static void add_address(FILE *out, const char *host) {
+static void add_address(char *list, size_t size, const char *address) {
     struct in6_addr bytes;
-    if (inet_pton(AF_INET, host, &bytes) == 1 || inet_pton(AF_INET6, host, &bytes) == 1)
-        fprintf(out, ",%s", host);
+    bool is_one = inet_pton(AF_INET, address, &bytes) == 1 || inet_pton(AF_INET6, address, &bytes) == 1;
+    if (is_one && strlen(list) + strlen(address) + 1 < size)
+        str_append(list, size, ",%s", address);
 }
 
-/* Returns an array of PostgreSQL, to be freed; NULL when out of memory. */
-static char *list_members_addresses(const struct slots_keeper *keeper) {
-    char *text = NULL;
-    size_t length;
-    FILE *out = open_memstream(&text, &length);
-    if (out == NULL)
-        return NULL;
-    fputs("{127.0.0.1,::1", out);
-    for (const struct slot *slot = keeper->wanted.list; slot < keeper->wanted.list + keeper->wanted.count; slot++) {
-        const struct named_host *host = hosts_find(&keeper->hosts, slot->host);
-        add_address(out, slot->host);
-        for (unsigned i = 0; host != NULL && i < host->count; i++)
-            add_address(out, host->addresses[i]);
-    }
-    fputs("}", out);
-    fclose(out);
-    return text;
+static void add_host(char *list, size_t size, const struct slots_keeper *keeper, const char *name) {
+    const struct named_host *host = hosts_find(&keeper->hosts, name);
+    add_address(list, size, name);
+    for (unsigned i = 0; host != NULL && i < host->count; i++)
+        add_address(list, size, host->addresses[i]);
+}
+
+void strangers_end_soon(struct pgctl *pgctl, const char *host) {
+    struct slots_keeper *keeper = &pgctl->slots;
+    if (keeper->strangers_end_at == 0)
+        keeper->strangers[0] = '\0';
+    if (host != NULL)
+        add_host(keeper->strangers, sizeof keeper->strangers, keeper, host);
+    else
+        snprintf(keeper->strangers, sizeof keeper->strangers, ",0.0.0.0/0,::/0");
+    keeper->strangers_end_at = time_now() + msec(SETTLES_MS);
+    keeper->ends_strangers = false;
 }
 
 void strangers_want_end(struct pgctl *pgctl) {
     struct slots_keeper *keeper = &pgctl->slots;
+    char members[DATA_MEMBERS_MAX * RESOLVED_MAX * INET6_ADDRSTRLEN] = "127.0.0.1,::1";
     if (keeper->strangers_end_at == 0 || time_now() < keeper->strangers_end_at)
         return;
-    char *addresses = list_members_addresses(keeper);
-    keeper->ends_strangers = addresses != NULL;
-    if (addresses != NULL)
-        statements_take(keeper, STRANGERS_END_SQL(pgctl->config->replication.user, addresses));
-    free(addresses);
+    for (unsigned i = 0; i < keeper->wanted.count; i++)
+        add_host(members, sizeof members, keeper, keeper->wanted.list[i].host);
+    keeper->ends_strangers = true;
+    statements_take(keeper, STRANGERS_END_SQL(pgctl->config->replication.user, keeper->strangers, members));
 }

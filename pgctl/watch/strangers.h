@@ -7,7 +7,8 @@
 
 struct pgctl;
 
-/* A right was taken away. The caller begins a round of slots.h. */
-void strangers_end_soon(struct pgctl *pgctl);
+/* A right was taken away from `host`, which is among the slots' hosts; NULL: from all, with the password. The caller
+ * begins a round of slots.h. */
+void strangers_end_soon(struct pgctl *pgctl, const char *host);
 /* Adds the statement to the round of slots.h, if it is due. */
 void strangers_want_end(struct pgctl *pgctl);

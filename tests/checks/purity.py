@@ -12,7 +12,7 @@ ALLOWED = re.compile(
     r"|qsort|abs|labs"
     r"|error_set|error_prefix|error_hint"  # base/error.h
     r"|name_is_valid|host_is_\w+|text_clean"  # base/names.h
-    r"|controls_occur|shell_quote"  # base/controls.h
+    r"|controls_occur|shell_quote|database_word"  # base/controls.h
     r"|redact_text"  # base/redact.h
     r"|abort|stderr|(__)?fprintf(_chk)?|fwrite"  # only through panic
     r"|pb_\w+|\w+_msg"  # nanopb and its descriptors

@@ -5,6 +5,7 @@
 #include <signal.h>
 #include <stdlib.h>
 
+#include "base/controls.h"
 #include "base/panic.h"
 #include "base/str.h"
 #include "net/session.h"
@@ -127,9 +128,10 @@ status fence_raise(struct fence *fence, struct task *task, PGconn *live, struct 
     PGresult *prepared = db_ask(live, "SELECT gid, database FROM pg_prepared_xacts LIMIT 1", NULL, error);
     status result = prepared != NULL ? OK : FAILED;
     if (prepared != NULL && PQntuples(prepared) > 0)
-        result = error_set_hint(error, "End it with COMMIT PREPARED or ROLLBACK PREPARED, and switch again.",
-                                "the prepared transaction '%s' is open in database %s", row_text(prepared, 0, "gid"),
-                                row_text(prepared, 0, "database"));
+        result =
+            error_set_hint(error, "End it with COMMIT PREPARED or ROLLBACK PREPARED, and switch again.",
+                           "the prepared transaction '%s' is open in database %s",
+                           ON_ONE_LINE(row_text(prepared, 0, "gid")), ON_ONE_LINE(row_text(prepared, 0, "database")));
     PQclear(prepared);
     return result;
 }

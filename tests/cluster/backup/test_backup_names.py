@@ -14,9 +14,9 @@ def paste(line, directory):
 def test_a_line_end_in_a_name_fails_the_backup(make_cluster):
     member = enable(make_cluster(1), "repo1-retention-full=1")
     intact = labels(member)
-    member.query('CREATE DATABASE "it\'s\nmine"')
+    member.query('CREATE DATABASE "it\'s\r\nmine"')
     done = member.ttorch("backup", "now", "--full", timeout=120, check=False)
-    assert done.returncode != 0 and 'U&"it\'s\\000Amine"' in done.stdout + done.stderr
+    assert done.returncode != 0 and 'U&"it\'s\\000D\\000Amine"' in done.stdout + done.stderr
     assert labels(member) == intact
 
     remedy = member.cluster.wait(lambda: re.search(r"ttorch (psql .*)", member.ttorch("doctor", check=False).stdout), 20,

@@ -1,5 +1,7 @@
 """`ttorch key rotate` changes the key on all members, and nobody else gets the new one."""
 import contextlib
+import select
+import socket
 
 import psycopg2
 import pytest
@@ -141,8 +143,10 @@ def test_refusals_change_nothing(hosts):
     assert "is an observer" in refusal(reader)
     m3.key_file().parent.chmod(0o555)  # as /etc/ttorch, which is root's. The last change of this test succeeds so
     m3.key_file().chmod(0o400)
-    assert "m3: " in (text := refusal()) and "Permission denied" in text and "the key was not changed" in text
-    m3.key_file().chmod(0o600)
+    neighbour = cluster.directory / "neighbour.yaml"
+    neighbour.write_text(f"cluster: other\nkey_file: {m3.key_file()}\n", encoding="utf-8")
+    assert f"m3: {neighbour} uses" in (text := refusal()) and "the key was not changed" in text
+    neighbour.unlink()
     m1.ttorch("member", "add", "m9")
     assert "--yes" in refusal()
     m1.ttorch("member", "remove", "m9", "--yes")
@@ -154,7 +158,27 @@ def test_refusals_change_nothing(hosts):
     reload(m2)
     cluster.wait(lambda: "ttorch key rotate" in m1.ttorch("doctor", check=False).stdout, 40, "doctor names the second key")
     assert "Ending an earlier change first" in m1.ttorch("key", "rotate")
-    assert cluster.only_key() != key
+    assert cluster.only_key() != key and m3.key_file().stat().st_mode & 0o777 == 0o400
+
+
+def test_a_stale_address_in_the_settings_gets_no_key(hosts):
+    cluster = hosts(3)
+    m1, _, m3 = cluster.members
+    with socket.create_server(("127.0.0.1", 0)) as former_host:
+        members = cluster.members_section()
+        members[m3.name]["peer"] = f"127.0.0.1:{former_host.getsockname()[1]}"
+        m1.write_config(members=members)
+        m1.ttorch("key", "rotate")
+        assert not select.select([former_host], [], [], 0)[0]
+    cluster.only_key()
+
+
+def test_the_password_needs_a_primary(hosts):
+    cluster = hosts(2, witness=True)
+    primary, key = cluster.primary(), cluster.only_key()
+    primary.ttorch("pause", "--yes")
+    primary.ttorch("stop", primary.name, "--yes")
+    assert "no primary runs" in primary.ttorch("key", "rotate", check=False).stderr and cluster.only_key() == key
 
 
 def test_doctor_names_the_old_password_of_an_observer(hosts):

@@ -324,3 +324,17 @@ def test_observers_find_no_key_in_the_repository(make_cluster):
     rebuilt.write_config(tls=tls)
     assert "  restored: cluster_ca" in rebuilt.ttorch("backup", "settings")
     wait_shown(rebuilt.cluster, roots)
+
+
+def test_the_passphrase_and_the_root_stay_where_they_belong(make_cluster):
+    """An observer joins without the passphrase, and the last good settings name the same root."""
+    cluster = make_cluster(1, lease="2s")
+    member = cluster.members[0]
+    member.write_config(tls={"passphrase_file": write_secret(cluster.directory / "passphrase", "long and random\n")})
+    cluster.found()
+    member.ttorch("tls", "enable")
+    assert "passphrase" not in cluster.join("r1", "--observer").config.read_text(encoding="utf-8")
+    root_file = member.get("/v1/tls")["root_file"]
+    reload(member)
+    kept = member.directory / "ttorch/last_good/settings.yaml"
+    cluster.wait(lambda: root_file in kept.read_text(encoding="utf-8"), 10, "the copy names the root")

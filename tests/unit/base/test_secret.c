@@ -94,6 +94,8 @@ static void test_secrets_are_hidden(void **state) {
         {redact_server_message, "value for parameter \"a\": \"b\" c\"", "value for parameter \"a\": ***"},
         {redact_server_message, "relation \"orders\" does not exist", "relation \"orders\" does not exist"},
         {redact_client_error, "card 4111 is blocked", ""},
+        {redact_client_error, "permission denied for ann@example.org", ""},
+        {redact_client_error, "cannot execute payment 7 for card 4111", ""},
         {redact_client_error, "invalid input syntax for type integer: \"4111x\"",
          "invalid input syntax for type integer: ***"},
         {redact_server_log, "STATEMENT:  INSERT INTO cards VALUES (4111)", "***"},

@@ -999,6 +999,8 @@ static void a_name_stays_text_in_a_remedy(void **state) {
     (void)state;
     assert_string_equal(sql_remedy(NULL, NULL, sql_remedy_name("a\"'$b").text).text,
                         "ttorch psql -c '\"a\"\"'\\''$b\"'");
+    assert_string_equal(sql_remedy(NULL, "host=a dbname=b", "VACUUM").text,
+                        "ttorch psql -d \"dbname='host=a dbname=b'\" -c 'VACUUM'");
     assert_string_equal(sql_remedy(NULL, NULL, sql_remedy_name("a\tb").text).text,
                         "ttorch psql # the statement does not fit on this line");
 }
