@@ -222,7 +222,9 @@ def test_adoption_and_release_copy_nothing_of_roots(idle, make_roots):
     assert done.returncode == 0 and roots.take_uses() == [], done
     assert [(path.owner(), path.stat().st_mode & 0o777) for path in (idle.config, key, state)] == \
         [("postgres", 0o644), ("postgres", 0o600), ("postgres", 0o700)]
-    done = ttorch(idle, "release", "--without-ttorchd", "--yes")
+    # It would register a cluster of Debian on this machine.
+    done = as_root("unshare", "--mount", "sh", "-ec", 'mount -t tmpfs none /etc/postgresql; exec "$@"', "sh",
+                   idle.cluster.program("ttorch"), "--config", idle.config, "release", "--without-ttorchd", "--yes")
     assert done.returncode == 0 and roots.take_uses() == [], done
     assert not idle.config.exists() and not key.exists()
 
