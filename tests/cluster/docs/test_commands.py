@@ -22,7 +22,8 @@ PROGRAMS = """
 ttorch() {{
     [ "$*" != key ] || rm -f new.key
     case $1 in
-    key) {build}/cli/ttorch key --file new.key "${{@:2}}" ;;
+    key) [ "$2" != rotate ] || {{ {build}/cli/ttorch --config {config} "$@"; return; }}
+         {build}/cli/ttorch key --file new.key "${{@:2}}" ;;
     --url) {build}/cli/ttorch "$@" ;;
     *) {build}/cli/ttorch --config {config} "$@" ;;
     esac
