@@ -32,7 +32,7 @@ static const char *refusal(const struct core *core, const Member *member, uint32
 
 /* Copies the settings without those that are about this host, or about members, whom the cluster knows better. */
 static status copy_settings(const char *file, const Member *member, char *to, size_t size, struct error *error) {
-    /* The passphrase of the CA's key is only for members that keep that key. */
+    /* Observers and witnesses do not get the section tls, because it names the passphrase of the CA's key. */
     const char *const own[] = {
         "cluster", "member", "members", "join", "key_file", "routers", authority_is_kept_by(member) ? NULL : "tls",
         NULL};

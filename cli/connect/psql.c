@@ -126,8 +126,9 @@ static status fill_socket(struct command_line *line, const struct config *own, c
     return OK;
 }
 
-/* The cluster names these files, and must not make root's psql use one that is closed to the user of ttorchd. */
-static bool is_closed_file(const char *key, const char *value) {
+/* The user postgres can change publish.options. So psql gets no TLS file from there that only root could read, and no
+ * key that this user could replace. */
+static bool is_unsafe_file(const char *key, const char *value) {
     /* libpq reads "ENGINE:KEY" as an order to load that library. */
     if (strcmp(key, "sslkey") == 0 && (strchr(value, ':') != NULL || (privilege_is_dropped() && !named_is_safe(value))))
         return true;
@@ -142,7 +143,7 @@ static void export_tls_options(const char *options) {
     char *rest = tls.options;
     for (const char *key, *value; (key = client_option_next(&rest, &value)) != NULL;)
         for (const PQconninfoOption *option = known; option != NULL && option->keyword != NULL; option++)
-            if (option->envvar != NULL && strcmp(option->keyword, key) == 0 && !is_closed_file(key, value))
+            if (option->envvar != NULL && strcmp(option->keyword, key) == 0 && !is_unsafe_file(key, value))
                 setenv(option->envvar, strcmp(key, "sslrootcert") == 0 ? tls.ca_file : value, 1);
     if (tls.mode[0] != '\0')
         setenv("PGSSLMODE", tls.mode, 1);
