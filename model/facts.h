@@ -29,6 +29,7 @@ struct client_group {
     char role[32];
     uint32_t lasting;  /* sessions of all roles from that address that are older than a router's last report */
     uint16_t ports[8]; /* the source ports of some of them; 0 = no more */
+    bool is_script;    /* all are psql on the member's own host, as in a cron job */
 };
 
 /* What clients meet at this PostgreSQL: the counts are those of the last minute. */

@@ -318,16 +318,19 @@ static bool end_restart(struct core *core, struct actions *actions, const Job *j
     return end_job(core, actions, job, JOB_RESULT_DONE, "is done");
 }
 
-/* Only the beginning of a turn must lie inside the window. */
+/* Only the beginning of a turn must lie inside the window. A direct client that has left is forgotten after a while. */
 static bool begin_turn_in_window(struct core *core, struct actions *actions, Job *job, const Member *member) {
     if (core->situation.window.ends_ms == 0)
         return end_job(core, actions, job, JOB_RESULT_CANCELLED, "was switched off");
-    if (core->wall_ms < core->situation.window.begins_ms || core->wall_ms >= core->situation.window.ends_ms)
-        return end_job(core, actions, job, JOB_RESULT_EXPIRED, "has ended before the turn of %s", member->name);
+    bool is_over = core->wall_ms < core->situation.window.begins_ms || core->wall_ms >= core->situation.window.ends_ms;
     if (member->id == core->topology.primary.member && core->situation.has_direct_clients &&
         !primary_goes_first(core, job))
-        return end_job(core, actions, job, JOB_RESULT_FAILED,
-                       "has left out %s, whose direct clients may not follow a switchover", member->name);
+        return is_over || core->wall_ms > (job->stepped_ms != 0 ? job->stepped_ms : job->asked_ms) + WINDOW_CLIENTS_MS
+                   ? end_job(core, actions, job, JOB_RESULT_FAILED,
+                             "has left out %s, whose direct clients may not follow a switchover", member->name)
+                   : core_wait_for(core, "the maintenance window waits, because %s has direct clients", member->name);
+    if (is_over)
+        return end_job(core, actions, job, JOB_RESULT_EXPIRED, "has ended before the turn of %s", member->name);
     return window_admits_turn(core) && begin_turn(core, actions, job, member);
 }
 

@@ -7,7 +7,7 @@
 
 /* So shortly before its end, a window records its job despite an obstacle. That job expires, and starts the alert. */
 #define LAST_MS  10000
-#define FIRST_MS 90000 /* work counts as long after a minute, and ttorchd must then look at it */
+#define FIRST_MS 90000 /* work counts as long after a minute, and ttorchd must then report it */
 
 /* The coordinator has a majority, or it could record nothing. */
 static void show_now(struct core *core, struct view *ret_view) {
@@ -29,7 +29,8 @@ static status check_turn(const struct view *view, struct error *why) {
     return window_check_cluster(view, why);
 }
 
-/* A nightly dump or report gets half of the window. One that begins with the window must first count as long work. */
+/* The window waits for a nightly dump or report, but only until half of its time has passed. It always waits for the
+ * first 90 s, because work that begins together with the window is not reported as long before that. */
 static bool awaits_long_work(const struct core *core) {
     bool is_there = core->wall_ms < core->situation.window.begins_ms + FIRST_MS;
     EACH_MEMBER(member, &core->topology)

@@ -128,7 +128,7 @@ void api_note_routers(struct api *api) { routes_note_routers(&api->routes); }
 void api_problems(const struct api *api, struct problems *problems) { problems_join(problems, &api->routes.problems); }
 
 bool api_sees_direct_clients(const struct api *api) {
-    return api->routes.view.direct_clients != NULL && api->routes.view.direct_clients->unmoved[0] != '\0';
+    return api->routes.view.direct_clients != NULL && api->routes.view.direct_clients->holds_window;
 }
 
 void api_tell_others(const struct api *api, Observation *observation) {

@@ -85,7 +85,8 @@ static void note_direct(struct direct_clients *clients, const struct client_grou
     if (at == DIRECT_CLIENTS_MAX)
         return;
     is_identified |= at < clients->count && clients->list[at].is_identified;
-    clients->list[at] = (struct direct_client){.group = *group, .seen_at = now, .is_identified = is_identified};
+    nsec program_seen_at = !group->is_script ? now : at < clients->count ? clients->list[at].program_seen_at : 0;
+    clients->list[at] = (struct direct_client){*group, now, program_seen_at, is_identified};
     clients->count += at == clients->count;
 }
 
@@ -160,8 +161,13 @@ static void write_text(const struct direct_clients *clients, nsec now, bool with
 static void write_news(struct direct_clients *clients, nsec now) {
     DirectClients *own = &clients->news;
     _Static_assert(sizeof own->unmoved == sizeof own->text, "write_text fills both");
-    for (own->named_count = 0; own->named_count < clients->count; own->named_count++)
-        own->named[own->named_count] = make_mark(&clients->list[own->named_count].group);
+    own->holds_window = false;
+    for (own->named_count = 0; own->named_count < clients->count; own->named_count++) {
+        const struct direct_client *client = &clients->list[own->named_count];
+        own->named[own->named_count] = make_mark(&client->group);
+        own->holds_window |= client->program_seen_at != 0 && now < client->program_seen_at + MEMORY_TIME &&
+                             !has_mark(own->following, own->following_count, own->named[own->named_count]);
+    }
     write_text(clients, now, true, own->text);
     write_text(clients, now, false, own->unmoved);
 }

@@ -14,8 +14,8 @@ struct direct_clients {
     unsigned count;
     struct direct_client {
         struct client_group group;
-        nsec seen_at;
-        bool is_identified; /* its port was not that of the router on its host */
+        nsec seen_at, program_seen_at; /* the latter: as more than a local psql; 0 = never */
+        bool is_identified;            /* its port was not that of the router on its host */
     } list[DIRECT_CLIENTS_MAX];
     struct client_facts waiting[DIRECT_CLIENTS_DELAY]; /* groups from routers' hosts, until their next report */
     unsigned looks;

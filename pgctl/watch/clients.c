@@ -159,6 +159,7 @@ void client_sample_found(struct pgctl *pgctl, const PGresult *result) {
         str_shorten(group->address, sizeof group->address, row_text(result, row, "address"));
         str_shorten(group->role, sizeof group->role, row_text(result, row, "role"));
         group->lasting = (uint32_t)row_number(result, row, "lasting");
+        group->is_script = row_bool(result, row, "is_script");
         char *ports = (char *)row_text(result, row, "ports");
         for (size_t i = 0; i < sizeof group->ports / sizeof *group->ports; i++)
             group->ports[i] = (uint16_t)strtol(ports, &ports, 10);

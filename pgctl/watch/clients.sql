@@ -414,6 +414,7 @@ FROM (SELECT sum(pg_stat_get_db_sessions(oid)) AS logins FROM pg_database) count
 LEFT JOIN (
     SELECT coalesce(host(a.client_addr), '') AS address, r.rolname AS role,
            array_to_string((array_agg(a.client_port ORDER BY random()))[1:8], ' ') AS ports,
+           bool_and(a.application_name = 'psql') AND coalesce(host(a.client_addr), '::1') IN ('127.0.0.1', '::1') AS is_script,
            sum(count(*) FILTER (WHERE a.backend_start < now() - interval '10 s')) OVER (
                PARTITION BY a.client_addr
            ) AS lasting

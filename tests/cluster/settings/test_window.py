@@ -10,9 +10,9 @@ from cluster import as_user, postgres_programs
 from routers import Router
 
 
-def window(hours_from_now):
+def window(hours_from_now, minutes=120):
     begins = datetime.datetime.now(datetime.timezone.utc) + datetime.timedelta(hours=hours_from_now)
-    return f"maintenance_window={begins:%a %H:%M}-{begins + datetime.timedelta(hours=2):%H:%M} UTC"
+    return f"maintenance_window={begins:%a %H:%M}-{begins + datetime.timedelta(minutes=minutes):%H:%M} UTC"
 
 
 @pytest.mark.limit(240)
@@ -59,9 +59,26 @@ def test_the_primary_of_a_direct_client_is_left_out_with_an_alert(make_cluster):
         client.autocommit = True
         client.cursor().execute("SELECT 1")  # as a pool does
         cluster.wait(lambda: primary.status()["direct_clients"], 30, "the client is named")
-        primary.ttorch("config", "set", window(-1), "max_files_per_process=900", "--yes")
-        cluster.wait(lambda: sent.exists() and f"has left out {primary}" in sent.read_text(encoding="utf-8"), 120, "the alert comes")
+        primary.ttorch("config", "set", window(-1, minutes=62), "max_files_per_process=900", "--yes")
+        cluster.wait(lambda: sent.exists() and f"has left out {primary}" in sent.read_text(encoding="utf-8"), 180, "the alert comes")
     assert cluster.primary() is primary and [each.query("SHOW max_files_per_process") for each in cluster.standbys()] == ["900"] * 2
+
+
+def test_a_cron_job_with_psql_does_not_hold_the_primary(make_cluster):
+    cluster = make_cluster(3).bootstrap()
+    primary = cluster.primary()
+    with Router(cluster) as router:  # it explains the test's own queries
+        router.query("CREATE TABLE notes ()")
+        job = as_user([postgres_programs() / "psql", f"host={primary.directory} port={primary.port} dbname=postgres", "-1",
+                       "-c", "INSERT INTO notes DEFAULT VALUES", "-c", "SELECT pg_sleep(2)"])
+
+        def is_named():
+            subprocess.run(job, stdout=subprocess.DEVNULL, cwd=primary.directory, check=True)
+            return "the local socket" in primary.status()["direct_clients"]
+        cluster.wait(is_named, 40, "the job is named")
+        primary.ttorch("config", "set", window(-1), "max_files_per_process=900", "--yes")
+        cluster.wait(lambda: "maintenance window is done" in primary.ttorch("history"), 120, "the window ends")
+    assert cluster.primary() is not primary
 
 
 @pytest.mark.limit(240)

@@ -79,8 +79,7 @@ static void test_a_host_withdraws_its_reboot_if_another_voter_fails(void **state
     assert_false(jobs_still_reboot_us(&core));
 }
 
-static void test_the_primary_of_direct_clients_stays(void **state) {
-    (void)state;
+static void only_a_primary_with_direct_clients_is_left(void) {
     all_need_a_reboot();
     struct situation changed = core.situation;
     changed.has_direct_clients = true;
@@ -89,8 +88,29 @@ static void test_the_primary_of_direct_clients_stays(void **state) {
     host_returns(2);
     assert_int_equal(turn(), 3);
     host_returns(3);
+    assert_non_null(window_find_job(&core.topology));
+    assert_int_not_equal(turn(), 1);
+}
+
+static void test_the_primary_of_direct_clients_stays(void **state) {
+    (void)state;
+    only_a_primary_with_direct_clients_is_left();
+    wall_ahead_ms += 12 * 60000;
+    let_decide();
     assert_int_equal(core.history.last_window.result, JOB_RESULT_FAILED);
+    assert_non_null(strstr(core.history.last_window.reason, "direct clients"));
     assert_int_not_equal(core.topology.intent.kind, INTENT_SWITCHOVER);
+}
+
+static void test_the_window_waits_until_a_direct_client_is_forgotten(void **state) {
+    (void)state;
+    only_a_primary_with_direct_clients_is_left();
+    wall_ahead_ms += 10 * 60000;
+    struct situation changed = core.situation;
+    changed.has_direct_clients = false;
+    situation_becomes(&changed);
+    let_decide();
+    assert_int_equal(core.topology.intent.kind, INTENT_SWITCHOVER);
 }
 
 static void test_a_dump_gets_half_of_the_window(void **state) {
@@ -227,6 +247,7 @@ int main(void) {
     const struct CMUnitTest tests[] = {cmocka_unit_test(test_standbys_reboot_first_and_once),
                                        cmocka_unit_test(test_a_window_that_is_blocked_to_its_end_fails),
                                        cmocka_unit_test(test_the_primary_of_direct_clients_stays),
+                                       cmocka_unit_test(test_the_window_waits_until_a_direct_client_is_forgotten),
                                        cmocka_unit_test(test_a_host_withdraws_its_reboot_if_another_voter_fails),
                                        cmocka_unit_test(test_a_dump_gets_half_of_the_window),
                                        cmocka_unit_test(test_a_dump_that_begins_with_the_window_is_awaited),
