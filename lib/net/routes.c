@@ -141,7 +141,8 @@ const char *routes_describe_moves(const uint32_t *obstacles, char ret_text[stati
         [OBSTACLE_FUNCTION] = "in a database whose code has state that the router cannot see",
         [OBSTACLE_HIDDEN] = "with a seed, LOAD, dblink or a replication origin",
         [OBSTACLE_UNREAD] = "with requests that the router could not follow",
-        [OBSTACLE_FAILED] = "in which the router's query has failed"};
+        [OBSTACLE_FAILED] = "in which the router's query has failed",
+        [OBSTACLE_DEFAULTS] = "whose role or database has changed since their login"};
     const char *separator = "; these would not: ";
     ret_text[0] = '\0';
     str_append(ret_text, MOVES_TEXT_MAX, "%u session%s would move in a planned stop", obstacles[OBSTACLE_NONE],

@@ -7,8 +7,9 @@
 #include "router/sessions/admit.h"
 #include "router/sessions/relay.h"
 
-#define LOGIN_BYTES_MAX 65536 /* of one message, as in PostgreSQL */
-#define WELCOME_BYTES   4096  /* an answer that is so long tells pace.c that the login has ended */
+#define LOGIN_BYTES_MAX         65536 /* of one message, as in PostgreSQL */
+#define WELCOME_BYTES           4096  /* an answer that is so long tells pace.c that the login has ended */
+#define ASKED_AT_ONCE(sessions) (8 + (sessions) / 8)
 
 /* What became of the session in a step. After STEP_GONE it is closed, or belongs to admit.c. */
 enum step { STEP_DONE, STEP_WAITS, STEP_GONE };
@@ -192,6 +193,7 @@ static void ask(struct session *session) {
     struct kept *kept = session->kept;
     state_ask(&kept->state, &kept->track, session->reads, &kept->answer, &kept->upstream.out);
     kept->asked_for = kept->urge;
+    session->all->kept_common->asked++;
     kept->asked_at_ms = uv_now(session->all->loop);
     kept->phase = KEPT_ASK;
 }
@@ -233,6 +235,7 @@ static enum step arrive(struct session *session) {
         return fail(session, error.text);
     session_note_answer(session, WELCOME_BYTES);
     session->all->kept_common->moved++;
+    kept->state.defaults = 0;
     kept->asked_for = kept->urge == URGE_MOVE ? URGE_MOVE : URGE_EXAMINE;
     return stay(session, OBSTACLE_NONE);
 }
@@ -241,16 +244,20 @@ static enum step take_whole_answer(struct session *session) {
     struct kept *kept = session->kept;
     if (kept->phase == KEPT_REBUILD)
         return arrive(session);
+    if (kept->phase == KEPT_DESCRIBE && kept->asked_for < URGE_MOVE)
+        return stay(session, state_judge_prospects(&kept->state, &kept->answer));
     Obstacle obstacle = kept->phase == KEPT_ASK ? state_judge(&kept->state, &kept->track, &kept->answer)
                                                 : state_judge_shapes(&kept->state, &kept->track, &kept->answer);
     if (obstacle == OBSTACLE_UNASKED) {
         ask(session);
         return STEP_DONE;
     }
-    if (obstacle != OBSTACLE_NONE || kept->asked_for < URGE_MOVE)
+    if (obstacle != OBSTACLE_NONE)
         return stay(session, obstacle);
-    if (kept->phase == KEPT_DESCRIBE ||
-        !state_ask_shapes(&kept->state, &kept->track, &kept->answer, &kept->upstream.out))
+    if (kept->asked_for < URGE_MOVE)
+        state_ask_prospects(&kept->state, &kept->answer, &kept->upstream.out);
+    else if (kept->phase == KEPT_DESCRIBE ||
+             !state_ask_shapes(&kept->state, &kept->track, &kept->answer, &kept->upstream.out))
         return depart(session);
     kept->phase = KEPT_DESCRIBE;
     return STEP_DONE;
@@ -319,8 +326,11 @@ static enum step take_answers(struct session *session) {
     return step;
 }
 
-static bool should_ask(const struct kept *kept) {
-    return kept->urge > kept->asked_for && kept->track.obstacle == OBSTACLE_NONE && !kept->server_has_ended;
+/* A question costs the server milliseconds. While it answers those of some sessions, the others are still served. */
+static bool should_ask(const struct session *session) {
+    const struct kept *kept = session->kept;
+    return kept->urge > kept->asked_for && kept->track.obstacle == OBSTACLE_NONE && !kept->server_has_ended &&
+           (!kept->is_awaited || session->all->kept_common->asked < ASKED_AT_ONCE(session->all->admitted));
 }
 
 /* An examination for the status never delays a request for long, so it waits for a moment without one. A session that
@@ -329,7 +339,7 @@ static bool must_delay(struct session *session, const struct message *request) {
     const struct kept *kept = session->kept;
     if (!track_can_delay(&kept->track, request))
         return false;
-    if (should_ask(kept))
+    if (should_ask(session))
         return kept->urge > URGE_EXAMINE;
     return session->resume_at_ms != 0 || relay_delay_request(session);
 }
@@ -375,7 +385,7 @@ void kept_continue(struct session *session) {
     errno = 0;
     bool client_is_slow = socket_send(session->client->fd, &kept->to_client);
     bool client_is_gone = errno == EPIPE || errno == ECONNRESET;
-    if (kept->phase == KEPT_RELAY && should_ask(kept) && track_is_idle(&kept->track) && !client_is_slow &&
+    if (kept->phase == KEPT_RELAY && should_ask(session) && track_is_idle(&kept->track) && !client_is_slow &&
         kept->request_left + kept->answer_left == 0 && !session->client_has_ended)
         ask(session);
     if (kept->upstream.out.length > 0 && (kept->phase != KEPT_RELAY || kept->track.awaited > 0 || kept->track.is_open))

@@ -25,6 +25,7 @@ enum urge { URGE_NONE, URGE_EXAMINE, URGE_MOVE, URGE_STOP };
 struct kept_common {
     struct trust trust;
     bool can_keep;         /* the router can do what publish.options demands */
+    unsigned asked;        /* sessions whose server has a question of the router; mover.c counts them again and again */
     uint64_t moved, ended; /* for the log, with the error of the last one that has ended */
     char last_end[ERROR_TEXT_MAX];
 };

@@ -11,8 +11,9 @@
 #include "config/router/files.h"
 #include "router/sessions/admit.h"
 
-#define TICK_MS             1000  /* for the status and the log */
-#define MOVING_TICK_MS      2     /* while a stop waits for sessions */
+#define TICK_MS             1000 /* for the status and the log */
+#define MOVING_TICK_MS      2    /* while a stop waits for sessions */
+#define ANSWER_MS           100 /* a question that takes longer waits for a lock, and must not keep others from their turn */
 #define YOUNG_MS            1000  /* an older transaction has had its time in the first phase of the drain */
 #define LONG_REQUEST_MS     20000 /* a restart waits so long for them; systemd gives it 30 s */
 #define RESTART_MS          3000  /* and then so long for the short ones, while idle sessions wait */
@@ -136,7 +137,7 @@ static void review_session(struct session *session) {
     else if (kept->phase < KEPT_RELAY && session->is_logged_in &&
              uv_now(session->all->loop) > session->answered_at_ms + REBUILD_MS)
         kept_end(session, "the next server does not answer");
-    else if (kept->urge != before)
+    else if (kept->urge != before || (kept->is_awaited && kept->phase == KEPT_RELAY))
         kept_continue(session);
 }
 
@@ -180,7 +181,13 @@ static void begin_leaving(struct mover *mover) {
 static void review(struct mover *mover) {
     if (mover->may_restart != NULL && !mover->sessions->holds_kept)
         begin_leaving(mover);
-    for (struct session *session = TAILQ_FIRST(&mover->sessions->relaying), *next; session != NULL; session = next) {
+    struct session *session, *next;
+    mover->common.asked = 0;
+    TAILQ_FOREACH(session, &mover->sessions->relaying, link) {
+        mover->common.asked += session->kept != NULL && session->kept->phase >= KEPT_ASK &&
+                               uv_now(session->all->loop) < session->kept->asked_at_ms + ANSWER_MS;
+    }
+    for (session = TAILQ_FIRST(&mover->sessions->relaying); session != NULL; session = next) {
         next = TAILQ_NEXT(session, link);
         if (session->kept != NULL)
             review_session(session);

@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 
+#include "base/checksum.h"
 #include "base/str.h"
 #include "router/keep/state.sql.h"
 #include "router/keep/words.h"
@@ -9,6 +10,11 @@
 /* The unnamed statement is the client's, so the router's statement and portal have a name. state.sql has it too. */
 #define OWN_NAME         "ttorch-router"
 #define ANSWER_BYTES_MAX (64u << 20) /* a thousand long statements have a tenth of that */
+/* Settings for speed and for the log, whose defaults can differ after a move. */
+#define HARMLESS                                                                                                      \
+    "^(log|debug|track|trace|enable|tcp|vacuum|wal|commit|parallel|(max|min)_(parallel|stack|eager))_|^(jit|geqo|lc_" \
+    "messages)"                                                                                                       \
+    "|_(mem|multiplier|cost|buffers|size|concurrency|limit|target|flush_after|query_id|process_title)$"
 
 struct row {
     const char *kind, *name, *value, *more;
@@ -47,6 +53,7 @@ static void take_row(struct answer *answer, struct message row) {
 }
 
 bool answer_take(struct answer *answer, struct message message) {
+    answer->has_met_lock |= message.type == 'E' && strcmp(message_find_field(message, 'C'), "55P03") == 0;
     if (message.type == 'Z')
         return answer->awaited > 0 && --answer->awaited == 0;
     if (answer->settings.length + answer->findings.length + answer->shapes.length > ANSWER_BYTES_MAX)
@@ -128,6 +135,23 @@ bool state_ask_shapes(const struct state *state, const struct track *track, stru
         message_add(out, 'D', "cs", 'S', "");
     add_sync(answer, out);
     return true;
+}
+
+static uint32_t sum_up_statements(const struct state *state) {
+    struct row row;
+    uint32_t sum = 0;
+    for (size_t offset = 0; next_row(&state->findings, 4, &offset, &row);)
+        sum += is_statement(&row) ? crc32_of_text(row.name) ^ crc32_of_text(row.value) : 0;
+    return sum;
+}
+
+/* An outdated statement is described only once, because the server logs each error. */
+void state_ask_prospects(const struct state *state, struct answer *answer, struct buffer *out) {
+    answer_clear(answer);
+    add_question(out, STATE_EXAMINE_SQL, "1ms");
+    if (state->outdated != sum_up_statements(state))
+        (void)describe_statements(state, out);
+    add_sync(answer, out);
 }
 
 static void restore_settings(const struct state *state, struct buffer *out) {
@@ -254,7 +278,18 @@ Obstacle state_judge_shapes(struct state *state, struct track *track, struct ans
     return OBSTACLE_NONE;
 }
 
-/* Returns the name of a setting that differs, or NULL. If only one list has it, it comes first in the alphabet. */
+Obstacle state_judge_prospects(struct state *state, const struct answer *answer) {
+    uint32_t defaults = crc32_update(0, answer->findings.bytes, answer->findings.length);
+    bool is_described = answer->shapes_count == describe_statements(state, NULL);
+    if (answer->findings.length == 0)
+        return OBSTACLE_FAILED;
+    state->defaults = state->defaults != 0 ? state->defaults : defaults;
+    state->outdated = is_described || answer->has_met_lock ? 0 : sum_up_statements(state);
+    return !is_described ? OBSTACLE_STATEMENT : defaults != state->defaults ? OBSTACLE_DEFAULTS : OBSTACLE_NONE;
+}
+
+/* Returns the name of a setting that differs, or NULL. Both lists are sorted, so at the first place where their names
+ * differ, the lower name is missing from the other list. */
 static const char *find_other_value(const struct buffer *before, const struct buffer *now) {
     struct row old, new;
     for (size_t old_offset = 0, new_offset = 0;;) {

@@ -3,6 +3,7 @@
  *
  *   the old server:  state_ask -> state_judge -> state_ask_shapes -> state_judge_shapes
  *   the next one:    state_rebuild -> state_check
+ *   for the status:  state_ask -> state_judge -> state_ask_prospects -> state_judge_prospects
  *
  * A statement's shape is the types of its parameters and columns. A client has stored it, so it must stay the same. */
 #pragma once
@@ -18,12 +19,14 @@ struct answer {
     size_t whole_shapes_length;
     unsigned shapes_count;
     struct buffer failure; /* the text of the first error */
+    bool has_met_lock;
 };
 
 struct state {
     struct buffer settings, findings, shapes;
-    struct buffer mark;    /* of the functions whose names the track has */
-    struct buffer blocker; /* the function or view that computes a name */
+    struct buffer mark;          /* of the functions whose names the track has */
+    struct buffer blocker;       /* the function or view that computes a name */
+    uint32_t defaults, outdated; /* sums of the role's defaults at the first look, and of statements that did not fit */
 };
 
 /* Takes a whole message. Returns true if the answer is complete. */
@@ -34,11 +37,13 @@ void answer_clear(struct answer *answer);
 void state_ask(const struct state *state, const struct track *track, bool reads, struct answer *answer,
                struct buffer *out);
 bool state_ask_shapes(const struct state *state, const struct track *track, struct answer *answer, struct buffer *out);
+void state_ask_prospects(const struct state *state, struct answer *answer, struct buffer *out);
 void state_rebuild(const struct state *state, const struct track *track, struct answer *answer, struct buffer *out);
 
 /* These take the complete answer. OBSTACLE_UNASKED: the server has told new names, so ask it again. */
 Obstacle state_judge(struct state *state, struct track *track, struct answer *answer);
 Obstacle state_judge_shapes(struct state *state, struct track *track, struct answer *answer);
+Obstacle state_judge_prospects(struct state *state, const struct answer *answer);
 status state_check(const struct state *state, const struct answer *answer, struct error *error) must_check;
 /* Frees what only a move needs. */
 void state_forget(struct state *state);

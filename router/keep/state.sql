@@ -20,6 +20,7 @@ WHERE CASE WHEN name = :'name' THEN pg_catalog.set_config(name, 'off', true) = '
 -- Built-in defaults are left out, because a minor version can add a setting.
 -- PostgreSQL does not show the default of a custom setting, so this resets it for a moment.
 \set names 'app.tenant app.user '
+\set HARMLESS '^log_'
 WITH shown AS (
     SELECT * FROM pg_catalog.pg_show_all_settings()
     WHERE name NOT IN ('transaction_isolation', 'transaction_read_only', 'transaction_deferrable', 'jit')
@@ -39,8 +40,7 @@ FROM (
     SELECT 6, 'same', name, reset_val
     FROM shown
     WHERE context IN ('user', 'superuser') AND reset_val IS DISTINCT FROM boot_val AND pg_catalog.strpos(name, '.') = 0
-      AND name !~ '^(log|debug|track|trace|enable|tcp|vacuum|wal|commit|parallel|(max|min)_(parallel|stack|eager))_|^(jit|geqo|lc_messages)'
-                  '|_(mem|multiplier|cost|buffers|size|concurrency|limit|target|flush_after|query_id|process_title)$'
+      AND name !~ :'HARMLESS'
     UNION ALL
     SELECT 6, CASE WHEN is_loaded THEN 'any' ELSE 'same' END, name,
            CASE WHEN is_loaded THEN ''
@@ -124,6 +124,18 @@ UNION ALL
 SELECT 'unlogged', '', '', ''
 WHERE NOT pg_catalog.pg_is_in_recovery()
   AND EXISTS (SELECT FROM pg_catalog.pg_class WHERE relpersistence = 'u' AND relkind IN ('r', 'S'));
+
+-- name: examine
+-- Only for the status. Gives what ALTER ROLE and ALTER DATABASE have set for the next login. It also keeps the following
+-- Describe messages from waiting for a migration's lock, because the client's next request would wait behind them.
+\set lock_timeout '1ms'
+\set HARMLESS '^log_'
+SELECT 'defaults', pg_catalog.set_config('lock_timeout', :'lock_timeout', true), rolcanlogin::text,
+       (SELECT pg_catalog.string_agg(entry, ' ' ORDER BY setdatabase, setrole, entry COLLATE "C")
+        FROM pg_catalog.pg_db_role_setting, pg_catalog.unnest(setconfig) entry
+        WHERE setdatabase IN (0, datid) AND setrole IN (0, usesysid) AND pg_catalog.split_part(entry, '=', 1) !~ :'HARMLESS')
+FROM pg_catalog.pg_stat_get_activity(pg_catalog.pg_backend_pid())
+JOIN pg_catalog.pg_roles ON oid = usesysid;
 
 -- name: position
 -- How far a reader can have seen. A commit can be visible before its flush, so a primary gives its insert position. It flushes that

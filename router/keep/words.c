@@ -145,12 +145,13 @@ static bool begins_insert(const char *text, const char *word) {
     return is_word(word, "insert") && (before == word || strchr(";/ \t\r\n", *before) != NULL);
 }
 
-static bool is_moment(const char *text, const char *word) {
-    return word > text && (word[-1] == '\'' || word[-1] == '$') &&
+/* For a word after the first quote, which can be inside a constant such as '[now,)'. A call of now() is no moment. */
+static bool is_moment(const char *word, const char *end) {
+    return (*end != '(' || word[-1] == '\'' || word[-1] == '$') &&
            (is_word(word, "now") || is_word(word, "today") || is_word(word, "tomorrow") || is_word(word, "yesterday"));
 }
 
-/* Whether only a table and its alias stand between UPDATE and this SET. */
+/* `at` is the place after UPDATE. SET belongs to that UPDATE if at most four names come first: ONLY table AS alias. */
 static bool is_table(const char *at, const char *set) {
     char name[NAME_BYTES_MAX + 2];
     for (unsigned words = 0; words < 4 && at < set; words++)
@@ -172,7 +173,7 @@ struct words words_scan(const char *text, struct buffer *names) {
             continue;
         }
         at = skip_letters(at, "");
-        words.has_moment |= is_moment(text, word);
+        words.has_moment |= words.has_constant && is_moment(word, at);
         words.fetches |= (word == first || *first == ';' || first - text >= BLANKS_MAX) && is_word(word, "fetch");
         if (strchr("sSrReEpPnNdDlLiIuUcC", *word) == NULL)
             continue;

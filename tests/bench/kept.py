@@ -20,7 +20,7 @@ CONNECTIONS = 100
 PARAMETERS = {"max_connections": 2 * CONNECTIONS}
 PERIOD = 0.5  # seconds between the requests of one user
 RETRY = 0.01
-LOAD_SECONDS, WARM_SECONDS = 6, 2.5
+LOAD_SECONDS, WARM_SECONDS = 12, 5
 SSLMODES = {"passed through": "require", "kept": "disable"}
 THROUGHPUT_TARGET, PAUSE_TARGET = 0.9, 0.2
 
@@ -70,7 +70,7 @@ def time_switchover(way):
     with contextlib.closing(Users(way)) as users:
         users.wait_served()
         logins = max(own[0].end for own in users.requests) - opened
-        users.wait_served()  # Meanwhile the router has taken its first look at each session.
+        way.wait_examined(CONNECTIONS)
         begun = time.monotonic()
         way.hosts.switchover()
         users.wait_served()

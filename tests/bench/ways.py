@@ -172,6 +172,13 @@ class KeepingRouter(Router):
     def locate(self, role):
         return {**super().locate(role), "sslmode": self.sslmode}
 
+    def wait_examined(self, count):
+        """The router's first look at a session costs several times as much as the later ones."""
+        def has_examined():
+            router, = self.hosts.primary().get("/v1/routers")["routers"]
+            return router["writers"] == count and router["movable"] == (count if self.sslmode == "disable" else 0)
+        self.hosts.wait(has_examined, 30, "the router reports all sessions")
+
 
 class HAProxy(Way):
     ports = {"writer": 5000, "reader": 5001}

@@ -71,6 +71,10 @@ static void take_step(struct readers *all, char step) {
         (void)state_ask_shapes(&all->state, &all->track, &all->answer, &out);
     else if (step == 's')
         (void)state_judge_shapes(&all->state, &all->track, &all->answer);
+    else if (step == 'p')
+        state_ask_prospects(&all->state, &all->answer, &out);
+    else if (step == 'q')
+        (void)state_judge_prospects(&all->state, &all->answer);
     else if (step == 'r' || step == 'w')
         state_rebuild(&all->state, &all->track, &all->answer, &out);
     else if (step == 'c' && state_check(&all->state, &all->answer, &error) == OK)

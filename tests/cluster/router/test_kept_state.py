@@ -110,6 +110,8 @@ STAYS = {
     "DO $$ BEGIN EXECUTE format('\n SET %s = 7', 'app' || '.tenant'); END $$": "computed name",
     "INSERT INTO rows VALUES ('once', 1); PREPARE p AS SELECT 1": "prepared statement",
     "PREPARE p AS SELECT timestamptz 'now'": "prepared statement",
+    "PREPARE p AS SELECT tstzrange '[now,)'": "prepared statement",
+    "PREPARE p AS SELECT '{2020-01-01, today}'::date[]": "prepared statement",
 }
 
 
@@ -200,6 +202,36 @@ def test_a_session_that_would_get_other_defaults_ends(cluster, router, name):
                 moves(session)
         finally:
             cluster.primary().query(undo)
+
+
+def test_the_status_notices_a_migration_and_a_changed_role(cluster):
+    def count_errors():
+        return (primary.directory / "ttorch/postgresql/postgresql.log").read_text(encoding="utf-8").count("cached plan must not change")
+    primary = cluster.primary()
+    known_errors = count_errors()
+    primary.query("CREATE TABLE migrated AS SELECT 7 AS number; CREATE TABLE locked (); CREATE ROLE changed LOGIN; CREATE ROLE barred LOGIN")
+    with Router(cluster, keep_sessions="on") as router, contextlib.ExitStack() as stack:
+        sessions = [stack.enter_context(contextlib.closing(Wire(router.port, user=user)))
+                    for user in ("postgres", "postgres", "changed", "barred", "tenant")]
+        outdated, delayed = sessions[:2]
+        outdated.ask(parse("SELECT number FROM migrated", "p") + SYNC)
+        delayed.ask(parse("SELECT 1 FROM locked", "p") + SYNC)
+
+        def wait_for(*words):
+            def is_said():
+                assert [session.value("SELECT 1") for session in sessions] == ["1"] * len(sessions)
+                said = router.ttorch("status")
+                return all(word in said for word in words)
+            cluster.wait(is_said, 60, f"the status says {words}")
+        wait_for("5 sessions would move")
+        primary.query("ALTER TABLE migrated ALTER number TYPE real; ALTER ROLE changed SET search_path = other; ALTER ROLE barred NOLOGIN")
+        primary.query("ALTER ROLE tenant SET work_mem = '5MB'")
+        stack.callback(primary.query, "ALTER ROLE tenant RESET ALL")
+        with contextlib.closing(Wire(primary.port)) as migration:  # the router's look must not wait for it
+            migration.ask(query("BEGIN; LOCK locked"))
+            wait_for("1 session would move", "2 with a prepared statement", "2 whose role or database has changed")
+        wait_for("2 sessions would move", "1 with a prepared statement")
+    assert count_errors() == known_errors + 1, "each look has logged the same error"
 
 
 def test_a_default_of_a_library_ends_no_session(cluster, router):
