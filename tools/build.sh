@@ -54,6 +54,15 @@ build_for_threads() {
         "-Dc_link_args=$PWD/tests/run/threads.c"
     compile_matching build-tsan -v '^tests/(unit|fuzz|sim)/'
 }
+# The counters are in files that all processes of a program share, so that a killed process loses none.
+coverage_counters=/var/tmp/ttorch-coverage
+build_for_coverage() {
+    local flag=-fprofile-instr-generate=$coverage_counters/%m%c.profraw
+    need clang llvm libclang-rt-dev acl
+    CC=clang configure_with_tests build-coverage -Doptimization=1 -Ddebug=false "-Dc_link_args=$flag" \
+        "-Dc_args=$flag -fcoverage-mapping -mllvm -runtime-counter-relocation"
+    compile build-coverage
+}
 
 # A new user waits for this build, so it is not optimized, and PostgreSQL is installed meanwhile.
 demo() {

@@ -17,6 +17,7 @@ prepare() { # prepare NEED: one line of `tests/run/main.py --needs`
     programs) build_programs ;;
     sanitized) build_sanitized ;;
     threads) build_for_threads ;;
+    coverage) need "${unit_packages[@]}"; build_for_coverage ;;
     unit) setup_postgres; need "${unit_packages[@]}"; build_unit_tests ;;
     lint) need "${new_lint_packages[@]}"; build tests/unit/wide.pb.h ;; # clang-tidy reads that generated header
     model) need "${model_packages[@]}" ;;
@@ -43,6 +44,19 @@ run_tests() { # run_tests [ARGUMENT OF tests/run/main.py...]
     needs=$("$python" tests/run/main.py --needs "$@")
     for each in $needs; do prepare "$each"; done
     "$python" tests/run/main.py --prepared-in $SECONDS "$@" </dev/null
+}
+
+coverage() { # coverage [all]
+    local result=0
+    [[ $* =~ ^(all)?$ ]] || fail 'usage: ./dev coverage [all]'
+    need acl
+    rm -rf "$coverage_counters"
+    mkdir -m 777 "$coverage_counters"
+    setfacl --default --modify other::rw "$coverage_counters" # the programs run as several users
+    (run_tests "$@" --coverage) || result=$?
+    "$python" tests/run/unreached.py build-coverage "$coverage_counters"
+    rm -rf "$coverage_counters"
+    return $result
 }
 
 setup() { # all that `./dev test all` needs when another user than root runs it

@@ -22,6 +22,7 @@ def read_options():
     parser.add_argument("what", nargs="?", default="")
     parser.add_argument("names", nargs="*")
     parser.add_argument("--needs", action="store_true")
+    parser.add_argument("--coverage", action="store_true")
     parser.add_argument("--prepared-in", type=int, default=0)
     parser.add_argument("--continue", dest="continues", action="store_true")
     parser.add_argument("--postgres", choices=("14", "15", "16", "17", "18", "19"), default="")
@@ -43,6 +44,8 @@ def read_options():
 
 
 def list_groups(options, seed):
+    if options.coverage:
+        return sizes.list_coverage_groups(options.what, seed)
     if options.what not in sizes.KINDS:
         return sizes.list_groups(options.what, seed, options.postgres)
     words = (*(("-k", options.k) if options.k else ()), *(("-x",) if options.x else ()), *(("-s",) if options.s else ()))
@@ -89,7 +92,7 @@ def main():
     signal.signal(signal.SIGQUIT, signal.SIG_DFL)
     os.umask(0o022)
     options, began, is_isolated = read_options(), time.monotonic(), can_isolate()
-    journal = Journal(SOURCE / "build/test-results" / (options.what or "test"))
+    journal = Journal(SOURCE / "build/test-results" / ("coverage" if options.coverage else options.what or "test"))
     seed = journal.resume(digest_source()) if options.continues else str(int(time.time()))
     groups = list_groups(options, seed)
     if options.needs:

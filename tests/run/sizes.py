@@ -40,13 +40,14 @@ class Group:
     production: bool = False
     sanitize: bool = False
     threads: bool = False
+    coverage: bool = False
     seed: str = FIXED_SEED
     words: tuple = ()  # for pytest
 
     def list_needs(self):
         optional = {f"postgres={self.postgres}": self.postgres, f"neighbours={self.neighbours}": self.neighbours,
                     "sanitized": self.sanitize, f"{'release-' if self.compiles_packages else ''}hosts={self.debian}": self.kind == "hosts",
-                    "threads": self.threads, "el9": self.kind == "hosts" and self.for_release,
+                    "coverage": self.coverage, "threads": self.threads, "el9": self.kind == "hosts" and self.for_release,
                     "released=packages": self.kind == "hosts" and self.for_release and self.is_named("tests/hosts/test_repository.py")}
         return [*NEEDS[self.kind], *(() if self.chosen else NEEDS_BEYOND_CHOSEN.get(self.kind, ())),
                 *(need for need, is_needed in optional.items() if is_needed)]
@@ -57,10 +58,14 @@ class Group:
                  f"SIM_SEED={self.seed}": self.seed != FIXED_SEED}
         return ", ".join(text for text, applies in texts.items() if applies)
 
+    def find_build(self):
+        """"": the usual one of its kind."""
+        return "build-coverage" if self.coverage else "build-tsan" if self.threads else "build-asan" if self.sanitize else ""
+
     def make_variables(self):
         variables = {"SIM_SEED": self.kind == "sim" and self.seed, "TTORCH_RELEASE": self.kind == "hosts" and self.debian,
                      "TTORCH_POSTGRES": self.postgres and find_postgres(self.postgres),
-                     "TTORCH_BUILD": "build-tsan" if self.threads else self.sanitize and "build-asan",
+                     "TTORCH_BUILD": self.find_build(),
                      "PYTHONPATH": self.production and f"{SOURCE}/tests/run:{SOURCE}/tests/cluster"}
         return {name: value for name, value in variables.items() if value}
 
@@ -71,6 +76,7 @@ class Group:
         variables, variant = self.make_variables(), self.describe_variant()
         if self.kind in MESON_KINDS:
             build, suites = ("build-asan", ("unit", "fuzz")) if self.kind == "unit" else ("build", (self.kind,))
+            build = "build-coverage" if self.coverage else build
             suites += (f"{self.kind}_long",) if self.for_release else ()
             return [dataclasses.replace(part, variant=variant) for part in list_meson_parts(self.kind, build, suites, variables)
                     if self.is_named(part.name)]
@@ -123,6 +129,12 @@ def list_groups(size, fresh_seed, postgres=""):
                    *(Group("hosts", debian=debian, for_release=True, compiles_packages=True) for debian in ("bookworm", "trixie")),
                    Group("image"), Group("arm64")]
     return groups
+
+
+def list_coverage_groups(size, fresh_seed):
+    """Booted hosts run packages, which count nothing."""
+    return [dataclasses.replace(group, coverage=True) for group in list_groups(size, fresh_seed)
+            if group.kind not in ("lint", "model", "checks", "hosts") and group.seed == FIXED_SEED]
 
 
 def add_part(parts, part):
