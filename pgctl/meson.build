@@ -1,5 +1,5 @@
 pgctl_sources = files(
-  'check.c', 'pgctl.c', 'thread.c',
+  'check.c', 'checkup.c', 'pgctl.c', 'thread.c',
   'host/custody.c', 'host/datadir.c', 'host/disk.c', 'host/logins.c', 'host/ping.c',
   'host/room.c', 'host/side_files.c', 'host/stranger.c',
   'host/tablespaces.c', 'host/unfinished.c', 'host/version.c', 'host/wal_trim.c', 'host/waldir.c',

@@ -37,7 +37,7 @@ static const struct op_steps *const steps_of[] = {
 void pgctl_operate(struct pgctl *pgctl, const struct operation *operation) {
     if (operation->kind == OP_CLONE) /* an operator may just have moved a directory of the former version away */
         editions_update(pgctl);
-    space_prepare(pgctl, operation->kind);
+    space_prepare(&pgctl->space, operation->kind);
     op_begin(pgctl, operation, steps_of[operation->kind]);
 }
 
@@ -48,15 +48,12 @@ static const struct part {
     void (*server_changed)(struct pgctl *pgctl); /* it is gone, or another one; may be NULL */
     void (*close)(struct pgctl *pgctl);
 } parts[] = {
-    {space_open, NULL, space_close},
     {probe_open, NULL, probe_close},
     {recount_open, recount_stop, recount_close},
     {pause_open, NULL, pause_close},
     {drain_open, NULL, drain_close},
     {slots_open, slots_server_changed, slots_close},
     {overrides_open, NULL, overrides_close},
-    {rehearse_open, rehearse_server_changed, rehearse_close},
-    {promotion_time_open, NULL, promotion_time_close},
     {reserve_open, reserve_server_changed, reserve_close},
     {certificate_open, certificate_server_changed, certificate_close},
     {server_checkup_open, NULL, server_checkup_close},
@@ -91,6 +88,7 @@ static void on_guard_changed(void *user, const struct guard_state *state) {
     if (pgctl->closing || is_of_lease(&before, state))
         return;
     if (before.connected != state->connected || before.server != state->server || before.exits != state->exits) {
+        rehearse_server_changed(&pgctl->rehearsal);
         for (const struct part *part = parts; part < PARTS_END; part++)
             if (part->server_changed != NULL)
                 part->server_changed(pgctl);
@@ -165,6 +163,9 @@ static status open_parts(struct pgctl *pgctl, struct error *error) {
                                  .watchdog_s = (pgctl->config->lease_ms + 999) / 1000 + 1,
                                  .log_file = pgctl->log_path};
     op_open(pgctl);
+    space_open(&pgctl->space);
+    rehearse_open(&pgctl->rehearsal);
+    promotion_time_open(&pgctl->promotion_time);
     for (const struct part *part = parts; part < PARTS_END; part++)
         part->open(pgctl);
     return guard_open(&pgctl->guard, pgctl->loop, &guard, on_guard_changed, pgctl, error);
@@ -339,11 +340,14 @@ void pgctl_close(struct pgctl *pgctl, bool keep, void (*closed)(void *user), voi
     child_cancel(&pgctl->boot_looker);
     child_cancel(&pgctl->remover); /* the next daemon will go on with it */
     child_cancel(&pgctl->address_checker);
-    trial_close(pgctl);
+    trial_close(&pgctl->trial);
     op_close(pgctl);
+    space_close(&pgctl->space);
+    rehearse_close(&pgctl->rehearsal);
+    promotion_time_close(&pgctl->promotion_time);
     for (const struct part *part = parts; part < PARTS_END; part++)
         part->close(pgctl);
-    subscribers_forget(pgctl);
+    subscribers_forget(&pgctl->subscribers);
     if (pgctl->guard != NULL)
         guard_close(pgctl->guard, keep, on_guard_closed, pgctl);
     else

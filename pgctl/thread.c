@@ -190,7 +190,7 @@ static void obey(struct pgctl_thread *thread, struct item *item) {
         }
         break;
     case ITEM_TRY:
-        trial_begin(thread->pgctl, item->index, item->draft);
+        trial_begin(&thread->pgctl->trial, item->index, item->draft);
         break;
     case ITEM_CHECK_SETTINGS:
         pgctl_check_settings(thread->pgctl, item->index);

@@ -17,7 +17,7 @@ prepare() { # prepare NEED: one line of `tests/run/main.py --needs`
     programs) build_programs ;;
     sanitized) build_sanitized ;;
     threads) build_for_threads ;;
-    coverage) need "${unit_packages[@]}"; build_for_coverage ;;
+    coverage) setup_postgres; need "${unit_packages[@]}"; build_for_coverage ;;
     unit) setup_postgres; need "${unit_packages[@]}"; build_unit_tests ;;
     lint) need "${new_lint_packages[@]}"; build tests/unit/wide.pb.h ;; # clang-tidy reads that generated header
     model) need "${model_packages[@]}" ;;

@@ -558,7 +558,7 @@ void op_begin(struct pgctl *pgctl, const struct operation *operation, const stru
     if (operation->kind == OP_KILL && pgctl_is_busy(pgctl))
         cancel(pgctl);
     if (operation->kind == OP_RESTORE || operation->kind == OP_REWIND || operation->kind == OP_REPLACE)
-        subscribers_cancel_install(pgctl);
+        subscribers_cancel_install(&pgctl->subscribers);
     if (!operation->resumes && operation->kind != OP_LABEL)
         running_copy_end(pgctl);
     if (operation->kind != OP_STOP && operation->kind != OP_ADMIT) /* these two send their signal first */

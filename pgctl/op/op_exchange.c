@@ -39,7 +39,7 @@ static void open_session(struct pgctl *pgctl) {
 }
 
 static bool has_own_writes(const struct pgctl *pgctl) {
-    return pgctl->facts.durable_pending != 0 || pgctl->slots.statement < pgctl->slots.statements_count;
+    return pgctl->facts.durable_pending != 0 || pgctl->slots.statements.running < pgctl->slots.statements.count;
 }
 
 static void hide(struct pgctl *pgctl) {
@@ -151,8 +151,8 @@ static void finish(struct pgctl *pgctl) {
     pgctl->rehearsal.not_before = pgctl->op.hurries_until = pgctl->op.sparse_wal_until = time_now() + msec(OPENING_MS);
     pgctl->rehearsal.outdated.count = pgctl->rehearsal.differences.count = 0;
     diverged_forget(pgctl);
-    subscribers_cancel_install(pgctl);
-    subscribers_forget(pgctl);
+    subscribers_cancel_install(&pgctl->subscribers);
+    subscribers_forget(&pgctl->subscribers);
     editions_update(pgctl);
     op_done(pgctl);
 }

@@ -283,7 +283,7 @@ static bool waits_for_others(struct pgctl *pgctl) {
     state(pgctl)->locked_out = op->session != NULL && session_is_denied(op->session);
     if (state(pgctl)->locked_out)
         op_progress(pgctl, "start: " LOCKED_OUT);
-    else if (state(pgctl)->consistent && (waits || replayer.streams) && !space_is_full(pgctl))
+    else if (state(pgctl)->consistent && (waits || replayer.streams) && !space_is_full(&pgctl->space))
         op_progress(pgctl, "start: " WAITS_FOR);
     pgctl->facts.awaits_primary |= waits && state(pgctl)->consistent && !state(pgctl)->may_recover;
     return waits;

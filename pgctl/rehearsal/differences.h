@@ -3,8 +3,8 @@
  * what ALTER SYSTEM has set is told elsewhere (altered.h). */
 #pragma once
 
-struct pgctl;
+struct rehearsal;
 
 /* A check of the rehearsal. Logs in at the primary every few rounds, and remembers what it has found. */
-void differences_check(struct pgctl *pgctl);
-void differences_cancel(struct pgctl *pgctl);
+void differences_check(struct rehearsal *rehearsal);
+void differences_cancel(struct rehearsal *rehearsal);

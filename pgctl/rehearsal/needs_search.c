@@ -8,8 +8,9 @@
 #include "model/sql_remedy.h"
 #include "net/row.h"
 #include "pgctl/rehearsal/needs_search.sql.h"
+#include "pgctl/rehearsal/rehearse.h"
 #include "pgctl/rehearsal/serving.h"
-#include "pgctl/state/internal.h"
+#include "pgctl/state/services.h"
 #include "postgres/files/features.h"
 
 #define SEARCH_MS     4000
@@ -17,11 +18,11 @@
 #define ROUND_LEAST   10            /* databases, however slow the host is */
 #define SEARCH_ANYWAY msec(3600000) /* with track_counts = off no database seems to change */
 
-static void search_next(struct pgctl *pgctl);
+static void search_next(struct rehearsal *rehearsal);
 
 /* A first search, and one that somebody waits for, is outside of the budget. */
-static bool is_routine(const struct pgctl *pgctl, const struct served_database *database) {
-    return database->searched_at != 0 && pgctl->rehearsal.rounds > 0;
+static bool is_routine(const struct rehearsal *rehearsal, const struct served_database *database) {
+    return database->searched_at != 0 && rehearsal->rounds > 0;
 }
 
 /* ---- one database ---- */
@@ -40,7 +41,7 @@ static void take_findings(struct served_database *database, const PGresult *resu
         if (need.kind != NEED_KINDS)
             need_print(out, &need);
         else if (strcmp(kind, "invalid index") == 0)
-            STR_SET(database->invalid_index, "%s", name);
+            str_shorten(database->invalid_index, sizeof database->invalid_index, name);
         else
             snprintf(database->outdated, sizeof database->outdated, "%s", name);
     }
@@ -51,21 +52,21 @@ static void take_findings(struct served_database *database, const PGresult *resu
 
 /* A database that cannot be searched keeps what was found last, and counts as changed. */
 static void on_searched(void *user, const PGresult *result, const struct error *error) {
-    struct pgctl *pgctl = user;
-    struct serving *serving = &pgctl->rehearsal.serving;
+    struct rehearsal *rehearsal = user;
+    struct serving *serving = &rehearsal->serving;
     struct served_database *database = &serving->databases[serving->at];
     if (result == NULL && database->searched_at == 0)
-        pgctl_notice(pgctl, "could not search the database %s for what it needs from a host: %s", database->name,
-                     error->text);
+        pgctl_notice(rehearsal->pgctl, "could not search the database %s for what it needs from a host: %s",
+                     database->name, error->text);
     if (result != NULL) {
         take_findings(database, result);
         memcpy(database->searched_changes, database->changes, sizeof database->changes);
     }
-    if (is_routine(pgctl, database))
-        search_budget_spend(&serving->budget, pgctl->rehearsal.session);
+    if (is_routine(rehearsal, database))
+        search_budget_spend(&serving->budget, rehearsal->session);
     database->searched_at = time_now();
-    pgctl_end_session(&pgctl->rehearsal.session);
-    search_next(pgctl);
+    pgctl_end_session(&rehearsal->session);
+    search_next(rehearsal);
 }
 
 /* ---- all of them ---- */
@@ -98,12 +99,12 @@ static void warn_of_invalid_index(struct serving *serving) {
 }
 
 /* For a database that this daemon has not searched yet, the stored list knows best. */
-static char *gather(const struct pgctl *pgctl) {
-    const struct serving *serving = &pgctl->rehearsal.serving;
+static char *gather(const struct rehearsal *rehearsal) {
+    const struct serving *serving = &rehearsal->serving;
     char *list = NULL;
     struct need need;
     FILE *out = STR_STREAM_REQUIRED(&list);
-    auto_free char *stored = needs_load(pgctl);
+    auto_free char *stored = needs_load(rehearsal);
     need_print(out, &(struct need){.kind = NEED_PROCESSOR, .name = "architecture", .user = "the data"});
     for (unsigned i = 0; i < serving->databases_count; i++)
         fputs(serving->databases[i].needs != NULL ? serving->databases[i].needs : "", out);
@@ -117,50 +118,48 @@ static char *gather(const struct pgctl *pgctl) {
     return list;
 }
 
-static bool is_due(const struct pgctl *pgctl, const struct served_database *database) {
+static bool is_due(const struct rehearsal *rehearsal, const struct served_database *database) {
     bool has_changed = strcmp(database->changes, database->searched_changes) != 0;
-    bool is_urgent =
-        pgctl->rehearsal.rounds == 0 || database->outdated[0] != '\0' || database->invalid_index[0] != '\0';
+    bool is_urgent = rehearsal->rounds == 0 || database->outdated[0] != '\0' || database->invalid_index[0] != '\0';
     nsec pause = !has_changed ? SEARCH_ANYWAY : is_urgent ? 0 : msec(period_ms(PERIOD_NEEDS_SEARCH));
-    return database->searched_at == 0 || (database->searched_at < pgctl->rehearsal.serving.searches_began &&
-                                          time_now() >= database->searched_at + pause);
+    return database->searched_at == 0 ||
+           (database->searched_at < rehearsal->serving.searches_began && time_now() >= database->searched_at + pause);
 }
 
 /* The one that has waited longest; NULL = none is due. */
-static const struct served_database *find_due(const struct pgctl *pgctl) {
-    const struct serving *serving = &pgctl->rehearsal.serving;
+static const struct served_database *find_due(const struct rehearsal *rehearsal) {
+    const struct serving *serving = &rehearsal->serving;
     const struct served_database *next = NULL;
     for (unsigned i = 0; i < serving->databases_count; i++)
         if ((next == NULL || serving->databases[i].searched_at < next->searched_at) &&
-            is_due(pgctl, &serving->databases[i]))
+            is_due(rehearsal, &serving->databases[i]))
             next = &serving->databases[i];
     return next;
 }
 
-static void search_next(struct pgctl *pgctl) {
-    struct rehearsal *rehearsal = &pgctl->rehearsal;
+static void search_next(struct rehearsal *rehearsal) {
     struct serving *serving = &rehearsal->serving;
-    const struct served_database *next = find_due(pgctl);
+    const struct served_database *next = find_due(rehearsal);
     bool has_time = serving->searches++ < ROUND_LEAST || time_now() < serving->searches_began + ROUND_TIME;
-    if (next != NULL && has_time && (!is_routine(pgctl, next) || search_budget_allows(&serving->budget)))
-        rehearsal->session = pgctl_session_in(pgctl, next->name);
+    if (next != NULL && has_time && (!is_routine(rehearsal, next) || search_budget_allows(&serving->budget)))
+        rehearsal->session = pgctl_session_in(rehearsal->pgctl, next->name);
     if (next == NULL || rehearsal->session == NULL) {
         serving->is_behind = next != NULL && next->searched_at == 0;
         warn_of_outdated(serving);
         warn_of_invalid_index(serving);
-        needs_try(pgctl, gather(pgctl));
+        needs_try(rehearsal, gather(rehearsal));
         return;
     }
     serving->at = (unsigned)(next - serving->databases);
-    const char *version = pg_has(pgctl->server_version / 10000, PG_DATABASE_COLLATION_VERSION)
+    const char *version = pg_has(rehearsal->server_version / 10000, PG_DATABASE_COLLATION_VERSION)
                               ? "pg_database_collation_actual_version(oid)"
                               : "NULL";
     sql_owned char *sql = NEEDS_SEARCH_DATABASE_SQL(version);
-    session_ask(rehearsal->session, sql, SEARCH_MS, on_searched, pgctl);
+    session_ask(rehearsal->session, sql, SEARCH_MS, on_searched, rehearsal);
 }
 
-void needs_search(struct pgctl *pgctl) {
-    pgctl->rehearsal.serving.searches = 0;
-    pgctl->rehearsal.serving.searches_began = time_now();
-    search_next(pgctl);
+void needs_search(struct rehearsal *rehearsal) {
+    rehearsal->serving.searches = 0;
+    rehearsal->serving.searches_began = time_now();
+    search_next(rehearsal);
 }

@@ -15,8 +15,9 @@
 #include "net/md5.h"
 #include "net/row.h"
 #include "pgctl/rehearsal/needs_try.sql.h"
+#include "pgctl/rehearsal/rehearse.h"
 #include "pgctl/rehearsal/serving.h"
-#include "pgctl/state/internal.h"
+#include "pgctl/state/services.h"
 #include "postgres/files/features.h"
 
 #define TRY_MS       4000
@@ -35,11 +36,11 @@ struct served_database *serving_database(const struct serving *serving, uint32_t
     return bsearch(&oid, serving->databases, serving->databases_count, sizeof *serving->databases, compare_oids);
 }
 
-static void end_round(struct pgctl *pgctl) {
-    struct serving *serving = &pgctl->rehearsal.serving;
+static void end_round(struct rehearsal *rehearsal) {
+    struct serving *serving = &rehearsal->serving;
     serving->problems = serving->found;
-    pgctl_tell_facts(pgctl);
-    pgctl->rehearsal.next(pgctl);
+    pgctl_tell_facts(rehearsal->pgctl);
+    rehearsal->next(rehearsal);
 }
 
 static const char default_version_sql[] = "(" NEEDS_TRY_DEFAULT_VERSION_SQL ")";
@@ -53,9 +54,9 @@ static bool is_same_need(const struct need *a, const struct need *b) {
 
 /* ---- the file ---- */
 
-#define NEEDS_PATH(pgctl) STR_FORMAT("%s/" NEEDS_FILE, (pgctl)->config->postgresql.data_directory)
+#define NEEDS_PATH(rehearsal) STR_FORMAT("%s/" NEEDS_FILE, (rehearsal)->config->postgresql.data_directory)
 
-char *needs_load(const struct pgctl *pgctl) { return file_read(NEEDS_PATH(pgctl)); }
+char *needs_load(const struct rehearsal *rehearsal) { return file_read(NEEDS_PATH(rehearsal)); }
 
 #define SORT_CHANGES "sort changes\t" /* begins the last line, which is no need; without it there were none */
 
@@ -66,16 +67,16 @@ uint32_t needs_sort_changes(const char *list) {
     return 0;
 }
 
-bool needs_store(struct pgctl *pgctl, const char *list) {
+bool needs_store(struct rehearsal *rehearsal, const char *list) {
     struct error error;
-    const char *path = NEEDS_PATH(pgctl);
-    auto_free char *before = needs_load(pgctl);
+    const char *path = NEEDS_PATH(rehearsal);
+    auto_free char *before = needs_load(rehearsal);
     bool is_same = strcmp(before != NULL ? before : "", list) == 0;
-    if (is_same || pgctl_is_busy(pgctl))
+    if (is_same || pgctl_is_busy(rehearsal->pgctl))
         return false;
     if ((*list != '\0' ? file_write(path, 0600, list, &error) : path_remove(path, &error)) == OK)
         return true;
-    pgctl_notice(pgctl, "%s", error.text);
+    pgctl_notice(rehearsal->pgctl, "%s", error.text);
     return false;
 }
 
@@ -90,8 +91,8 @@ static bool find_stored(const char *stored, const struct need *need, struct need
 
 /* A need that the primary lacks or cannot try keeps its stored state, because the indexes are still in that order. If
  * it has none, as the library of a forgotten function, then it is no reason to prefer a standby. */
-static void record(struct pgctl *pgctl, const char *stored) {
-    struct serving *serving = &pgctl->rehearsal.serving;
+static void record(struct rehearsal *rehearsal, const char *stored) {
+    struct serving *serving = &rehearsal->serving;
     bool has_changed = false;
     auto_free char *list = NULL;
     FILE *out = STR_STREAM_REQUIRED(&list);
@@ -112,8 +113,8 @@ static void record(struct pgctl *pgctl, const char *stored) {
     if (changes > 0)
         fprintf(out, SORT_CHANGES "%u\n", changes);
     fclose(out);
-    if (needs_store(pgctl, list)) {
-        pgctl->facts.needs_written++;
+    if (needs_store(rehearsal, list)) {
+        rehearsal->facts->needs_written++;
         serving->sort_changes = changes;
     }
 }
@@ -165,7 +166,7 @@ static void judge_order(struct serving *serving, struct problems *problems) {
     }
 }
 
-static void report_lack(const struct pgctl *pgctl, struct problems *found, const struct tried_need *tried,
+static void report_lack(const struct rehearsal *rehearsal, struct problems *found, const struct tried_need *tried,
                         enum problem_weight weight) {
     const struct need *need = &tried->need;
     const char *name =
@@ -174,7 +175,8 @@ static void report_lack(const struct pgctl *pgctl, struct problems *found, const
     if (need->kind == NEED_LIBRARY)
         problem_add(
             &one, "library", weight,
-            packages_install_library(pgctl->server_version / 10000, pgctl->config->postgresql.bin_directory).text,
+            packages_install_library(rehearsal->server_version / 10000, rehearsal->config->postgresql.bin_directory)
+                .text,
             "the library %.70s is not installed, and %s needs it", name, need->user);
     else if (need->kind == NEED_DICTIONARY)
         problem_add(&one, "dictionary", weight, "copy its files from another host's directory tsearch_data",
@@ -191,16 +193,16 @@ static void report_lack(const struct pgctl *pgctl, struct problems *found, const
 }
 
 /* If no primary was seen to have a library, it may be where ttorch does not look. Every installation has pgoutput. */
-static bool may_be_elsewhere(const struct pgctl *pgctl, const struct need *need) {
+static bool may_be_elsewhere(const struct rehearsal *rehearsal, const struct need *need) {
     return need->kind == NEED_LIBRARY &&
            ((strchr(need->name, '/') != NULL && strchr("/$", need->name[0]) == NULL) ||
-            !library_is_installed(pgctl->config->postgresql.bin_directory, NULL, "pgoutput"));
+            !library_is_installed(rehearsal->config->postgresql.bin_directory, NULL, "pgoutput"));
 }
 
-static void conclude(struct pgctl *pgctl) {
-    struct serving *serving = &pgctl->rehearsal.serving;
-    bool is_primary = pgctl->facts.server == SERVER_PRIMARY;
-    auto_free char *stored = needs_load(pgctl);
+static void conclude(struct rehearsal *rehearsal) {
+    struct serving *serving = &rehearsal->serving;
+    bool is_primary = rehearsal->facts->server == SERVER_PRIMARY;
+    auto_free char *stored = needs_load(rehearsal);
     struct need before;
     serving->is_awaited = false;
     if (!is_primary)
@@ -208,21 +210,21 @@ static void conclude(struct pgctl *pgctl) {
     if (!serving->is_awaited)
         serving->sort_changes = needs_sort_changes(stored);
     if (is_primary)
-        record(pgctl, stored);
+        record(rehearsal, stored);
     for (const struct tried_need *tried = serving->tried; tried < serving->tried + serving->tried_count; tried++) {
         if (tried->fault[0] == '\0')
             continue;
         if (find_stored(stored, &tried->need, &before))
-            report_lack(pgctl, &serving->found, tried, PROBLEM_UNFIT);
-        else if (!may_be_elsewhere(pgctl, &tried->need))
-            report_lack(pgctl, &serving->found, tried, PROBLEM_WARNING);
+            report_lack(rehearsal, &serving->found, tried, PROBLEM_UNFIT);
+        else if (!may_be_elsewhere(rehearsal, &tried->need))
+            report_lack(rehearsal, &serving->found, tried, PROBLEM_WARNING);
     }
-    end_round(pgctl);
+    end_round(rehearsal);
 }
 
 /* ---- one need ---- */
 
-static void try_next(struct pgctl *pgctl);
+static void try_next(struct rehearsal *rehearsal);
 
 /* A missing locale of the database ends the login with an internal error, whichever need was to be tried there. That of
  * a collation is an invalid parameter value, ICU is a feature that a build can lack, and a dictionary's file is a
@@ -241,8 +243,7 @@ static void count_miss(struct tried_need *tried, const char *why) {
 
 /* Any other failure, such as a lock or a full server, leaves the last result in place. */
 static void on_tried(void *user, const PGresult *result, const struct error *error) {
-    struct pgctl *pgctl = user;
-    struct rehearsal *rehearsal = &pgctl->rehearsal;
+    struct rehearsal *rehearsal = user;
     struct tried_need *tried = &rehearsal->serving.tried[rehearsal->serving.at++];
     if (result == NULL && shows_lack(&tried->need, session_refusal(rehearsal->session))) {
         const char *words = strstr(error->text, ":  ");
@@ -264,38 +265,37 @@ static void on_tried(void *user, const PGresult *result, const struct error *err
     else
         count_miss(tried, error->text);
     pgctl_end_session(&rehearsal->session);
-    try_next(pgctl);
+    try_next(rehearsal);
 }
 
 static void on_statement(void *user, const PGresult *result, const struct error *error) {
-    struct pgctl *pgctl = user;
+    struct rehearsal *rehearsal = user;
     if (result != NULL && PQntuples(result) == 1)
-        session_ask(pgctl->rehearsal.session, row_text(result, 0, ONLY_COLUMN), TRY_MS, on_tried, pgctl);
+        session_ask(rehearsal->session, row_text(result, 0, ONLY_COLUMN), TRY_MS, on_tried, rehearsal);
     else
         on_tried(user, result, error);
 }
 
-static void ask(struct pgctl *pgctl, const struct need *need) {
-    struct session *session = pgctl->rehearsal.session;
+static void ask(struct rehearsal *rehearsal, const struct need *need) {
+    struct session *session = rehearsal->session;
     const char *libc = STR_FORMAT("'%s'", gnu_get_libc_version());
     const char *version =
-        pg_has(pgctl->server_version / 10000, PG_DATABASE_COLLATION_VERSION) ? default_version_sql : libc;
+        pg_has(rehearsal->server_version / 10000, PG_DATABASE_COLLATION_VERSION) ? default_version_sql : libc;
     if (is_sort_order(need)) {
         sql_owned char *sql = NEEDS_TRY_COLLATION_SQL(version, STR_FORMAT("%u", need->object));
-        session_ask(session, sql, TRY_MS, on_statement, pgctl);
+        session_ask(session, sql, TRY_MS, on_statement, rehearsal);
     } else if (need->kind == NEED_DICTIONARY) {
         sql_owned char *sql = NEEDS_TRY_DICTIONARY_SQL(STR_FORMAT("%u", need->object));
-        session_ask(session, sql, TRY_MS, on_tried, pgctl);
+        session_ask(session, sql, TRY_MS, on_tried, rehearsal);
     } else if (need->kind == NEED_SETTING) {
         sql_owned char *sql = NEEDS_TRY_SETTING_SQL(STR_FORMAT("%.*s", (int)strcspn(need->name, "'\\"), need->name));
-        session_ask(session, sql, TRY_MS, on_tried, pgctl);
+        session_ask(session, sql, TRY_MS, on_tried, rehearsal);
     } else
-        session_ask(session, "SELECT ''", TRY_MS, on_tried, pgctl);
+        session_ask(session, "SELECT ''", TRY_MS, on_tried, rehearsal);
 }
 
 /* Returns true if it has asked PostgreSQL. */
-static bool try_one(struct pgctl *pgctl, struct tried_need *tried) {
-    struct rehearsal *rehearsal = &pgctl->rehearsal;
+static bool try_one(struct rehearsal *rehearsal, struct tried_need *tried) {
     const struct need *need = &tried->need;
     if (need->kind == NEED_PROCESSOR) {
         snprintf(tried->state, sizeof tried->state, "%s", need_own_architecture());
@@ -303,7 +303,7 @@ static bool try_one(struct pgctl *pgctl, struct tried_need *tried) {
         return false;
     }
     if (need->kind == NEED_LIBRARY || need->kind == NEED_PRELOAD || need->kind == NEED_FILE) {
-        bool is_there = need->kind != NEED_LIBRARY || library_is_installed(pgctl->config->postgresql.bin_directory,
+        bool is_there = need->kind != NEED_LIBRARY || library_is_installed(rehearsal->config->postgresql.bin_directory,
                                                                            rehearsal->serving.library_path, need->name);
         snprintf(tried->fault, sizeof tried->fault, "%s", is_there ? "" : "it is not installed");
         if (need->kind == NEED_LIBRARY)
@@ -314,24 +314,24 @@ static bool try_one(struct pgctl *pgctl, struct tried_need *tried) {
     const struct served_database *database = serving_database(&rehearsal->serving, need->database);
     bool is_due = !tried->is_known || tried->fault[0] != '\0' || rehearsal->rounds % EVERY_ROUNDS == 0;
     if (is_due && need->kind == NEED_SETTING)
-        rehearsal->session = pgctl_session(pgctl, false);
+        rehearsal->session = pgctl_session(rehearsal->pgctl, false);
     else if (is_due && database != NULL)
-        rehearsal->session = pgctl_session_in(pgctl, database->name);
+        rehearsal->session = pgctl_session_in(rehearsal->pgctl, database->name);
     else
         tried->misses = 0;
     if (rehearsal->session != NULL)
-        ask(pgctl, need);
+        ask(rehearsal, need);
     return rehearsal->session != NULL;
 }
 
 /* ---- all of them ---- */
 
-static void try_next(struct pgctl *pgctl) {
-    struct serving *serving = &pgctl->rehearsal.serving;
+static void try_next(struct rehearsal *rehearsal) {
+    struct serving *serving = &rehearsal->serving;
     for (; serving->at < serving->tried_count; serving->at++)
-        if (try_one(pgctl, &serving->tried[serving->at]))
+        if (try_one(rehearsal, &serving->tried[serving->at]))
             return;
-    conclude(pgctl);
+    conclude(rehearsal);
 }
 
 static const struct tried_need *find(const struct tried_need *list, unsigned count, const struct need *need) {
@@ -360,18 +360,18 @@ static void take_list(struct serving *serving, const char *text) {
     serving->tried_count = count;
 }
 
-void needs_try(struct pgctl *pgctl, char *list) {
-    take_list(&pgctl->rehearsal.serving, list);
+void needs_try(struct rehearsal *rehearsal, char *list) {
+    take_list(&rehearsal->serving, list);
     free(list);
-    pgctl->rehearsal.serving.at = 0;
-    try_next(pgctl);
+    rehearsal->serving.at = 0;
+    try_next(rehearsal);
 }
 
-void needs_miss(struct pgctl *pgctl, const char *why) {
-    struct serving *serving = &pgctl->rehearsal.serving;
-    if (!serving->is_awaited || pgctl->facts.server == SERVER_PRIMARY)
+void needs_miss(struct rehearsal *rehearsal, const char *why) {
+    struct serving *serving = &rehearsal->serving;
+    if (!serving->is_awaited || rehearsal->facts->server == SERVER_PRIMARY)
         return;
-    auto_free char *list = needs_load(pgctl);
+    auto_free char *list = needs_load(rehearsal);
     take_list(serving, list);
     for (unsigned i = 0; i < serving->tried_count; i++)
         count_miss(&serving->tried[i], why);

@@ -9,7 +9,8 @@
 #include "base/directory.h"
 #include "base/period.h"
 #include "base/str.h"
-#include "pgctl/state/internal.h"
+#include "pgctl/rehearsal/rehearse.h"
+#include "pgctl/state/services.h"
 #include "worker/worker.h"
 
 #define LOOK_MS        2000 /* whether an estimate is due; none is urgent */
@@ -100,37 +101,36 @@ int promotion_time_run(const char *data_directory) {
 /* ---- ttorchd ---- */
 
 static void on_ended(void *user, const struct child_result *result) {
-    struct pgctl *pgctl = user;
+    struct promotion_time *own = user;
     char *rest;
     if (result->exit_status != 0)
         return;
-    pgctl->facts.promotion_ms = (uint32_t)strtoul(result->output, &rest, 10);
-    pgctl->promotion_time.due_at += PAUSE_FACTOR * msec(strtoul(rest, NULL, 10));
+    own->rehearsal->facts->promotion_ms = (uint32_t)strtoul(result->output, &rest, 10);
+    own->due_at += PAUSE_FACTOR * msec(strtoul(rest, NULL, 10));
 }
 
 static void on_tick(uv_timer_t *timer) {
-    struct pgctl *pgctl = timer->data;
-    struct promotion_time *own = &pgctl->promotion_time;
-    const char *const argv[] = WORKER_ARGV(WORKER_PROMOTION_TIME, "", pgctl->config->postgresql.data_directory);
-    const struct child_config child = {.argv = argv,
-                                       .drops_errors = true,
-                                       .ended = on_ended,
-                                       .user = pgctl,
-                                       .deadline_ms = NO_DEADLINE_GROWS_WITH_DATA};
-    if (!pgctl->facts.streaming || pgctl_is_in_a_hurry(pgctl) || pgctl_server_is_untouched(pgctl)) {
+    struct promotion_time *own = timer->data;
+    const char *const argv[] =
+        WORKER_ARGV(WORKER_PROMOTION_TIME, "", own->rehearsal->config->postgresql.data_directory);
+    const struct child_config child = {
+        .argv = argv, .drops_errors = true, .ended = on_ended, .user = own, .deadline_ms = NO_DEADLINE_GROWS_WITH_DATA};
+    if (!own->rehearsal->facts->streaming || pgctl_is_in_a_hurry(own->rehearsal->pgctl) ||
+        pgctl_server_is_untouched(own->rehearsal->pgctl)) {
         child_cancel(&own->worker);
     } else if (own->worker == NULL && time_now() >= own->due_at) {
         own->due_at = time_now() + msec(period_ms(PERIOD_PROMOTION_TIME));
-        (void)!child_spawn(&own->worker, pgctl->loop, &child, NULL);
+        (void)!child_spawn(&own->worker, own->rehearsal->loop, &child, NULL);
     }
 }
 
-void promotion_time_open(struct pgctl *pgctl) {
-    pgctl_init_timer(pgctl, &pgctl->promotion_time.tick);
-    uv_timer_start(&pgctl->promotion_time.tick, on_tick, LOOK_MS, LOOK_MS);
+void promotion_time_open(struct promotion_time *own) {
+    uv_timer_init(own->rehearsal->loop, &own->tick);
+    own->tick.data = own;
+    uv_timer_start(&own->tick, on_tick, LOOK_MS, LOOK_MS);
 }
 
-void promotion_time_close(struct pgctl *pgctl) {
-    child_cancel(&pgctl->promotion_time.worker);
-    uv_close((uv_handle_t *)&pgctl->promotion_time.tick, NULL);
+void promotion_time_close(struct promotion_time *own) {
+    child_cancel(&own->worker);
+    uv_close((uv_handle_t *)&own->tick, NULL);
 }

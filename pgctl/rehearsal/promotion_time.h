@@ -7,17 +7,16 @@
 
 #include "base/time.h"
 
-struct pgctl;
-
 struct promotion_time {
+    const struct rehearsal *rehearsal; /* which has what pgctl lends */
     uv_timer_t tick;
     struct child *worker;
     nsec due_at;
 };
 
 /* Keeps facts.promotion_ms up to date. */
-void promotion_time_open(struct pgctl *pgctl);
-void promotion_time_close(struct pgctl *pgctl);
+void promotion_time_open(struct promotion_time *own);
+void promotion_time_close(struct promotion_time *own);
 
 /* The worker. It prints the milliseconds of the estimate and of the listing, and returns its exit status. */
 int promotion_time_run(const char *data_directory);

@@ -14,8 +14,6 @@
 #include "net/session.h"
 #include "pgctl/rehearsal/serving.h"
 
-struct pgctl;
-
 struct reach_attempt {
     uint32_t member;
     int fd;
@@ -23,20 +21,37 @@ struct reach_attempt {
 };
 
 struct rehearsal {
+    /* ---- from pgctl_lend ---- */
+    struct pgctl *pgctl;
+    uv_loop_t *loop;
+    struct facts *facts;
+    const struct config *config;
+    const struct slots_keeper *slots;
+    const struct pgconf *pgconf;
+    const struct probe *probe;
+    const struct datadir *data;
+    const struct version *version;
+    const struct guard_state *guard_state;
+    const struct op *op;
+    const struct editions *editions;
+    const struct fallback *fallback;
+    const bool *hidden;
+    unsigned server_version;
+    /* ---- its own ---- */
     uv_async_t changed; /* see pgctl_rehearse_soon */
     uv_timer_t tick;
     uv_fs_event_t watch;
     bool watches;
-    int check;                    /* the one under way; -1 = none is */
-    void (*next)(struct pgctl *); /* a check has ended */
-    bool again;                   /* something has changed since this round began */
-    struct problems found;        /* by this round */
-    struct problems problems;     /* by the last one: these last */
-    nsec awaited_until;           /* not 0: a change has asked for a round, which has not ended */
-    nsec start_due;               /* of rehearse_start, in watch/probe.c */
-    nsec not_before;              /* no round begins earlier, nor a standby's round of slots */
-    unsigned full_rounds_left;    /* how many more rounds with all checks a checkup may start */
-    unsigned full_round;          /* full_rounds_left when this round began; 0 = an ordinary round */
+    int check;                        /* the one under way; -1 = none is */
+    void (*next)(struct rehearsal *); /* a check has ended */
+    bool again;                       /* something has changed since this round began */
+    struct problems found;            /* by this round */
+    struct problems problems;         /* by the last one: these last */
+    nsec awaited_until;               /* not 0: a change has asked for a round, which has not ended */
+    nsec start_due;                   /* of rehearse_start, in watch/probe.c */
+    nsec not_before;                  /* no round begins earlier, nor a standby's round of slots */
+    unsigned full_rounds_left;        /* how many more rounds with all checks a checkup may start */
+    unsigned full_round;              /* full_rounds_left when this round began; 0 = an ordinary round */
     /* ---- of the check under way, see rehearse_checks.c ---- */
     uv_timer_t pause;
     unsigned tries;
@@ -47,6 +62,7 @@ struct rehearsal {
     bool missed[MEMBERS_MAX]; /* by member_place: this check has failed to reach that member */
     /* ---- what checks remember ---- */
     struct serving serving;
+    char more_database[64];            /* that lets us in, should both usual ones be closed; "" = none is known */
     struct problems differences;       /* to the primary's settings */
     char *theirs;                      /* the primary's settings, while they are compared */
     bool lacks_list;                   /* the last try to fetch the primary's list of needs has failed */
@@ -62,14 +78,14 @@ struct rehearsal {
     struct resolver resolver; /* of that host */
 };
 
-void rehearse_open(struct pgctl *pgctl);
-void rehearse_close(struct pgctl *pgctl);
+void rehearse_open(struct rehearsal *rehearsal);
+void rehearse_close(struct rehearsal *rehearsal);
 /* The server has gone, or is another one. */
-void rehearse_server_changed(struct pgctl *pgctl);
+void rehearse_server_changed(struct rehearsal *rehearsal);
 /* Starts a full round as soon as possible: one that includes the costly checks that most rounds skip. */
-void rehearse_all_checks(struct pgctl *pgctl);
+void rehearse_all_checks(struct rehearsal *rehearsal);
 /* Returns true while a full round is running or waiting to start. */
-bool rehearse_owes_round(const struct pgctl *pgctl);
+bool rehearse_owes_round(const struct rehearsal *rehearsal);
 
 /* A check calls this when it has failed to reach a member. Returns true if the check may try that member once more.
  * Each member gets its own second try, because a rolling restart stops one member after the other. */
@@ -78,20 +94,3 @@ static inline bool rehearse_take_second_try(struct rehearsal *rehearsal, uint32_
     *missed = true;
     return is_first;
 }
-
-/* Repeats at once the checks that otherwise come every few seconds or minutes, because a command waits for them. */
-
-struct pgctl;
-
-struct server_checkup {
-    uv_timer_t tick;
-    uint64_t serial;
-    nsec began_at;
-    bool has_asked_certificate;
-};
-
-/* The facts get `serial` together with the findings. If no server answers, there is nothing to wait for. */
-void server_checkup_begin(struct pgctl *pgctl, uint64_t serial);
-
-void server_checkup_open(struct pgctl *pgctl);
-void server_checkup_close(struct pgctl *pgctl);

@@ -28,18 +28,21 @@
 #include "model/sql_remedy.h"
 #include "net/row.h"
 #include "pgctl/host/room.h"
+#include "pgctl/host/stranger.h"
 #include "pgctl/host/tablespaces.h"
 #include "pgctl/op/unblock.h"
 #include "pgctl/rehearsal/differences.h"
 #include "pgctl/rehearsal/published.sql.h"
+#include "pgctl/rehearsal/rehearse.h"
 #include "pgctl/rehearsal/rehearse_checks.sql.h"
+#include "pgctl/repair/fallback.h"
+#include "pgctl/repair/reserve.h"
 #include "pgctl/repair/server_log.h"
 #include "pgctl/settings/cluster_settings.h"
 #include "pgctl/settings/hba.h"
 #include "pgctl/settings/password.h"
 #include "pgctl/settings/text.h"
-#include "pgctl/state/internal.h"
-#include "pgctl/watch/probe.h"
+#include "pgctl/state/services.h"
 #include "pgctl/watch/rehearse_reach.h"
 #include "postgres/files/conf_line.h"
 #include "postgres/files/features.h"
@@ -61,21 +64,21 @@ bool is_settings_file(const char *name) {
 }
 
 /* The owner can change the mode himself; any other file only root can give to PostgreSQL's user. */
-static void tell(struct pgctl *pgctl, const char *name, const struct stat *at) {
+static void tell(struct rehearsal *rehearsal, const char *name, const struct stat *at) {
     const struct passwd *user = getpwuid(geteuid());
-    const char *path = STR_FORMAT("%.80s/%.36s", pgctl->config->postgresql.data_directory, name);
+    const char *path = STR_FORMAT("%.80s/%.36s", rehearsal->config->postgresql.data_directory, name);
     const char *owner = user != NULL ? user->pw_name : "postgres";
     const char *remedy = at->st_uid == geteuid() ? STR_FORMAT("chmod u+rwX %s", SHELL_WORD(path))
                                                  : STR_FORMAT("chown %s %s", owner, SHELL_WORD(path));
-    problem_add(&pgctl->rehearsal.found, "unreadable", PROBLEM_CRITICAL, remedy, "PostgreSQL cannot read %s: %s", path,
+    problem_add(&rehearsal->found, "unreadable", PROBLEM_CRITICAL, remedy, "PostgreSQL cannot read %s: %s", path,
                 is_settings_file(name) ? "it will not start again" : "no member can be cloned from here");
 }
 
 /* Reports only one unreadable file. The operator who repairs it will see the others in the same place. */
-void readable_check(struct pgctl *pgctl) {
+void readable_check(struct rehearsal *rehearsal) {
     struct stat at, worst = {0};
     char name[NAME_MAX + 1] = "";
-    DIRECTORY_FOREACH(entry, pgctl->config->postgresql.data_directory) {
+    DIRECTORY_FOREACH(entry, rehearsal->config->postgresql.data_directory) {
         bool is_worse = name[0] == '\0' || (is_settings_file(entry.name) && !is_settings_file(name));
         if (is_worse && faccessat(AT_FDCWD, entry.path, R_OK, AT_EACCESS) != 0 && errno == EACCES &&
             stat(entry.path, &at) == 0 && (S_ISREG(at.st_mode) || S_ISDIR(at.st_mode))) {
@@ -84,8 +87,8 @@ void readable_check(struct pgctl *pgctl) {
         }
     }
     if (name[0] != '\0')
-        tell(pgctl, name, &worst);
-    pgctl->rehearsal.next(pgctl);
+        tell(rehearsal, name, &worst);
+    rehearsal->next(rehearsal);
 }
 
 /* An update replaces programs and libraries, and processes go on with the old ones until they are started again: so
@@ -218,79 +221,80 @@ static void adopted_look(struct problems *problems, const struct config *config,
     debian_visit_clusters(0, look_at_cluster, &(struct look){problems, config, is_primary, postmaster});
 }
 
-static struct problems *found(struct pgctl *pgctl) { return &pgctl->rehearsal.found; }
+static struct problems *found(struct rehearsal *rehearsal) { return &rehearsal->found; }
 
-static void next(struct pgctl *pgctl) { pgctl->rehearsal.next(pgctl); }
+static void next(struct rehearsal *rehearsal) { rehearsal->next(rehearsal); }
 
 /* ---- waiting, and asking once more ---- */
 
 static void begin_again(uv_timer_t *timer) {
-    struct pgctl *pgctl = timer->data;
-    rehearse_checks[pgctl->rehearsal.check].begin(pgctl);
+    struct rehearsal *rehearsal = timer->data;
+    rehearse_checks[rehearsal->check].begin(rehearsal);
 }
 
-static void again_in(struct pgctl *pgctl, unsigned after_ms) {
-    uv_timer_start(&pgctl->rehearsal.pause, begin_again, after_ms, 0);
+static void again_in(struct rehearsal *rehearsal, unsigned after_ms) {
+    uv_timer_start(&rehearsal->pause, begin_again, after_ms, 0);
 }
 
 /* Any login may be late once, on a busy host. */
-static bool tries_again(struct pgctl *pgctl, unsigned after_ms) {
-    if (pgctl->rehearsal.tries++ > 0)
+static bool tries_again(struct rehearsal *rehearsal, unsigned after_ms) {
+    if (rehearsal->tries++ > 0)
         return false;
-    again_in(pgctl, after_ms);
+    again_in(rehearsal, after_ms);
     return true;
 }
 
-void rehearse_check_cancel(struct pgctl *pgctl) {
-    pgctl_end_session(&pgctl->rehearsal.session);
-    child_cancel(&pgctl->rehearsal.child);
-    uv_timer_stop(&pgctl->rehearsal.pause);
-    reach_cancel(&pgctl->rehearsal);
-    differences_cancel(pgctl);
+void rehearse_check_cancel(struct rehearsal *rehearsal) {
+    pgctl_end_session(&rehearsal->session);
+    child_cancel(&rehearsal->child);
+    uv_timer_stop(&rehearsal->pause);
+    reach_cancel(rehearsal);
+    differences_cancel(rehearsal);
 }
 
-static void ask_anew(struct pgctl *pgctl, bool replication, const char *sql, session_answered *answered) {
-    pgctl_end_session(&pgctl->rehearsal.session);
-    pgctl->rehearsal.session = pgctl_session(pgctl, replication);
-    session_ask(pgctl->rehearsal.session, sql, LOGIN_MS, answered, pgctl);
+static void ask_anew(struct rehearsal *rehearsal, bool replication, const char *sql, session_answered *answered) {
+    pgctl_end_session(&rehearsal->session);
+    rehearsal->session = pgctl_session(rehearsal->pgctl, replication);
+    session_ask(rehearsal->session, sql, LOGIN_MS, answered, rehearsal);
 }
 
 /* The session stays open, as a way in for later. */
-static void keep_session(struct pgctl *pgctl, enum reserve_kind kind) {
-    reserve_keep(pgctl, kind, pgctl->rehearsal.session);
-    pgctl->rehearsal.session = NULL;
+static void keep_session(struct rehearsal *rehearsal, enum reserve_kind kind) {
+    reserve_keep(rehearsal->pgctl, kind, rehearsal->session);
+    rehearsal->session = NULL;
 }
 
 /* ---- links and mount points ---- */
 
-static void check_layout(struct pgctl *pgctl) {
-    layout_add_problems(found(pgctl), pgctl->config->member, pgctl->config->postgresql.data_directory);
-    next(pgctl);
+static void check_layout(struct rehearsal *rehearsal) {
+    layout_add_problems(found(rehearsal), rehearsal->config->member, rehearsal->config->postgresql.data_directory);
+    next(rehearsal);
 }
 
 /* ---- the user's postgresql.conf ---- */
 
 /* PostgreSQL starts without the file, and then ttorch writes one with only its own lines. */
-static void check_user_settings(struct pgctl *pgctl) {
-    const char *path = STR_FORMAT("%s/" PG_CONF, pgctl->config->postgresql.data_directory);
+static void check_user_settings(struct rehearsal *rehearsal) {
+    const char *path = STR_FORMAT("%s/" PG_CONF, rehearsal->config->postgresql.data_directory);
     auto_free char *text = text_read(path),
                    *theirs = text != NULL ? text_without(text, NULL, NULL, MANAGED_LINE) : NULL;
     if (theirs != NULL && theirs[strspn(theirs, " \t\r\n")] == '\0') {
-        problem_add(found(pgctl), "empty_settings", PROBLEM_WARNING,
+        problem_add(found(rehearsal), "empty_settings", PROBLEM_WARNING,
                     STR_FORMAT("restore %.100s, or copy it from another member", path),
                     "postgresql.conf is missing or empty, so PostgreSQL starts without your settings");
     }
-    if (pgctl->facts.taken_over && pgctl->facts.server == SERVER_PRIMARY)
-        adopted_check_listening(found(pgctl), pgctl->config, pgctl->guard_state.postmaster_pid);
-    adopted_look(found(pgctl), pgctl->config, pgctl->pgconf.primary, pgctl->guard_state.postmaster_pid);
-    next(pgctl);
+    if (rehearsal->facts->taken_over && rehearsal->facts->server == SERVER_PRIMARY)
+        adopted_check_listening(found(rehearsal), rehearsal->config, rehearsal->guard_state->postmaster_pid);
+    adopted_look(found(rehearsal), rehearsal->config, rehearsal->pgconf->primary,
+                 rehearsal->guard_state->postmaster_pid);
+    next(rehearsal);
 }
 
 /* ---- a new session of ttorch, and whether a reload would take ttorch's settings ---- */
 
 /* A column has file, line and mistake, or is null. */
-static void take_mistake(struct pgctl *pgctl, const PGresult *result, const char *column, enum problem_weight weight,
-                         const char *consequence) {
+static void take_mistake(struct rehearsal *rehearsal, const PGresult *result, const char *column,
+                         enum problem_weight weight, const char *consequence) {
     char text[1024], *rest = text;
     snprintf(text, sizeof text, "%s", row_text(result, 0, column));
     const char *file = strsep(&rest, "\t"), *line = strsep(&rest, "\t");
@@ -301,127 +305,130 @@ static void take_mistake(struct pgctl *pgctl, const PGresult *result, const char
     const char *name = strrchr(file, '/') != NULL ? strrchr(file, '/') + 1 : file;
     if (weight == PROBLEM_NO_TAKEOVER && unblock_is_possible(file)) /* a promotion makes that line a comment */
         weight = PROBLEM_CRITICAL;
-    problem_add(found(pgctl), "settings_file", weight,
+    problem_add(found(rehearsal), "settings_file", weight,
                 STR_FORMAT("%s +%.10s %.120s", packages_name_editor(), line, file), "%.40s, line %.10s: %.70s: %s",
                 name, line, rest, consequence);
 }
 
 /* After a takeover PostgreSQL goes on with the file that it was started with, outside of the data directory. ttorchd
  * may not write there, so it cannot put its lines back if another program replaces that file. */
-static void take_foreign_hba(struct pgctl *pgctl, const PGresult *result) {
-    const char *user = STR_FORMAT("\n%s\n", pgctl->config->replication.user);
+static void take_foreign_hba(struct rehearsal *rehearsal, const PGresult *result) {
+    const char *user = STR_FORMAT("\n%s\n", rehearsal->config->replication.user);
     if (row_is_null(result, 0, "foreign_hba") || strstr(row_text(result, 0, "hba_users"), user) != NULL)
         return;
-    problem_add(found(pgctl), "settings_lost", PROBLEM_CRITICAL, "ttorch restart",
+    problem_add(found(rehearsal), "settings_lost", PROBLEM_CRITICAL, "ttorch restart",
                 "ttorch's lines are missing in %.100s, so standbys cannot connect until PostgreSQL restarts",
                 row_text(result, 0, "foreign_hba"));
 }
 
 /* `is_half_dropped`: DROP DATABASE was interrupted. */
-static void take_database(struct pgctl *pgctl, bool is_half_dropped) {
-    bool is_closed = !is_half_dropped && strcmp(session_refusal(pgctl->rehearsal.session), "55000") == 0;
+static void take_database(struct rehearsal *rehearsal, bool is_half_dropped) {
+    bool is_closed = !is_half_dropped && strcmp(session_refusal(rehearsal->session), "55000") == 0;
     const char *create = "CREATE DATABASE postgres TEMPLATE template0";
-    struct remedy_text remedy = sql_remedy(NULL, session_database(pgctl->rehearsal.session),
+    struct remedy_text remedy = sql_remedy(NULL, session_database(rehearsal->session),
                                            is_closed         ? "ALTER DATABASE postgres ALLOW_CONNECTIONS true"
                                            : is_half_dropped ? "DROP DATABASE postgres"
                                                              : create);
     if (is_half_dropped) /* one -c would be one transaction, which both statements reject */
         str_append(remedy.text, sizeof remedy.text, " -c '%s'", create);
-    problem_add(found(pgctl), "database", PROBLEM_CRITICAL, remedy.text,
+    problem_add(found(rehearsal), "database", PROBLEM_CRITICAL, remedy.text,
                 "the database postgres %s: ttorchd uses %.60s instead",
                 is_closed         ? "is closed"
                 : is_half_dropped ? "is half dropped"
                                   : "cannot be used",
-                session_database(pgctl->rehearsal.session));
+                session_database(rehearsal->session));
 }
 
-static void take_way_in(struct pgctl *pgctl, bool is_half_dropped) {
-    const struct session *session = pgctl->rehearsal.session;
+static void take_way_in(struct rehearsal *rehearsal, bool is_half_dropped) {
+    const struct session *session = rehearsal->session;
     if (session_uses_spare_host(session))
-        problem_add(found(pgctl), "socket", PROBLEM_WARNING, "ttorch restart",
+        problem_add(found(rehearsal), "socket", PROBLEM_WARNING, "ttorch restart",
                     "PostgreSQL's socket in %.80s is missing: local clients cannot connect until PostgreSQL restarts",
-                    pgctl->config->postgresql.socket_directory);
+                    rehearsal->config->postgresql.socket_directory);
     if (session_uses_spare_database(session))
-        take_database(pgctl, is_half_dropped);
+        take_database(rehearsal, is_half_dropped);
 }
 
-static void refuse_login(struct pgctl *pgctl, const char *kind, enum reserve_kind reserve, const struct error *error) {
-    struct problems *problems = found(pgctl);
-    enum problem_weight weight = reserve_has(pgctl, reserve) ? PROBLEM_CRITICAL : PROBLEM_NO_TAKEOVER;
+static void refuse_login(struct rehearsal *rehearsal, const char *kind, enum reserve_kind reserve,
+                         const struct error *error) {
+    struct problems *problems = found(rehearsal);
+    enum problem_weight weight = reserve_has(rehearsal->pgctl, reserve) ? PROBLEM_CRITICAL : PROBLEM_NO_TAKEOVER;
     if (problems->count > 0 && strcmp(problems->list[0].kind, "login") == 0) /* for the same reason */
         problems->list[0].no_takeover |= weight == PROBLEM_NO_TAKEOVER;
     else
-        login_tell_refusal(pgctl, problems, kind, weight, pgctl->rehearsal.session, error);
+        login_tell_refusal(rehearsal->pgctl, problems, kind, weight, rehearsal->session, error);
 }
 
 /* The check repeats a login that was too slow. If PostgreSQL has denied it, a second try would only delay the report.
  */
-static bool logs_in_again(struct pgctl *pgctl) {
-    return !session_is_denied(pgctl->rehearsal.session) && tries_again(pgctl, AGAIN_MS);
+static bool logs_in_again(struct rehearsal *rehearsal) {
+    return !session_is_denied(rehearsal->session) && tries_again(rehearsal, AGAIN_MS);
 }
 
 static void on_settings(void *user, const PGresult *result, const struct error *error) {
-    struct pgctl *pgctl = user;
-    if (result == NULL && logs_in_again(pgctl))
+    struct rehearsal *rehearsal = user;
+    if (result == NULL && logs_in_again(rehearsal))
         return;
-    if (result == NULL && session_is_open(pgctl->rehearsal.session)) {
-        keep_session(pgctl, RESERVE_SQL); /* PostgreSQL cannot read one of its files: see readable_check */
+    if (result == NULL && session_is_open(rehearsal->session)) {
+        keep_session(rehearsal, RESERVE_SQL); /* PostgreSQL cannot read one of its files: see readable_check */
     } else if (result == NULL) {
-        refuse_login(pgctl, "login", RESERVE_SQL, error);
+        refuse_login(rehearsal, "login", RESERVE_SQL, error);
     } else {
-        snprintf(pgctl->more_database, sizeof pgctl->more_database, "%s", row_text(result, 0, "more_database"));
+        snprintf(rehearsal->more_database, sizeof rehearsal->more_database, "%s", row_text(result, 0, "more_database"));
         if (!row_bool(result, 0, "is_superuser"))
-            login_tell_rights(pgctl, found(pgctl), PROBLEM_CRITICAL);
-        take_way_in(pgctl, row_bool(result, 0, "is_half_dropped"));
-        take_foreign_hba(pgctl, result);
-        take_mistake(pgctl, result, "syntax_mistake", PROBLEM_NO_TAKEOVER,
+            login_tell_rights(rehearsal->pgctl, found(rehearsal), PROBLEM_CRITICAL);
+        take_way_in(rehearsal, row_bool(result, 0, "is_half_dropped"));
+        take_foreign_hba(rehearsal, result);
+        take_mistake(rehearsal, result, "syntax_mistake", PROBLEM_NO_TAKEOVER,
                      "PostgreSQL ignores all changes of settings");
-        take_mistake(pgctl, result, "value_mistake", PROBLEM_CRITICAL, "PostgreSQL will not start again");
-        take_mistake(pgctl, result, "hba_mistake", PROBLEM_CRITICAL, "PostgreSQL will not start again");
+        take_mistake(rehearsal, result, "value_mistake", PROBLEM_CRITICAL, "PostgreSQL will not start again");
+        take_mistake(rehearsal, result, "hba_mistake", PROBLEM_CRITICAL, "PostgreSQL will not start again");
         if (row_is_null(result, 0, "hba_mistake"))
-            fallback_keep_hba(pgctl);
-        keep_session(pgctl, RESERVE_SQL);
+            fallback_keep_hba(rehearsal->pgctl);
+        keep_session(rehearsal, RESERVE_SQL);
     }
-    next(pgctl);
+    next(rehearsal);
 }
 
-static void check_login(struct pgctl *pgctl) { ask_anew(pgctl, false, REHEARSE_CHECKS_SETTINGS_SQL, on_settings); }
+static void check_login(struct rehearsal *rehearsal) {
+    ask_anew(rehearsal, false, REHEARSE_CHECKS_SETTINGS_SQL, on_settings);
+}
 
 /* ---- what an operation will ask: so that the session that is kept knows all functions of it, should a catalog be
  * locked then ---- */
 
 static void on_prepared(void *user, not_used const PGresult *result, not_used const struct error *error) { next(user); }
 
-static void check_questions(struct pgctl *pgctl) {
-    if (!reserve_has(pgctl, RESERVE_SQL)) {
-        next(pgctl);
+static void check_questions(struct rehearsal *rehearsal) {
+    if (!reserve_has(rehearsal->pgctl, RESERVE_SQL)) {
+        next(rehearsal);
         return;
     }
-    probe_prepare(pgctl);
-    reserve_ask(pgctl, RESERVE_SQL, false, REHEARSE_CHECKS_WARM_UP_SQL, LOGIN_MS, on_prepared, pgctl);
+    probe_prepare(rehearsal->pgctl);
+    reserve_ask(rehearsal->pgctl, RESERVE_SQL, false, REHEARSE_CHECKS_WARM_UP_SQL, LOGIN_MS, on_prepared, rehearsal);
 }
 
 /* ---- certificates, revocation lists and ciphers ---- */
 
 /* A server that has started without the configured certificate or libraries works for ttorch, but not for clients. */
-static void rank_substitutes(struct pgctl *pgctl) {
-    const char *names = pgctl->fallback.names;
-    Problem *problem = (Problem *)problem_of_kind(found(pgctl)->list, found(pgctl)->count, "refused_settings");
+static void rank_substitutes(struct rehearsal *rehearsal) {
+    const char *names = rehearsal->fallback->names;
+    Problem *problem = (Problem *)problem_of_kind(found(rehearsal)->list, found(rehearsal)->count, "refused_settings");
     if (problem != NULL)
         problem->unfit = strstr(names, "ssl_cert_file") != NULL || strstr(names, "ssl_key_file") != NULL ||
                          strstr(names, "shared_preload_libraries") != NULL;
 }
 
-static void check_tls(struct pgctl *pgctl) {
-    rank_substitutes(pgctl);
-    server_log_judge_tls(pgctl, &pgctl->rehearsal.keeps_former_tls);
-    if (pgctl->rehearsal.keeps_former_tls)
+static void check_tls(struct rehearsal *rehearsal) {
+    rank_substitutes(rehearsal);
+    server_log_judge_tls(rehearsal->pgctl, &rehearsal->keeps_former_tls);
+    if (rehearsal->keeps_former_tls)
         problem_add(
-            found(pgctl), "settings_file", PROBLEM_UNFIT,
+            found(rehearsal), "settings_file", PROBLEM_UNFIT,
             "correct what PostgreSQL's log names before \"SSL configuration was not reloaded\", and reload",
             "PostgreSQL has rejected its ssl_* settings: it uses its former certificates and revocation lists, and "
             "may not start again");
-    next(pgctl);
+    next(rehearsal);
 }
 
 /* ---- the WAL summarizer of PostgreSQL 17: no WAL is removed before it has read it ---- */
@@ -434,12 +441,13 @@ static void on_summarizer(void *user, const PGresult *result, not_used const str
     next(user);
 }
 
-static void check_summarizer(struct pgctl *pgctl) {
-    if (!pg_has(pgctl->server_version / 10000, PG_WAL_SUMMARIZER) || !reserve_has(pgctl, RESERVE_SQL)) {
-        next(pgctl);
+static void check_summarizer(struct rehearsal *rehearsal) {
+    if (!pg_has(rehearsal->server_version / 10000, PG_WAL_SUMMARIZER) || !reserve_has(rehearsal->pgctl, RESERVE_SQL)) {
+        next(rehearsal);
         return;
     }
-    reserve_ask(pgctl, RESERVE_SQL, false, REHEARSE_CHECKS_SUMMARIZER_LAG_SQL, LOGIN_MS, on_summarizer, pgctl);
+    reserve_ask(rehearsal->pgctl, RESERVE_SQL, false, REHEARSE_CHECKS_SUMMARIZER_LAG_SQL, LOGIN_MS, on_summarizer,
+                rehearsal);
 }
 
 /* ---- a WAL sender ---- */
@@ -454,88 +462,89 @@ static bool is_due(const struct rehearsal *rehearsal, bool was_refused, unsigned
 }
 
 static void on_identified(void *user, const PGresult *result, const struct error *error) {
-    struct pgctl *pgctl = user;
-    if (result == NULL && logs_in_again(pgctl))
+    struct rehearsal *rehearsal = user;
+    if (result == NULL && logs_in_again(rehearsal))
         return;
-    pgctl->rehearsal.sender_refused = result == NULL;
+    rehearsal->sender_refused = result == NULL;
     if (result == NULL)
-        refuse_login(pgctl, "wal_sender", RESERVE_REPLICATION, error);
-    else if (pgctl->facts.server == SERVER_STANDBY)
-        keep_session(pgctl, RESERVE_REPLICATION);
+        refuse_login(rehearsal, "wal_sender", RESERVE_REPLICATION, error);
+    else if (rehearsal->facts->server == SERVER_STANDBY)
+        keep_session(rehearsal, RESERVE_REPLICATION);
     else
-        reserve_keep(pgctl, RESERVE_REPLICATION, NULL); /* people would see it in pg_stat_replication, for nothing */
-    pgctl_end_session(&pgctl->rehearsal.session);
-    next(pgctl);
+        reserve_keep(rehearsal->pgctl, RESERVE_REPLICATION,
+                     NULL); /* people would see it in pg_stat_replication, for nothing */
+    pgctl_end_session(&rehearsal->session);
+    next(rehearsal);
 }
 
-static void check_wal_sender(struct pgctl *pgctl) {
-    if (is_due(&pgctl->rehearsal, pgctl->rehearsal.sender_refused, 1))
-        ask_anew(pgctl, true, "IDENTIFY_SYSTEM", on_identified);
+static void check_wal_sender(struct rehearsal *rehearsal) {
+    if (is_due(rehearsal, rehearsal->sender_refused, 1))
+        ask_anew(rehearsal, true, "IDENTIFY_SYSTEM", on_identified);
     else
-        next(pgctl);
+        next(rehearsal);
 }
 
 /* ---- PostgreSQL's programs ---- */
 
-static struct words advise_reinstall(const struct pgctl *pgctl) {
-    return packages_reinstall_server(pgctl->server_version / 10000, pgctl->config->postgresql.bin_directory);
+static struct words advise_reinstall(const struct rehearsal *rehearsal) {
+    return packages_reinstall_server(rehearsal->server_version / 10000, rehearsal->config->postgresql.bin_directory);
 }
 
 static void on_version(void *user, const struct child_result *result) {
-    struct pgctl *pgctl = user;
+    struct rehearsal *rehearsal = user;
     unsigned version;
     if (result->timed_out) { /* a busy host: the next round asks again */
-        pgctl->rehearsal.programs = 0;
-        next(pgctl);
+        rehearsal->programs = 0;
+        next(rehearsal);
         return;
     }
-    if (version_parse(&version, result->output, NULL) == FAILED || version / 10000 != pgctl->server_version / 10000)
-        problem_add(&pgctl->rehearsal.outdated, "programs", PROBLEM_CRITICAL, advise_reinstall(pgctl).text,
+    if (version_parse(&version, result->output, NULL) == FAILED || version / 10000 != rehearsal->server_version / 10000)
+        problem_add(&rehearsal->outdated, "programs", PROBLEM_CRITICAL, advise_reinstall(rehearsal).text,
                     "the programs in %.60s do not belong to PostgreSQL %u: it cannot start again",
-                    pgctl->config->postgresql.bin_directory, pgctl->server_version / 10000);
-    problems_join(found(pgctl), &pgctl->rehearsal.outdated);
-    next(pgctl);
+                    rehearsal->config->postgresql.bin_directory, rehearsal->server_version / 10000);
+    problems_join(found(rehearsal), &rehearsal->outdated);
+    next(rehearsal);
 }
 
 /* Changes when a package is installed over them. */
-static uint64_t fingerprint(struct pgctl *pgctl) {
+static uint64_t fingerprint(struct rehearsal *rehearsal) {
     char path[PATH_MAX];
     uint64_t all = 0;
     struct stat at;
     for (const char *const *name = postgresql_programs; *name != NULL; name++)
-        if (stat(pgctl_program(pgctl, *name, path), &at) == 0 && access(path, X_OK) == 0)
+        if (stat(pgctl_program(rehearsal->pgctl, *name, path), &at) == 0 && access(path, X_OK) == 0)
             all = all * 31 + at.st_ino + (uint64_t)at.st_mtim.tv_sec;
         else
-            problem_add(found(pgctl), "programs", PROBLEM_CRITICAL, advise_reinstall(pgctl).text,
+            problem_add(found(rehearsal), "programs", PROBLEM_CRITICAL, advise_reinstall(rehearsal).text,
                         "%.100s is missing: PostgreSQL could not start again", path);
     return all;
 }
 
 /* PostgreSQL itself goes on with what it was started with. */
-static void check_replaced(struct pgctl *pgctl) {
+static void check_replaced(struct rehearsal *rehearsal) {
     char name[80];
-    if (!process_runs_replaced(pgctl->guard_state.postmaster_pid, name, sizeof name))
+    if (!process_runs_replaced(rehearsal->guard_state->postmaster_pid, name, sizeof name))
         return;
-    problem_add(found(pgctl), "replaced", PROBLEM_WARNING, STR_FORMAT("ttorch restart %s", pgctl->config->member),
+    problem_add(found(rehearsal), "replaced", PROBLEM_WARNING,
+                STR_FORMAT("ttorch restart %s", rehearsal->config->member),
                 "PostgreSQL still runs the old %s, which an update has replaced: restart it", name);
 }
 
-static void check_programs(struct pgctl *pgctl) {
-    struct rehearsal *rehearsal = &pgctl->rehearsal;
-    check_replaced(pgctl);
+static void check_programs(struct rehearsal *rehearsal) {
+    check_replaced(rehearsal);
     char program[PATH_MAX];
-    const char *const argv[] = {pgctl_program(pgctl, "postgres", program), "--version", NULL};
-    struct child_config config = {.argv = argv, .deadline_ms = LOGIN_MS, .ended = on_version, .user = pgctl};
-    uint64_t programs = fingerprint(pgctl);
-    bool known = programs == rehearsal->programs || found(pgctl)->count > 0;
+    const char *const argv[] = {pgctl_program(rehearsal->pgctl, "postgres", program), "--version", NULL};
+    struct child_config config = {.argv = argv, .deadline_ms = LOGIN_MS, .ended = on_version, .user = rehearsal};
+    uint64_t programs = fingerprint(rehearsal);
+    bool known = programs == rehearsal->programs || found(rehearsal)->count > 0;
     if (!known) {
         rehearsal->programs = programs;
         memset(&rehearsal->outdated, 0, sizeof rehearsal->outdated);
     }
-    if (!known && child_spawn(&rehearsal->child, pgctl->loop, &config, NULL) == OK)
+    if (!known && child_spawn(&rehearsal->child, rehearsal->loop, &config, NULL) == OK)
         return;
-    problems_join(found(pgctl), &rehearsal->outdated);
-    next(pgctl);
+    problems_join(found(rehearsal), &rehearsal->outdated);
+    next(rehearsal);
 }
 
 /* ---- disks ---- */
@@ -553,49 +562,51 @@ static bool can_write(const char *directory) {
     return written;
 }
 
-static void check_directory(struct pgctl *pgctl, const char *directory) {
+static void check_directory(struct rehearsal *rehearsal, const char *directory) {
     struct statvfs at;
     const char *remedy = STR_FORMAT("df -h %.60s; df -i %.60s", directory, directory);
-    const struct room *room = &pgctl->facts.room;
+    const struct room *room = &rehearsal->facts->room;
     bool has_remedy = room->remedy[0] != '\0' && !room->no_files && room_of(directory).device == room->device;
     if (!can_write(directory))
-        problem_add(found(pgctl), "disk", PROBLEM_NO_TAKEOVER, errno == ENOSPC && has_remedy ? room->remedy : remedy,
-                    "cannot write to %.100s: %s", directory, strerror(errno));
+        problem_add(found(rehearsal), "disk", PROBLEM_NO_TAKEOVER,
+                    errno == ENOSPC && has_remedy ? room->remedy : remedy, "cannot write to %.100s: %s", directory,
+                    strerror(errno));
     else if (statvfs(directory, &at) == 0 && at.f_files > 0 && at.f_favail < INODES_MANY)
-        problem_add(found(pgctl), "inodes", PROBLEM_CRITICAL, remedy,
+        problem_add(found(rehearsal), "inodes", PROBLEM_CRITICAL, remedy,
                     "the file system of %.100s has almost no free inodes", directory);
 }
 
 /* A failover can do with the spare files, but ttorchd and PostgreSQL need space here to start. */
-static void check_own_directory(struct pgctl *pgctl) {
-    const char *directory = pgctl->config->data_directory;
+static void check_own_directory(struct rehearsal *rehearsal) {
+    const char *directory = rehearsal->config->data_directory;
     struct room room = room_of(directory);
-    if (room.size == 0 || room.device == pgctl->facts.room.device || room.left >= ROOM_FULL_BYTES ||
+    if (room.size == 0 || room.device == rehearsal->facts->room.device || room.left >= ROOM_FULL_BYTES ||
         room.left >= room.size / 10)
-        check_directory(pgctl, STR_FORMAT("%s/postgresql", directory));
+        check_directory(rehearsal, STR_FORMAT("%s/postgresql", directory));
     else
-        problem_add(found(pgctl), room.no_files ? "inodes" : "disk", PROBLEM_CRITICAL,
+        problem_add(found(rehearsal), room.no_files ? "inodes" : "disk", PROBLEM_CRITICAL,
                     STR_FORMAT("df -h %.60s; df -i %.60s", directory, directory),
                     "the disk of %.100s has almost no free %s, so a restart can fail", directory,
                     room.no_files ? "inodes" : "space");
 }
 
-static void check_disks(struct pgctl *pgctl) {
-    check_directory(pgctl, pgctl->config->postgresql.data_directory);
-    check_directory(pgctl, STR_FORMAT("%s/pg_wal", pgctl->config->postgresql.data_directory));
-    check_own_directory(pgctl);
-    next(pgctl);
+static void check_disks(struct rehearsal *rehearsal) {
+    check_directory(rehearsal, rehearsal->config->postgresql.data_directory);
+    check_directory(rehearsal, STR_FORMAT("%s/pg_wal", rehearsal->config->postgresql.data_directory));
+    check_own_directory(rehearsal);
+    next(rehearsal);
 }
 
 /* ---- the standbys' login, at the server of another member ---- */
 
-static void refuse_peer(struct pgctl *pgctl, const struct slot *peer, const char *why, bool refused) {
-    const char *remedy = refused
-                             ? STR_FORMAT("on %s: %s", peer->member, service_advise("reload", pgctl->config->file).text)
-                             : STR_FORMAT("let this host reach TCP port %u of %.80s", peer->port, peer->host);
-    problem_add_at(found(pgctl), "standby_login", PROBLEM_CRITICAL, refused ? REMEDY_AT_NAMED_HOST : REMEDY_AT_PROBLEM,
-                   remedy, "it cannot log in to %s as %.30s, so it could not follow it as primary: %.90s", peer->member,
-                   pgctl->config->replication.user, log_skip_to_fatal(why));
+static void refuse_peer(struct rehearsal *rehearsal, const struct slot *peer, const char *why, bool refused) {
+    const char *remedy =
+        refused ? STR_FORMAT("on %s: %s", peer->member, service_advise("reload", rehearsal->config->file).text)
+                : STR_FORMAT("let this host reach TCP port %u of %.80s", peer->port, peer->host);
+    problem_add_at(found(rehearsal), "standby_login", PROBLEM_CRITICAL,
+                   refused ? REMEDY_AT_NAMED_HOST : REMEDY_AT_PROBLEM, remedy,
+                   "it cannot log in to %s as %.30s, so it could not follow it as primary: %.90s", peer->member,
+                   rehearsal->config->replication.user, log_skip_to_fatal(why));
 }
 
 static unsigned count_running_peers(const struct slots *slots) {
@@ -606,59 +617,56 @@ static unsigned count_running_peers(const struct slots *slots) {
 }
 
 static void on_peer(void *user, const PGresult *result, const struct error *error) {
-    struct pgctl *pgctl = user;
-    struct rehearsal *rehearsal = &pgctl->rehearsal;
-    const struct slots *slots = &pgctl->slots.wanted;
+    struct rehearsal *rehearsal = user;
+    const struct slots *slots = &rehearsal->slots->wanted;
     const char *refusal = session_refusal(rehearsal->session);
     bool starts = strcmp(refusal, "57P03") == 0;
     if (result == NULL && !starts && rehearsal->peer < slots->count &&
         rehearse_take_second_try(rehearsal, slots->list[rehearsal->peer].id)) {
         rehearsal->tries++;
-        again_in(pgctl, SECOND_TRY_MS);
+        again_in(rehearsal, SECOND_TRY_MS);
         return;
     }
     rehearsal->peer_refused = result == NULL && !starts;
     if (rehearsal->peer_refused && rehearsal->peer < slots->count)
-        refuse_peer(pgctl, &slots->list[rehearsal->peer], error->text, refusal[0] != '\0');
+        refuse_peer(rehearsal, &slots->list[rehearsal->peer], error->text, refusal[0] != '\0');
     else
         rehearsal->peer++; /* one that refuses is tried again, until it does not */
-    pgctl_end_session(&pgctl->rehearsal.session);
+    pgctl_end_session(&rehearsal->session);
     if (rehearsal->full_round > 0 && !rehearsal->peer_refused && ++rehearsal->peers_tried < count_running_peers(slots))
-        again_in(pgctl, 0);
+        again_in(rehearsal, 0);
     else
-        next(pgctl);
+        next(rehearsal);
 }
 
-static void log_in_there(struct pgctl *pgctl, const struct slot *peer, const char *address) {
+static void log_in_there(struct rehearsal *rehearsal, const struct slot *peer, const char *address) {
     const struct session_config login = {
         .host = address, .port = (uint16_t)peer->port, .tls = peer->tls, .replication = true};
-    pgctl_end_session(&pgctl->rehearsal.session);
-    pgctl->rehearsal.session = password_session(pgctl->loop, pgctl->config, login);
-    if (pgctl->rehearsal.session != NULL)
-        session_ask(pgctl->rehearsal.session, "IDENTIFY_SYSTEM", LOGIN_MS, on_peer, pgctl);
+    pgctl_end_session(&rehearsal->session);
+    rehearsal->session = password_session(rehearsal->loop, rehearsal->config, login);
+    if (rehearsal->session != NULL)
+        session_ask(rehearsal->session, "IDENTIFY_SYSTEM", LOGIN_MS, on_peer, rehearsal);
     else
-        next(pgctl);
+        next(rehearsal);
 }
 
 /* The next one whose server runs; NULL = there is none. */
-static const struct slot *find_peer(struct pgctl *pgctl) {
-    const struct slots *slots = &pgctl->slots.wanted;
-    struct rehearsal *rehearsal = &pgctl->rehearsal;
+static const struct slot *find_peer(struct rehearsal *rehearsal) {
+    const struct slots *slots = &rehearsal->slots->wanted;
     for (unsigned turn = 0; turn < slots->count; turn++, rehearsal->peer++) {
         rehearsal->peer %= slots->count;
-        if (slots->list[rehearsal->peer].answers && !reach_has_failed(pgctl, &slots->list[rehearsal->peer]))
+        if (slots->list[rehearsal->peer].answers && !reach_has_failed(rehearsal->pgctl, &slots->list[rehearsal->peer]))
             return &slots->list[rehearsal->peer];
     }
     return NULL;
 }
 
-static void check_peer(struct pgctl *pgctl) {
-    struct rehearsal *rehearsal = &pgctl->rehearsal;
-    const struct slot *peer = find_peer(pgctl);
+static void check_peer(struct rehearsal *rehearsal) {
+    const struct slot *peer = find_peer(rehearsal);
     struct sockaddr_storage address;
     char text[64];
-    if (peer == NULL || !is_due(rehearsal, rehearsal->peer_refused, pgctl->slots.wanted.count)) {
-        next(pgctl);
+    if (peer == NULL || !is_due(rehearsal, rehearsal->peer_refused, rehearsal->slots->wanted.count)) {
+        next(rehearsal);
         return;
     }
     if (strcmp(rehearsal->peer_host, peer->host) != 0) {
@@ -668,37 +676,37 @@ static void check_peer(struct pgctl *pgctl) {
     }
     switch (resolve(&rehearsal->resolver, peer->host, (uint16_t)peer->port, &address)) {
     case RESOLVING:
-        again_in(pgctl, RESOLVE_MS);
+        again_in(rehearsal, RESOLVE_MS);
         return;
     case UNRESOLVED:
         rehearsal->peer_refused = true;
-        refuse_peer(pgctl, peer, rehearsal->resolver.why, false);
-        next(pgctl);
+        refuse_peer(rehearsal, peer, rehearsal->resolver.why, false);
+        next(rehearsal);
         return;
     case RESOLVED:
         break;
     }
     if (getnameinfo((struct sockaddr *)&address, sizeof address, text, sizeof text, NULL, 0, NI_NUMERICHOST) == 0)
-        log_in_there(pgctl, peer, text);
+        log_in_there(rehearsal, peer, text);
     else
-        next(pgctl);
+        next(rehearsal);
 }
 
 /* ---- the primary's settings ---- */
 
 /* A primary that cannot be reached would only delay the end of this round, and so the report of that. */
-static void check_differences(struct pgctl *pgctl) {
-    const struct upstream_address *upstream = &pgctl->facts.upstream;
+static void check_differences(struct rehearsal *rehearsal) {
+    const struct upstream_address *upstream = &rehearsal->facts->upstream;
     bool is_unreached = false;
-    EACH_ITEM(const struct slot, peer, pgctl->slots.wanted.list, pgctl->slots.wanted.count)
+    EACH_ITEM(const struct slot, peer, rehearsal->slots->wanted.list, rehearsal->slots->wanted.count)
         if (peer->port == upstream->port && strcmp(peer->host, upstream->host) == 0)
-            is_unreached = reach_has_failed(pgctl, peer);
+            is_unreached = reach_has_failed(rehearsal->pgctl, peer);
     if (!is_unreached) {
-        differences_check(pgctl);
+        differences_check(rehearsal);
         return;
     }
-    problems_join(found(pgctl), &pgctl->rehearsal.differences);
-    next(pgctl);
+    problems_join(found(rehearsal), &rehearsal->differences);
+    next(rehearsal);
 }
 
 /* ---- the published URLs ---- */
@@ -745,31 +753,33 @@ static bool names_own_database(const struct config *config) {
     return !STR_IS_ONE_OF(config->publish.database, "", "postgres");
 }
 
-static void report(struct pgctl *pgctl, const char *remedy, const char *text) {
-    problem_add(&pgctl->rehearsal.found, "published_login", PROBLEM_WARNING, remedy, "the published URLs %s", text);
+static void report(struct rehearsal *rehearsal, const char *remedy, const char *text) {
+    problem_add(&rehearsal->found, "published_login", PROBLEM_WARNING, remedy, "the published URLs %s", text);
 }
 
-static void judge_name(struct pgctl *pgctl, const PGresult *result, const struct obstacle *obstacle, const char *noun,
-                       const char *name) {
+static void judge_name(struct rehearsal *rehearsal, const PGresult *result, const struct obstacle *obstacle,
+                       const char *noun, const char *name) {
     while (obstacle->column != NULL && !row_bool(result, 0, obstacle->column))
         obstacle++;
     if (obstacle->column == NULL)
         return;
     sql_owned char *sql = sql_format("%s%s%s", obstacle->before, sql_remedy_name(name).text, obstacle->after);
-    report(pgctl, sql_remedy(NULL, NULL, sql).text,
+    report(rehearsal, sql_remedy(NULL, NULL, sql).text,
            STR_FORMAT("name the %s \"%.63s\", which %s", noun, name, obstacle->text));
 }
 
-static void report_revoked(struct pgctl *pgctl) {
-    const struct remedy_text database = sql_remedy_name(pgctl->config->publish.database);
-    const struct remedy_text role = sql_remedy_name(pgctl->config->publish.user);
+static void report_revoked(struct rehearsal *rehearsal) {
+    const struct remedy_text database = sql_remedy_name(rehearsal->config->publish.database);
+    const struct remedy_text role = sql_remedy_name(rehearsal->config->publish.user);
     sql_owned char *sql = sql_format("GRANT CONNECT ON DATABASE %s TO %s", database.text, role.text);
-    report(pgctl, sql_remedy(NULL, NULL, sql).text,
+    report(rehearsal, sql_remedy(NULL, NULL, sql).text,
            STR_FORMAT("name the role %s, which may not connect to %s", role.text, database.text));
 }
 
 /* ttorch itself rejects all clients for a moment, such as after a crash or during an upgrade. */
-static bool has_usual_rules(const struct pgctl *pgctl) { return !pgctl->hidden && !pgctl->facts.hidden; }
+static bool has_usual_rules(const struct rehearsal *rehearsal) {
+    return !*rehearsal->hidden && !rehearsal->facts->hidden;
+}
 
 /* psql asks for the password, and would hash it with MD5 if that is the server's default. */
 static struct remedy_text advise_password(const char *quoted_role) {
@@ -777,18 +787,18 @@ static struct remedy_text advise_password(const char *quoted_role) {
                       STR_FORMAT("\\password %s", quoted_role));
 }
 
-static void judge_authentication(struct pgctl *pgctl, const PGresult *result) {
-    const struct remedy_text database = sql_remedy_name(pgctl->config->publish.database);
-    const struct remedy_text role = sql_remedy_name(pgctl->config->publish.user);
+static void judge_authentication(struct rehearsal *rehearsal, const PGresult *result) {
+    const struct remedy_text database = sql_remedy_name(rehearsal->config->publish.database);
+    const struct remedy_text role = sql_remedy_name(rehearsal->config->publish.user);
     if (row_bool(result, 0, "no_rule"))
-        report(pgctl, "ttorch config edit",
+        report(rehearsal, "ttorch config edit",
                STR_FORMAT("name the role %s, which no rule of pg_hba.conf admits to %s over TCP", role.text,
                           database.text));
     else if (row_bool(result, 0, "no_password"))
-        report(pgctl, advise_password(role.text).text,
+        report(rehearsal, advise_password(role.text).text,
                STR_FORMAT("name the role %s, which has no password, but pg_hba.conf requires one", role.text));
     else if (row_bool(result, 0, "md5_password"))
-        report(pgctl, advise_password(role.text).text,
+        report(rehearsal, advise_password(role.text).text,
                STR_FORMAT("name the role %s, which has an MD5 password, but pg_hba.conf requires SCRAM", role.text));
 }
 
@@ -817,38 +827,39 @@ static struct remedy_text advise_writing(const struct config *config, const PGre
 }
 
 static void on_names(void *user, const PGresult *result, const struct error *error) {
-    struct pgctl *pgctl = user;
-    const struct config *config = pgctl->config;
+    struct rehearsal *rehearsal = user;
+    const struct config *config = rehearsal->config;
     (void)error; /* other checks report a session that fails */
     if (result != NULL && names_own_database(config))
-        judge_name(pgctl, result, of_database, "database", config->publish.database);
+        judge_name(rehearsal, result, of_database, "database", config->publish.database);
     if (result != NULL && config->publish.user[0] != '\0')
-        judge_name(pgctl, result, of_role, "role", config->publish.user);
+        judge_name(rehearsal, result, of_role, "role", config->publish.user);
     if (result != NULL && row_bool(result, 0, "revoked"))
-        report_revoked(pgctl);
-    if (result != NULL && has_usual_rules(pgctl))
-        judge_authentication(pgctl, result);
+        report_revoked(rehearsal);
+    if (result != NULL && has_usual_rules(rehearsal))
+        judge_authentication(rehearsal, result);
     if (result != NULL && are_clients_read_only(config, result))
-        report(pgctl, advise_writing(config, result).text, "lead to read-only sessions, because " READ_ONLY " is on");
-    pgctl->rehearsal.next(pgctl);
+        report(rehearsal, advise_writing(config, result).text,
+               "lead to read-only sessions, because " READ_ONLY " is on");
+    rehearsal->next(rehearsal);
 }
 
 /* All members have the same roles and databases, so only the primary reports. */
-static void published_check(struct pgctl *pgctl) {
-    const struct config *config = pgctl->config;
+static void published_check(struct rehearsal *rehearsal) {
+    const struct config *config = rehearsal->config;
     const struct client_tls tls = client_tls_read(config->publish.options);
     char database[HEX_MAX], role[HEX_MAX];
-    bool is_primary = pgctl->facts.server == SERVER_PRIMARY;
+    bool is_primary = rehearsal->facts->server == SERVER_PRIMARY;
     if (is_primary && config->postgresql.require_tls && strcmp(tls.mode, "disable") == 0)
-        report(pgctl, "remove sslmode=disable from publish.options",
+        report(rehearsal, "remove sslmode=disable from publish.options",
                "have sslmode=disable, but postgresql.require_tls rejects such clients");
-    if (is_primary && reserve_has(pgctl, RESERVE_SQL)) {
+    if (is_primary && reserve_has(rehearsal->pgctl, RESERVE_SQL)) {
         sql_owned char *sql =
             PUBLISHED_NAMES_SQL(encode_name(config->publish.database, database),
-                                encode_name(config->publish.user, role), has_usual_rules(pgctl) ? "true" : "false");
-        reserve_ask(pgctl, RESERVE_SQL, false, sql, ASK_MS, on_names, pgctl);
+                                encode_name(config->publish.user, role), has_usual_rules(rehearsal) ? "true" : "false");
+        reserve_ask(rehearsal->pgctl, RESERVE_SQL, false, sql, ASK_MS, on_names, rehearsal);
     } else
-        pgctl->rehearsal.next(pgctl);
+        rehearsal->next(rehearsal);
 }
 
 /* ---- the table ---- */

@@ -16,7 +16,7 @@
 /* For SQL: a "name=value", as in setconfig, that is a NEED_SETTING. It has no character that needs quoting. */
 #define HOST_SETTING "'^(timezone|timezone_abbreviations|lc_monetary|lc_numeric|lc_time)=[A-Za-z0-9_./@+-]+$'"
 
-struct pgctl;
+struct rehearsal;
 
 struct served_database {
     uint32_t oid;
@@ -55,21 +55,21 @@ struct serving {
 };
 
 /* The check. It goes on with needs_search on the primary, and ends with needs_try. */
-void serving_check(struct pgctl *pgctl);
-void needs_search(struct pgctl *pgctl);
+void serving_check(struct rehearsal *rehearsal);
+void needs_search(struct rehearsal *rehearsal);
 /* Takes `list`, and frees it. */
-void needs_try(struct pgctl *pgctl, char *list);
+void needs_try(struct rehearsal *rehearsal, char *list);
 /* This round cannot try any need. The problems of the last round stay. */
-void needs_miss(struct pgctl *pgctl, const char *why);
+void needs_miss(struct rehearsal *rehearsal, const char *why);
 /* The server or the list is another one. Notes whether a failover must wait for the next check. */
-void serving_expect(struct pgctl *pgctl);
-void serving_close(struct pgctl *pgctl);
+void serving_expect(struct rehearsal *rehearsal);
+void serving_close(struct rehearsal *rehearsal);
 
 /* NULL: there is no such database here, or it lets nobody in. */
 struct served_database *serving_database(const struct serving *serving, uint32_t oid);
 /* The list in the data directory, to be freed; NULL = there is none. */
-char *needs_load(const struct pgctl *pgctl);
+char *needs_load(const struct rehearsal *rehearsal);
 /* How often a sort order in the list has changed, as after an upgrade of the primary's host. `list` may be NULL. */
 uint32_t needs_sort_changes(const char *list);
 /* Returns true if the list in the data directory was another one. An empty list has no file. */
-bool needs_store(struct pgctl *pgctl, const char *list);
+bool needs_store(struct rehearsal *rehearsal, const char *list);

@@ -12,8 +12,9 @@
 #include "config/libraries.h"
 #include "config/named_files.h"
 #include "model/document.h"
+#include "pgctl/rehearsal/rehearse.h"
 #include "pgctl/settings/cluster_settings.h"
-#include "pgctl/state/internal.h"
+#include "pgctl/state/services.h"
 #include "pgctl/watch/files.h"
 #include "postgres/files/conf_line.h"
 #include "postgres/files/features.h"
@@ -24,7 +25,7 @@
 #define OWN_WORDS      7 /* of argv: those behind them are of the draft */
 
 struct collector {
-    struct pgctl *pgctl;
+    struct trial *trial;
     FILE *names, *values, *lines[TRIAL_FILES];
     char library_path[2048], certificate[PATH_MAX], key[PATH_MAX];
     unsigned words;                                        /* of argv */
@@ -76,12 +77,12 @@ static bool trial_explain(const struct trial *trial, const char *output, char *r
 }
 
 static bool library_fault(struct collector *collector, const char *parameter, const char *libraries) {
-    const struct pgctl *pgctl = collector->pgctl;
+    const struct trial *trial = collector->trial;
     char name[LIBRARY_NAME_MAX];
     for (const char *at = libraries; (at = library_read_name(parameter, at, name)) != NULL;) {
         if (!library_is_allowed(parameter, name))
             return refuse(collector, "%s can only name libraries in $libdir/plugins, not %.60s", parameter, name);
-        if (!library_is_installed(pgctl->config->postgresql.bin_directory, collector->library_path, name))
+        if (!library_is_installed(trial->rehearsal->config->postgresql.bin_directory, collector->library_path, name))
             return refuse(collector, "library %.80s is not installed on this host", name);
     }
     return false;
@@ -91,7 +92,7 @@ static bool library_fault(struct collector *collector, const char *parameter, co
 static void find_library_path(struct collector *collector, const char *draft) {
     struct document_line line;
     snprintf(collector->library_path, sizeof collector->library_path, "%s",
-             collector->pgctl->rehearsal.serving.library_path);
+             collector->trial->rehearsal->serving.library_path);
     for (const char *at = draft; *at != '\0'; at = str_next_line(at))
         if (at[0] == '+' && document_next(at + 1, &line) != NULL && strcmp(line.name, "dynamic_library_path") == 0)
             str_append(collector->library_path, sizeof collector->library_path, "%s:%.*s",
@@ -100,8 +101,9 @@ static void find_library_path(struct collector *collector, const char *draft) {
 
 /* PostgreSQL's program accepts any name, and a running server then keeps its former certificates. */
 static bool file_fault(struct collector *collector, const char *name, const char *value) {
-    const struct pgctl *pgctl = collector->pgctl;
-    const char *directory = pgctl->data.state == DATA_COMPLETE ? pgctl->config->postgresql.data_directory : NULL;
+    const struct trial *trial = collector->trial;
+    const char *directory =
+        trial->rehearsal->data->state == DATA_COMPLETE ? trial->rehearsal->config->postgresql.data_directory : NULL;
     char other[PATH_MAX], *path = strcmp(name, "ssl_cert_file") == 0  ? collector->certificate
                                   : strcmp(name, "ssl_key_file") == 0 ? collector->key
                                                                       : other;
@@ -117,7 +119,7 @@ static bool file_fault(struct collector *collector, const char *name, const char
 
 /* Each other member needs a WAL sender and a slot, and ttorch needs one more of each. */
 static bool count_fault(struct collector *collector, const char *name, const char *value) {
-    long least = (long)collector->pgctl->slots.wanted.count + 1;
+    long least = (long)collector->trial->rehearsal->slots->wanted.count + 1;
     if ((strcasecmp(name, "max_wal_senders") != 0 && strcasecmp(name, "max_replication_slots") != 0) ||
         strtol(value, NULL, 0) >= least)
         return false;
@@ -135,7 +137,7 @@ static bool placeholder_fault(struct collector *collector, const char *name, con
                     {"archive_cleanup_command", "%r"},
                     {"recovery_end_command", "%r"}};
     for (size_t i = 0; i < sizeof commands / sizeof *commands &&
-                       pg_has(collector->pgctl->server_version / 10000, PG_STRICT_PLACEHOLDERS);
+                       pg_has(collector->trial->rehearsal->server_version / 10000, PG_STRICT_PLACEHOLDERS);
          i++) {
         const char *at = strcasecmp(name, commands[i].name) == 0 ? strchr(value, '%') : NULL;
         while (at != NULL && at[1] != '\0' && strchr(commands[i].letters, at[1]) != NULL)
@@ -150,43 +152,43 @@ static bool placeholder_fault(struct collector *collector, const char *name, con
 /* ---- what PostgreSQL's program says ---- */
 
 static void ended(void *user, const struct child_result *result) {
-    struct pgctl *pgctl = user;
+    struct trial *trial = user;
     struct error error = {""};
     char text[160];
     if (child_succeeded(result, &error) == OK)
-        trial_ask_server(pgctl);
+        trial_ask_server(trial);
     else
-        trial_end(pgctl, trial_explain(&pgctl->trial, result->output, text, sizeof text) ? text : error.text);
+        trial_end(trial, trial_explain(trial, result->output, text, sizeof text) ? text : error.text);
 }
 
 /* `postgres --describe-config` has a line for each parameter: name, context, ... */
 static void describes(void *user, const char *line) {
-    struct pgctl *pgctl = user;
+    struct trial *trial = user;
     size_t name = strcspn(line, "\t");
     char wanted[80];
     snprintf(wanted, sizeof wanted, "\n%.*s\n", (int)(name < 64 ? name : 64), line);
-    size_t used = pgctl->trial.known != NULL ? strlen(pgctl->trial.known) : 0;
-    pgctl->trial.known = memory_resize(pgctl->trial.known, used + name + 2, 1);
-    snprintf(pgctl->trial.known + used, name + 2, "%.*s\n", (int)name, line);
-    if (str_starts_with(line + name, "\tPOSTMASTER\t") && strcasestr(pgctl->trial.names, wanted) != NULL)
-        pgctl->trial.restarts = true;
+    size_t used = trial->known != NULL ? strlen(trial->known) : 0;
+    trial->known = memory_resize(trial->known, used + name + 2, 1);
+    snprintf(trial->known + used, name + 2, "%.*s\n", (int)name, line);
+    if (str_starts_with(line + name, "\tPOSTMASTER\t") && strcasestr(trial->names, wanted) != NULL)
+        trial->restarts = true;
 }
 
 static void described(void *user, const struct child_result *result) {
-    struct pgctl *pgctl = user;
+    struct trial *trial = user;
     struct error error;
     (void)result; /* without it nobody knows which ones need a restart, and all is well otherwise */
     const struct child_config config = {
-        .argv = (const char *const *)pgctl->trial.argv, .deadline_ms = TRIAL_MS, .ended = ended, .user = pgctl};
-    if (child_spawn(&pgctl->trial.child, pgctl->loop, &config, &error) == FAILED)
-        trial_end(pgctl, error.text);
+        .argv = (const char *const *)trial->argv, .deadline_ms = TRIAL_MS, .ended = ended, .user = trial};
+    if (child_spawn(&trial->child, trial->rehearsal->loop, &config, &error) == FAILED)
+        trial_end(trial, error.text);
 }
 
 /* ---- what the draft has ---- */
 
 static void add_word(struct collector *collector, const char *text) {
     if (collector->words < 2 * PARAMETERS_MAX)
-        collector->pgctl->trial.argv[collector->words++] = memory_copy_text(text);
+        collector->trial->argv[collector->words++] = memory_copy_text(text);
 }
 
 /* With E'' backslashes mean the same whatever the server's settings say. */
@@ -224,7 +226,7 @@ static bool collect_setting(struct collector *collector, char sign, const struct
 }
 
 static void collect_parameter(struct collector *collector, char sign, const struct document_line *line) {
-    const struct pgctl *pgctl = collector->pgctl;
+    const struct trial *trial = collector->trial;
     char word[4096];
     snprintf(word, sizeof word, "%.*s", (int)line->length, line->value);
     const char *instead = sign == '+' ? config_parameter_fault(line->name, word) : NULL;
@@ -234,7 +236,7 @@ static void collect_parameter(struct collector *collector, char sign, const stru
     }
     if (sign == '+' && library_is_named_by(line->name) && library_fault(collector, line->name, word))
         return;
-    if (!cluster_settings_are_overridden(pgctl->config, line->name)) {
+    if (!cluster_settings_are_overridden(trial->rehearsal->config, line->name)) {
         if (sign == '+' && (file_fault(collector, line->name, word) || placeholder_fault(collector, line->name, word) ||
                             count_fault(collector, line->name, word)))
             return;
@@ -265,7 +267,8 @@ static void collect(struct collector *collector, const char *draft) {
     struct document_line line;
     for (const char *at = draft; *at != '\0' && collector->fault[0] == '\0'; at = str_next_line(at)) {
         bool is_good = document_next(at + 1, &line) != NULL && strchr("+-~", at[0]) != NULL;
-        if (!is_good || (line.scope[0] == '@' && strcmp(line.scope + 1, collector->pgctl->config->member) != 0))
+        if (!is_good ||
+            (line.scope[0] == '@' && strcmp(line.scope + 1, collector->trial->rehearsal->config->member) != 0))
             continue;
         if (collect_setting(collector, at[0], &line))
             continue;
@@ -295,25 +298,24 @@ static const char *without_place(const char *text, const char *file, const char 
 
 /* Reads this host's file together with the settings of ttorch that the cluster would have then. */
 static void try_settings(struct collector *collector, const char *draft) {
-    const struct pgctl *pgctl = collector->pgctl;
+    const struct trial *trial = collector->trial;
     auto_free struct document *after = memory_zeroed(sizeof *after);
     const Command command = {.which_body = Command_change_document_tag,
                              .body.change_document = {.draft = 1, .step = DOCUMENT_RECORD}};
     char path[PATH_MAX_LENGTH + 32];
     struct error error;
-    config_cluster_path(pgctl->config, path, sizeof path);
+    config_cluster_path(trial->rehearsal->config, path, sizeof path);
     auto_free char *now = file_read(path);
     after->draft = 1;
     snprintf(after->settings, sizeof after->settings, "%s", now != NULL ? now : "");
     snprintf(after->draft_text, sizeof after->draft_text, "%s", draft);
     document_apply(after, 1, &command);
-    if (config_try_common(pgctl->config->file, after->settings, draft, &error) == FAILED)
-        refuse(collector, "%.150s", without_place(error.text, pgctl->config->file, draft));
+    if (config_try_common(trial->rehearsal->config->file, after->settings, draft, &error) == FAILED)
+        refuse(collector, "%.150s", without_place(error.text, trial->rehearsal->config->file, draft));
 }
 
 static void collect_all(struct collector *collector, const char *draft) {
-    struct pgctl *pgctl = collector->pgctl;
-    struct trial *trial = &pgctl->trial;
+    struct trial *trial = collector->trial;
     char program[PATH_MAX], option[PATH_MAX],
         **texts[] = {&trial->names, &trial->values, &trial->lines[0], &trial->lines[1]};
     FILE **files[] = {&collector->names, &collector->values, &collector->lines[0], &collector->lines[1]};
@@ -321,11 +323,11 @@ static void collect_all(struct collector *collector, const char *draft) {
     trial->argv = memory_zeroed((2 * PARAMETERS_MAX + 8) * sizeof(char *));
     for (unsigned i = 0; i < 4; i++)
         *files[i] = memory_require(open_memstream(texts[i], &lengths[i]));
-    const char *const first[OWN_WORDS] = {pgctl_program(pgctl, "postgres", program),
+    const char *const first[OWN_WORDS] = {pgctl_program(trial->rehearsal->pgctl, "postgres", program),
                                           "-D",
-                                          pgctl->config->postgresql.data_directory,
+                                          trial->rehearsal->config->postgresql.data_directory,
                                           "-c",
-                                          files_config_option(pgctl, option),
+                                          files_config_option(trial->rehearsal->pgctl, option),
                                           "-C",
                                           "port"};
     for (unsigned i = 0; i < OWN_WORDS; i++)
@@ -338,25 +340,25 @@ static void collect_all(struct collector *collector, const char *draft) {
         fclose(*files[i]);
 }
 
-void trial_begin(struct pgctl *pgctl, uint64_t index, const char *draft) {
+void trial_begin(struct trial *trial, uint64_t index, const char *draft) {
     char program[PATH_MAX];
-    struct collector collector = {.pgctl = pgctl};
+    struct collector collector = {.trial = trial};
     struct error error;
-    trial_close(pgctl);
-    pgctl->trial.index = index;
-    cluster_settings_overridden_names(pgctl->config, draft, pgctl->trial.overridden, sizeof pgctl->trial.overridden);
+    trial_close(trial);
+    trial->index = index;
+    cluster_settings_overridden_names(trial->rehearsal->config, draft, trial->overridden, sizeof trial->overridden);
     collect_all(&collector, draft);
     if (collector.fault[0] != '\0') {
-        trial_end(pgctl, collector.fault);
+        trial_end(trial, collector.fault);
         return;
     }
-    if (pgctl->trial.argv[OWN_WORDS] == NULL || pgctl->data.state != DATA_COMPLETE) {
-        trial_ask_server(pgctl);
+    if (trial->argv[OWN_WORDS] == NULL || trial->rehearsal->data->state != DATA_COMPLETE) {
+        trial_ask_server(trial);
         return;
     }
-    const char *const argv[] = {pgctl_program(pgctl, "postgres", program), "--describe-config", NULL};
+    const char *const argv[] = {pgctl_program(trial->rehearsal->pgctl, "postgres", program), "--describe-config", NULL};
     const struct child_config config = {
-        .argv = argv, .deadline_ms = TRIAL_MS, .line = describes, .ended = described, .user = pgctl};
-    if (child_spawn(&pgctl->trial.child, pgctl->loop, &config, &error) == FAILED)
-        trial_end(pgctl, error.text);
+        .argv = argv, .deadline_ms = TRIAL_MS, .line = describes, .ended = described, .user = trial};
+    if (child_spawn(&trial->child, trial->rehearsal->loop, &config, &error) == FAILED)
+        trial_end(trial, error.text);
 }

@@ -6,15 +6,14 @@
 #include <stddef.h>
 #include <stdint.h>
 
-struct pgctl;
-
 /* In pg_hba.conf, the lines that are tried stand behind these, at the end of the file. */
 #define TRIAL_GUARD "local all,replication all reject\nhost all,replication all all reject\n"
 
 enum trial_file { TRIAL_HBA, TRIAL_IDENT, TRIAL_FILES };
 
 struct trial {
-    uint64_t index; /* of the draft */
+    const struct rehearsal *rehearsal; /* which has what pgctl lends */
+    uint64_t index;                    /* of the draft */
     struct child *child;
     struct session *session;
     enum trial_file file;     /* whose lines are tried */
@@ -30,9 +29,9 @@ struct trial {
 };
 
 /* Tries the lines of a draft (model/document.h), and tells the outcome in the facts. `index` names the draft. */
-void trial_begin(struct pgctl *pgctl, uint64_t index, const char *draft);
+void trial_begin(struct trial *trial, uint64_t index, const char *draft);
 
 /* trial_server.c: goes on with the server that runs, and ends the trial. `fault`: "" = there is none. */
-void trial_ask_server(struct pgctl *pgctl);
-void trial_end(struct pgctl *pgctl, const char *fault);
-void trial_close(struct pgctl *pgctl); /* without an outcome */
+void trial_ask_server(struct trial *trial);
+void trial_end(struct trial *trial, const char *fault);
+void trial_close(struct trial *trial); /* without an outcome */

@@ -13,10 +13,12 @@
 #include "base/str.h"
 #include "config/hba.h"
 #include "net/row.h"
+#include "pgctl/rehearsal/rehearse.h"
+#include "pgctl/rehearsal/trial.h"
 #include "pgctl/rehearsal/trial_server.sql.h"
 #include "pgctl/settings/hba.h"
 #include "pgctl/settings/text.h"
-#include "pgctl/state/internal.h"
+#include "pgctl/state/services.h"
 #include "postgres/files/features.h"
 #include "postgres/files/names.h"
 
@@ -29,7 +31,7 @@ static const struct {
     [TRIAL_IDENT] = {"pg_ident", PG_IDENT_CONF, "pg_ident_file_mappings", "map_name", ""},
 };
 
-static void try_next_file(struct pgctl *pgctl);
+static void try_next_file(struct trial *trial);
 
 /* ---- the outcome ---- */
 
@@ -46,19 +48,20 @@ static void forget(struct trial *trial) {
     *trial = (struct trial){.child = trial->child};
 }
 
-void trial_end(struct pgctl *pgctl, const char *fault) {
-    pgctl->facts.tried = pgctl->trial.index;
-    pgctl->facts.tried_restarts = pgctl->trial.restarts;
-    pgctl->facts.tried_lowers = pgctl->trial.lowers;
-    memcpy(pgctl->facts.tried_overridden, pgctl->trial.overridden, sizeof pgctl->facts.tried_overridden);
-    snprintf(pgctl->facts.tried_fault, sizeof pgctl->facts.tried_fault, "%.150s", fault);
-    forget(&pgctl->trial);
-    pgctl_tell_facts(pgctl);
+void trial_end(struct trial *trial, const char *fault) {
+    trial->rehearsal->facts->tried = trial->index;
+    trial->rehearsal->facts->tried_restarts = trial->restarts;
+    trial->rehearsal->facts->tried_lowers = trial->lowers;
+    memcpy(trial->rehearsal->facts->tried_overridden, trial->overridden,
+           sizeof trial->rehearsal->facts->tried_overridden);
+    snprintf(trial->rehearsal->facts->tried_fault, sizeof trial->rehearsal->facts->tried_fault, "%.150s", fault);
+    forget(trial);
+    pgctl_tell_facts(trial->rehearsal->pgctl);
 }
 
-void trial_close(struct pgctl *pgctl) {
-    child_cancel(&pgctl->trial.child);
-    forget(&pgctl->trial);
+void trial_close(struct trial *trial) {
+    child_cancel(&trial->child);
+    forget(trial);
 }
 
 /* ---- the file ---- */
@@ -83,9 +86,9 @@ static void print_lines(FILE *out, enum trial_file file, const char *lines) {
 }
 
 /* With NULL for `lines` the file is again as it was. */
-static status write_file(struct pgctl *pgctl, const char *lines, struct error *error) {
-    struct trial *trial = &pgctl->trial;
-    const char *path = STR_FORMAT("%s/%s", pgctl->config->postgresql.data_directory, files[trial->file].file);
+static status write_file(struct trial *trial, const char *lines, struct error *error) {
+    const char *path =
+        STR_FORMAT("%s/%s", trial->rehearsal->config->postgresql.data_directory, files[trial->file].file);
     auto_free char *text = NULL;
     const struct file_options options = file_options_of(path);
     auto_free char *before = file_read(path);
@@ -113,36 +116,34 @@ static const char *line_at(const char *lines, unsigned number) {
 }
 
 static void file_tried(void *user, const PGresult *result, const struct error *error) {
-    struct pgctl *pgctl = user;
-    struct trial *trial = &pgctl->trial;
+    struct trial *trial = user;
     struct error ignored; /* the lines change nothing, and go with the next change of the file */
-    (void)!write_file(pgctl, NULL, &ignored);
+    (void)!write_file(trial, NULL, &ignored);
     if (result == NULL) {
-        trial_end(pgctl, error->text);
+        trial_end(trial, error->text);
         return;
     }
     if (PQntuples(result) == 0) {
         trial->file++;
-        try_next_file(pgctl);
+        try_next_file(trial);
         return;
     }
     unsigned number = (unsigned)row_number(result, 0, "line_number");
     const char *line = line_at(trial->lines[trial->file], number > trial->first_line ? number - trial->first_line : 0);
     int shown = (int)(strcspn(line, "\n") < 50 ? strcspn(line, "\n") : 50);
-    trial_end(pgctl, STR_FORMAT("%s: %.90s in \"%.*s\"", files[trial->file].name, row_text(result, 0, "mistake"), shown,
+    trial_end(trial, STR_FORMAT("%s: %.90s in \"%.*s\"", files[trial->file].name, row_text(result, 0, "mistake"), shown,
                                 line));
 }
 
-static void try_file(struct pgctl *pgctl) {
-    struct trial *trial = &pgctl->trial;
+static void try_file(struct trial *trial) {
     struct error error;
-    if (write_file(pgctl, trial->lines[trial->file], &error) == FAILED) {
-        trial_end(pgctl, error.text);
+    if (write_file(trial, trial->lines[trial->file], &error) == FAILED) {
+        trial_end(trial, error.text);
         return;
     }
     sql_owned char *sql = TRIAL_SERVER_WRONG_LINE_SQL(files[trial->file].view, files[trial->file].parsed,
                                                       STR_FORMAT("%u", trial->first_line));
-    session_ask(trial->session, sql, ASK_MS, file_tried, pgctl);
+    session_ask(trial->session, sql, ASK_MS, file_tried, trial);
 }
 
 /* The databases and roles of a line can be in a file, "@NAME", without which PostgreSQL does not start. */
@@ -164,9 +165,9 @@ static status check_listed_files(const char *line, const char *data_directory, s
 }
 
 /* A server that does not answer reads them at its next start, so ttorch judges them itself. */
-static bool has_fault(const struct pgctl *pgctl, char *ret_fault, size_t size) {
-    enum trial_file file = pgctl->trial.file;
-    const char *lines = pgctl->trial.lines[file], *data_directory = pgctl->config->postgresql.data_directory;
+static bool has_fault(const struct trial *trial, char *ret_fault, size_t size) {
+    enum trial_file file = trial->file;
+    const char *lines = trial->lines[file], *data_directory = trial->rehearsal->config->postgresql.data_directory;
     struct error error = {"it needs the name of a map, a system user and a role"};
     struct hba_field fields[HBA_FIELDS_MAX];
     char line[4096];
@@ -181,51 +182,51 @@ static bool has_fault(const struct pgctl *pgctl, char *ret_fault, size_t size) {
     return false;
 }
 
-static void try_next_file(struct pgctl *pgctl) {
-    struct trial *trial = &pgctl->trial;
+static void try_next_file(struct trial *trial) {
     char fault[160];
     for (; trial->file < TRIAL_FILES; trial->file++) {
         if (trial->lines[trial->file][0] == '\0')
             continue;
-        if (trial->session != NULL && (trial->file != TRIAL_IDENT || pg_has(pgctl->version->major, PG_IDENT_VIEW))) {
-            try_file(pgctl);
+        if (trial->session != NULL &&
+            (trial->file != TRIAL_IDENT || pg_has(trial->rehearsal->version->major, PG_IDENT_VIEW))) {
+            try_file(trial);
             return;
         }
-        if (has_fault(pgctl, fault, sizeof fault)) {
-            trial_end(pgctl, fault);
+        if (has_fault(trial, fault, sizeof fault)) {
+            trial_end(trial, fault);
             return;
         }
     }
-    trial_end(pgctl, "");
+    trial_end(trial, "");
 }
 
 /* ---- parameters ---- */
 
 static void parameters_tried(void *user, const PGresult *result, const struct error *error) {
-    struct pgctl *pgctl = user;
+    struct trial *trial = user;
     if (result == NULL) {
-        trial_end(pgctl, error->text);
+        trial_end(trial, error->text);
         return;
     }
-    pgctl->trial.restarts = row_bool(result, 0, "restarts");
-    pgctl->trial.lowers = row_bool(result, 0, "lowers");
+    trial->restarts = row_bool(result, 0, "restarts");
+    trial->lowers = row_bool(result, 0, "lowers");
     if (row_is_null(result, 0, "mistake"))
-        try_next_file(pgctl);
+        try_next_file(trial);
     else
-        trial_end(pgctl, row_text(result, 0, "mistake"));
+        trial_end(trial, row_text(result, 0, "mistake"));
 }
 
-void trial_ask_server(struct pgctl *pgctl) {
-    struct trial *trial = &pgctl->trial;
+void trial_ask_server(struct trial *trial) {
     trial->file = TRIAL_HBA;
-    if (pgctl_server_running(pgctl) && pgctl->probe.answered && !pgctl_server_is_untouched(pgctl))
-        trial->session = pgctl_session(pgctl, false);
+    if (pgctl_server_running(trial->rehearsal->pgctl) && trial->rehearsal->probe->answered &&
+        !pgctl_server_is_untouched(trial->rehearsal->pgctl))
+        trial->session = pgctl_session(trial->rehearsal->pgctl, false);
     if (trial->session == NULL || trial->values[0] == '\0') {
-        try_next_file(pgctl);
+        try_next_file(trial);
         return;
     }
     sql_owned char *sql =
         TRIAL_SERVER_PARAMETERS_SQL(trial->values, minimum_name(0), minimum_name(1), minimum_name(2), minimum_name(3),
                                     minimum_name(4), STR_FORMAT("%" PRIu64, machine_read().memory_bytes));
-    session_ask(trial->session, sql, ASK_MS, parameters_tried, pgctl);
+    session_ask(trial->session, sql, ASK_MS, parameters_tried, trial);
 }

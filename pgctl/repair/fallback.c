@@ -58,7 +58,7 @@ static void on_settings(void *user, const PGresult *result, const struct error *
         if (row_bool(result, 0, "is_fresh") || !file_exists(path))
             keep_settings(pgctl, path, row_text(result, 0, "settings"));
     }
-    pgctl->rehearsal.next(pgctl);
+    pgctl->rehearsal.next(&pgctl->rehearsal);
 }
 
 void fallback_keep_hba(struct pgctl *pgctl) {
@@ -386,10 +386,11 @@ static void add_problems(struct pgctl *pgctl, struct problems *problems) {
                 "PostgreSQL did not start with the new pg_hba.conf, and uses the former: yours is %.100s", refused);
 }
 
-void fallback_check(struct pgctl *pgctl) {
+void fallback_check(struct rehearsal *rehearsal) {
+    struct pgctl *pgctl = rehearsal->pgctl;
     add_problems(pgctl, &pgctl->rehearsal.found);
     if (pgctl->rehearsal.settings_kept || !reserve_has(pgctl, RESERVE_SQL))
-        pgctl->rehearsal.next(pgctl);
+        pgctl->rehearsal.next(&pgctl->rehearsal);
     else
         reserve_ask(pgctl, RESERVE_SQL, false, FALLBACK_SETTINGS_SQL, ASK_MS, on_settings, pgctl);
 }

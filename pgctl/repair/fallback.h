@@ -9,6 +9,7 @@
 #include "base/error.h"
 
 struct pgctl;
+struct rehearsal;
 
 #define FALLBACK_MAX 16 /* settings that have changed since the last start */
 
@@ -28,7 +29,7 @@ struct kept_setting {
 };
 
 /* A check of the rehearsal: keeps the settings of the server that runs, and tells what it did not start with. */
-void fallback_check(struct pgctl *pgctl);
+void fallback_check(struct rehearsal *rehearsal);
 /* The server has loaded all of pg_hba.conf, or could. */
 void fallback_keep_hba(struct pgctl *pgctl);
 

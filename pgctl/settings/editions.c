@@ -115,6 +115,7 @@ static void use_next(struct pgctl *pgctl) {
     editions->of_document = editions->next.of_document;
     forget_next(editions);
     pgctl->version = version_find(pgctl->server_version / 10000);
+    pgctl_lend(pgctl);
     sql_set_major(pgctl->version->major);
     snprintf(pgctl->session_options, sizeof pgctl->session_options,
              SESSION_OPTIONS_OF_SUPERUSER " -c pgaudit.log=none%s%s",

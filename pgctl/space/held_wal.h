@@ -6,7 +6,7 @@
 #include "base/limits.h"
 #include "model/operation.h"
 
-struct pgctl;
+struct space;
 
 struct held_rows {
     struct session *session;        /* NULL = no slot is being released */
@@ -22,15 +22,15 @@ struct held_wal {
 };
 
 /* Whether the slots must be examined now. The disk has lost `taken_bytes` since the last call. */
-bool held_wal_wants_round(const struct pgctl *pgctl, uint64_t taken_bytes);
+bool held_wal_wants_round(const struct space *space, uint64_t taken_bytes);
 /* Queues a statement for each slot that must go. Returns true if a checkpoint must follow them. */
-bool held_wal_judge(struct pgctl *pgctl, const PGresult *found);
+bool held_wal_judge(struct space *space, const PGresult *found);
 /* The round must neither make nor advance this member's slot. */
-bool held_wal_is_given_up(const struct pgctl *pgctl, const struct slot *member);
+bool held_wal_is_given_up(const struct space *space, const struct slot *member);
 
 /* Removes the segments that end before `needed_lsn`, unless they wait for the archive. Returns their number. */
 unsigned unneeded_wal_remove(const char *wal_directory, uint64_t needed_lsn, uint64_t segment_size);
 
 /* Releases the rows of one slot that no standby has used for a while. */
-void held_rows_judge(struct pgctl *pgctl, const PGresult *found);
-void held_rows_forget(struct pgctl *pgctl);
+void held_rows_judge(struct space *space, const PGresult *found);
+void held_rows_forget(struct space *space);

@@ -9,7 +9,7 @@
 #include "model/sql_remedy.h"
 #include "pgctl/host/datadir.h"
 #include "pgctl/host/room.h"
-#include "pgctl/state/internal.h"
+#include "pgctl/state/services.h"
 #include "pgctl/subscribers/slot_files.h"
 #include "pgctl/subscribers/slot_list.h"
 #include "postgres/files/wal_names.h"
@@ -98,31 +98,31 @@ static void add_entries(struct sized_list *list, enum sized_kind kind, const cha
     }
 }
 
-static void list_paths(const struct pgctl *pgctl, struct sized_list *list) {
-    const char *data = pgctl->config->postgresql.data_directory;
+static void list_paths(const struct space *space, struct sized_list *list) {
+    const char *data = space->config->postgresql.data_directory;
     const char *links = STR_FORMAT("%s/pg_tblspc", data);
     add_path(list, SIZED_DATA, data);
     add_path(list, SIZED_WAL, STR_FORMAT("%s/pg_wal", data));
     add_path(list, SIZED_TEMPORARY, STR_FORMAT("%s/base/pgsql_tmp", data));
     add_path(list, SIZED_LOG, STR_FORMAT("%s/log", data));
     DIRECTORY_FOREACH(link, links) {
-        add_entries(list, SIZED_TABLESPACE, link.path, STR_FORMAT("PG_%u_", pgctl->version->major));
+        add_entries(list, SIZED_TABLESPACE, link.path, STR_FORMAT("PG_%u_", space->version->major));
     }
-    if (file_exists(pgctl->fresh_mark))
-        add_path(list, SIZED_LEFTOVER, pgctl->fresh_directory);
-    for (unsigned i = 0; i < pgctl->clone_places.count; i++)
-        add_path(list, SIZED_LEFTOVER, pgctl->clone_places.list[i]);
-    add_path(list, SIZED_LEFTOVER, pgctl->old_directory);
+    if (file_exists(space->fresh_mark))
+        add_path(list, SIZED_LEFTOVER, space->fresh_directory);
+    for (unsigned i = 0; i < space->clone_places->count; i++)
+        add_path(list, SIZED_LEFTOVER, space->clone_places->list[i]);
+    add_path(list, SIZED_LEFTOVER, space->old_directory);
     add_path(list, SIZED_SIDE, STR_FORMAT("%s" SIDE_SUFFIX, data));
-    add_path(list, SIZED_KEPT, pgctl->diverged_directory);
+    add_path(list, SIZED_KEPT, space->diverged_directory);
     add_entries(list, SIZED_KEPT, dirname(STR_FORMAT("%s", data)),
                 STR_FORMAT("%s" BEFORE_INFIX, basename(STR_FORMAT("%s", data))));
 }
 
 /* A directory that does not exist would be on the file system of its parent. Returns the sum of the free space. */
-static uint64_t update_facts(struct pgctl *pgctl) {
-    struct sized_list *known = &pgctl->space.sizes.known;
-    uint64_t reserve = disk_reserve_size(STR_FORMAT("%s" RESERVE_OF_DATA, pgctl->config->postgresql.data_directory));
+static uint64_t update_facts(struct space *space) {
+    struct sized_list *known = &space->sizes.known;
+    uint64_t reserve = disk_reserve_size(STR_FORMAT("%s" RESERVE_OF_DATA, space->config->postgresql.data_directory));
     uint64_t left = 0;
     for (struct sized *one = known->list; one < known->list + known->count; one++) {
         struct room room = room_of(one->path);
@@ -135,7 +135,7 @@ static uint64_t update_facts(struct pgctl *pgctl) {
             room.size == 0 ? INT64_MAX / SIZES_MAX : room.left + (room.device == known->list[0].device ? reserve : 0);
         left += is_copied(one) ? one->left : 0;
     }
-    pgctl->facts.sizes = sizes_add_up(known);
+    space->facts->sizes = sizes_add_up(known);
     return left;
 }
 
@@ -150,8 +150,8 @@ static void subtract_inner(struct sized_list *known) {
 }
 
 static void on_measured(void *user, const struct child_result *result) {
-    struct pgctl *pgctl = user;
-    struct sizes *sizes = &pgctl->space.sizes;
+    struct space *space = user;
+    struct sizes *sizes = &space->sizes;
     const char *line = result->output;
     sizes->ended_at = time_now();
     if (result->exit_status != 0)
@@ -162,53 +162,54 @@ static void on_measured(void *user, const struct child_result *result) {
     clear_list(&sizes->known);
     sizes->known = sizes->next;
     sizes->next.count = 0;
-    uint64_t left = update_facts(pgctl);
+    uint64_t left = update_facts(space);
     sizes->left = is_first ? left : sizes->left;
     subtract_inner(&sizes->known);
-    pgctl->facts.sizes = sizes_add_up(&sizes->known);
+    space->facts->sizes = sizes_add_up(&sizes->known);
 }
 
-static bool is_due(const struct pgctl *pgctl, uint64_t left) {
-    const struct sizes *sizes = &pgctl->space.sizes;
+static bool is_due(const struct space *space, uint64_t left) {
+    const struct sizes *sizes = &space->sizes;
     uint64_t change = left > sizes->left ? left - sizes->left : sizes->left - left;
     bool has_failed = sizes->next.count > 0;
-    if (sizes->known.count == 0 || sizes->state != pgctl->data.state || sizes->data_id != pgctl->data.data_id)
+    if (sizes->known.count == 0 || sizes->state != space->data->state || sizes->data_id != space->data->data_id)
         return true;
-    if (pgctl_is_in_a_hurry(pgctl) || time_now() < sizes->ended_at + PAUSE_FACTOR * (sizes->ended_at - sizes->began_at))
+    if (pgctl_is_in_a_hurry(space->pgctl) ||
+        time_now() < sizes->ended_at + PAUSE_FACTOR * (sizes->ended_at - sizes->began_at))
         return false;
-    return has_failed || change > pgctl->facts.room.size / CHANGED_PARTS ||
+    return has_failed || change > space->facts->room.size / CHANGED_PARTS ||
            time_now() >= sizes->ended_at + MEASURES_ANYWAY;
 }
 
 /* Brings facts.sizes up to date, and begins to measure if that is due. */
-static void sizes_look(struct pgctl *pgctl) {
-    struct sizes *sizes = &pgctl->space.sizes;
+static void sizes_look(struct space *space) {
+    struct sizes *sizes = &space->sizes;
     const char *argv[3 + SIZES_MAX + 1] = {HELPER, "measure"};
     struct error error;
-    uint64_t left = update_facts(pgctl);
-    if (sizes->measurer != NULL || !is_due(pgctl, left))
+    uint64_t left = update_facts(space);
+    if (sizes->measurer != NULL || !is_due(space, left))
         return;
     clear_list(&sizes->next);
-    list_paths(pgctl, &sizes->next);
+    list_paths(space, &sizes->next);
     for (unsigned i = 0; i < sizes->next.count; i++)
         argv[3 + i] = sizes->next.list[i].path;
     sizes->began_at = sizes->ended_at = time_now();
     sizes->left = left;
-    sizes->state = pgctl->data.state;
-    sizes->data_id = pgctl->data.data_id;
+    sizes->state = space->data->state;
+    sizes->data_id = space->data->data_id;
     const struct child_config child = {.argv = argv,
                                        .drops_errors = true,
                                        .ended = on_measured,
-                                       .user = pgctl,
+                                       .user = space,
                                        .deadline_ms = NO_DEADLINE_GROWS_WITH_DATA};
-    if (child_spawn(&sizes->measurer, pgctl->loop, &child, &error) == FAILED)
-        pgctl_notice(pgctl, "could not measure the data directory: %s", error.text);
+    if (child_spawn(&sizes->measurer, space->loop, &child, &error) == FAILED)
+        pgctl_notice(space->pgctl, "could not measure the data directory: %s", error.text);
 }
 
-static void sizes_close(struct pgctl *pgctl) {
-    child_cancel(&pgctl->space.sizes.measurer);
-    clear_list(&pgctl->space.sizes.known);
-    clear_list(&pgctl->space.sizes.next);
+static void sizes_close(struct space *space) {
+    child_cancel(&space->sizes.measurer);
+    clear_list(&space->sizes.known);
+    clear_list(&space->sizes.next);
 }
 
 struct search {
@@ -234,8 +235,8 @@ static void consider(struct search *search, uint64_t bytes, const char *what, co
     set_remedy(search->room, remedy);
 }
 
-static void consider_slot(const struct pgctl *pgctl, struct search *search, const struct slot_facts *slot) {
-    const struct slots *wanted = &pgctl->slots.wanted;
+static void consider_slot(const struct space *space, struct search *search, const struct slot_facts *slot) {
+    const struct slots *wanted = &space->slots->wanted;
     const char *what = STR_FORMAT("the slot %s", slot->name);
     char name[SLOT_NAME_MAX];
     for (const struct slot *member = wanted->list; member < wanted->list + wanted->count; member++) {
@@ -249,17 +250,17 @@ static void consider_slot(const struct pgctl *pgctl, struct search *search, cons
         consider(search, slot->wal_bytes, what,
                  subscribers_list_has(wanted, slot->name)
                      ? STR_FORMAT("start its subscriber, or ttorch slot drop %s", slot->name)
-                     : sql_remedy_drop_slot(pgctl->config->member, slot->name).text);
+                     : sql_remedy_drop_slot(space->config->member, slot->name).text);
 }
 
-static void consider_wal(const struct pgctl *pgctl, struct search *search) {
-    const struct facts *facts = &pgctl->facts;
-    uint64_t archived = pgctl->slots.wanted.archives_nothing ? 0 : pgctl->slots.wanted.archived.lsn;
+static void consider_wal(const struct space *space, struct search *search) {
+    const struct facts *facts = space->facts;
+    uint64_t archived = space->slots->wanted.archives_nothing ? 0 : space->slots->wanted.archived.lsn;
     if (archived != 0 && facts->position.lsn > archived + ROOM_FULL_BYTES)
         consider(search, facts->position.lsn - archived, "WAL that is not archived",
                  "repair the archive; \"ttorch doctor\" on the primary says why it fails");
     for (unsigned i = 0; i < SLOTS_SHOWN && facts->slots[i].name[0] != '\0'; i++)
-        consider_slot(pgctl, search, &facts->slots[i]);
+        consider_slot(space, search, &facts->slots[i]);
 }
 
 static void consider_directory(struct search *search, const struct sized *one) {
@@ -278,8 +279,8 @@ static void consider_directory(struct search *search, const struct sized *one) {
 }
 
 /* Tables are the last thing that anybody wants to remove, so they count only if they are many times larger. */
-static void consider_directories(const struct pgctl *pgctl, struct search *search) {
-    const struct sized_list *known = &pgctl->space.sizes.known;
+static void consider_directories(const struct space *space, struct search *search) {
+    const struct sized_list *known = &space->sizes.known;
     uint64_t data = 0, wal = 0, explained = search->room->left + search->room->size / NOTABLE_PARTS,
              much = search->room->size / 4;
     for (const struct sized *one = known->list; one < known->list + known->count; one++) {
@@ -302,27 +303,27 @@ static void consider_directories(const struct pgctl *pgctl, struct search *searc
 }
 
 /* No SQL helps without a primary, and even TRUNCATE needs a few free pages. */
-static void advise_reserve(const struct pgctl *pgctl, struct room *room) {
-    const char *data = pgctl->config->postgresql.data_directory;
+static void advise_reserve(const struct space *space, struct room *room) {
+    const char *data = space->config->postgresql.data_directory;
     const char *const reserves[] = {STR_FORMAT("%s" RESERVE_OF_DATA, data), STR_FORMAT("%s" RESERVE_OF_WAL, data)};
-    if (!pgctl->probe.answered)
+    if (!space->probe->answered)
         set_remedy(room,
                    STR_FORMAT("free space on this disk, or else on the primary's, and then run: ttorch reclone %s",
-                              pgctl->config->member));
+                              space->config->member));
     for (unsigned i = 0; i < sizeof reserves / sizeof *reserves; i++)
         if (disk_reserve_size(reserves[i]) > 0 && room_of(reserves[i]).device == room->device && needs_no_quotes(data))
             set_remedy(room, STR_FORMAT("stop what fills the disk, and then run: rm %s", reserves[i]));
 }
 
 /* Names what takes the space of a file system, and how an operator frees it. */
-static void takers_name(const struct pgctl *pgctl, struct room *room) {
+static void takers_name(const struct space *space, struct room *room) {
     struct search search = {.room = room};
-    if (room->device == pgctl->space.wal.device)
-        consider_wal(pgctl, &search);
-    consider_directories(pgctl, &search);
-    if (room->size != 0 && room->left < (pgctl->facts.server == SERVER_PRIMARY ? SQL_NEEDS : ROOM_FULL_BYTES) &&
-        pgctl->data.state == DATA_COMPLETE)
-        advise_reserve(pgctl, room);
+    if (room->device == space->wal.device)
+        consider_wal(space, &search);
+    consider_directories(space, &search);
+    if (room->size != 0 && room->left < (space->facts->server == SERVER_PRIMARY ? SQL_NEEDS : ROOM_FULL_BYTES) &&
+        space->data->state == DATA_COMPLETE)
+        advise_reserve(space, room);
 }
 
 static uint64_t clamp(uint64_t value, uint64_t least, uint64_t most) {
@@ -332,34 +333,32 @@ static uint64_t clamp(uint64_t value, uint64_t least, uint64_t most) {
 /* ---- WAL ---- */
 
 /* A tenth of the disk is left, or will be before a checkpoint could free anything. */
-static void look_at_wal(struct pgctl *pgctl) {
-    struct space *space = &pgctl->space;
-    struct room wal = room_of(STR_FORMAT("%s/pg_wal", pgctl_data_path(pgctl)));
+static void look_at_wal(struct space *space) {
+    struct room wal = room_of(STR_FORMAT("%s/pg_wal", pgctl_data_path(space->pgctl)));
     uint64_t taken = space->wal.left > wal.left ? space->wal.left - wal.left : 0;
     space->taken_per_s = (space->taken_per_s + taken) * 1000 / (1000 + msec_between(space->looked_at, time_now()));
     uint64_t expected = space->taken_per_s * FREEING_MS / 1000;
     space->wal_is_short = wal.size != 0 && wal.left < clamp(wal.size / 10, SHORT_MIN, SHORT_MAX) + expected;
     space->wal_is_very_short = wal.left < clamp(wal.size / 20, SHORT_MIN, SHORT_MAX / 2) + expected;
     space->wal = wal;
-    pgctl->facts.wal_left = wal.size != 0 ? wal.left + 1 : 0;
-    pgctl->facts.wal_disk_left =
-        wal.size != 0 && wal.device != room_of(pgctl_data_path(pgctl)).device ? wal.left + 1 : 0;
+    space->facts->wal_left = wal.size != 0 ? wal.left + 1 : 0;
+    space->facts->wal_disk_left =
+        wal.size != 0 && wal.device != room_of(pgctl_data_path(space->pgctl)).device ? wal.left + 1 : 0;
     space->looked_at = time_now();
-    if (held_wal_wants_round(pgctl, taken))
-        space->look_at_slots(pgctl);
+    if (held_wal_wants_round(space, taken))
+        space->look_at_slots(space->pgctl);
 }
 
 /* ---- the side of an upgrade ---- */
 
 /* It shares each file system with the live server. Its task does the work (tasks/upgrade/side/side.h). The expected use
  * is capped, because one large file that somebody copies in would otherwise cost the side on a half empty disk. */
-static void look_at_side(struct pgctl *pgctl, const struct room *fullest) {
-    const struct space *space = &pgctl->space;
+static void look_at_side(struct space *space, const struct room *fullest) {
     uint64_t spared = room_spared_by_side(space->wal.size);
     uint64_t expected = clamp(space->taken_per_s * REMOVING_MS / 1000, 0, spared / 2);
-    pgctl->facts.wal_is_short = space->wal_is_short;
-    pgctl->facts.side_lacks_room = (fullest->size != 0 && fullest->left < room_spared_by_side(fullest->size)) ||
-                                   (space->wal.size != 0 && space->wal.left < spared + expected);
+    space->facts->wal_is_short = space->wal_is_short;
+    space->facts->side_lacks_room = (fullest->size != 0 && fullest->left < room_spared_by_side(fullest->size)) ||
+                                    (space->wal.size != 0 && space->wal.left < spared + expected);
 }
 
 /* ---- ttorchd's own directory ---- */
@@ -367,32 +366,32 @@ static void look_at_side(struct pgctl *pgctl, const struct room *fullest) {
 static void on_removed(void *user, const struct child_result *result) {
     struct error error;
     if (child_succeeded(result, &error) == FAILED)
-        pgctl_notice(user, "could not remove diverged WAL: %s", error.text);
+        pgctl_notice(((struct space *)user)->pgctl, "could not remove diverged WAL: %s", error.text);
 }
 
 /* The names begin with their time. */
-static void remove_oldest_diverged(struct pgctl *pgctl) {
+static void remove_oldest_diverged(struct space *space) {
     char oldest[PATH_MAX] = "";
     unsigned count = 0;
-    DIRECTORY_FOREACH(entry, pgctl->diverged_directory) {
+    DIRECTORY_FOREACH(entry, space->diverged_directory) {
         if (strspn(entry.name, "0123456789") == 10 && (count++ == 0 || strcmp(entry.path, oldest) < 0))
             snprintf(oldest, sizeof oldest, "%s", entry.path);
     }
     const char *const argv[] = {HELPER, "remove", oldest, NULL};
     const struct child_config child = {
-        .argv = argv, .ended = on_removed, .user = pgctl, .deadline_ms = NO_DEADLINE_GROWS_WITH_DATA};
-    if (count > 1 && child_spawn(&pgctl->space.remover, pgctl->loop, &child, NULL) == OK)
-        pgctl_notice(pgctl, "removing %s, because its disk is nearly full", oldest);
+        .argv = argv, .ended = on_removed, .user = space, .deadline_ms = NO_DEADLINE_GROWS_WITH_DATA};
+    if (count > 1 && child_spawn(&space->remover, space->loop, &child, NULL) == OK)
+        pgctl_notice(space->pgctl, "removing %s, because its disk is nearly full", oldest);
 }
 
-static void look_at_own_directory(struct pgctl *pgctl) {
-    struct room own = room_of(pgctl->config->data_directory);
+static void look_at_own_directory(struct space *space) {
+    struct room own = room_of(space->config->data_directory);
     bool is_short = own.size != 0 && own.left < ROOM_START_BYTES && own.left < own.size / 4;
-    if (pgctl_is_busy(pgctl)) /* an operation may be reading the log, or keeping diverged WAL */
+    if (pgctl_is_busy(space->pgctl)) /* an operation may be reading the log, or keeping diverged WAL */
         return;
-    log_shorten(pgctl->log_path, is_short ? LOG_BYTES_FEW : log_choose_limit(&own));
-    if (is_short && pgctl->space.remover == NULL)
-        remove_oldest_diverged(pgctl);
+    log_shorten(space->log_path, is_short ? LOG_BYTES_FEW : log_choose_limit(&own));
+    if (is_short && space->remover == NULL)
+        remove_oldest_diverged(space);
 }
 
 /* ---- reserves ---- */
@@ -400,43 +399,44 @@ static void look_at_own_directory(struct pgctl *pgctl) {
 static uint64_t whole_reserve(const struct room *room) { return clamp(room->size / 8, 0, RESERVE_MAX); }
 
 /* The reserve stays small while much is free. It never takes more than half of what PostgreSQL could still use. */
-static void keep_reserve(struct pgctl *pgctl, const struct room *room, const char *suffix) {
-    const char *path = STR_FORMAT("%s%s", pgctl_data_path(pgctl), suffix);
+static void keep_reserve(struct space *space, const struct room *room, const char *suffix) {
+    const char *path = STR_FORMAT("%s%s", pgctl_data_path(space->pgctl), suffix);
     uint64_t whole = whole_reserve(room), wanted = room->left < TIGHT_BYTES ? whole : RESERVE_SMALL;
     uint64_t usable = room->left + disk_reserve_size(path);
     uint64_t spare = usable > ROOM_START_BYTES ? (usable - ROOM_START_BYTES) / 2 : 0;
-    bool was_full = pgctl->space.full_at != 0 && time_now() < pgctl->space.full_at + RECOVERS_FOR;
-    bool has_that_of_daemon = room->device == room_of(pgctl->config->data_directory).device;
+    bool was_full = space->full_at != 0 && time_now() < space->full_at + RECOVERS_FOR;
+    bool has_that_of_daemon = room->device == room_of(space->config->data_directory).device;
     if ((wanted == whole || !has_that_of_daemon) && (spare >= wanted || !was_full))
         disk_reserve_grow(path, clamp(spare, 0, wanted));
 }
 
-static void keep_reserves(struct pgctl *pgctl) {
-    if (!pgctl->probe.answered || pgctl_is_in_a_hurry(pgctl) || pgctl_server_is_untouched(pgctl))
+static void keep_reserves(struct space *space) {
+    if (!space->probe->answered || pgctl_is_in_a_hurry(space->pgctl) || pgctl_server_is_untouched(space->pgctl))
         return;
-    struct room data = room_of(pgctl_data_path(pgctl));
-    keep_reserve(pgctl, &data, RESERVE_OF_DATA);
-    if (pgctl->space.wal.device != data.device)
-        keep_reserve(pgctl, &pgctl->space.wal, RESERVE_OF_WAL);
+    struct room data = room_of(pgctl_data_path(space->pgctl));
+    keep_reserve(space, &data, RESERVE_OF_DATA);
+    if (space->wal.device != data.device)
+        keep_reserve(space, &space->wal, RESERVE_OF_WAL);
 }
 
 /* Clients may fill the disk again at once. So one half waits for an operator who has stopped them. */
-static void spend_reserve(struct pgctl *pgctl, const char *suffix, bool spends_all) {
-    const char *path = STR_FORMAT("%s%s", pgctl_data_path(pgctl), suffix);
+static void spend_reserve(struct space *space, const char *suffix, bool spends_all) {
+    const char *path = STR_FORMAT("%s%s", pgctl_data_path(space->pgctl), suffix);
     struct room room = room_of(path);
     uint64_t kept = disk_reserve_size(path) > RESERVE_SMALL ? whole_reserve(&room) / 2 : 0;
     uint64_t spent =
         spends_all ? disk_reserve_spend(path, UINT64_MAX, 0) : disk_reserve_spend(path, ROOM_START_BYTES, kept);
     if (spent >= MB && !spends_all)
-        pgctl_notice(pgctl, "the disk is full: freed %s of %s", size_text(spent, (char[SIZE_TEXT_MAX]){0}), path);
+        pgctl_notice(space->pgctl, "the disk is full: freed %s of %s", size_text(spent, (char[SIZE_TEXT_MAX]){0}),
+                     path);
 }
 
-void space_prepare(struct pgctl *pgctl, enum operation_kind kind) {
+void space_prepare(struct space *space, enum operation_kind kind) {
     if (kind != OP_START && kind != OP_RECOVER && kind != OP_PROMOTE && kind != OP_REWIND && kind != OP_CLONE)
         return;
-    spend_reserve(pgctl, RESERVE_OF_DATA, kind == OP_CLONE);
-    spend_reserve(pgctl, RESERVE_OF_WAL, kind == OP_CLONE);
-    (void)disk_reserve_rescue(pgctl->log_path, 0); /* PostgreSQL makes a lock file for its socket there */
+    spend_reserve(space, RESERVE_OF_DATA, kind == OP_CLONE);
+    spend_reserve(space, RESERVE_OF_WAL, kind == OP_CLONE);
+    (void)disk_reserve_rescue(space->log_path, 0); /* PostgreSQL makes a lock file for its socket there */
 }
 
 /* ---- the limit of the slots ---- */
@@ -474,53 +474,53 @@ static bool has_users_slots(const char *data_directory) {
     return false;
 }
 
-uint64_t slot_limit_find(const struct pgctl *pgctl) {
-    const char *data_directory = pgctl->config->postgresql.data_directory;
-    uint64_t limit = slot_limit_choose(pgctl->config, data_directory);
-    return limit != 0 && pgctl->pgconf.primary && has_users_slots(data_directory) ? 0 : limit;
+uint64_t slot_limit_find(const struct space *space) {
+    const char *data_directory = space->config->postgresql.data_directory;
+    uint64_t limit = slot_limit_choose(space->config, data_directory);
+    return limit != 0 && space->pgconf->primary && has_users_slots(data_directory) ? 0 : limit;
 }
 
-/* Whether slot_limit_find differs much from the limit in the settings. */
-static bool slot_limit_is_outdated(const struct pgctl *pgctl) {
-    uint64_t wanted = slot_limit_find(pgctl), written = pgctl->pgconf.slot_limit_bytes;
+/* A new limit costs a reload, so it is written only if the one in the settings is far from what is wanted now. */
+static bool slot_limit_is_outdated(const struct space *space) {
+    uint64_t wanted = slot_limit_find(space), written = space->pgconf->slot_limit_bytes;
     if (wanted == 0)
         return written != 0;
-    written = written != 0 ? written : pgctl->config->postgresql.slot_keep_bytes;
-    return (wanted > written ? wanted - written : written - wanted) >
-           allow_growth(&pgctl->space.wal) / LIMIT_CHANGED_PARTS;
+    written = written != 0 ? written : space->config->postgresql.slot_keep_bytes;
+    return (wanted > written ? wanted - written : written - wanted) > allow_growth(&space->wal) / LIMIT_CHANGED_PARTS;
 }
 
 /* ---- looking ---- */
 
 static void on_tick(uv_timer_t *timer) {
-    struct pgctl *pgctl = timer->data;
-    struct room *room = &pgctl->facts.room;
-    *room = room_look(pgctl_data_path(pgctl));
-    if (space_is_full(pgctl))
-        pgctl->space.full_at = time_now();
-    look_at_wal(pgctl);
-    look_at_side(pgctl, room);
-    if (!pgctl_is_in_a_hurry(pgctl) && slot_limit_is_outdated(pgctl))
-        pgctl->space.load_settings(pgctl);
-    rotated_log_continue(pgctl);
-    look_at_own_directory(pgctl);
-    keep_reserves(pgctl);
-    sizes_look(pgctl);
-    takers_name(pgctl, room);
+    struct space *space = timer->data;
+    struct room *room = &space->facts->room;
+    *room = room_look(pgctl_data_path(space->pgctl));
+    if (space_is_full(space))
+        space->full_at = time_now();
+    look_at_wal(space);
+    look_at_side(space, room);
+    if (!pgctl_is_in_a_hurry(space->pgctl) && slot_limit_is_outdated(space))
+        space->load_settings(space->pgctl);
+    rotated_log_continue(space->pgctl);
+    look_at_own_directory(space);
+    keep_reserves(space);
+    sizes_look(space);
+    takers_name(space, room);
     uv_timer_start(timer, on_tick, room->size != 0 && room->left < TIGHT_BYTES ? LOOK_TIGHT_MS : LOOK_MS, 0);
 }
 
-void space_open(struct pgctl *pgctl) {
-    pgctl_init_timer(pgctl, &pgctl->space.tick);
-    uv_timer_start(&pgctl->space.tick, on_tick, 0, 0);
+void space_open(struct space *space) {
+    uv_timer_init(space->loop, &space->tick);
+    space->tick.data = space;
+    uv_timer_start(&space->tick, on_tick, 0, 0);
 }
 
-void space_close(struct pgctl *pgctl) {
-    child_cancel(&pgctl->space.remover);
-    sizes_close(pgctl);
-    uv_close((uv_handle_t *)&pgctl->space.tick, NULL);
+void space_close(struct space *space) {
+    child_cancel(&space->remover);
+    sizes_close(space);
+    uv_close((uv_handle_t *)&space->tick, NULL);
 }
 
-bool space_is_full(const struct pgctl *pgctl) {
-    return pgctl->facts.room.size != 0 && pgctl->facts.room.left < ROOM_FULL_BYTES;
+bool space_is_full(const struct space *space) {
+    return space->facts->room.size != 0 && space->facts->room.left < ROOM_FULL_BYTES;
 }

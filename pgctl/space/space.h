@@ -52,6 +52,20 @@ struct sizes {
 };
 
 struct space {
+    /* ---- from pgctl_lend ---- */
+    struct pgctl *pgctl;
+    uv_loop_t *loop;
+    struct facts *facts;
+    struct statements *statements;
+    const struct config *config;
+    const struct slots_keeper *slots;
+    const struct pgconf *pgconf;
+    const struct probe *probe;
+    const struct datadir *data;
+    const struct version *version;
+    const struct paths *clone_places;
+    const char *log_path, *diverged_directory, *fresh_directory, *fresh_mark, *old_directory;
+    /* ---- its own ---- */
     uv_timer_t tick;
     nsec looked_at, full_at;
     struct room wal;
@@ -66,11 +80,11 @@ struct space {
     struct rotated_log log;
 };
 
-void space_open(struct pgctl *pgctl);
-void space_close(struct pgctl *pgctl);
-bool space_is_full(const struct pgctl *pgctl);
+void space_open(struct space *space);
+void space_close(struct space *space);
+bool space_is_full(const struct space *space);
 /* Takes from the reserves what the operation that begins cannot do without. */
-void space_prepare(struct pgctl *pgctl, enum operation_kind kind);
+void space_prepare(struct space *space, enum operation_kind kind);
 
 /* Keeps max_slot_wal_keep_size within the free space. Only ttorchd advances the slots of a standby, and only ttorchd
  * gives slots up (held_wal.h). But PostgreSQL outlives a daemon that is stopped in a pause, crashes or hangs. It then
@@ -80,4 +94,4 @@ void space_prepare(struct pgctl *pgctl, enum operation_kind kind);
 /* Returns the limit for the server in this data directory; 0 if postgresql.slot_keep is low enough. */
 uint64_t slot_limit_choose(const struct config *config, const char *data_directory);
 /* The same for the live server. A primary with users' slots has none, as their readers would lose rows for good. */
-uint64_t slot_limit_find(const struct pgctl *pgctl);
+uint64_t slot_limit_find(const struct space *space);

@@ -52,6 +52,40 @@ static void subscription_risk_report(const struct pgctl *pgctl, struct problems 
                     unwaited->waiting_subscriptions);
 }
 
+void pgctl_lend(struct pgctl *pgctl) {
+    struct space *space = &pgctl->space;
+    struct subscribers *subscribers = &pgctl->subscribers;
+    struct rehearsal *rehearsal = &pgctl->rehearsal;
+    space->pgctl = subscribers->pgctl = rehearsal->pgctl = pgctl;
+    space->loop = subscribers->loop = rehearsal->loop = pgctl->loop;
+    space->facts = subscribers->facts = rehearsal->facts = &pgctl->facts;
+    space->statements = subscribers->statements = &pgctl->slots.statements;
+    space->config = subscribers->config = rehearsal->config = pgctl->config;
+    space->slots = subscribers->slots = rehearsal->slots = &pgctl->slots;
+    space->pgconf = subscribers->pgconf = rehearsal->pgconf = &pgctl->pgconf;
+    space->probe = rehearsal->probe = &pgctl->probe;
+    space->data = rehearsal->data = &pgctl->data;
+    space->version = rehearsal->version = pgctl->version;
+    space->log_path = pgctl->log_path;
+    space->diverged_directory = pgctl->diverged_directory;
+    space->fresh_directory = pgctl->fresh_directory;
+    space->fresh_mark = pgctl->fresh_mark;
+    space->old_directory = pgctl->old_directory;
+    space->clone_places = &pgctl->clone_places;
+    subscribers->pgpass_path = pgctl->pgpass_path;
+    subscribers->server_version = rehearsal->server_version = pgctl->server_version;
+    rehearsal->guard_state = &pgctl->guard_state;
+    rehearsal->op = &pgctl->op;
+    rehearsal->editions = &pgctl->editions;
+    rehearsal->fallback = &pgctl->fallback;
+    rehearsal->hidden = &pgctl->hidden;
+    pgctl->trial.rehearsal = pgctl->promotion_time.rehearsal = rehearsal;
+}
+
+const char *pgctl_data_path(const struct pgctl *pgctl) { return pgctl->config->postgresql.data_directory; }
+
+bool pgctl_is_primary(const struct pgctl *pgctl) { return pgctl->facts.server == SERVER_PRIMARY; }
+
 void pgctl_notice(struct pgctl *pgctl, const char *format, ...) {
     char text[ERROR_TEXT_MAX];
     STR_FORMAT_ARGUMENTS(text, sizeof text, format);
@@ -78,7 +112,7 @@ struct session_config pgctl_session_config(struct pgctl *pgctl) {
                                    .spare_host = pgctl->spare_sockets,
                                    .port = pgctl->config->postgresql.port,
                                    .user = pgctl->config->postgresql.superuser,
-                                   .more_database = pgctl->more_database,
+                                   .more_database = pgctl->rehearsal.more_database,
                                    .options = pgctl->session_options,
                                    .options_change = true,
                                    .is_slow = is_slow,

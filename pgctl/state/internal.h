@@ -1,5 +1,5 @@
-/* The state of pgctl, and small services for all its files. Each folder calls only those below it, which
- * tests/checks/circles.py checks:
+/* The state of all parts of pgctl; services.h is enough for those that have only their own. Each folder calls only
+ * those below it, which tests/checks/circles.py checks:
  *
  *   pgctl/         opens and closes all parts on a thread of its own, begins operations, hears the guard's news
  *   rehearsal/     tries what a failover needs, and settings before they are recorded
@@ -14,10 +14,7 @@
 #pragma once
 #include <limits.h>
 
-#include "base/process/child.h"
-#include "guard/client.h"
-#include "net/session.h"
-#include "pgctl/host/datadir.h"
+#include "pgctl/checkup.h"
 #include "pgctl/host/stranger.h"
 #include "pgctl/host/tablespaces.h"
 #include "pgctl/op/diverged.h"
@@ -29,9 +26,9 @@
 #include "pgctl/repair/fallback.h"
 #include "pgctl/repair/reserve.h"
 #include "pgctl/settings/editions.h"
-#include "pgctl/settings/pgconf.h"
 #include "pgctl/space/space.h"
 #include "pgctl/state/archive.h"
+#include "pgctl/state/services.h"
 #include "pgctl/state/slowness.h"
 #include "pgctl/subscribers/subscribers.h"
 #include "pgctl/watch/certificate.h"
@@ -41,9 +38,7 @@
 #include "pgctl/watch/override.h"
 #include "pgctl/watch/own_files.h"
 #include "pgctl/watch/pause.h"
-#include "pgctl/watch/probe.h"
 #include "pgctl/watch/recount.h"
-#include "pgctl/watch/slots.h"
 #include "pgctl/watch/unwaited.h"
 
 struct pgctl {
@@ -56,7 +51,6 @@ struct pgctl {
     unsigned server_version;
     const struct version *version;
     char session_options[SESSION_OPTIONS_MAX];
-    char more_database[64];       /* that lets us in, should both usual ones be closed; "" = none is known */
     char spare_sockets[PATH_MAX]; /* where PostgreSQL listens as well; "" = the path would be too long */
 
     char pledge_path[PATH_MAX];
@@ -131,29 +125,10 @@ struct pgctl {
     void *closed_user;
 };
 
-void pgctl_notice(struct pgctl *pgctl, const char *format, ...) __attribute__((format(printf, 2, 3)));
-/* Path of one of PostgreSQL's programs, in a buffer of PATH_MAX bytes. */
-const char *pgctl_program(const struct pgctl *pgctl, const char *name, char *buffer);
-/* How ttorchd logs in to its own server. */
-struct session_config pgctl_session_config(struct pgctl *pgctl);
-struct session *pgctl_session(struct pgctl *pgctl, bool replication);
-/* The same in a database of users. Free it soon: it blocks DROP DATABASE. */
-struct session *pgctl_session_in(struct pgctl *pgctl, const char *database);
-/* Frees a session, which may be NULL, and clears the pointer. */
-void pgctl_end_session(struct session **session);
+/* Gives the parts that see only their own state what they read. It is needed again for each new `config`. */
+void pgctl_lend(struct pgctl *pgctl);
 /* The timer's `data` is pgctl. */
 void pgctl_init_timer(struct pgctl *pgctl, uv_timer_t *timer);
-static inline const char *pgctl_data_path(const struct pgctl *pgctl) {
-    return pgctl->config->postgresql.data_directory;
-}
-static inline bool pgctl_is_primary(const struct pgctl *pgctl) { return pgctl->facts.server == SERVER_PRIMARY; }
-bool pgctl_server_running(const struct pgctl *pgctl);
-/* An operator gave it to ttorch while it ran, and it does not belong to the cluster yet: nothing of it is changed. */
-bool pgctl_server_is_untouched(const struct pgctl *pgctl);
-bool pgctl_is_busy(const struct pgctl *pgctl); /* with an operation */
-/* True during an operation, and shortly after each step of a change of primary. Clients may be waiting then, so the
- * probe postpones its routine queries. */
-bool pgctl_is_in_a_hurry(const struct pgctl *pgctl);
 
 /* Looks at the data directory from outside: it may have changed. */
 void pgctl_look_at_data(struct pgctl *pgctl);
@@ -162,15 +137,6 @@ void pgctl_look_at_data(struct pgctl *pgctl);
 void pgctl_search_data(struct pgctl *pgctl);
 /* One that is damaged, or cannot be read, may be for any epoch. */
 void pgctl_read_pledge(struct pgctl *pgctl);
-/* Tells the caller of pgctl the facts as they are known. */
-void pgctl_tell_facts(struct pgctl *pgctl);
-/* Something has changed on which a failover depends: it is tried soon. */
-void pgctl_rehearse_soon(struct pgctl *pgctl);
-/* Has the probe look at the server now, and often for a while. */
-void pgctl_look_soon(struct pgctl *pgctl);
 
 /* Path of the socket on which the guard of this member listens. */
 status pgctl_guard_socket(char *ret_path, size_t size, const struct config *config, struct error *error) must_check;
-
-/* The primary whose WAL this standby gets through a relay; NULL if primary_conninfo names the primary, or nobody. */
-const struct upstream *relayed_primary(const struct pgctl *pgctl);

@@ -10,8 +10,8 @@
 #include "pgctl/subscribers/slot_list.h"
 
 /* Begins a round: forgets what an earlier primary has said. */
-void copies_begin(struct pgctl *pgctl);
+void copies_begin(struct subscribers *all);
 /* Does what this slot's copy needs next. Returns whether it is ready. */
-bool copies_keep(struct pgctl *pgctl, const Slot *slot, const PGresult *found);
+bool copies_keep(struct subscribers *all, const Slot *slot, const PGresult *found);
 /* Ends a round: asks the primary how far its subscribers are. */
-void copies_end(struct pgctl *pgctl);
+void copies_end(struct subscribers *all);

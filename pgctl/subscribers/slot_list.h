@@ -8,9 +8,6 @@
 #include "pgctl/settings/pgconf.h"
 #include "pgctl/watch/slots.h"
 
-struct pgctl;
-struct session;
-
 #define SLOT_STATE_MAX 480 /* hexadecimal digits of a slot's state file */
 #define SLOT_SNAPSHOT_MAX \
     1024 /* and of a snapshot; with a longer one a copy is ready after the subscriber has read on */
@@ -30,6 +27,17 @@ struct primary_slot {
 };
 
 struct subscribers {
+    /* ---- from pgctl_lend ---- */
+    struct pgctl *pgctl;
+    uv_loop_t *loop;
+    struct facts *facts;
+    struct statements *statements;
+    const struct config *config;
+    const struct slots_keeper *slots;
+    const struct pgconf *pgconf;
+    const char *pgpass_path;
+    unsigned server_version;
+    /* ---- its own ---- */
     struct subscriber {
         char name[64];
         char sql[300], database[64]; /* waits for a session of its own; sql "" = nothing does */
@@ -72,19 +80,19 @@ struct subscribers {
 int found_row(const PGresult *found, const char *name); /* -1 = there is no such slot */
 
 /* What is known of the slot of this name, which the cluster's list has. */
-struct subscriber *subscriber_of(struct pgctl *pgctl, const char *name);
+struct subscriber *subscriber_of(struct subscribers *all, const char *name);
 /* Runs a statement about a logical slot in that slot's database, after those of other slots. Without a database, it is
  * a command for a WAL sender. */
-void subscriber_ask(struct pgctl *pgctl, const char *name, const char *database, const char *format, ...)
+void subscriber_ask(struct subscribers *all, const char *name, const char *database, const char *format, ...)
     __attribute__((format(printf, 4, 5)));
 bool subscribers_list_has(const struct slots *wanted, const char *name);
 /* This version of PostgreSQL copies logical slots itself. */
-bool subscribers_are_synchronized(const struct pgctl *pgctl);
+bool subscribers_are_synchronized(const struct subscribers *all);
 /* Sets or removes a mark of slot_files.h, and logs a failure. */
-void subscriber_set_mark(struct pgctl *pgctl, const char *name, const char *mark, bool set);
+void subscriber_set_mark(struct subscribers *all, const char *name, const char *mark, bool set);
 
 /* Adds a statement to the round that is under way. A full list ignores it: the next round wants it again. */
-void statements_add(struct slots_keeper *slots, const char *format, ...) __attribute__((format(printf, 2, 3)));
+void statements_add(struct statements *round, const char *format, ...) __attribute__((format(printf, 2, 3)));
 /* The same for an allocated statement, which this function wipes and frees. */
-void statements_take(struct slots_keeper *slots, char *sql);
-void statements_forget(struct slots_keeper *slots);
+void statements_take(struct statements *round, char *sql);
+void statements_forget(struct statements *round);

@@ -12,19 +12,19 @@
 extern const char subscribers_sql[];
 
 /* Reads from the marks which slots are ready: the list has changed, or PostgreSQL cannot be asked. */
-void subscribers_read_marks(struct pgctl *pgctl);
+void subscribers_read_marks(struct subscribers *all);
 /* Adds what is to be done to the statements of pgctl/watch/slots.c. */
-void subscribers_judge(struct pgctl *pgctl, const PGresult *found);
+void subscribers_judge(struct subscribers *all, const PGresult *found);
 /* A slot is not ready here yet: the next round comes soon. */
-bool subscribers_wait(const struct pgctl *pgctl);
+bool subscribers_wait(const struct subscribers *all);
 /* Which settings the list needs; see struct pgconf. */
-enum slot_copies subscribers_copies(const struct pgctl *pgctl);
+enum slot_copies subscribers_copies(const struct subscribers *all);
 /* Before a start, as a standby: writes the logical slots that wait for it (slot_copies.c). */
-void subscribers_install(struct pgctl *pgctl);
+void subscribers_install(struct subscribers *all);
 /* The data directory gets other WAL. The slots that wait for a start may point into WAL that it will not have. */
-void subscribers_cancel_install(struct pgctl *pgctl);
+void subscribers_cancel_install(struct subscribers *all);
 /* The server has gone, or is another one. */
-void subscribers_forget(struct pgctl *pgctl);
+void subscribers_forget(struct subscribers *all);
 
 /* A slot is lost soon, or the disk is full soon: for a slot that keeps `retained` bytes of WAL, of `most` (0 = any). */
 bool subscriber_retains_much(uint64_t retained, uint64_t most, uint64_t free_bytes);

@@ -81,7 +81,7 @@ status files_write_pgconf(struct pgctl *pgctl, struct error *error) {
         return FAILED;
     if (pgctl->slots.known)
         pgctl->pgconf.passes_feedback = pgctl->slots.wanted.passes_feedback;
-    pgctl->pgconf.copies = subscribers_copies(pgctl);
+    pgctl->pgconf.copies = subscribers_copies(&pgctl->subscribers);
     if (pgctl->pgconf.copies != COPY_NONE)
         pgctl->subscribers.copies_before = pgctl->pgconf.copies;
     if (pgctl->pgconf.primary_conninfo[0] != '\0' &&
@@ -96,7 +96,7 @@ status files_write_pgconf(struct pgctl *pgctl, struct error *error) {
     pgctl->pgconf.has_trigger_file = pg_has(pgctl->version->major, PG_TRIGGER_FILE);
     pgctl->pgconf.raises_origins = pg_has(pgctl->version->major, PG_ORIGINS_SETTING) && pgctl->editions.major != 0;
     pgctl->pgconf.has_sparse_wal = !pgctl->pgconf.primary && time_now() < pgctl->op.sparse_wal_until;
-    pgctl->pgconf.slot_limit_bytes = slot_limit_find(pgctl);
+    pgctl->pgconf.slot_limit_bytes = slot_limit_find(&pgctl->space);
     if (pgconf_write(&pgctl->pgconf, &pgctl->minimums, pgctl->pgconf_path, pgctl->config, error) == FAILED)
         return FAILED;
     pgctl->own_files.pgconf = look_at(pgctl->pgconf_path);
@@ -250,7 +250,7 @@ status files_prepare_start(struct pgctl *pgctl, struct error *error) {
         pgconf_clean_auto(data_directory, error) == FAILED || write_hba(pgctl, &changed, error) == FAILED ||
         files_write_pgpass(pgctl, error) == FAILED || placeholders_remove_trailing(data_directory, error) == FAILED)
         return FAILED;
-    subscribers_install(pgctl);
+    subscribers_install(&pgctl->subscribers);
     files_save_settings(pgctl);
     pgctl->op.never_promoted = true;
     return files_write_pgconf(pgctl, error);

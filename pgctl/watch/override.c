@@ -125,7 +125,7 @@ static bool ends_logical_slots(const struct pgctl *pgctl, const struct override 
     if (pg_has(pgctl->version->major, PG_DECODING_ON_DEMAND) && strcasecmp(override->value, "minimal") != 0)
         return false;
     return strcasecmp(override->name, "wal_level") == 0 && strcasecmp(override->value, "logical") != 0 &&
-           subscribers_copies(pgctl) != COPY_NONE;
+           subscribers_copies(&pgctl->subscribers) != COPY_NONE;
 }
 
 static bool is_only_for_ttorch(const struct pgctl *pgctl, const struct override *override) {

@@ -616,7 +616,7 @@ static void note_denial(struct pgctl *pgctl, const struct error *error) {
 static void note_damage(struct pgctl *pgctl, const struct error *error) {
     struct probe *probe = &pgctl->probe;
     if (!str_starts_with(session_refusal(probe->session), "XX") || pgctl->facts.server == SERVER_PRIMARY ||
-        space_is_full(pgctl))
+        space_is_full(&pgctl->space))
         return;
     probe->denial.count = 0;
     problem_add(&probe->denial, "damaged", PROBLEM_NO_TAKEOVER, STR_FORMAT("ttorch reclone %s", pgctl->config->member),

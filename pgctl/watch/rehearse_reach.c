@@ -70,8 +70,8 @@ static void tell(struct pgctl *pgctl, const struct slot *peer, int error) {
 static void begin_again(uv_timer_t *timer) { check_reach(timer->data); }
 
 static void look(uv_timer_t *timer) {
-    struct pgctl *pgctl = timer->data;
-    struct rehearsal *rehearsal = &pgctl->rehearsal;
+    struct rehearsal *rehearsal = timer->data;
+    struct pgctl *pgctl = rehearsal->pgctl;
     if (count_open(rehearsal) > 0 && ++rehearsal->looks < LOOKS_MAX) {
         uv_timer_start(timer, look, LOOK_MS, 0);
         return;
@@ -88,11 +88,11 @@ static void look(uv_timer_t *timer) {
             if (pgctl->slots.wanted.list[j].id == rehearsal->attempts[i].member)
                 tell(pgctl, &pgctl->slots.wanted.list[j], rehearsal->attempts[i].error);
     reach_cancel(rehearsal);
-    rehearsal->next(pgctl);
+    rehearsal->next(rehearsal);
 }
 
-void check_reach(struct pgctl *pgctl) {
-    struct rehearsal *rehearsal = &pgctl->rehearsal;
+void check_reach(struct rehearsal *rehearsal) {
+    struct pgctl *pgctl = rehearsal->pgctl;
     struct sockaddr_storage address;
     reach_cancel(rehearsal);
     EACH_ITEM(const struct slot, peer, pgctl->slots.wanted.list, pgctl->slots.wanted.count) {

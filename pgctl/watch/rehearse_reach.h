@@ -10,7 +10,7 @@ struct pgctl;
 struct rehearsal;
 struct slot;
 
-void check_reach(struct pgctl *pgctl);
+void check_reach(struct rehearsal *rehearsal);
 void reach_cancel(struct rehearsal *rehearsal);
 /* The PostgreSQL of this member has just started: that it was not reached before says nothing. */
 void reach_forget(struct pgctl *pgctl, const struct slot *peer);

@@ -83,14 +83,14 @@ static void statement_next(struct pgctl *pgctl);
  * Only an old WAL sender is ended: a new one may serve the member, which had none yet when it last spoke of itself. */
 static void end_old_sender(struct pgctl *pgctl, const char *pid, const char *member) {
     pgctl_notice(pgctl, "ended the WAL sender %s: %s is no longer connected to it", pid, member);
-    statements_add(&pgctl->slots, "SELECT pg_terminate_backend(%s)", pid);
+    statements_add(&pgctl->slots.statements, "SELECT pg_terminate_backend(%s)", pid);
 }
 
 /* A member that has gone to a relay leaves its feedback in the slot, and only a new slot has none. That one keeps WAL
  * from the last checkpoint on. So it takes the old one's place only if the member has the WAL before that. */
 static void renew_slot(struct slots_keeper *keeper, const char *name, uint64_t received) {
     char lsn[LSN_TEXT_MAX];
-    statements_take(keeper, SLOTS_RENEW_SQL(lsn_text(received, lsn), name));
+    statements_take(&keeper->statements, SLOTS_RENEW_SQL(lsn_text(received, lsn), name));
 }
 
 static void want_slot(struct pgctl *pgctl, const PGresult *found, const struct slot *wanted) {
@@ -100,11 +100,11 @@ static void want_slot(struct pgctl *pgctl, const PGresult *found, const struct s
     int row = found_row(found, name);
     bool lost = row >= 0 && row_bool(found, row, "lost");
     if (lost)
-        statements_add(keeper, "SELECT pg_drop_replication_slot('%s')", name);
+        statements_add(&keeper->statements, "SELECT pg_drop_replication_slot('%s')", name);
     if (row < 0 || lost) {
         keeper->withholds |= wanted->withheld;
         if (!wanted->withheld)
-            statements_add(keeper, "SELECT pg_create_physical_replication_slot('%s', true)", name);
+            statements_add(&keeper->statements, "SELECT pg_create_physical_replication_slot('%s', true)", name);
         return;
     }
     bool active = row_bool(found, row, "active");
@@ -112,7 +112,7 @@ static void want_slot(struct pgctl *pgctl, const PGresult *found, const struct s
      * standby it would pass that on to the new primary (hot_standby_feedback), for ever. A new slot holds no rows. */
     bool holds_rows = row_bool(found, row, "holds_rows");
     if (holds_rows && !row_is_null(found, row, "restartpoint") && wanted->lsn != 0) {
-        statements_take(keeper, SLOTS_RECREATE_SQL(name));
+        statements_take(&keeper->statements, SLOTS_RECREATE_SQL(name));
         return;
     }
     uint64_t restart_lsn = row_number(found, row, "restart_lsn"), needed = wanted->lsn;
@@ -126,7 +126,7 @@ static void want_slot(struct pgctl *pgctl, const PGresult *found, const struct s
     if (expires && needed < restart_lsn)
         needed = restart_lsn;
     if (!active && (restart_lsn < needed || expires)) /* its member may have come meanwhile */
-        statements_take(keeper, SLOTS_ADVANCE_UNUSED_SQL(name, lsn_text(needed, lsn)));
+        statements_take(&keeper->statements, SLOTS_ADVANCE_UNUSED_SQL(name, lsn_text(needed, lsn)));
     if (holds_rows && wanted->is_relayed && wanted->received != 0)
         renew_slot(keeper, name, wanted->received);
     if (wanted->abandoned && !row_is_null(found, row, "old_sender"))
@@ -151,11 +151,11 @@ static void want_archive_slot(struct pgctl *pgctl, const PGresult *found) {
     int row = found_row(found, ARCHIVE_SLOT);
     bool lost = row >= 0 && row_bool(found, row, "lost");
     if (row >= 0 && (lost || wanted->archives_nothing))
-        statements_add(keeper, "SELECT pg_drop_replication_slot('" ARCHIVE_SLOT "')");
+        statements_add(&keeper->statements, "SELECT pg_drop_replication_slot('" ARCHIVE_SLOT "')");
     if (wanted->archived.lsn == 0 || wanted->archives_nothing)
         return;
     if (row < 0 || lost) {
-        statements_add(keeper, "SELECT pg_create_physical_replication_slot('" ARCHIVE_SLOT "', true)");
+        statements_add(&keeper->statements, "SELECT pg_create_physical_replication_slot('" ARCHIVE_SLOT "', true)");
         return;
     }
     uint64_t restart_lsn = row_number(found, row, "restart_lsn");
@@ -164,7 +164,7 @@ static void want_archive_slot(struct pgctl *pgctl, const PGresult *found) {
     if (!pgctl_is_primary(pgctl) && pgctl->space.wal_is_very_short && row_number(found, 0, "redo") > needed)
         needed = row_number(found, 0, "redo"); /* the primary still has that WAL, and may have more room */
     if (restart_lsn < needed || expires)
-        statements_add(keeper, "SELECT pg_replication_slot_advance('" ARCHIVE_SLOT "', '%s')",
+        statements_add(&keeper->statements, "SELECT pg_replication_slot_advance('" ARCHIVE_SLOT "', '%s')",
                        lsn_text(restart_lsn > needed ? restart_lsn : needed, lsn));
 }
 
@@ -188,12 +188,12 @@ static void want_slots(struct pgctl *pgctl, const PGresult *found) {
         if (!is_peers(&keeper->wanted, row_text(found, row, "name")) &&
             !is_of_upgrade(pgctl, row_text(found, row, "name")) &&
             strcmp(row_text(found, row, "name"), ARCHIVE_SLOT) != 0 && !row_bool(found, row, "active"))
-            statements_add(keeper, "SELECT pg_drop_replication_slot('%s')", row_text(found, row, "name"));
+            statements_add(&keeper->statements, "SELECT pg_drop_replication_slot('%s')", row_text(found, row, "name"));
     keeper->withholds = false;
-    keeper->frees_wal = held_wal_judge(pgctl, found);
-    held_rows_judge(pgctl, found);
+    keeper->frees_wal = held_wal_judge(&pgctl->space, found);
+    held_rows_judge(&pgctl->space, found);
     for (unsigned i = 0; i < keeper->wanted.count; i++) {
-        if (held_wal_is_given_up(pgctl, &keeper->wanted.list[i]))
+        if (held_wal_is_given_up(&pgctl->space, &keeper->wanted.list[i]))
             keeper->withholds = true;
         else
             want_slot(pgctl, found, &keeper->wanted.list[i]);
@@ -225,22 +225,23 @@ static void want_login(struct pgctl *pgctl) {
     char *literal = PQescapeLiteral(connection, user, strlen(user));
     explicit_bzero(password, sizeof password);
     if (verifier != NULL && name != NULL && literal != NULL) {
-        statements_take(keeper, SLOTS_CREATE_ROLE_SQL(literal, name));
-        statements_take(keeper, /* The event triggers of an upgrade reject DDL in other sessions. */
+        statements_take(&keeper->statements, SLOTS_CREATE_ROLE_SQL(literal, name));
+        statements_take(&keeper->statements, /* The event triggers of an upgrade reject DDL in other sessions. */
                         SLOTS_GRANT_REWIND_SQL(name));
-        statements_add(keeper,
+        statements_add(&keeper->statements,
                        "SET LOCAL lock_timeout = '2s'; GRANT pg_read_all_settings TO %s", /* see differences.c */
                        name);
-        statements_add(keeper, /* ttorchd sees what it needs, should somebody take SUPERUSER from its role */
-                       "SET LOCAL lock_timeout = '2s'; GRANT pg_monitor TO current_user");
-        statements_take(keeper, /* pg_rewind and clones come to one of these databases */
+        statements_add(
+            &keeper->statements, /* ttorchd sees what it needs, should somebody take SUPERUSER from its role */
+            "SET LOCAL lock_timeout = '2s'; GRANT pg_monitor TO current_user");
+        statements_take(&keeper->statements, /* pg_rewind and clones come to one of these databases */
                         SLOTS_GRANT_CONNECT_SQL(literal));
-        statements_take(keeper, SLOTS_UNBLOCK_ROLE_SQL(literal));
-        statements_add(keeper, /* pg_stat_activity would show the verifier */
+        statements_take(&keeper->statements, SLOTS_UNBLOCK_ROLE_SQL(literal));
+        statements_add(&keeper->statements, /* pg_stat_activity would show the verifier */
                        "SET track_activities = off; SET lock_timeout = '2s'");
-        statements_take(keeper, /* last: whoever can log in has the rights */
+        statements_take(&keeper->statements, /* last: whoever can log in has the rights */
                         SLOTS_ALLOW_LOGIN_SQL(name, verifier));
-        statements_add(keeper, "RESET track_activities; RESET lock_timeout");
+        statements_add(&keeper->statements, "RESET track_activities; RESET lock_timeout");
         snprintf(keeper->verifier, sizeof keeper->verifier, "%s", verifier);
     }
     PQfreemem(name);
@@ -266,7 +267,7 @@ static void tick(uv_timer_t *timer) { round_begin(timer->data); }
 
 static void round_end(struct pgctl *pgctl, bool failed) {
     struct slots_keeper *keeper = &pgctl->slots;
-    statements_forget(keeper);
+    statements_forget(&keeper->statements);
     if (failed)
         keeper->login_made = false;
     if (keeper->ends_strangers && !failed)
@@ -274,9 +275,10 @@ static void round_end(struct pgctl *pgctl, bool failed) {
     keeper->ends_strangers = false;
     point_reach("slots", "end");
     uv_timer_start(&keeper->tick, tick,
-                   keeper->again                                                        ? 0
-                   : failed || subscribers_wait(pgctl) || keeper->strangers_end_at != 0 ? RETRY_MS
-                                                                                        : period_ms(PERIOD_SLOTS),
+                   keeper->again ? 0
+                   : failed || subscribers_wait(&pgctl->subscribers) || keeper->strangers_end_at != 0
+                       ? RETRY_MS
+                       : period_ms(PERIOD_SLOTS),
                    0);
     keeper->again = false;
 }
@@ -389,18 +391,19 @@ static void statement_ended(void *user, const PGresult *result, const struct err
     struct pgctl *pgctl = user;
     if (result == NULL)
         tell_trouble(pgctl, error);
-    pgctl->slots.statement++;
+    pgctl->slots.statements.running++;
     statement_next(pgctl);
 }
 
 static void statement_next(struct pgctl *pgctl) {
     struct slots_keeper *keeper = &pgctl->slots;
-    if (pgctl->op.writes_nothing && keeper->statement < keeper->statements_count) {
-        statements_forget(keeper);
+    if (pgctl->op.writes_nothing && keeper->statements.running < keeper->statements.count) {
+        statements_forget(&keeper->statements);
         keeper->failed = true;
     }
-    if (keeper->statement < keeper->statements_count)
-        session_ask(keeper->session, keeper->statements[keeper->statement], STATEMENT_MS, statement_ended, pgctl);
+    if (keeper->statements.running < keeper->statements.count)
+        session_ask(keeper->session, keeper->statements.list[keeper->statements.running], STATEMENT_MS, statement_ended,
+                    pgctl);
     else if (pgctl_is_primary(pgctl))
         session_ask(keeper->session, unwaited_sql, STATEMENT_MS, unwaited_read, pgctl);
     else
@@ -410,7 +413,7 @@ static void statement_next(struct pgctl *pgctl) {
 static void subscribers_read(void *user, const PGresult *result, const struct error *error) {
     struct pgctl *pgctl = user;
     if (result != NULL)
-        subscribers_judge(pgctl, result);
+        subscribers_judge(&pgctl->subscribers, result);
     else
         tell_trouble(pgctl, error);
     statement_next(pgctl);
@@ -528,10 +531,10 @@ void slots_look_soon(struct pgctl *pgctl) {
 /* The server has gone, or is another one. */
 void slots_server_changed(struct pgctl *pgctl) {
     session_drop(pgctl->slots.session);
-    subscribers_forget(pgctl);
+    subscribers_forget(&pgctl->subscribers);
     unwaited_forget(pgctl);
-    held_rows_forget(pgctl);
-    statements_forget(&pgctl->slots);
+    held_rows_forget(&pgctl->space);
+    statements_forget(&pgctl->slots.statements);
     uv_timer_stop(&pgctl->slots.tick);
     uv_fs_event_stop(&pgctl->slots.watch);
     pgctl->slots.login_made = pgctl->slots.checkpointed = false;
@@ -594,7 +597,8 @@ static void load_settings(struct pgctl *pgctl) {
 
 /* The list of subscribers' slots, and the standbys behind this one, may change PostgreSQL's settings. */
 static void adjust_settings(struct pgctl *pgctl) {
-    if (pgctl->pgconf.copies != subscribers_copies(pgctl) || pgctl->keeps_logical != files_keep_logical(pgctl) ||
+    if (pgctl->pgconf.copies != subscribers_copies(&pgctl->subscribers) ||
+        pgctl->keeps_logical != files_keep_logical(pgctl) ||
         pgctl->pgconf.passes_feedback != pgctl->slots.wanted.passes_feedback)
         load_settings(pgctl);
 }
@@ -640,7 +644,7 @@ void pgctl_keep_slots(struct pgctl *pgctl, const struct slots *slots) {
     }
     if (!same_subscribers) {
         pgctl->facts.slots_absent = 0; /* another slot can have the place in the list */
-        subscribers_read_marks(pgctl);
+        subscribers_read_marks(&pgctl->subscribers);
     }
     adjust_settings(pgctl);
     if (!same) {
@@ -669,8 +673,8 @@ void slots_open(struct pgctl *pgctl) {
 void slots_close(struct pgctl *pgctl) {
     session_free(pgctl->slots.session);
     unwaited_forget(pgctl);
-    held_rows_forget(pgctl);
-    statements_forget(&pgctl->slots);
+    held_rows_forget(&pgctl->space);
+    statements_forget(&pgctl->slots.statements);
     hosts_close(&pgctl->slots.hosts);
     uv_close((uv_handle_t *)&pgctl->slots.watch, NULL);
     uv_close((uv_handle_t *)&pgctl->slots.tick, NULL);

@@ -37,9 +37,10 @@ struct slots_keeper {
     bool recheck_restart;  /* the next round asks that once more */
     nsec restart_asked_at; /* when that was last asked, */
     nsec restart_known_at; /* and when the question was asked whose answer the facts have */
-    char *statements[SLOTS_STATEMENTS_MAX]; /* of this round */
-    unsigned statements_count;
-    unsigned statement;   /* the one that runs */
+    struct statements {
+        char *list[SLOTS_STATEMENTS_MAX];
+        unsigned count, running;
+    } statements;         /* of this round */
     bool failed;          /* one of them */
     bool again;           /* asked for a round in this one */
     struct error trouble; /* told last: the same is told once */

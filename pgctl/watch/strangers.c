@@ -42,5 +42,6 @@ void strangers_want_end(struct pgctl *pgctl) {
     for (unsigned i = 0; i < keeper->wanted.count; i++)
         add_host(members, sizeof members, keeper, keeper->wanted.list[i].host);
     keeper->ends_strangers = true;
-    statements_take(keeper, STRANGERS_END_SQL(pgctl->config->replication.user, keeper->strangers, members));
+    statements_take(&keeper->statements,
+                    STRANGERS_END_SQL(pgctl->config->replication.user, keeper->strangers, members));
 }

@@ -49,7 +49,8 @@ class Group:
                     "sanitized": self.sanitize, f"{'release-' if self.compiles_packages else ''}hosts={self.debian}": self.kind == "hosts",
                     "coverage": self.coverage, "threads": self.threads, "el9": self.kind == "hosts" and self.for_release,
                     "released=packages": self.kind == "hosts" and self.for_release and self.is_named("tests/hosts/test_repository.py")}
-        return [*NEEDS[self.kind], *(() if self.chosen else NEEDS_BEYOND_CHOSEN.get(self.kind, ())),
+        return [*(() if self.coverage and self.kind == "unit" else NEEDS[self.kind]),
+                *(() if self.chosen else NEEDS_BEYOND_CHOSEN.get(self.kind, ())),
                 *(need for need, is_needed in optional.items() if is_needed)]
 
     def describe_variant(self):

@@ -254,6 +254,7 @@ int script_begin(void **state) {
         .connected = true, .server = GUARD_RUNNING, .guard_pid = 1, .postmaster_pid = getpid(), .deadline = NSEC_NEVER};
     name_paths();
     fill_data_directory();
+    pgctl_lend(pgctl);
     uv_timer_init(&loop, &pgctl->boot_tick);
     pgctl->boot_tick.data = pgctl;
     op_open(pgctl);
@@ -268,7 +269,7 @@ int script_begin(void **state) {
     slots_open(pgctl);
     overrides_open(pgctl);
     reserve_open(pgctl);
-    rehearse_open(pgctl);
+    rehearse_open(&pgctl->rehearsal);
     pgctl_look_at_data(pgctl);
     assert_int_equal(pgctl->data.state, DATA_COMPLETE);
     pgctl->pgconf.primary = true;

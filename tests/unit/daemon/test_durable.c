@@ -143,7 +143,8 @@ static status install_slot(struct error *error) {
     pgctl.subscribers.list[0] = (struct subscriber){.name = "shop", .there.state = "00ff", .installs = true};
     pgctl.subscribers.answered_at = time_now();
     snprintf(pgctl.facts.slot_waits, sizeof pgctl.facts.slot_waits, "shop");
-    subscribers_install(&pgctl);
+    pgctl_lend(&pgctl);
+    subscribers_install(&pgctl.subscribers);
     return file_exists(in_top("data/pg_replslot/shop/state")) ? OK : error_set(error, "the slot was not installed");
 }
 

@@ -66,7 +66,7 @@ static void want_subscriber(const char *name) {
 
 static void judge_subscribers(const char *rows) {
     PGresult *found = make_result(subscribers_sql, rows);
-    subscribers_judge(pgctl, found);
+    subscribers_judge(&pgctl->subscribers, found);
     PQclear(found);
 }
 
@@ -93,14 +93,14 @@ static void test_a_copied_slot_is_installed_once(void **state) {
     *known = (struct subscriber){.name = "copied", .there.state = "00ff", .installs = true};
     pgctl->subscribers.answered_at = time_now();
     snprintf(pgctl->facts.slot_waits, sizeof pgctl->facts.slot_waits, "copied");
-    subscribers_install(pgctl);
+    subscribers_install(&pgctl->subscribers);
     assert_true(has_file("pg_replslot/copied/state"));
     snprintf(path, sizeof path, "%s/pg_replslot/copied/state", data);
     assert_int_equal(unlink(path), 0);
     *strrchr(path, '/') = '\0';
     assert_int_equal(rmdir(path), 0); /* PostgreSQL did not take it */
     snprintf(pgctl->facts.slot_waits, sizeof pgctl->facts.slot_waits, "copied");
-    subscribers_install(pgctl);
+    subscribers_install(&pgctl->subscribers);
     assert_false(has_file("pg_replslot/copied"));
 }
 
@@ -114,7 +114,7 @@ static void test_a_copied_slot_is_not_installed_in_other_data(void **state) {
         pgctl->subscribers.answered_at = time_now();
         operate((struct operation){.kind = kinds[i]});
         until(results_count > i);
-        subscribers_install(pgctl);
+        subscribers_install(&pgctl->subscribers);
         assert_false(has_file("pg_replslot/copied"));
     }
 }
@@ -137,7 +137,7 @@ static void test_a_slot_that_is_not_kept_is_reported_until_it_is(void **state) {
 /* ---- programs that are replaced while the server runs ---- */
 
 static bool checked;
-static void next_check(struct pgctl *of) {
+static void next_check(struct rehearsal *of) {
     (void)of;
     checked = true;
 }
@@ -158,7 +158,7 @@ static unsigned problems_of_programs(const char *version) {
         check++;
     memset(&pgctl->rehearsal.found, 0, sizeof pgctl->rehearsal.found);
     checked = false;
-    check->begin(pgctl);
+    check->begin(&pgctl->rehearsal);
     if (version != NULL)
         end_program("--version", 0, version);
     assert_true(checked);

@@ -22,7 +22,7 @@
     "processor\tarchitecture\t0\t0\t" architecture "\t" \
     "the data\n"
 
-static void stop_here(struct pgctl *ended) { pgctl_tell_facts(ended); }
+static void stop_here(struct rehearsal *ended) { pgctl_tell_facts(ended->pgctl); }
 
 static const Problem *problem(const char *kind) {
     return problem_of_kind(pgctl->facts.problems.list, pgctl->facts.problems.count, kind);
@@ -32,12 +32,12 @@ static void start_with(const char *list, bool is_primary) {
     write_file(NEEDS_FILE, list);
     pgctl->facts.server = is_primary ? SERVER_PRIMARY : SERVER_STANDBY;
     pgctl->rehearsal.next = stop_here;
-    rehearse_server_changed(pgctl);
+    rehearse_server_changed(&pgctl->rehearsal);
     pgctl_tell_facts(pgctl);
 }
 
 static void check(const char *rows) {
-    serving_check(pgctl);
+    serving_check(&pgctl->rehearsal);
     answer(SHARED, rows);
 }
 
@@ -97,7 +97,7 @@ static void test_the_version_of_glibc_counts_without_a_try(void **state) {
 }
 
 static void assert_stored(const char *list) {
-    char *stored = needs_load(pgctl);
+    char *stored = needs_load(&pgctl->rehearsal);
     assert_string_equal(stored != NULL ? stored : "", list);
     free(stored);
 }

@@ -208,6 +208,7 @@ static void an_old_mark_is_no_archive(void **state) {
     struct config *config = config_of(&a);
     snprintf(config->postgresql.data_directory, sizeof config->postgresql.data_directory, "%s", top);
     pgctl->config = config;
+    pgctl_lend(pgctl);
     pgctl->facts.archives = true;
     pgctl->archive.segment_size = 16 << 20;
     pgctl->archive.flushed = (Position){3, (2 << 24) + 100};

@@ -12,7 +12,7 @@ static void refuse(const char *check, const char *question) {
         place++;
     pgctl->facts.server = SERVER_STANDBY;
     pgctl->rehearsal.check = place - 1;
-    pgctl->rehearsal.next(pgctl);
+    pgctl->rehearsal.next(&pgctl->rehearsal);
     answer(question, NULL);
     answer(question, NULL);
     assert_int_not_equal(pgctl->rehearsal.check, -1); /* the round goes on */

@@ -13,7 +13,7 @@
 
 static bool has_ended;
 
-static void on_ended(struct pgctl *unused) {
+static void on_ended(struct rehearsal *unused) {
     (void)unused;
     has_ended = true;
 }
@@ -34,7 +34,7 @@ static int add_server(uint32_t id) {
 static void begin_check(void) {
     has_ended = false;
     pgctl->rehearsal.next = on_ended;
-    check_reach(pgctl);
+    check_reach(&pgctl->rehearsal);
     until(pgctl->rehearsal.tries == 1);
 }
 
@@ -86,7 +86,7 @@ static void test_a_member_that_has_just_stopped_is_not_named(void **state) {
 
 static void test_the_next_round_tries_twice_again(void **state) {
     (void)state;
-    void (*begin_next_check)(struct pgctl *) = pgctl->rehearsal.next;
+    void (*begin_next_check)(struct rehearsal *) = pgctl->rehearsal.next;
     int second = add_server(2), place = 0;
     begin_check();
     until(has_ended);
@@ -94,7 +94,7 @@ static void test_the_next_round_tries_twice_again(void **state) {
         place++;
     has_ended = false;
     pgctl->rehearsal.check = place - 1;
-    begin_next_check(pgctl);
+    begin_next_check(&pgctl->rehearsal);
     until(has_ended || pgctl->rehearsal.tries == 1);
     assert_false(has_ended);
     close(second);
@@ -108,7 +108,7 @@ static void begin_login_check(void) {
     has_ended = false;
     pgctl->rehearsal.next = on_ended;
     pgctl->rehearsal.check = (int)(check - rehearse_checks);
-    check->begin(pgctl);
+    check->begin(&pgctl->rehearsal);
 }
 
 static void test_logins_fail_at_two_members_in_turn(void **state) {

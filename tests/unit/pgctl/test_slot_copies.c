@@ -24,6 +24,7 @@ static void standby_wants_the_slot(uint32_t version) {
         assert_int_equal(mkdir(path, 0700), 0);
     }
     pgctl->server_version = version;
+    pgctl_lend(pgctl);
     pgctl->facts.server = SERVER_STANDBY;
     pgctl->slots.known = true;
     pgctl->slots.wanted.subscribers_count = 1;
@@ -34,22 +35,23 @@ static void standby_wants_the_slot(uint32_t version) {
 static void primary_has(struct primary_slot slot) {
     slot.exists = true;
     slot.database_oid = 5;
-    subscriber_of(pgctl, "feed")->there = slot;
+    subscriber_of(&pgctl->subscribers, "feed")->there = slot;
     pgctl->subscribers.fed_back = 7;
     pgctl->subscribers.answered_at = time_now();
 }
 
 static bool is_ready(const char *rows) {
     PGresult *found = make_result(subscribers_sql, rows);
-    statements_forget(&pgctl->slots);
-    subscribers_judge(pgctl, found);
+    statements_forget(&pgctl->slots.statements);
+    subscribers_judge(&pgctl->subscribers, found);
     PQclear(found);
     return pgctl->facts.slots_ready != 0;
 }
 
 static bool drops(const char *rows) {
     (void)is_ready(rows);
-    return pgctl->slots.statements_count > 0 && strstr(pgctl->slots.statements[0], "pg_drop_replication_slot") != NULL;
+    return pgctl->slots.statements.count > 0 &&
+           strstr(pgctl->slots.statements.list[0], "pg_drop_replication_slot") != NULL;
 }
 
 static void test_a_copy_needs_its_snapshot(void **state) {
@@ -61,7 +63,7 @@ static void test_a_copy_needs_its_snapshot(void **state) {
     primary_has((struct primary_slot){.restart_lsn = 100, .catalog_xmin = 7, .snapshot_bytes = 2, .snapshot = "00ff"});
     assert_true(is_ready(COPY("f")));
     assert_true(has_file(SNAPSHOT));
-    subscribers_forget(pgctl);
+    subscribers_forget(&pgctl->subscribers);
     assert_int_equal(pgctl->facts.slots_ready, 1); /* it is known while PostgreSQL restarts */
 }
 
@@ -89,12 +91,12 @@ static void test_a_copy_that_has_lost_its_wal_is_soon_installed_again(void **sta
     (void)state;
     standby_wants_the_slot(150000);
     primary_has((struct primary_slot){.restart_lsn = 100, .catalog_xmin = 7, .state = "00ff"});
-    subscriber_of(pgctl, "feed")->installed_at = time_now();
+    subscriber_of(&pgctl->subscribers, "feed")->installed_at = time_now();
     assert_true(drops(COPY("f")));
     write_file(SEGMENT, "");
     assert_false(is_ready(WITHOUT_SLOTS));
     assert_string_equal(pgctl->facts.slot_waits, "feed");
-    subscribers_install(pgctl);
+    subscribers_install(&pgctl->subscribers);
     assert_false(is_ready(WITHOUT_SLOTS));
     assert_string_equal(pgctl->facts.slot_waits, ""); /* PostgreSQL has not taken this one */
 }
@@ -108,7 +110,7 @@ static void test_a_copy_stays_if_its_database_is_renamed(void **state) {
     assert_false(drops(COPY("f")));
     assert_true(is_ready(COPY("f")));
     strcpy(pgctl->slots.wanted.subscribers[0].database, "shop");
-    subscriber_of(pgctl, "feed")->there.database_oid = 6; /* another database has taken the name */
+    subscriber_of(&pgctl->subscribers, "feed")->there.database_oid = 6; /* another database has taken the name */
     assert_true(drops(COPY("f")));
 }
 
@@ -121,7 +123,7 @@ static void test_a_copy_without_two_phase_stays_until_it_is_installed_again(void
     assert_false(is_ready(COPY("f")));
     assert_false(drops(COPY("f")));
     assert_string_equal(pgctl->facts.slot_waits, "feed");
-    subscribers_install(pgctl);
+    subscribers_install(&pgctl->subscribers);
     assert_true(has_file("pg_replslot/feed/state"));
 }
 
@@ -131,7 +133,7 @@ static void test_a_copy_must_begin_after_two_phase_was_turned_on(void **state) {
     standby_wants_the_slot(170000);
     primary_has((struct primary_slot){.two_phase = true, .two_phase_at = 101});
     assert_false(is_ready(TWO_PHASE));
-    subscriber_of(pgctl, "feed")->there = (struct primary_slot){0}; /* the primary is lost */
+    subscriber_of(&pgctl->subscribers, "feed")->there = (struct primary_slot){0}; /* the primary is lost */
     assert_false(is_ready(TWO_PHASE));
     primary_has((struct primary_slot){.two_phase = true, .two_phase_at = 100});
     assert_true(is_ready(TWO_PHASE));
@@ -147,7 +149,7 @@ static void test_a_former_primary_keeps_its_slot_until_the_subscriber_reads_on(v
     primary_has((struct primary_slot){.confirmed_lsn = 201});
     assert_false(drops(COPY("f")));
     assert_int_equal(pgctl->facts.slots_ready, 0); /* the others learn that first */
-    subscriber_of(pgctl, "feed")->replaced_from = time_now();
+    subscriber_of(&pgctl->subscribers, "feed")->replaced_from = time_now();
     assert_true(drops(COPY("f")));
 }
 
@@ -157,7 +159,7 @@ static void test_a_usable_copy_stays_while_the_primary_changes(void **state) {
     standby_wants_the_slot(170000);
     primary_has((struct primary_slot){.confirmed_lsn = 201});
     assert_false(drops(COPY("f")));
-    subscriber_of(pgctl, "feed")->replaced_from = time_now();
+    subscriber_of(&pgctl->subscribers, "feed")->replaced_from = time_now();
     pgctl->slots.wanted.primary_changes = true;
     assert_false(drops(COPY("f")));
     assert_int_equal(pgctl->facts.slots_ready, 1);
@@ -210,11 +212,11 @@ static void test_wal_level_stays_while_any_logical_slot_exists(void **state) {
     standby_wants_the_slot(150000);
     pgctl->subscribers.copies_before = COPY_BY_TTORCH;
     pgctl->slots.wanted.subscribers_count = 0;
-    assert_int_equal(subscribers_copies(pgctl), COPY_BY_TTORCH); /* nobody has looked yet */
+    assert_int_equal(subscribers_copies(&pgctl->subscribers), COPY_BY_TTORCH); /* nobody has looked yet */
     (void)is_ready(COPY("f"));
-    assert_int_equal(subscribers_copies(pgctl), COPY_BY_TTORCH);
+    assert_int_equal(subscribers_copies(&pgctl->subscribers), COPY_BY_TTORCH);
     (void)is_ready(WITHOUT_SLOTS);
-    assert_int_equal(subscribers_copies(pgctl), COPY_NONE);
+    assert_int_equal(subscribers_copies(&pgctl->subscribers), COPY_NONE);
 }
 
 static void test_a_slot_that_was_left_on_a_standby_is_reported_when_it_is_added(void **state) {
